@@ -14,7 +14,7 @@ from miniredis.config.directives import all_directives, by_name
 from miniredis.config.reader import ConfigError, Line, name_of
 from miniredis.config.values import Refused
 from miniredis.resp.errors import printed
-from miniredis.resp.glob import glob_match
+from miniredis.resp.glob import Glob
 
 #: Applies a changed value, which it reads from the configuration; may raise `Refused`.
 Apply: TypeAlias = Callable[[], None]
@@ -220,11 +220,12 @@ class Config:
                 if directive is not None and not directive.file_only and name not in found:
                     found[name] = (pattern, self.render(directive.name))
                 continue
+            glob = Glob(pattern, True)
             for directive in self._directives:
                 if directive.hidden or directive.file_only:
                     continue
                 for name in (directive.name, *directive.aliases):
-                    if name not in found and glob_match(pattern, name.encode(), True):
+                    if name not in found and glob.matches(name.encode()):
                         found[name] = (name.encode(), self.render(directive.name))
         return list(found.values())
 

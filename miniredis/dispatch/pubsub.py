@@ -27,7 +27,7 @@ from miniredis.keyspace.effects import (
 )
 from miniredis.resp.encoder import encode_reply
 from miniredis.resp.errors import ReplyError
-from miniredis.resp.glob import glob_match
+from miniredis.resp.glob import Glob
 from miniredis.resp.replies import Push
 
 #: Commands that a RESP2 client may use while it is subscribed.
@@ -54,6 +54,8 @@ class PubSub(Rule):
     def __init__(self) -> None:
         self.channels: dict[bytes, Subscribers] = {}
         self.patterns: dict[bytes, Subscribers] = {}
+        #: The parsed form of each key of `patterns`.
+        self._globs: dict[bytes, Glob] = {}
         self.shard_channels: dict[bytes, Subscribers] = {}
         #: Called with (channel, message, sharded) when a client publishes, to forward the message to other nodes.
         self.on_publish: list[Callable[[bytes, bytes, bool], None]] = []
@@ -83,6 +85,8 @@ class PubSub(Rule):
             self._mark(session)
 
     def subscribe_pattern(self, session: Session, pattern: bytes) -> None:
+        if pattern not in self.patterns:
+            self._globs[pattern] = Glob(pattern)
         self.patterns.setdefault(pattern, {})[session] = None
         session.patterns[pattern] = None
         self._mark(session)
@@ -91,6 +95,8 @@ class PubSub(Rule):
         if pattern in session.patterns:
             del session.patterns[pattern]
             drop(self.patterns, pattern, session)
+            if pattern not in self.patterns:
+                del self._globs[pattern]
             self._mark(session)
 
     def subscribe_shard(self, session: Session, channel: bytes) -> None:
@@ -129,9 +135,9 @@ class PubSub(Rule):
         """Send a message to the subscribers of the channel and of matching patterns; return how many received it."""
         receivers = deliver(self.channels.get(channel), [b"message", channel, message])
         if self.patterns:
-            for pattern, subscribers in self.patterns.items():
-                if glob_match(pattern, channel):
-                    receivers += deliver(subscribers, [b"pmessage", pattern, channel, message])
+            for pattern, glob in self._globs.items():
+                if glob.matches(channel):
+                    receivers += deliver(self.patterns[pattern], [b"pmessage", pattern, channel, message])
         return receivers
 
     def publish_shard(self, channel: bytes, message: bytes) -> int:
@@ -146,6 +152,7 @@ class PubSub(Rule):
         return len(found)
 
     def _check(self) -> None:
+        assert list(self._globs) == list(self.patterns)
         for channel, subscribers in self.channels.items():
             assert subscribers
             assert all(channel in session.channels for session in subscribers)

@@ -8,7 +8,7 @@ from miniredis.dispatch.contexts import session_of
 from miniredis.formats.dump import dump_functions, payload_version, restore_functions
 from miniredis.formats.errors import FormatError
 from miniredis.resp.errors import error, subcommand_syntax_error
-from miniredis.resp.glob import glob_match
+from miniredis.resp.glob import Glob
 from miniredis.resp.numbers import parse_int64
 from miniredis.resp.replies import OK, MapReply, SetReply, Status
 from miniredis.scripting.commands import COMPLEXITY, KEYS, READ_KEYS, READS, RUNS, split_keys
@@ -160,10 +160,9 @@ def function_list(ctx: Context, argv: list[bytes]) -> object:
         else:
             raise error(b"Unknown argument " + argv[index].partition(b"\x00")[0])
         index += 1
+    glob = Glob(b"*" if pattern is None else pattern, True)
     return [
-        _described(library, with_code)
-        for library in libraries_of(ctx).libraries.values()
-        if pattern is None or glob_match(pattern, library.name, True)
+        _described(library, with_code) for library in libraries_of(ctx).libraries.values() if glob.matches(library.name)
     ]
 
 

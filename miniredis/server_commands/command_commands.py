@@ -11,7 +11,7 @@ from miniredis.commands.syntax import Argument, parse_syntax
 from miniredis.dispatch.contexts import engine_of
 from miniredis.dispatch.registry import with_subcommands
 from miniredis.resp.errors import ReplyError, error, syntax_error
-from miniredis.resp.glob import glob_match
+from miniredis.resp.glob import Glob
 from miniredis.resp.replies import MapReply, SetReply, Status
 
 group = CommandGroup("server")
@@ -200,7 +200,8 @@ def command_list(ctx: Context, argv: list[bytes]) -> object:
         category = wanted.lower().decode("latin-1")
         return [command.full_name for command in commands if category in command.categories]
     if kind == b"pattern":
-        return [command.full_name for command in commands if glob_match(wanted, command.full_name, True)]
+        glob = Glob(wanted, True)
+        return [command.full_name for command in commands if glob.matches(command.full_name)]
     raise syntax_error()
 
 

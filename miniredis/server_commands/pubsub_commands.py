@@ -11,7 +11,7 @@ from miniredis.dispatch.contexts import engine_of, session_of
 from miniredis.dispatch.pubsub import Subscribers
 from miniredis.dispatch.session import Session
 from miniredis.resp.errors import error, subcommand_syntax_error
-from miniredis.resp.glob import glob_match
+from miniredis.resp.glob import Glob
 from miniredis.resp.replies import Push, Several
 
 group = CommandGroup("pubsub")
@@ -168,7 +168,8 @@ def _names(table: dict[bytes, Subscribers], argv: list[bytes]) -> list[object]:
         raise subcommand_syntax_error(argv[1], b"PUBSUB")
     if len(argv) == 2:
         return list(table)
-    return [name for name in table if glob_match(argv[2], name)]
+    glob = Glob(argv[2])
+    return [name for name in table if glob.matches(name)]
 
 
 def _counts(table: dict[bytes, Subscribers], argv: list[bytes]) -> list[object]:
