@@ -53,6 +53,17 @@ close_found(Found *found)
         PyBuffer_Release(&found->scores);
 }
 
+/* The first place from `place` on that has a mark; `end` if there is none before it. */
+static inline Py_ssize_t
+next_marked(const Found *found, Py_ssize_t place, Py_ssize_t end, long mark)
+{
+    const uint8_t *marks = found->marks.buf, *next;
+    if (place >= end || marks[place] == mark)
+        return place;
+    next = memchr(marks + place, (int)mark, (size_t)(end - place));
+    return next == NULL ? end : next - marks;
+}
+
 /* Whether a document that matches a child goes on; marks it. */
 static inline int
 join(uint8_t *mark, int place)
@@ -117,7 +128,7 @@ take(Found *found, int64_t place, PyObject *details, Py_ssize_t at, uint64_t mas
     uint8_t *marks = found->marks.buf;
     if (place >= found->marks.len)
         return 0;
-    if (place < 0)
+    if (place < 0 || (way > EACH && marks[place] != way - 1))
         return 1;
     if (details != Py_None) {
         Py_ssize_t read = 0;
@@ -221,7 +232,7 @@ add_marked(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
     double weight;
     long mark;
     int way, inverted;
-    Py_ssize_t place;
+    Py_ssize_t place, end;
     if (nargs != 8) {
         PyErr_SetString(PyExc_TypeError, "add_marked() takes 8 arguments");
         return NULL;
@@ -236,9 +247,13 @@ add_marked(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
         close_found(&found);
         return NULL;
     }
-    for (place = 0; place < found.marks.len && place < other.marks.len; place++) {
-        const int matches = ((const uint8_t *)other.marks.buf)[place] == mark;
-        if (matches == inverted || !join((uint8_t *)found.marks.buf + place, way) || !found.has_scores)
+    end = Py_MIN(found.marks.len, other.marks.len);
+    for (place = 0; place < end; place++) {
+        if (!inverted && (place = next_marked(&other, place, end, mark)) == end)
+            break;
+        if (inverted && ((const uint8_t *)other.marks.buf)[place] == mark)
+            continue;
+        if (!join((uint8_t *)found.marks.buf + place, way) || !found.has_scores)
             continue;
         ((double *)found.scores.buf)[place] += other.has_scores ? weight * ((const double *)other.scores.buf)[place] : weight;
     }
@@ -269,22 +284,24 @@ typedef struct {
     Py_ssize_t count;
 } Placed;
 
-/* Whether words occur in order with at most `slop` other words in between; see in_order_within. */
+/* Whether words occur in order with at most `slop` other words in between; see in_order_within.  Drops the
+ * positions that it has passed, since later occurrences of the first word cannot use them.
+ */
 static int
-is_in_order(const Placed *words, Py_ssize_t count, int64_t slop)
+is_in_order(Placed *words, Py_ssize_t count, int64_t slop)
 {
-    Py_ssize_t first, word, at;
+    Py_ssize_t first, word;
     for (first = 0; first < words[0].count; first++) {
         int64_t last = words[0].positions[first], between = 0;
         for (word = 1; word < count; word++) {
-            for (at = 0; at < words[word].count && words[word].positions[at] < last; at++)
-                ;
-            if (at == words[word].count)
+            for (; words[word].count > 0 && words[word].positions[0] < last; words[word].count--)
+                words[word].positions++;
+            if (words[word].count == 0)
                 return 0;
-            between += words[word].positions[at] - last - 1;
+            between += words[word].positions[0] - last - 1;
             if (between > slop)
                 break;
-            last = words[word].positions[at];
+            last = words[word].positions[0];
         }
         if (between <= slop)
             return 1;
@@ -319,8 +336,8 @@ keep_phrases(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
     for (place = 0; !failed && place < found.marks.len; place++) {
         Py_ssize_t size = 0, with_places = 0;
         int64_t *free_room;
-        if (((const uint8_t *)found.marks.buf)[place] != mark)
-            continue;
+        if ((place = next_marked(&found, place, found.marks.len, mark)) == found.marks.len)
+            break;
         for (word = 0; !failed && word < count; word++) {
             PyObject *notes = PyList_GET_ITEM(args[2], word);
             failed = !PyList_CheckExact(notes) || place >= PyList_GET_SIZE(notes) ||
@@ -434,7 +451,9 @@ select_best(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
         failed = 1;
     }
     for (; !failed && at < end && count < limit && most > 0; at++) {
-        if (((const uint8_t *)found.marks.buf)[at] != mark || !((const uint8_t *)alive.buf)[start + at])
+        if ((at = next_marked(&found, at, end, mark)) == end)
+            break;
+        if (!((const uint8_t *)alive.buf)[start + at])
             continue;
         count++;
         if (found.has_scores) {

@@ -31,8 +31,10 @@ mark_list(const Py_buffer *marks, PyObject *numbers, uint32_t value)
 static int
 mark_array(const Py_buffer *marks, PyObject *numbers, uint32_t value)
 {
+    /* Local copies: otherwise the compiler reads them again after each byte that is stored. */
+    const Py_buffer target = *marks;
+    const uint32_t *number, *end;
     Py_buffer items;
-    Py_ssize_t at;
     if (PyObject_GetBuffer(numbers, &items, PyBUF_FORMAT) < 0)
         return -1;
     if (items.itemsize != 4) {
@@ -40,8 +42,8 @@ mark_array(const Py_buffer *marks, PyObject *numbers, uint32_t value)
         PyErr_SetString(PyExc_TypeError, "numbers must be a list or an array of 32-bit integers");
         return -1;
     }
-    for (at = 0; at < items.len / 4; at++)
-        store(marks, ((const uint32_t *)items.buf)[at], value);
+    for (number = items.buf, end = number + items.len / 4; number < end; number++)
+        store(&target, *number, value);
     PyBuffer_Release(&items);
     return 0;
 }

@@ -8,6 +8,8 @@
 /* The highest edit distance, and the places of a row of distances for it. */
 #define MOST_DISTANCE 15
 #define ROW (2 * MOST_DISTANCE + 1)
+/* The search for the next beginning first looks this many terms ahead. */
+#define FIRST_STEP 8
 
 static int
 has_text(const char *term, Py_ssize_t size, const char *text, Py_ssize_t text_size)
@@ -137,6 +139,25 @@ is_alike(const Wanted *wanted, PyObject *term, Py_ssize_t *rows, Py_ssize_t *far
     return result && row[column] <= wanted->distance;
 }
 
+/* The place of the last term that begins with the same `size` bytes as the term at `at`; the terms are sorted. */
+static Py_ssize_t
+last_with_beginning(PyObject *terms, Py_ssize_t at, Py_ssize_t size)
+{
+    const char *beginning = PyBytes_AS_STRING(PyList_GET_ITEM(terms, at));
+    Py_ssize_t end = PyList_GET_SIZE(terms), step = FIRST_STEP;
+    while (end - at > 1) {
+        const Py_ssize_t next = at + Py_MIN(step, (end - at) / 2);
+        PyObject *term = PyList_GET_ITEM(terms, next);
+        if (PyBytes_Check(term) && PyBytes_GET_SIZE(term) >= size && !memcmp(PyBytes_AS_STRING(term), beginning, (size_t)size)) {
+            step = 4 * (next - at);
+            at = next;
+        } else {
+            end = next;
+        }
+    }
+    return at;
+}
+
 /* alike(terms, text, distance, most, rows, found)
  *
  * Appends up to `most` terms to `found`, and returns how many of `terms` were compared until `rows` were computed.
@@ -146,8 +167,7 @@ alike(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
 {
     Wanted wanted;
     Py_ssize_t at, most, rows;
-    Py_ssize_t computed = 0, far = 0;
-    const char *before = NULL;
+    Py_ssize_t computed = 0;
     int failed = 0;
     if (nargs != 6 || !PyList_CheckExact(args[0]) || !PyUnicode_Check(args[1]) || !PyList_CheckExact(args[5])) {
         PyErr_SetString(PyExc_TypeError, "alike(terms, text, distance, most, rows, found)");
@@ -172,16 +192,12 @@ alike(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
         if (!PyBytes_Check(term)) {
             PyErr_SetString(PyExc_TypeError, "terms must be bytes");
         } else {
-            const char *text = PyBytes_AS_STRING(term);
-            Py_ssize_t its_far = 0;
-            /* The terms are sorted: many have the beginning that ruled out the last one. */
-            if (far && PyBytes_GET_SIZE(term) >= far && memcmp(text, before, (size_t)far) == 0)
-                continue;
-            matches = is_alike(&wanted, term, &computed, &its_far);
-            if (its_far) {
-                far = its_far;
-                before = text;
-            }
+            Py_ssize_t far = 0, next;
+            for (next = at + 1; next <= at + FIRST_STEP && next < PyList_GET_SIZE(args[0]); next++)
+                __builtin_prefetch(PyList_GET_ITEM(args[0], next));
+            matches = is_alike(&wanted, term, &computed, &far);
+            if (far)
+                at = last_with_beginning(args[0], at, far);
         }
         most -= matches > 0;
         failed = matches < 0 || (matches && PyList_Append(args[5], term) < 0);

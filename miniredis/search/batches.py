@@ -42,6 +42,8 @@ FIRST: Final = -1  # only the first child that matches scores
 EACH: Final = 0
 #: An intersection of more children cannot count them in a byte.
 MOST_CHILDREN: Final = 250
+#: A prefix with more words is scored by its cursor: each word takes time for each page, even without a match.
+MOST_WORDS: Final = 32
 #: Masks with more fields do not fit in a number of 64 bits.
 MOST_FIELDS: Final = 63
 
@@ -98,6 +100,8 @@ class WordPart(Part):
         self._lists: list[PostingList] = cursor.lists()
         self._list: int = 0
         self._at: int = 0
+        #: No posting that is still to be read has a lower document number.
+        self._next: int = 0
         self._mask: int = 0 if cursor.mask == ALL_FIELDS else cursor.mask
         self._weighing = (scorer, cursor.weight, cursor.bm25_idf if scorer == BM25_STANDARD else cursor.idf, average)
         #: In a phrase: the details of the match for each document of the page, with its positions.
@@ -105,20 +109,18 @@ class WordPart(Part):
 
     def add(self, page: Page, marks: bytearray, scores: Scores, way: int) -> None:
         lengths = page.measures.lengths
-        while self._list < len(self._lists):
+        while self._next < page.start + PAGE and self._list < len(self._lists):
             each = self._lists[self._list]
             numbers: Numbers = each.numbers
+            at, mask, weighing = self._at, self._mask, self._weighing
+            self._at = native.add_postings(
+                marks, scores, page.start, numbers, each.details, at, mask, way, weighing, lengths, self.notes
+            )
             if self._at < len(numbers):
-                if numbers[self._at] >= page.start + PAGE:
-                    return
-                at, mask, weighing = self._at, self._mask, self._weighing
-                self._at = native.add_postings(
-                    marks, scores, page.start, numbers, each.details, at, mask, way, weighing, lengths, self.notes
-                )
-                if self._at < len(numbers):
-                    return
-            self._list += 1
-            self._at = 0
+                self._next = numbers[self._at]
+            else:
+                self._list += 1
+                self._at = 0
 
 
 class NumbersPart(Part):
@@ -221,7 +223,8 @@ def part_of(cursor: Cursor, scorer: int, measure: Measure) -> Part | None:
         if scorer == UNSCORED:
             return NumbersPart(cursor, 0.0)
         if isinstance(cursor, ManyCursor):
-            return None
+            words = _parts_of([*cursor.words], scorer, measure) if len(cursor.words) <= MOST_WORDS else None
+            return None if words is None else CombinedPart(words, cursor.weight, FIRST, True)
         return NumbersPart(cursor, cursor.bm25_standard(measure) if scorer == BM25_STANDARD else cursor.tfidf())
     if isinstance(cursor, EveryCursor):
         return EveryPart(scorer if scorer == BM25_STANDARD else CONSTANT, cursor.weight, average)
@@ -235,6 +238,16 @@ def part_of(cursor: Cursor, scorer: int, measure: Measure) -> Part | None:
     return Part() if type(cursor) is Cursor else None
 
 
+def _parts_of(cursors: list[Cursor], scorer: int, measure: Measure) -> list[Part] | None:
+    parts: list[Part] = []
+    for cursor in cursors:
+        part = part_of(cursor, scorer, measure)
+        if part is None:
+            return None
+        parts.append(part)
+    return parts
+
+
 def _combined_part(cursor: AnyCursor | AllCursor, scorer: int, measure: Measure) -> CombinedPart | None:
     way = EACH
     if isinstance(cursor, AllCursor):
@@ -243,12 +256,9 @@ def _combined_part(cursor: AnyCursor | AllCursor, scorer: int, measure: Measure)
             return None
     elif cursor.first_only:
         way = FIRST
-    parts: list[Part] = []
-    for child in cursor.children:
-        part = part_of(child, scorer, measure)
-        if part is None:
-            return None
-        parts.append(part)
+    parts = _parts_of(cursor.children, scorer, measure)
+    if parts is None:
+        return None
     if isinstance(cursor, AllCursor) and cursor.slop >= 0:
         words = [part for part in parts if isinstance(part, WordPart)]
         # Only the cursor compares the positions of unions, and of words in any order.

@@ -175,7 +175,7 @@ class HeapCursor(AnyCursor):
             if found != child.current:
                 return target
             heapq.heapreplace(heap, (found, place))
-            budget.left -= 1
+            budget.left -= 2  # for the child and the heap
             if budget.left < 0:
                 return target
         self.current = heap[0][0]
@@ -224,7 +224,7 @@ class ManyCursor(NumbersCursor):
         #: By document number: which word it has, counted from 1.
         self._few_owners: dict[int, int] = {}
         #: The same if there are many; 0: none of them.
-        self._owners = array("I", bytes(4 * size))
+        self._owners = array("I", [0]) * size
         self._found = bytearray(size)
         self._left = len(words)
         #: The lists of the current word that are not marked yet.

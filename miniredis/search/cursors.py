@@ -11,7 +11,6 @@ from __future__ import annotations
 
 import math
 from bisect import bisect_left
-from itertools import compress
 from struct import Struct
 from typing import Final
 
@@ -24,8 +23,6 @@ from miniredis.search.query_tree import ALL_FIELDS
 PAST_END: Final = 1 << 60
 #: The documents that cursors pass over in one step of a query.
 WORK_AT_ONCE: Final = 2000
-#: The places of `marks` that are converted to document numbers at once.
-LISTED_AT_ONCE: Final = 4096
 
 # BM25 constants: b of the older scorer, and b of BM25STD.
 OLD_B: Final = 0.5
@@ -188,15 +185,17 @@ class NumbersCursor(Cursor):
 
     def __init__(self, numbers: list[int], weight: float, marks: bytearray | None = None, count: int = 0) -> None:
         super().__init__(weight)
-        #: With `marks`: the numbers of the next documents.
         self._numbers = numbers
         self._at: int = 0
         self.marks = marks
-        #: The documents below this number were listed.
-        self._listed: int = 0
         self._count = count or len(numbers)
 
     def seek(self, target: int) -> int:
+        if self.marks is not None:
+            if target > self.current:
+                found = self.marks.find(1, target)
+                self.current = PAST_END if found < 0 else found
+            return self.current
         at = self._at
         numbers = self._numbers
         if at < len(numbers) and numbers[at] < target:
@@ -204,25 +203,8 @@ class NumbersCursor(Cursor):
             if at < len(numbers) and numbers[at] < target:
                 at = bisect_left(numbers, target, at)
             self._at = at
-        if at < len(numbers):
-            self.current = numbers[at]
-        elif self.marks is None:
-            self.current = PAST_END
-        else:
-            self.current = self._list_from(target, self.marks)
+        self.current = numbers[at] if at < len(numbers) else PAST_END
         return self.current
-
-    def _list_from(self, target: int, marks: bytearray) -> int:
-        """List the next documents from `target` on; returns the first one."""
-        first = marks.find(1, max(target, self._listed))
-        self._at = 0
-        if first < 0:
-            self._listed = len(marks)
-            self._numbers = []
-            return PAST_END
-        self._listed = first + LISTED_AT_ONCE
-        self._numbers = list(compress(range(first, self._listed), marks[first : self._listed]))
-        return first
 
     def estimate(self) -> int:
         return self._count

@@ -16,10 +16,9 @@ from miniredis.search.vocabulary import Vocabulary, native_terms
 ROWS_AT_ONCE: Final = 400
 #: Terms read from the vocabulary at once.
 TERMS_AT_ONCE: Final = 256
-#: Terms and rows of one step in C.
-TERMS_IN_C: Final = 5000
+#: Rows of one step in C.
 ROWS_IN_C: Final = 50_000
-#: Compares terms in C, where it is faster to compare each; None if native/terms.c was not compiled.
+#: Compares terms in C; None if native/terms.c was not compiled.
 alike_in_c: Callable[[list[bytes], str, int, int, int, list[bytes]], int] | None = getattr(
     native_terms(), "alike", None
 )
@@ -46,7 +45,7 @@ class FuzzySearch:
     def step(self) -> bool:
         """Compare some terms; returns whether there is more to do."""
         if alike_in_c is not None:
-            terms = self._vocabulary.after(self._last, TERMS_IN_C)
+            terms = self._vocabulary.block_after(self._last)
             if not terms:
                 return False
             most = self._most - len(self.found)

@@ -14,6 +14,7 @@ from __future__ import annotations
 from typing import Final
 
 from miniredis.search.batches import UNSCORED, Batches, batches_of
+from miniredis.search.combined_cursors import AllCursor
 from miniredis.search.cursors import WORK_AT_ONCE, Cursor, EveryCursor, Measure
 from miniredis.search.document_searches import searches_of
 from miniredis.search.documents import Document
@@ -38,12 +39,14 @@ from miniredis.search.term_scans import scans_of
 from miniredis.search.vectors import VectorSearch
 
 #: Documents to filter in one step before a KNN search.
-NUMBERS_AT_ONCE: Final = 1500
+NUMBERS_AT_ONCE: Final = 1000
 #: Results of a KNN query to score in one step.
 SCORED_AT_ONCE: Final = 500
 #: Fewer possible matches than this are found one by one, and those that are fewer than one in so many documents.
 LEAST_FOR_BATCHES: Final = 500
-RAREST_FOR_BATCHES: Final = 32
+RAREST_FOR_BATCHES: Final = 128
+#: The same for intersections, whose cursors skip most postings of frequent words.
+RAREST_INTERSECTION: Final = 32
 #: Queries with more nodes than this take too long for a whole page of documents.
 MOST_NODES: Final = 100
 #: Pages that are searched in one step, divided by the number of nodes.
@@ -228,7 +231,8 @@ class Matches:
         if not self._has_batches:
             self._has_batches = True
             is_fit = self._nearest is None and self._next_number == 1 and self._last > 0 and self.nodes <= MOST_NODES
-            least = max(LEAST_FOR_BATCHES, self._last // RAREST_FOR_BATCHES)
+            rarest = RAREST_INTERSECTION if isinstance(self._cursor, AllCursor) else RAREST_FOR_BATCHES
+            least = max(LEAST_FOR_BATCHES, self._last // rarest)
             if is_fit and self._cursor.estimate() >= least:
                 self._batches = batches_of(self._cursor, scorer, self._measure, self._documents)
         return self._batches

@@ -63,6 +63,9 @@ class NumericIndex:
             if self._lowest[at] > high:
                 break
             block = self._blocks[at]
+            if low < self._lowest[at] and at + 1 < len(self._lowest) and self._lowest[at + 1] < high:
+                found.append(block.numbers)
+                continue
             values = block.values
             if not values or values[-1] < low:
                 continue

@@ -10,8 +10,8 @@ so most of these strings are equal, and equal ones share one object.
 
 from __future__ import annotations
 
+import sys
 from array import array
-from bisect import bisect_left
 from typing import Final
 
 from mypy_extensions import i64
@@ -21,12 +21,14 @@ from miniredis.search.query_tree import ALL_FIELDS
 
 #: The number of postings in a full block.
 BLOCK: Final = 1024
+_IS_BIG_ENDIAN: Final = sys.byteorder == "big"
+_NO_NUMBERS: Final = array("I")
 
 
 class Block:
     """Postings that no longer change."""
 
-    def __init__(self, numbers: list[int], details: list[bytes]) -> None:
+    def __init__(self, numbers: Numbers, details: list[bytes]) -> None:
         self.numbers = array("I", numbers)
         self.details = details
         self.last: int = numbers[-1]
@@ -37,7 +39,7 @@ class Postings:
 
     def __init__(self) -> None:
         self.blocks: list[Block] = []
-        self.numbers: list[int] = []
+        self.numbers = array("I")
         self.details: list[bytes] = []
         self.count: int = 0
 
@@ -46,9 +48,9 @@ class Postings:
         self.numbers.append(number)
         self.details.append(detail)
         self.count += 1
-        if len(self.numbers) >= BLOCK:
+        if len(self.details) >= BLOCK:
             self.blocks.append(Block(self.numbers, self.details))
-            self.numbers = []
+            self.numbers = array("I")
             self.details = []
 
     def lists(self, mask: int) -> list[PostingList]:
@@ -104,10 +106,10 @@ class PostingCleaning:
             elif numbers:
                 self._kept.append(Block(numbers, details))
             return True
-        numbers, details = _living(postings.numbers, postings.details, alive)
+        numbers, details = _living(postings.numbers.tolist(), postings.details, alive)
         if len(numbers) < len(postings.numbers):
             postings.count -= len(postings.numbers) - len(numbers)
-            postings.numbers = numbers
+            postings.numbers = array("I", numbers)
             postings.details = details
         postings.blocks = self._kept
         return False
@@ -121,6 +123,18 @@ def _living(numbers: list[int], details: list[bytes], alive: bytearray) -> tuple
     return [numbers[at] for at in kept], [details[at] for at in kept]
 
 
+def _little_endian(numbers: array[int]) -> bytes:
+    if _IS_BIG_ENDIAN:
+        numbers = numbers[:]
+        numbers.byteswap()
+    return numbers.tobytes()
+
+
+def _document_at(numbers: bytes, place: i64) -> i64:
+    at: i64 = 4 * place
+    return numbers[at] | numbers[at + 1] << 8 | numbers[at + 2] << 16 | numbers[at + 3] << 24
+
+
 class PostingReader:
     """Iterates over postings by ascending document number."""
 
@@ -129,51 +143,62 @@ class PostingReader:
         self._next_block: int = 0
         self._tail_numbers = postings.numbers
         self._tail_details = postings.details
-        self._numbers: list[int] = []
+        #: The numbers of the open block.  Compiled code reads bytes directly, but makes objects of an array's items.
+        self._numbers = b""
         self._details: list[bytes] = []
         self._at: i64 = 0
-        self._open_next()
+        #: The number at `_at`, and the last one of the open block.
+        self._current: i64 = -1
+        self._last: i64 = -1
 
-    def _open_next(self) -> bool:
-        if self._next_block < len(self._blocks):
-            block = self._blocks[self._next_block]
-            self._numbers = block.numbers.tolist()
-            self._details = block.details
-        elif self._next_block == len(self._blocks):
-            self._numbers = self._tail_numbers
+    def _open_block(self, target: int) -> bool:
+        """Open the first block that reaches `target`; returns whether there is one."""
+        blocks = self._blocks
+        while self._next_block < len(blocks) and blocks[self._next_block].last < target:
+            self._next_block += 1
+        numbers = self._tail_numbers
+        if self._next_block < len(blocks):
+            numbers = blocks[self._next_block].numbers
+            self._details = blocks[self._next_block].details
+        elif numbers and numbers[-1] >= target:
             self._details = self._tail_details
         else:
+            self._current = self._last = -1
+            self._blocks = []
+            self._tail_numbers = _NO_NUMBERS
             return False
-        self._next_block += 1
-        self._at = 0
+        self._numbers = _little_endian(numbers)
+        self._last = numbers[-1]
+        self._at = -1
         return True
 
     def seek(self, target: int) -> int:
         """The first document number from `target` on; never moves back.  -1 at the end."""
-        while True:
-            at = self._at
-            numbers = self._numbers
-            size: i64 = len(numbers)
-            if at < size:
-                found = numbers[at]
-                if found >= target:
-                    return found
-                at += 1
-                if at < size:
-                    found = numbers[at]
-                    if found >= target:
-                        self._at = at
-                        return found
-                    if numbers[size - 1] >= target:
-                        at = bisect_left(numbers, target, at)
-                        self._at = at
-                        return numbers[at]
-            # Skip whole blocks without reading them.
-            while self._next_block < len(self._blocks) and self._blocks[self._next_block].last < target:
-                self._next_block += 1
-            if not self._open_next():
-                self._at = size
-                return -1
+        wanted: i64 = target
+        if wanted <= self._current:
+            return self._current
+        if wanted > self._last and not self._open_block(target):
+            return -1
+        # Most targets are near: double the step until it passes the target, then bisect.
+        numbers = self._numbers
+        low: i64 = self._at + 1
+        high: i64 = low
+        found = _document_at(numbers, high)
+        while found < wanted:
+            low = high + 1
+            high = min(2 * high - self._at, (len(numbers) >> 2) - 1)
+            found = _document_at(numbers, high)
+        while low < high:
+            middle: i64 = (low + high) >> 1
+            number = _document_at(numbers, middle)
+            if number < wanted:
+                low = middle + 1
+            else:
+                high = middle
+                found = number
+        self._at = high
+        self._current = found
+        return found
 
     def detail(self) -> bytes:
         """The details of the posting that `seek` found."""

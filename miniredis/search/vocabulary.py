@@ -74,6 +74,14 @@ class Vocabulary:
             at += 1
         return found[:most]
 
+    def block_after(self, term: bytes | None) -> list[bytes]:
+        """Like `after`, up to the end of a block.  A whole block is not copied, so do not keep or change the list."""
+        at = 0 if term is None else bisect_right(self._lasts, term)
+        if at == len(self._blocks):
+            return []
+        block = self._blocks[at]
+        return block if term is None or term < block[0] else block[bisect_right(block, term) :]
+
     def beginning(self, text: bytes, most: int) -> list[bytes]:
         """The first terms with a prefix."""
         found: list[bytes] = []

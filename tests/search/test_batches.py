@@ -15,17 +15,19 @@ from miniredis.search.expansion import expanded
 from miniredis.search.index import SearchIndex, Value
 from miniredis.search.matches import Matches
 from miniredis.search.options import BM25_STANDARD, TFIDF, TFIDF_DOCNORM, Options
+from miniredis.search.postings import make_detail
 from miniredis.search.query_parser import parse_query
 from miniredis.search.ranking import Ranking
 from miniredis.search.words import STOPWORDS, stemmer_for
 from native_build import build_native
+from timing import assert_at_most
 
 WORDS = [b"running", b"run", b"tree", b"trees", b"house", b"sea", b"stone"]
 CONDITIONS = [
     *["run", "trees", "sea", "@t:house", "@b:stone", "running|sea", "(run|house|trees)", "stone=>{$weight: 2.5}"],
     *["@tag:{red}", "@tag:{red|blue}", "@n:[10 700]", "@n:[3 4]", "-sea", "-(run house)", "~tree", "~@n:[0 500]", "*"],
     *['"run sea"', '"run house sea"', '"run run"', "(@t:running @b:sea)=>{$inorder: true}", "s*"],
-    *["(run sea)=>{$slop: 2}", "(run house)=>{$weight: 0.3}", "absent", "-absent"],
+    *["(run sea)=>{$slop: 2}", "(run house)=>{$weight: 0.3}", "absent", "-absent", "*e*", "@t:*e*"],
 ]
 
 
@@ -154,3 +156,17 @@ def test_arguments_of_a_wrong_type_or_size_are_refused(native: ModuleType) -> No
     with pytest.raises(ValueError, match="out of range"):
         native.select(marks, 1, None, 1.0, 0, 0, 9, bytes(8), lengths, None, 0.0, 5, 5, [])
     assert marks == bytearray([0, 1, 0, 0, 0, 0, 0, 0])
+
+
+def test_the_time_for_a_phrase_grows_linearly_with_the_occurrences_of_its_words(native: ModuleType) -> None:
+    def comparing(count: int):
+        notes = [[make_detail(count, 1, list(range(first, 4 * count, 4)))] for first in (1, 3)]
+
+        def compare() -> None:
+            marks = bytearray(b"\2")
+            native.keep_phrases(marks, 2, notes, 0)
+            assert marks == b"\0"
+
+        return compare
+
+    assert_at_most(30, comparing(20_000), comparing(2_000))
