@@ -1,5 +1,5 @@
-/* Bit operations on strings in C.  The same functions exist in Python, in miniredis/datatypes/bitmaps.py and
- * hyperloglog.py, which document them and are used if this file was not compiled.  The tests compare both.
+/* Bit operations on strings in C.  The same functions exist in Python, in miniredis/datatypes/bitmaps.py, murmur.py
+ * and hyperloglog.py, which document them and are used if this file was not compiled.  The tests compare both.
  */
 
 #define PY_SSIZE_T_CLEAN
@@ -162,6 +162,72 @@ combine(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
     return combined;
 }
 
+/* -- MurmurHash */
+
+/* The data and the seed of a hash function's arguments; NULL with an exception if they are invalid. */
+static const unsigned char *
+data_and_seed(PyObject *const *args, Py_ssize_t nargs, Py_ssize_t *size, uint64_t *seed)
+{
+    if (nargs != 2) {
+        PyErr_SetString(PyExc_TypeError, "a hash function takes data and a seed");
+        return NULL;
+    }
+    *seed = PyLong_AsUnsignedLongLong(args[1]);
+    return PyErr_Occurred() ? NULL : bytes_of(args[0], size);
+}
+
+static inline uint64_t
+little_endian(const unsigned char *data, Py_ssize_t count)
+{
+    uint64_t number = 0;
+    while (count-- > 0)
+        number = number << 8 | data[count];
+    return number;
+}
+
+/* hash64(data: bytes, seed: int) -> int */
+static PyObject *
+hash64(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
+{
+    const uint64_t multiplier = 0xC6A4A7935BD1E995ULL;
+    Py_ssize_t size;
+    uint64_t result;
+    const unsigned char *data = data_and_seed(args, nargs, &size, &result);
+    if (data == NULL)
+        return NULL;
+    result ^= (uint64_t)size * multiplier;
+    for (; size >= 8; size -= 8, data += 8) {
+        const uint64_t word = little_endian(data, 8) * multiplier;
+        result = (result ^ (word ^ word >> 47) * multiplier) * multiplier;
+    }
+    if (size > 0)
+        result = (result ^ little_endian(data, size)) * multiplier;
+    result = (result ^ result >> 47) * multiplier;
+    return PyLong_FromUnsignedLongLong(result ^ result >> 47);
+}
+
+/* hash32(data: bytes, seed: int) -> int */
+static PyObject *
+hash32(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
+{
+    const uint32_t multiplier = 0x5BD1E995;
+    Py_ssize_t size;
+    uint64_t seed;
+    uint32_t result;
+    const unsigned char *data = data_and_seed(args, nargs, &size, &seed);
+    if (data == NULL)
+        return NULL;
+    result = (uint32_t)seed ^ (uint32_t)size;
+    for (; size >= 4; size -= 4, data += 4) {
+        const uint32_t word = (uint32_t)little_endian(data, 4) * multiplier;
+        result = result * multiplier ^ (word ^ word >> 24) * multiplier;
+    }
+    if (size > 0)
+        result = (result ^ (uint32_t)little_endian(data, size)) * multiplier;
+    result = (result ^ result >> 13) * multiplier;
+    return PyLong_FromUnsignedLong(result ^ result >> 15);
+}
+
 /* -- registers of HyperLogLogs: 16,384 registers of 6 bits, or unpacked, one byte each */
 
 #define REGISTERS 16384
@@ -181,29 +247,31 @@ whole_of(PyObject *value, Py_ssize_t size)
     return data;
 }
 
-/* hash_element(element: bytes) -> int; MurmurHash64A reads eight bytes at a time, little-endian */
+/* count_registers(registers: bytes) -> list[int]; four tables, so that equal neighbours do not wait for one counter */
 static PyObject *
-hash_element(PyObject *module, PyObject *element)
+count_registers(PyObject *module, PyObject *registers)
 {
-    const uint64_t multiplier = 0xC6A4A7935BD1E995ULL;
-    Py_ssize_t size, at, place;
-    const unsigned char *data = bytes_of(element, &size);
-    uint64_t result, piece;
-    if (data == NULL)
+    const unsigned char *from = whole_of(registers, REGISTERS);
+    int counts[4][64] = {{0}};
+    PyObject *found;
+    int at;
+    if (from == NULL || (found = PyList_New(64)) == NULL)
         return NULL;
-    result = 0xADC83B19ULL ^ (uint64_t)size * multiplier;
-    for (at = 0; at < size; at += 8) {
-        const Py_ssize_t count = size - at < 8 ? size - at : 8;
-        for (piece = 0, place = 0; place < count; place++)
-            piece |= (uint64_t)data[at + place] << 8 * place;
-        if (count == 8) {
-            piece *= multiplier;
-            piece = (piece ^ piece >> 47) * multiplier;
-        }
-        result = (result ^ piece) * multiplier;
+    for (at = 0; at < REGISTERS; at += 4) {
+        counts[0][from[at] & 63]++;
+        counts[1][from[at + 1] & 63]++;
+        counts[2][from[at + 2] & 63]++;
+        counts[3][from[at + 3] & 63]++;
     }
-    result = (result ^ result >> 47) * multiplier;
-    return PyLong_FromUnsignedLongLong(result ^ result >> 47);
+    for (at = 0; at < 64; at++) {
+        PyObject *count = PyLong_FromLong(counts[0][at] + counts[1][at] + counts[2][at] + counts[3][at]);
+        if (count == NULL) {
+            Py_DECREF(found);
+            return NULL;
+        }
+        PyList_SET_ITEM(found, at, count);
+    }
+    return found;
 }
 
 /* unpack_registers(packed: bytes) -> bytes */
@@ -355,7 +423,9 @@ greatest_registers(PyObject *module, PyObject *all)
 
 static PyMethodDef methods[] = {
     {"raise_registers", (PyCFunction)(void (*)(void))raise_registers, METH_FASTCALL, NULL},
-    {"hash_element", hash_element, METH_O, NULL},
+    {"hash64", (PyCFunction)(void (*)(void))hash64, METH_FASTCALL, NULL},
+    {"hash32", (PyCFunction)(void (*)(void))hash32, METH_FASTCALL, NULL},
+    {"count_registers", count_registers, METH_O, NULL},
     {"unpack_registers", unpack_registers, METH_O, NULL},
     {"pack_registers", pack_registers, METH_O, NULL},
     {"greatest_registers", greatest_registers, METH_O, NULL},

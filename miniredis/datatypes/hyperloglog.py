@@ -18,10 +18,9 @@ faster ones of native/bits.c were not built.
 
 import math
 from collections.abc import Callable
-from importlib import import_module
 from typing import Final
 
-from miniredis.datatypes.murmur import MASK_64, hash64
+from miniredis.datatypes.murmur import MASK_64, hash64, native_bits
 
 HEADER_SIZE: Final = 16
 REGISTERS: Final = 16384
@@ -49,7 +48,7 @@ class CorruptHyperLogLog(ValueError):
     """Raised if the runs of a sparse value do not add up to 16,384 registers."""
 
 
-def hash_in_python(element: bytes) -> int:
+def hash_element(element: bytes) -> int:
     """MurmurHash64A of the element, with the seed of Redis."""
     return hash64(element, _SEED)
 
@@ -294,15 +293,20 @@ def raise_in_python(value: bytearray, other: bytes | bytearray) -> None:
     )
 
 
-def _load() -> object:
-    try:
-        return import_module("miniredis.datatypes._bits")
-    except ImportError:
-        return None
+def count_in_python(unpacked: bytes) -> list[int]:
+    """For each of the 64 values, the number of registers that have it."""
+    counts = [0] * 64
+    left = REGISTERS
+    value = 0
+    while left:
+        counts[value] = unpacked.count(value)
+        left -= counts[value]
+        value += 1
+    return counts
 
 
-_native: Final = _load()
-hash_element: Final[Callable[[bytes], int]] = getattr(_native, "hash_element", hash_in_python)
+_native: Final = native_bits()
+_counted: Final[Callable[[bytes], list[int]]] = getattr(_native, "count_registers", count_in_python)
 _unpacked: Final[Callable[[bytes | bytearray], bytes]] = getattr(_native, "unpack_registers", unpack_in_python)
 _packed: Final[Callable[[bytes], bytes]] = getattr(_native, "pack_registers", pack_in_python)
 raise_registers: Final[Callable[[bytearray, bytes | bytearray], None]] = getattr(
@@ -333,13 +337,7 @@ def merge_into(blob: bytearray, all_registers: list[bytes], dense: bool, sparse_
 
 def estimate(unpacked: bytes) -> int:
     """Estimate the cardinality from the registers (one byte each)."""
-    counts = [0] * 64
-    left = REGISTERS
-    value = 0
-    while left:
-        counts[value] = unpacked.count(value)
-        left -= counts[value]
-        value += 1
+    counts = _counted(unpacked)
     z = REGISTERS * _tau((REGISTERS - counts[_HASH_BITS + 1]) / REGISTERS)
     for value in range(_HASH_BITS, 0, -1):
         z += counts[value]

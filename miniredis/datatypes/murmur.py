@@ -5,6 +5,8 @@ These values can move between servers, so every server must hash an item in the 
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from importlib import import_module
 from struct import unpack_from
 from typing import Final
 
@@ -14,7 +16,7 @@ MASK_32: Final = (1 << 32) - 1
 MASK_64: Final = (1 << 64) - 1
 
 
-def hash64(data: bytes, seed: int) -> int:
+def hash64_in_python(data: bytes, seed: int) -> int:
     """MurmurHash64A."""
     length = len(data)
     found = seed ^ length * MULTIPLIER_64 & MASK_64
@@ -30,7 +32,7 @@ def hash64(data: bytes, seed: int) -> int:
     return found ^ found >> 47
 
 
-def hash32(data: bytes, seed: int) -> int:
+def hash32_in_python(data: bytes, seed: int) -> int:
     """MurmurHash2."""
     length = len(data)
     found = (seed ^ length) & MASK_32
@@ -44,3 +46,15 @@ def hash32(data: bytes, seed: int) -> int:
         found = (found ^ int.from_bytes(data[whole:], "little")) * MULTIPLIER_32 & MASK_32
     found = (found ^ found >> 13) * MULTIPLIER_32 & MASK_32
     return found ^ found >> 15
+
+
+def native_bits() -> object:
+    """The functions of native/bits.c; None if it was not compiled."""
+    try:
+        return import_module("miniredis.datatypes._bits")
+    except ImportError:
+        return None
+
+
+hash64: Final[Callable[[bytes, int], int]] = getattr(native_bits(), "hash64", hash64_in_python)
+hash32: Final[Callable[[bytes, int], int]] = getattr(native_bits(), "hash32", hash32_in_python)

@@ -13,12 +13,13 @@ from budget import examples
 from miniredis.datatypes.bitmaps import combine_in_python, count_ones_in_python
 from miniredis.datatypes.hyperloglog import (
     REGISTERS,
+    count_in_python,
     greatest_in_python,
-    hash_in_python,
     pack_in_python,
     raise_in_python,
     unpack_in_python,
 )
+from miniredis.datatypes.murmur import MASK_64, hash32_in_python, hash64_in_python
 from native_build import build_native
 
 strings = st.binary(max_size=700) | st.binary(max_size=700).map(bytearray) | st.just(b"\xff" * 600)
@@ -45,9 +46,10 @@ def test_combine_is_equal_in_c_and_python(native: ModuleType, values: list[bytes
 
 
 @settings(max_examples=examples(200))
-@given(st.binary(max_size=40))
-def test_hash_element_is_equal_in_c_and_python(native: ModuleType, element: bytes) -> None:
-    assert native.hash_element(element) == hash_in_python(element)
+@given(st.binary(max_size=40), st.integers(0, MASK_64))
+def test_hashes_are_equal_in_c_and_python(native: ModuleType, element: bytes, seed: int) -> None:
+    assert native.hash64(element, seed) == hash64_in_python(element, seed)
+    assert native.hash32(element, seed) == hash32_in_python(element, seed)
 
 
 @settings(max_examples=examples(30))
@@ -58,6 +60,7 @@ def test_register_functions_are_equal_in_c_and_python(native: ModuleType, seeds:
     assert packed == pack_in_python(each[0])
     assert native.unpack_registers(packed) == unpack_in_python(packed) == each[0]
     assert native.greatest_registers(each) == greatest_in_python(each)
+    assert native.count_registers(each[0]) == count_in_python(each[0])
     header = bytes(16)
     here, there = bytearray(header + packed), bytearray(header + packed)
     for registers in each[1:]:
@@ -67,7 +70,7 @@ def test_register_functions_are_equal_in_c_and_python(native: ModuleType, seeds:
 
 
 def test_register_functions_refuse_other_lengths_and_types(native: ModuleType) -> None:
-    for function in (native.pack_registers, native.unpack_registers):
+    for function in (native.pack_registers, native.unpack_registers, native.count_registers):
         with pytest.raises(ValueError):
             function(bytes(100))
     with pytest.raises(ValueError):
