@@ -225,16 +225,25 @@ class Block:
         if large is not None:
             return [0] if large == element else []
         raw = self.raw(compressor)
-        if needle not in raw:  # a fast search of the blob; a match may still be inside other entries
-            return []
-        entries: list[bytes] = []
-        unpack_entries(entries, raw, 0, self.count)
-        return [index for index in range(len(entries)) if entries[index] == element]
+        found: list[int] = []
+        index = offset = 0
+        hit = raw.find(needle)
+        while hit >= 0:
+            while offset < hit:
+                offset = skip_forward(raw, offset, 1)
+                index += 1
+            if offset == hit:  # otherwise the bytes are inside other entries
+                found.append(index)
+            hit = raw.find(needle, hit + len(needle) if offset == hit else offset)
+        return found
 
     def drop(self, indexes: list[int]) -> None:
         """Remove the entries at these ascending indexes, possibly all; the block must not be compressed."""
         if self.large is not None:
             self.count = 0
+            return
+        if len(indexes) == 1 and self.count > 1:
+            self.delete(indexes[0], 1)
             return
         entries: list[bytes] = []
         unpack_entries(entries, bytes(self.data), 0, self.count)

@@ -13,7 +13,7 @@ from mypy_extensions import mypyc_attr
 from miniredis.datatypes.collector import untrack
 from miniredis.datatypes.packed_entries import LISTPACK_HEADER, listpack_integer_size, listpack_size
 from miniredis.datatypes.stream_entries import DELETED, SAME_FIELDS, append_entry
-from miniredis.datatypes.stream_ids import SEQ_BITS, make_id
+from miniredis.datatypes.stream_ids import SEQ_BITS, SEQ_MAX, make_id
 
 
 def read_varint(raw: bytes, offset: int) -> tuple[int, int]:
@@ -80,6 +80,20 @@ class StreamBlock:
             return self.master_id + seq, offset, offset + length
         return make_id(self._master_ms + ms_delta, seq), offset, offset + length
 
+    def _offset_of(self, raw: bytes, entry_id: int) -> int:
+        """The offset of the first entry from an ID on.  Compares the stored parts, because computing IDs is slow."""
+        wanted_ms = (entry_id >> SEQ_BITS) - self._master_ms
+        wanted_seq = entry_id - self.master_id if wanted_ms == 0 else entry_id & SEQ_MAX
+        offset = self.skipped
+        while offset < len(raw):
+            ms_delta, at = read_varint(raw, offset + 1)
+            seq, at = read_varint(raw, at)
+            if ms_delta > wanted_ms or (ms_delta == wanted_ms and seq >= wanted_seq):
+                break
+            length, at = read_varint(raw, at)
+            offset = at + length
+        return offset
+
     def _items(self, raw: bytes, flags: int, offset: int, end: int) -> list[bytes]:
         items: list[bytes] = []
         if flags & SAME_FIELDS:
@@ -99,12 +113,12 @@ class StreamBlock:
     def read_into(self, out: list[StreamEntry], start: int, end: int, limit: int) -> None:
         """Append the entries with IDs from `start` to `end` that are not deleted to `out`, at most `limit` of them."""
         raw = bytes(self.data)
-        offset = self.skipped
+        offset = self._offset_of(raw, start)
         size = len(raw)
         while offset < size and limit > 0:
             flags = raw[offset]
             entry_id, body, offset = self._header(raw, offset)
-            if entry_id < start or flags & DELETED:
+            if flags & DELETED:
                 continue
             if entry_id > end:
                 return
