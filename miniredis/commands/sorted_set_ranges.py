@@ -22,7 +22,7 @@ from miniredis.commands.sorted_sets import (
 from miniredis.datatypes.sorted_sets import SortedSet
 from miniredis.keyspace.effects import NOTIFY_GENERIC, NOTIFY_ZSET
 from miniredis.resp.errors import error, syntax_error
-from miniredis.resp.numbers import round_double
+from miniredis.resp.numbers import parse_double, round_double
 from miniredis.resp.replies import EncodedItems
 
 group = CommandGroup("sorted_set")
@@ -39,6 +39,9 @@ STORE_KEYS: Final = "index:1>range:last0/step1/limit0[OW+update]; index:2>range:
 
 def _parse_score(text: bytes) -> float:
     """Parse a number as C does: leading blanks are skipped, a zero byte ends the text, and an empty text is 0."""
+    value = parse_double(text)
+    if value is not None:
+        return value
     text = text.partition(b"\0")[0]
     value = round_double(text.lstrip()) if text else 0.0
     if value is None:

@@ -40,7 +40,7 @@ LARGE_BULK: Final = 16 * 1024  # from this size, a value is sent as a chunk of i
 
 def one_line(text: bytes) -> bytes:
     """`text` with CR and LF replaced by blanks."""
-    if b"\r" in text or b"\n" in text:
+    if 13 in text or 10 in text:  # `in` is several times as fast for a number as for bytes
         return text.replace(b"\r", b" ").replace(b"\n", b" ")
     return text
 

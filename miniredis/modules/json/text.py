@@ -6,7 +6,8 @@ process them recursively.
 
 from __future__ import annotations
 
-from json import JSONDecoder, dumps
+import re
+from json import JSONDecoder, JSONEncoder
 from math import isfinite
 from typing import Final, TypeAlias
 
@@ -52,6 +53,9 @@ def _no_constant(text: str) -> float:
 
 
 DECODER: Final = JSONDecoder(parse_int=_integer, parse_float=_double, parse_constant=_no_constant)
+ENCODER: Final = JSONEncoder(ensure_ascii=False, check_circular=False, separators=COMPACT)
+#: The end of a double with an exponent, as Python writes it; words with a hyphen and UUIDs do not match.
+EXPONENT: Final = re.compile(r"e[-+]\d{2,3}(?:[,\]}]|$)")
 BLANKS: Final = " \t\n\r"
 #: If one of these follows a number, the decoder read only the valid beginning of an invalid number.
 NUMBER_CHARACTERS: Final = frozenset(".eE0123456789")
@@ -107,8 +111,8 @@ def too_deep() -> ReplyError:
 
 def serialize(document: Json) -> bytes:
     """The most compact JSON text."""
-    text = dumps(document, ensure_ascii=False, separators=COMPACT)
-    if "e-" in text or "e+" in text:
+    text = ENCODER.encode(document)
+    if EXPONENT.search(text):
         # The text may contain doubles with an exponent, which Python writes differently from RedisJSON.
         parts: list[str] = []
         _write(document, parts)
@@ -120,7 +124,7 @@ def _write(node: Json, parts: list[str]) -> None:
     if isinstance(node, dict):
         separator = "{"
         for name, child in node.items():
-            parts.append(separator + dumps(name, ensure_ascii=False) + ":")
+            parts.append(separator + ENCODER.encode(name) + ":")
             _write(child, parts)
             separator = ","
         parts.append("}" if node else "{}")
@@ -134,7 +138,7 @@ def _write(node: Json, parts: list[str]) -> None:
     elif isinstance(node, float):
         parts.append(written_double(node))
     else:
-        parts.append(dumps(node, ensure_ascii=False))
+        parts.append(ENCODER.encode(node))
 
 
 def written_double(number: float) -> str:

@@ -14,6 +14,8 @@ MOST_DIGITS: Final = 16
 
 def shown(value: float) -> bytes:
     """Format a double with the fewest digits that parse to the same number, with an exponent if that saves zeros."""
+    if 1 <= abs(value) < 1e15:
+        return repr(value).removesuffix(".0").encode()
     if isnan(value):
         return b"NaN"
     if isinf(value):
