@@ -14,6 +14,8 @@ WORKERS ?= 2
 # Every pip that is called from here, and those that build packages for it, installs these versions: `make pins`.
 export PIP_CONSTRAINT := $(CURDIR)/tests/constraints.txt
 export PIP_BUILD_CONSTRAINT := $(PIP_CONSTRAINT)
+# Container images often set this; each of the many processes that tests start would compile the source again.
+unexport PYTHONDONTWRITEBYTECODE
 
 RUN_VENV := .venv
 TEST_VENV := build/venv
@@ -23,10 +25,10 @@ CLIENT_METHODS := miniredis/client/methods.py
 SOURCES := setup.py setup.cfg pyproject.toml $(filter-out $(CLIENT_METHODS) miniredis/client/table.py,\
 $(shell find miniredis twisted native tools -name '*.py' -o -name '*.[ch]'))
 # Bytes in, bytes out, and the oracle: what runs on the compiled build too.
-COMPILED_TESTS := $(wildcard $(addprefix tests/,resp datatypes formats keyspace commands dispatch server_commands scripting oracle))
+COMPILED_TESTS := $(wildcard $(addprefix tests/,resp datatypes formats keyspace search commands dispatch server_commands scripting oracle))
 TYPED := miniredis twisted/plugins setup.py tools $(filter-out docs/conf.py,$(wildcard docs/*.py))
 # What runs the same lines again and again, or processes that are not traced: coverage would only make it slow.
-UNTRACED := tests/docs $(wildcard tests/*/test_simulation.py)
+UNTRACED := tests/docs tests/test_architecture.py tests/test_packaging.py $(wildcard tests/*/test_simulation.py)
 # $(call pip,PYTHON,WORDS): quiet; where it fails, the end of its log.
 pip = $(1) -m pip --disable-pip-version-check -qq --log build/pip.log $(2) \
 	|| { grep -v WARNING build/pip.log | tail -n 40; exit 1; }
@@ -44,7 +46,7 @@ $(RUN_VENV)/installed: $(SOURCES) tests/constraints.txt
 	@$(call pip,$(RUN_VENV)/bin/python,install .)
 	@touch $@
 
-## test: everything interpreted with coverage, a compiled smoke, lint and types; within 10 minutes
+## test: lint, types, everything interpreted with coverage, and the inner packages compiled
 test: lint types unit compiled
 	@echo "make test: all passed"
 
@@ -74,10 +76,9 @@ $(CLIENT_METHODS): $(TEST_VENV)/installed $(SOURCES)
 	@$(PY) tools/client_methods.py && $(PY) tools/module_commands.py
 	@touch $@
 
-build/compiled/installed: $(TEST_VENV)/installed $(SOURCES)
-	@echo "compiling with mypyc, lightly optimised: this is for correctness"
-	@rm -rf build/compiled build/lib* build/temp* && mkdir -p build/compiled
-	@MINIREDIS_COMPILE=1 MINIREDIS_OPT_LEVEL=1 $(call pip,$(PY),install --no-deps --no-build-isolation --target build/compiled .)
+build/compiled/installed: build/dist/installed
+	@rm -rf build/compiled
+	@$(call pip,$(PY),install --no-deps --target build/compiled build/dist/*.whl)
 	@touch $@
 
 $(TEST_VENV)/installed: setup.cfg tests/constraints.txt tests/requirements.py tests/reference_servers.py tests/debian_packages.sh
@@ -91,7 +92,7 @@ $(TEST_VENV)/installed: setup.cfg tests/constraints.txt tests/requirements.py te
 
 ## system: real clients and real processes; within 30 minutes
 system: build/dist/installed
-	@sh tests/debian_packages.sh chromium chromium-driver systemd libseccomp2 $$(command -v npm >/dev/null || echo nodejs npm)
+	@sh tests/debian_packages.sh chromium chromium-driver systemd libseccomp2 iproute2 $$(command -v npm >/dev/null || echo nodejs npm)
 ifeq ($(strip $(ARGS)),)
 	@$(PY) -P -m pytest --no-skips -q -n $(WORKERS) --dist loadfile -m "not alone" tests/system
 	@$(PY) -P -m pytest --no-skips -q -m alone tests/system
