@@ -136,6 +136,15 @@ def shown(reply: bytes) -> str:
     return text if text.endswith("\n") else text + "\n"
 
 
+def shared_view(lines: str) -> str:
+    """The parts of CLUSTER NODES on which all nodes agree: names, addresses, roles, primaries, epochs and slots."""
+    found: list[str] = []
+    for line in lines.splitlines():
+        node, address, flags, primary, _, _, epoch, _, *slots = line.split()
+        found.append(" ".join([node, address, flags.removeprefix("myself,"), primary, epoch, *slots]))
+    return "\n".join(sorted(found))
+
+
 def run_cli(*words: str, check: bool = True, stdin: str = "") -> str:
     done = subprocess.run(["redis-cli", *words], capture_output=True, text=True, input=stdin, timeout=300, check=False)
     assert not check or done.returncode == 0, (words, done.stdout[-3000:], done.stderr[-1000:])

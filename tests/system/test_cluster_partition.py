@@ -11,21 +11,22 @@ import pytest
 from oracle.servers import ServerProcess
 from oracle.wire import SocketConnection
 from system.networks import Networks
-from system.nodes import TIMEOUT_MS, NodeProcess, until
+from system.nodes import TIMEOUT_MS, NodeProcess, shared_view, until
 
 pytestmark = pytest.mark.alone
 
 #: What an isolated primary may take longer than a node timeout.
 GRACE_S = 0.6
+OURS = ""
 
 
 class HostedNode(NodeProcess):
     """A node in a network of its own."""
 
-    def __init__(self, networks: Networks, number: int) -> None:
+    def __init__(self, networks: Networks, number: int, reference: str) -> None:
         self.networks = networks
         self.number = number
-        super().__init__(host=networks.host(number), prefix=networks.prefix(number))
+        super().__init__(host=networks.host(number), prefix=networks.prefix(number), reference=reference)
 
     def connect(self) -> SocketConnection:
         return self.networks.connect(self.number, self.host, self.port)
@@ -45,12 +46,13 @@ class HostedNode(NodeProcess):
 
 
 @pytest.fixture
-def hosts() -> Iterator[list[HostedNode]]:
-    """Three primaries on hosts 1 to 3, their replicas on 4 to 6."""
+def hosts(request: pytest.FixtureRequest) -> Iterator[list[HostedNode]]:
+    """Three primaries on hosts 1 to 3, their replicas on 4 to 6.  The parameter names the server of each group."""
+    primaries, replicas = getattr(request, "param", (OURS, OURS))
     networks = Networks(6)
     nodes: list[HostedNode] = []
     try:
-        nodes += [HostedNode(networks, number) for number in range(1, 7)]
+        nodes += [HostedNode(networks, number, primaries if number <= 3 else replicas) for number in range(1, 7)]
         for node in nodes:
             node.wait_ready()
         command = ["redis-cli", "--cluster", "create", *[node.address for node in nodes], "--cluster-replicas", "1",
@@ -75,15 +77,18 @@ def tag_of(node: HostedNode) -> bytes:
     raise AssertionError("it has no slots")
 
 
+def replica_of(primary: HostedNode, nodes: list[HostedNode]) -> HostedNode:
+    (replica,) = (node for node in nodes if node.cli("ROLE").split()[:2] == ["slave", primary.host])
+    return replica
+
+
 def test_an_isolated_primary_stops_and_its_replica_goes_on(
     hosts: list[HostedNode], count: Callable[[str, int], None]
 ) -> None:
     networks = hosts[0].networks
     victim = hosts[0]
     tag = tag_of(victim)
-    replicas = [node for node in hosts if victim.id() in node.cli("CLUSTER", "NODES").split("myself")[1].split("\n")[0]]
-    assert len(replicas) == 1
-    inside, outside = victim.connect(), replicas[0].connect()
+    inside, outside = victim.connect(), replica_of(victim, hosts).connect()
     acknowledged: list[bytes] = []
     number = 0
 
@@ -118,3 +123,44 @@ def test_an_isolated_primary_stops_and_its_replica_goes_on(
         until(lambda node=node: node.state() == "ok", "not ok")  # type: ignore[misc]
     lost = [key for key in acknowledged if outside(b"EXISTS", key) != b":1\r\n"]
     assert lost == []
+
+
+@pytest.mark.parametrize(
+    ("hosts", "partitions"),
+    [((OURS, "redis8"), 1), (("valkey", OURS), 2)],
+    indirect=["hosts"],
+    ids=["redis8", "valkey"],
+)
+def test_partitions_of_a_mixed_cluster_lose_no_write_that_wait_has_confirmed(
+    hosts: list[HostedNode], partitions: int, count: Callable[[str, int], None]
+) -> None:
+    """A primary is isolated, and then the replica that has replaced it: so each kind of server replaces the other.
+
+    Redis 8.8 is not isolated: delayed messages can make it hang, as the test of a frozen primary describes.
+    """
+    pair = hosts[0], replica_of(hosts[0], hosts)
+    tag = tag_of(hosts[0])
+    confirmed: list[bytes] = []
+    for primary, replica in (pair, pair[::-1])[:partitions]:
+        client = primary.connect()
+        for _ in range(100):
+            confirmed.append(tag + b"%d" % len(confirmed))
+            assert client(b"SET", confirmed[-1], b"v") == b"+OK\r\n"
+            assert client(b"WAIT", b"1", b"5000") == b":1\r\n"
+        primary.networks.plug(primary.number, 1)
+        assert client(b"SET", tag, b"v") == b"+OK\r\n"
+        assert client(b"WAIT", b"1", b"100") == b":0\r\n"
+        client.close()
+        wait_replaced(primary, replica, hosts)
+        count("kills", 1)
+        assert replica.cli("EXISTS", *map(bytes.decode, confirmed)) == f"{len(confirmed)}\n"
+        assert primary.cli("DEBUG", "DIGEST") == replica.cli("DEBUG", "DIGEST")
+
+
+def wait_replaced(isolated: HostedNode, replica: HostedNode, nodes: list[HostedNode]) -> None:
+    """Wait for the failover, end the partition, and wait until all nodes agree."""
+    until(lambda: replica.cli("ROLE").startswith("master"), "the replica does not take over")
+    isolated.networks.plug(isolated.number, 0)
+    until(lambda: "link_status:up" in isolated.cli("INFO", "replication"), "the old primary does not follow")
+    until(lambda: all(node.state() == "ok" for node in nodes), "not ok")
+    until(lambda: len({shared_view(node.cli("CLUSTER", "NODES")) for node in nodes}) == 1, "the nodes do not agree")

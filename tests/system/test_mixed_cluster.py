@@ -10,7 +10,7 @@ from redis import Redis
 from redis.cluster import RedisCluster
 
 from oracle.wire import SocketConnection
-from system.nodes import NodeProcess, Nodes, run_cli, until
+from system.nodes import NodeProcess, Nodes, run_cli, shared_view, until
 
 OURS = ""
 
@@ -32,20 +32,11 @@ class MixedNodes(Nodes):
 
     def pictures(self) -> set[str]:
         """What the nodes believe, as far as all must believe the same."""
-        return {_picture(process.cli("CLUSTER", "NODES", check=False)) for process in self.alive()}
+        return {shared_view(process.cli("CLUSTER", "NODES", check=False)) for process in self.alive()}
 
     def wait_same(self) -> None:
         until(lambda: len(self.pictures()) == 1, "the nodes do not believe the same")
         self.wait_ok()
-
-
-def _picture(lines: str) -> str:
-    """Names, addresses, roles, primaries, epochs and slots."""
-    found: list[str] = []
-    for line in lines.splitlines():
-        node, address, flags, primary, _, _, epoch, _, *slots = line.split()
-        found.append(" ".join([node, address, flags.removeprefix("myself,"), primary, epoch, *slots]))
-    return "\n".join(sorted(found))
 
 
 @pytest.fixture(scope="module", params=["redis8", "valkey"])
