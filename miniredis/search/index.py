@@ -190,10 +190,10 @@ class SearchIndex:
             value = values[field.number]
             if isinstance(value, list):
                 value = value[0] if value else None
-            if value is None or isinstance(value, float):
-                found.append(value)
-            elif field.kind == NUMERIC:
-                found.append(float(value))
+            if value is None:
+                found.append(None)
+            elif isinstance(value, float) or field.kind == NUMERIC:
+                found.append(shared_number(float(value)))
             else:
                 found.append(shared(value if field.keeps_case else folded(value)))
         return tuple(found)
@@ -377,6 +377,18 @@ def shared(text: bytes) -> bytes:
         _shared.clear()
     _shared[text] = text
     return text
+
+
+_shared_numbers: Final[dict[SortValue, SortValue]] = {}
+_MOST_SHARED_NUMBERS: Final = 10_000
+
+
+def shared_number(number: SortValue) -> SortValue:
+    """Like `shared`, for numbers.  The type is not `float`, of which compiled code would make a new object."""
+    if len(_shared_numbers) >= _MOST_SHARED_NUMBERS:
+        _shared_numbers.clear()
+    # 0 and -0 are equal keys, but are shown differently.
+    return _shared_numbers.setdefault(number, number) if number else number
 
 
 _singles: Final[dict[int, bytes]] = {}

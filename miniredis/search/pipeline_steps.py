@@ -329,11 +329,9 @@ def _has_list(values: list[object]) -> bool:
 
 
 def _sort_values(documents: list[Document], number: int) -> list[object]:
-    found: list[object] = []
-    for document in documents:
-        values = document.sort_values
-        found.append(values[number] if number < len(values) else None)
-    return found
+    # In two short loops the waits for memory overlap.
+    all_values = [document.sort_values for document in documents]
+    return [values[number] if number < len(values) else None for values in all_values]
 
 
 def _spread(rows: list[Row], keys: list[list[object]], values: list[object]) -> tuple[list[Row], list[list[object]]]:

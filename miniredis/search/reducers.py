@@ -88,7 +88,7 @@ class Count(Reducer):
     def take(self, groups: list[int], values: list[object]) -> None:
         counts = self.counts
         for group in groups:
-            counts[group] += 1
+            counts[group] = counts[group] + 1  # mypyc compiles += on an item to a slower, generic call
 
     def result(self, group: int) -> object:
         return float(self.counts[group])
@@ -118,10 +118,10 @@ class Sum(Reducer):
         counts = self._counts
         for index in range(len(groups)):
             group = groups[index]
-            counts[group] += 1
+            counts[group] = counts[group] + 1
             value = values[index]
             if isinstance(value, float):
-                totals[group] += value
+                totals[group] = totals[group] + value
             elif value is not None:
                 totals[group] += number_of(value) or 0.0
 
