@@ -25,6 +25,8 @@ WHOLE: Final = {b"INT8": "b", b"UINT8": "B"}
 #: some.
 FEW_ALLOWED: Final = 1000
 SMALL_SHARE: Final = 0.1
+#: With the default of 10 candidates, this graph misses more of the nearest vectors than that of RediSearch.
+LEAST_EF: Final = 16
 #: Also compare all if at least one in so many vectors is wanted.
 MANY_WANTED: Final = 8
 #: The number of elements compared in one step: about a millisecond, in pure Python more.
@@ -88,7 +90,7 @@ class VectorField:
 
     def search(self, query: bytes, count: int, ef: int, allowed: bytearray | None, allowed_count: int) -> VectorSearch:
         """Search for the `count` nearest documents; `allowed` has a bit for each document that passes the filter."""
-        ef = max(ef or self.options.ef_runtime, count)
+        ef = max(ef or self.options.ef_runtime, count, LEAST_EF)
         size = len(self.index)
         # Compare all vectors, without the graph, if few are allowed or many are wanted.
         scans = self.graph is None or ef * MANY_WANTED >= size
