@@ -29,11 +29,12 @@ COMPILED_TESTS := $(wildcard $(addprefix tests/,resp datatypes formats keyspace 
 TYPED := miniredis twisted/plugins setup.py tools $(filter-out docs/conf.py,$(wildcard docs/*.py))
 # What runs the same lines again and again, or processes that are not traced: coverage would only make it slow.
 UNTRACED := tests/docs tests/test_architecture.py tests/test_packaging.py $(wildcard tests/*/test_simulation.py)
+SIMULATIONS := tests/system/test_simulations.py
 # $(call pip,PYTHON,WORDS): quiet; where it fails, the end of its log.
 pip = $(1) -m pip --disable-pip-version-check -qq --log build/pip.log $(2) \
 	|| { grep -v WARNING build/pip.log | tail -n 40; exit 1; }
 
-.PHONY: run test lint types unit compiled system crash fuzz soak long bench docs dist news newest lowest pins clean
+.PHONY: run test lint types unit compiled system simulations processes crash fuzz soak long bench docs dist news newest lowest pins clean
 
 ## run: serve on 127.0.0.1:6379 from an environment in .venv
 run: $(RUN_VENV)/installed
@@ -94,11 +95,18 @@ $(TEST_VENV)/installed: setup.cfg tests/constraints.txt tests/requirements.py te
 system: build/dist/installed
 	@sh tests/debian_packages.sh chromium chromium-driver systemd libseccomp2 iproute2 $$(command -v npm >/dev/null || echo nodejs npm)
 ifeq ($(strip $(ARGS)),)
-	@$(PY) -P -m pytest --no-skips -q -n $(WORKERS) --dist loadfile -m "not alone" tests/system
+	@$(MAKE) --no-print-directory -j 2 simulations processes
 	@$(PY) -P -m pytest --no-skips -q -m alone tests/system
 else
 	@$(PY) -P -m pytest --no-skips -q tests/system $(ARGS)
 endif
+
+# These only compute: at a low priority they use the time in which the other tests wait for their processes.
+simulations:
+	@nice -n 19 $(PY) -P -m pytest --no-skips -q -p no:cacheprovider $(SIMULATIONS)
+
+processes:
+	@MAKEFLAGS= $(PY) -P -m pytest --no-skips -q -n $(WORKERS) --dist loadfile -m "not alone" --ignore=$(SIMULATIONS) tests/system
 
 # The wheel as a user gets it, in an environment of its own.
 build/dist/installed: $(TEST_VENV)/installed $(SOURCES)

@@ -28,7 +28,7 @@ print(int(sys.argv[4]) - int(sys.argv[3]), "seeds hold")
 """
 
 
-@pytest.mark.timeout(1500)
+@pytest.mark.timeout(3000)  # `make system` lets all other tests go first
 @pytest.mark.parametrize("what", SIMULATIONS)
 def test_no_seed_breaks_the_rules(what: str, count: Callable[[str, int], None]) -> None:
     module, function = SIMULATIONS[what]
