@@ -13,7 +13,7 @@ import sys
 from collections.abc import Iterator
 from pathlib import Path
 
-from servers import Server, grid
+from servers import Server, grid, running_pair
 
 REDIS = 'redis-server --port {port} --dir {dir} --save "" --appendonly no'
 ELEMENTS = 100_000
@@ -141,14 +141,8 @@ def main() -> int:
     parser.add_argument("--scale", type=float, default=1.0, help="10 for collections of a million elements")
     parser.add_argument("--rounds", type=int, default=5)
     options = parser.parse_args()
-    servers = Server("ours", options.server), Server("redis", options.peer)
-    try:
-        for server in servers:
-            server.wait_ready()
+    with running_pair(options.server, options.peer) as servers:
         print(table(*servers, options.scale, options.rounds))
-    finally:
-        for server in servers:
-            server.stop()
     return 0
 
 

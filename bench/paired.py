@@ -24,7 +24,7 @@ import time
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from servers import Server, grid
+from servers import Server, grid, running_pair
 
 from miniredis.benchmark.plot import bars
 
@@ -83,11 +83,9 @@ def measure_memory(command: str, keys: int) -> float:
 
 
 def measure(options: argparse.Namespace) -> tuple[list[Row], list[tuple[str, str, str]]]:
-    ours, peer = Server("ours", options.server), Server("redis", options.peer)
     facts: list[tuple[str, str, str]] = []
-    try:
-        starts = ours.wait_ready(), peer.wait_ready()
-        facts.append(("start to first PONG, s", f"{starts[0]:.2f}", f"{starts[1]:.2f}"))
+    with running_pair(options.server, options.peer) as (ours, peer):
+        facts.append(("start to first PONG, s", f"{ours.ready_s:.2f}", f"{peer.ready_s:.2f}"))
         facts.append(("form", ours.build(), ""))
         idle = ours.cpu_seconds(), peer.cpu_seconds()
         time.sleep(options.idle)
@@ -110,9 +108,6 @@ def measure(options: argparse.Namespace) -> tuple[list[Row], list[tuple[str, str
                     rps.append(speed)
                     cpu.append(seconds)
                 print(f"{row.test} -P {row.pipeline}: {row.ours_rps[-1] / row.peer_rps[-1]:.2f}x", file=sys.stderr)
-    finally:
-        ours.stop()
-        peer.stop()
     if options.keys:
         memory = [measure_memory(command, options.keys) for command in (options.server, options.peer)]
         facts.append((f"bytes a key, {options.keys:,} x 100 bytes", f"{memory[0]:.0f}", f"{memory[1]:.0f}"))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ctypes
 import os
 import shlex
 import shutil
@@ -10,6 +11,8 @@ import socket
 import subprocess
 import tempfile
 import time
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
 
@@ -33,6 +36,8 @@ class Server:
         self.port = free_port()
         self.folder = tempfile.mkdtemp(prefix=f"bench-{name}-")
         self.started = time.monotonic()
+        #: Seconds from the start to the first PONG.
+        self.ready_s = 0.0
         with open(os.path.join(self.folder, "output.log"), "wb") as log:
             self.process = subprocess.Popen(
                 [word.format(port=self.port, dir=self.folder) for word in shlex.split(command)],
@@ -43,13 +48,14 @@ class Server:
                 env=environment(),
             )
 
-    def wait_ready(self, seconds: float = 30.0) -> float:
-        """Wait for the server; returns the seconds from the start to the first PONG."""
+    def wait_ready(self, seconds: float = 30.0) -> None:
+        """Wait for the first PONG."""
         deadline = time.monotonic() + seconds
         while time.monotonic() < deadline and self.process.poll() is None:
             try:
                 if self.command("PING").startswith(b"+PONG"):
-                    return time.monotonic() - self.started
+                    self.ready_s = time.monotonic() - self.started
+                    return
             except OSError:
                 pass
             time.sleep(0.005)
@@ -72,8 +78,11 @@ class Server:
         return ""
 
     def cpu_seconds(self) -> float:
-        fields = Path(f"/proc/{self.process.pid}/stat").read_text().rsplit(")", 1)[1].split()
-        return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+        """CPU time of all threads, from the clock of the process: /proc counts in hundredths of a second."""
+        clock = ctypes.c_int()
+        if ctypes.CDLL(None).clock_getcpuclockid(self.process.pid, ctypes.byref(clock)):
+            raise SystemExit(f"{self.name} has ended")
+        return time.clock_gettime(clock.value)
 
     def resident_bytes(self) -> int:
         pages = int(Path(f"/proc/{self.process.pid}/statm").read_text().split()[1])
@@ -88,6 +97,18 @@ class Server:
                 os.killpg(self.process.pid, signal.SIGKILL)
                 self.process.wait()
         shutil.rmtree(self.folder, ignore_errors=True)
+
+
+@contextmanager
+def running_pair(ours: str, peer: str) -> Iterator[tuple[Server, Server]]:
+    """Start two servers one after the other, so that neither slows the start of the other."""
+    with ExitStack() as stack:
+        servers = []
+        for name, command in (("ours", ours), ("redis", peer)):
+            servers.append(Server(name, command))
+            stack.callback(servers[-1].stop)
+            servers[-1].wait_ready()
+        yield servers[0], servers[1]
 
 
 def grid(header: list[str], lines: list[list[str]]) -> str:

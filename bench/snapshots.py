@@ -19,9 +19,12 @@ from collections.abc import Callable, Iterator
 from functools import partial
 from pathlib import Path
 
+from servers import grid
+
 from persistence import REDIS, Client, new_folder, running
 
 Command = list[str]
+ELEMENTS = 300_000
 WORDS = [
     "value",
     "of",
@@ -141,9 +144,7 @@ def measure(command: str, commands: Callable[[], Iterator[Command]], rounds: int
                 time.sleep(0.05)
             memory = figure(client, "memory", "used_memory_rss")
             found["child's own memory, %"] = 100 * figure(client, "persistence", "rdb_last_cow_size") / memory
-            found["resident, MB"] = memory / 1e6
         found["start from RDB, s"] = statistics.median(start_seconds(command, folder) for _ in range(rounds))
-        found["resident after it, MB"] = resident(command, folder)
         with running(command, folder, "--appendonly", "no") as server:
             server.client("CONFIG", "SET", "appendonly", "yes")
             time.sleep(0.2)
@@ -169,25 +170,24 @@ def start_seconds(command: str, folder: Path, *words: str) -> float:
         return server.ready_s
 
 
-def resident(command: str, folder: Path) -> float:
-    with running(command, folder) as server:
-        return figure(server.client, "memory", "used_memory_rss") / 1e6
+def table(ours: str, peer: str, elements: int, rounds: int, types: list[str]) -> str:
+    """A line for each type; a cell has our figure, and the other server's in brackets."""
+    lines = []
+    for name in types:
+        mine, theirs = (measure(each, partial(TYPES[name], elements), rounds) for each in (ours, peer))
+        lines.append([name, *[f"{mine[figure]:.2f} ({theirs[figure]:.2f})" for figure in mine]])
+    return grid(["ours (redis)", *mine], lines)
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--server", required=True)
     parser.add_argument("--beside", default=REDIS, help="the command of the other server")
-    parser.add_argument("--keys", type=int, default=300_000, help="strings, or elements of all collections")
+    parser.add_argument("--keys", type=int, default=ELEMENTS, help="strings, or elements of all collections")
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--types", nargs="*", default=list(TYPES))
     words = parser.parse_args()
-    for name in words.types:
-        commands = partial(TYPES[name], words.keys)
-        both = [measure(each, commands, words.rounds) for each in (words.server, words.beside)]
-        for row, number in both[0].items():
-            other = both[1][row]
-            print(f"{name:18}{row:24}{number:9.3f}{other:9.3f}{number / max(other, 1e-9):8.2f}", flush=True)
+    print(table(words.server, words.beside, words.keys, words.rounds, words.types))
 
 
 if __name__ == "__main__":

@@ -25,6 +25,7 @@ from pathlib import Path
 
 import fairness
 import operations
+import snapshots
 from servers import Server, free_port, grid
 
 REDIS = 'redis-server --port {port} --dir {dir} --save "" --appendonly no --enable-debug-command yes --maxclients 20000'
@@ -49,6 +50,7 @@ class Load:
     pipeline: int = 1
     requests: int = 50_000
     size: int = 3
+    keys: int = 100_000
     tls_ports: dict[str, int] | None = None
 
     def run(self, server: Server) -> dict[str, float]:
@@ -57,7 +59,7 @@ class Load:
         command = ["redis-benchmark", "-p", str(port), "-c", str(self.clients), "-P", str(self.pipeline)]
         if self.tls_ports is not None:
             command += ["--tls", "--insecure"]
-        command += ["-n", str(self.requests), "-r", "100000", "-d", str(self.size), "--csv"]
+        command += ["-n", str(self.requests), "-r", str(self.keys), "-d", str(self.size), "--csv"]
         command += shlex.split(self.words)
         before = server.cpu_seconds()
         done = subprocess.run(command, capture_output=True, text=True, timeout=600, check=False)
@@ -175,7 +177,7 @@ class Survey:
 
     def throughput_and_idle(self) -> None:
         """Targets: 100 MB/s, at most 5% CPU with 1,000 connections, and 4 kB for an idle connection."""
-        big = self.pairs(Load("SET key:__rand_int__ __data__", clients=10, requests=2_000, size=100_000))
+        big = self.pairs(Load("-t set", clients=10, requests=5_000, size=100_000, keys=100))
         speeds = [f"{big[f'{side}_rps'] * 0.1:,.0f}" for side in ("ours", "redis")]
         lines = [["MB/s of 100 kB values", "100", *speeds]]
         cpu: list[str] = []
@@ -270,7 +272,9 @@ def main() -> int:
     parser.add_argument("--python", default=sys.executable, help="an interpreter that has the package, for fairness")
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--scale", type=float, default=1.0, help="0.1 for a tenth of the requests and elements")
-    parser.add_argument("--parts", default="connections,commands,tls,operations,targets,memory,peers,fairness")
+    parser.add_argument(
+        "--parts", default="connections,commands,tls,operations,snapshots,targets,memory,peers,fairness"
+    )
     parser.add_argument("--write", type=Path, help="folder with benchmark.rst")
     options = parser.parse_args()
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
@@ -302,15 +306,22 @@ def main() -> int:
                 ("SET, pipeline 100", Load("-t set", pipeline=100, requests=400_000)),
                 ("GET, pipeline 100", Load("-t get", pipeline=100, requests=400_000)),
             ]
-            sizes = ((3, 50_000), (1_000, 50_000), (1_000_000, 1_000))
-            loads += [(f"SET, {size:,} bytes", Load("-t set", requests=count, size=size)) for size, count in sizes]
-            loads += [(f"GET, {size:,} bytes", Load("-t set,get", requests=count, size=size)) for size, count in sizes]
+            # Few keys, so that each GET finds a value of the SETs before it.
+            loads += [
+                (f"{name}, {size:,} bytes", Load(f"-t {name}", requests=count, size=size, keys=50))
+                for size, count in ((3, 50_000), (1_000, 50_000), (1_000_000, 1_000))
+                for name in ("SET", "GET")
+            ]
             survey.speed_table("Other commands, pipelines, values", loads)
         if "tls" in parts:
             survey.tls()
         if "operations" in parts:
             table = operations.table(ours, redis, options.scale, options.rounds)
             survey.tables.append(("Single commands on 100,000 elements", table))
+        if "snapshots" in parts:
+            elements = max(int(snapshots.ELEMENTS * options.scale), 10_000)
+            table = snapshots.table(options.server, REDIS, elements, options.rounds, list(snapshots.TYPES))
+            survey.tables.append((f"Snapshots of {elements:,} strings or elements", table))
         if "targets" in parts:
             survey.targets()
             survey.throughput_and_idle()

@@ -9,13 +9,12 @@ from __future__ import annotations
 
 import argparse
 import random
-import socket
-import threading
 import time
 from array import array
 from collections.abc import Iterator
 
-from servers import Server, grid
+from clients import Client, Watch
+from servers import Server, grid, running_pair
 
 from miniredis.datatypes.vector_index import FlatIndex
 
@@ -36,48 +35,7 @@ def made_up_vectors(count: int, dimension: int) -> Iterator[bytes]:
         yield array("f", [x + a * y + b * z + rest for x, y, z, rest in parts]).tobytes()
 
 
-class Client:
-    def __init__(self, server: Server) -> None:
-        self._socket = socket.create_connection(("127.0.0.1", server.port), 600)
-        self._replies = self._socket.makefile("rb")
-
-    def pipeline(self, commands: list[list[bytes]]) -> list[object]:
-        self._socket.sendall(
-            b"".join(
-                b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%b\r\n" % (len(word), word) for word in words)
-                for words in commands
-            )
-        )
-        return [self._reply() for _ in commands]
-
-    def _reply(self) -> object:
-        line = self._replies.readline()
-        if line[:1] == b"$":
-            return self._replies.read(int(line[1:]) + 2)[:-2]
-        if line[:1] == b"*":
-            return [self._reply() for _ in range(int(line[1:]))]
-        if line[:1] == b"-":
-            raise SystemExit(line.decode())
-        return line[1:-2]
-
-
-class Watch(threading.Thread):
-    """Another client, which sends a PING every few milliseconds and records how long each reply takes."""
-
-    def __init__(self, server: Server) -> None:
-        super().__init__(daemon=True)
-        self._client = Client(server)
-        self.waits: list[float] = []
-        self.ended = threading.Event()
-
-    def run(self) -> None:
-        while not self.ended.wait(0.005):
-            before = time.perf_counter()
-            self._client.pipeline([[b"PING"]])
-            self.waits.append(time.perf_counter() - before)
-
-
-def measure(servers: list[Server], count: int, dimension: int, searches: int) -> list[list[str]]:
+def measure(servers: tuple[Server, Server], count: int, dimension: int, searches: int) -> list[list[str]]:
     vectors = list(made_up_vectors(count + searches, dimension))
     queries = vectors[count:]
     truth = FlatIndex(dimension, b"COSINE", b"f32")
@@ -140,15 +98,8 @@ def main() -> None:
     parser.add_argument("--dimension", type=int, default=384)
     parser.add_argument("--searches", type=int, default=1000)
     arguments = parser.parse_args()
-    servers = []
-    try:
-        for name, command in (("ours", arguments.server), ("redis8", arguments.peer)):
-            servers.append(Server(name, command))
-            servers[-1].wait_ready()
+    with running_pair(arguments.server, arguments.peer) as servers:
         rows = measure(servers, arguments.vectors, arguments.dimension, arguments.searches)
-    finally:
-        for server in servers:
-            server.stop()
     print(f"{arguments.vectors} vectors of {arguments.dimension} numbers\n")
     print(grid(["", "ours", "redis8", "ratio"], rows))
 
