@@ -221,6 +221,7 @@ def test_slots_move_while_redis_benchmark_runs(nodes: Nodes) -> None:
     assert "All 16384 slots covered" in nodes.check()
 
 
+@pytest.mark.timeout(300)
 def test_it_is_managed_while_redis_benchmark_runs(nodes: Nodes) -> None:
     first = nodes.processes[0]
     running = subprocess.Popen(
