@@ -7,6 +7,7 @@ return theirs in batches after the end of the input.
 from __future__ import annotations
 
 import heapq
+from bisect import bisect_right
 from collections.abc import Iterator
 from itertools import islice
 from typing import Any, Final
@@ -24,6 +25,8 @@ from miniredis.search.value_hashes import GroupOrder, ValueHash
 
 #: The number of rows in a sorted run.
 RUN: Final = 1024
+#: When runs are cut, every 64th row of a run is a sample.
+STRIDE: Final = 64
 #: The number of groups to return in one step.
 GROUPS_AT_ONCE: Final = 256
 #: The same if results can be long.
@@ -438,7 +441,18 @@ class Sort(Step):
                 self._last = self._runs[0][-1][0]
         else:
             self._runs.append(self._fresh)
+            if sum([len(run) for run in self._runs]) > 2 * self._wanted:
+                self._cut_runs()
         self._fresh = []
+
+    def _cut_runs(self) -> None:
+        """Drop rows that cannot be returned from the end of each run, without merging the runs."""
+        samples = sorted([run[at][0] for run in self._runs for at in range(STRIDE - 1, len(run), STRIDE)])
+        if self._wanted // STRIDE < len(samples):
+            self._last = samples[self._wanted // STRIDE]
+            for run in self._runs:
+                del run[bisect_right(run, self._last, key=_key_of) :]
+            self._runs = [run for run in self._runs if run]
 
     def rest(self, most: int) -> list[Row]:
         if self._sorted is None:
