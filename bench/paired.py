@@ -118,8 +118,8 @@ def measure(options: argparse.Namespace) -> tuple[list[Row], list[tuple[str, str
 METHOD = """\
 ``make bench`` writes this page.  It loads the compiled wheel of miniredis and redis-server in turn, round by round,
 with the same calls of redis-benchmark, and takes medians over the rounds.  A ratio is ours divided by redis-server's.
-Ratios hold for other machines as well; absolute values do not.  The same command can differ between two tables, since
-they come from runs of different length."""
+Ratios depend less on the machine than absolute values.  On a shared machine a single ratio can vary by a fifth, so the
+same command can differ between two tables."""
 
 
 def page(rows: list[Row], facts: list[tuple[str, str, str]], options: argparse.Namespace) -> str:
