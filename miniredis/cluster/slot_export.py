@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
+from twisted.internet.defer import Deferred, succeed
 from twisted.python.failure import Failure
 
 from miniredis.cluster.local_node import LocalNode
@@ -62,6 +63,10 @@ class Export(Migration):
         self.target: Target | None = None
         self._kind = b""  # the target's kind of server
         self._is_handing_over = False
+        #: Fires when a Redis has replied with the name of its import task.
+        self._task_named: Deferred[None] = succeed(None)
+        #: The export has failed, and a Redis has not yet confirmed the end of its import task.
+        self.is_cancelling = False
 
     # -- the steps
 
@@ -77,6 +82,9 @@ class Export(Migration):
 
     def _request_version(self, target: Target) -> None:
         """Ask for the target's version first: a Redis closes the connection after an unknown subcommand."""
+        if self.is_over:
+            target.close()
+            return
         self.target = target
         asked = target.ask([*authentication(self.engine.config), *QUESTIONS], ANSWER_S)
         asked.addCallbacks(self._choose_protocol, self._broken)
@@ -100,7 +108,7 @@ class Export(Migration):
         if self._kind == b"redis":
             # A Redis accepts slots only if it requests them itself.
             asked = self.target.ask([[b"CLUSTER", b"MIGRATION", b"IMPORT", *bounds]], ANSWER_S)
-            asked.addCallbacks(self._will_fetch, self._broken)
+            self._task_named = asked.addCallbacks(self._will_fetch, self._broken)
             return
         words = [b"ESTABLISH", b"SOURCE", self.source_id, b"NAME", self.name, b"SLOTSRANGE", *bounds]
         self._ask([[*SYNCSLOTS, *words]])
@@ -144,9 +152,9 @@ class Export(Migration):
         """A Redis has created an import task; it connects to us now (`Migrations.serve`)."""
         self.engine.begin_turn()
         [reply] = replies
-        if isinstance(reply, bytes) and not self.is_over:
+        if isinstance(reply, bytes):
             self.name = reply
-        elif not self.is_over:
+        else:
             self.fail(b"The target refused: " + (reply.message if isinstance(reply, ReplyError) else b"no task"))
 
     def choose_format(self) -> None:
@@ -232,8 +240,19 @@ class Export(Migration):
             self.sender.close()
         target = self.target
         if target is not None and self._kind == b"redis" and state != b"success":
-            # Cancel the import there, too: a Redis would retry it.
-            cancelled = target.ask([[b"CLUSTER", b"MIGRATION", b"CANCEL", b"ID", self.name]], ANSWER_S)
-            cancelled.addBoth(lambda _: target.close())
+            self._cancel_import(target)
         elif target is not None:
             target.close()
+
+    def _cancel_import(self, target: Target) -> None:
+        """Cancel the task of a Redis, which would retry it.  The reply with its name may still be on its way."""
+
+        def cancel(_: None) -> Deferred[Replies]:
+            return target.ask([[b"CLUSTER", b"MIGRATION", b"CANCEL", b"ID", self.name]], ANSWER_S)
+
+        def close(_: object) -> None:
+            self.is_cancelling = False
+            target.close()
+
+        self.is_cancelling = True
+        self._task_named.addCallback(cancel).addBoth(close)

@@ -74,6 +74,8 @@ class Migrations(Exports):
 
     def serve(self, session: Session, node: ClusterNode, name: bytes, slots: set[int]) -> None:
         """Handle a Redis's request for slots, which may be the result of our own request to it."""
+        if any(isinstance(each, Export) and each.is_cancelling and each.slots == slots for each in self.log):
+            raise error(b"The migration was cancelled")
         for export in self.exports():
             if export.slots == slots and export.node is node and export.sender is None:
                 export.name = name

@@ -303,3 +303,27 @@ def test_large_values_are_sent_one_at_a_time() -> None:
     assert [len(feed.take(False, 0)) for _ in range(5)] == [1] * 5
     feed.end()
     assert feed.is_empty()
+
+
+def cancelled_before_the_task_is_known() -> Pair:
+    pair = Pair(REDIS)
+    pair.push()
+    pair.links[pair.source].answer()  # the version; CLUSTER MIGRATION IMPORT is sent now
+    assert pair.source.call("CLUSTER", "CANCELSLOTMIGRATIONS") == OK
+    return pair
+
+
+def test_an_export_that_ends_before_redis_names_its_task_cancels_that_task() -> None:
+    pair = cancelled_before_the_task_is_known()
+    pair.run()
+    assert [shown[b"state"] for shown in status(pair.target)] == [b"canceled"]
+    assert pair.source.call("DBSIZE") == b":500\r\n"
+    pair.push()
+    pair.run()
+    pair.assert_moved()
+
+
+def test_redis_gets_no_slots_while_its_task_is_being_cancelled() -> None:
+    pair = cancelled_before_the_task_is_known()
+    assert pair.source.call("CLUSTER", "SYNCSLOTS", "CONF", "NODE-ID", pair.target.id) == OK
+    assert pair.source.call("CLUSTER", "SYNCSLOTS", "SYNC", "a" * 40, 0, 10) == b"-ERR The migration was cancelled\r\n"

@@ -101,6 +101,8 @@ def test_what_the_target_cannot_hold_stays(mixed: Mixed) -> None:
         ours.cli("ARSET", "{06S}key", "0", "a")
     ours.cli("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", "0", "10", "NODE", other.id())
     until(lambda: "failed" in ours.cli("CLUSTER", "GETSLOTMIGRATIONS").split("EXPORT")[1], "it does not end")
+    if mixed.theirs == "redis8":
+        until(lambda: "canceled" in other.cli("CLUSTER", "MIGRATION", "STATUS", "ALL"), "Redis would try again")
     assert ours.cli("SET", "{06S}key", "v").strip() == "OK"
     assert ours.cli("DEL", "{06S}key").strip() == "1"
 
@@ -114,7 +116,7 @@ def test_replicas_of_the_other_kind_get_what_comes_and_goes(mixed: Mixed) -> Non
             run_cli("--cluster", "add-node", replica.address, primary.address, "--cluster-slave",
                     "--cluster-master-id", primary.id())  # fmt: skip
             until(lambda replica=replica: "link_status:up" in replica.cli("INFO", "replication"), "no sync")  # type: ignore[misc]
-        ours.cli("HSET", "{06S}hash", "f", "v")
+        assert ours.cli("HSET", "{06S}hash", "f", "v").strip() == "1"
         for source, target in ((ours, other), (other, ours)):
             mixed.move(source, target, 0, 10, is_asked_for=target is ours or mixed.theirs == "redis8")
             target.cli("SET", "{06S}string", str(target.port))
