@@ -87,6 +87,7 @@ class WaitingClients:
             waiter.timeout.cancel()
         if waiter.next_retry is not None and waiter.next_retry.active():
             waiter.next_retry.cancel()
+        waiter.timeout = waiter.next_retry = None  # a timer that has fired still refers to the waiter
 
     def key_changed(self, db_index: int, key: bytes) -> None:
         """Mark a key as changed if a client waits for it."""

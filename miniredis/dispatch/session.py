@@ -129,6 +129,18 @@ class Session(Client):
         self.tracking = caller.tracking
         self.gates = caller.gates & BORROWED_GATES
 
+    def break_cycles(self) -> None:
+        """Let reference counting free a closed session with its buffers: old objects are hardly ever collected.
+
+        None of its commands may be running.  A command that finishes later has the old context, which stays valid.
+        """
+        port, context = self.port, self.context
+        self.port = Port()
+        self.port.peer, self.port.local = port.peer, port.local
+        self.context = Context(context.keyspace, Client(self.id), context.server)
+        self.on_closed = []
+        self.waiting = None
+
     def set_reply_mode(self, mode: int) -> None:
         self.reply_mode = mode
         if mode == REPLY_ON:

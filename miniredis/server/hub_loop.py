@@ -17,6 +17,7 @@ from mypy_extensions import i64, mypyc_attr
 
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.port import Port
+from miniredis.dispatch.session import Session
 
 EVENTS_A_TURN: Final = 256
 #: How long the hub waits for the next requests of clients, and for how long it may keep the reactor waiting that way.
@@ -53,6 +54,8 @@ class Hub:
         self.in_turn = False
         #: Connections that have output from other sessions, or requests left from their last turn.
         self.pending: deque[HubConnection] = deque()
+        #: Sessions whose connections were closed since the end of the last turn.
+        self.closed_sessions: list[Session] = []
         self.is_closed = False
         #: Whether a connection has more requests than one batch allows.
         self.has_long_pipeline = False
@@ -118,6 +121,8 @@ class Hub:
             if log is not None and log.is_behind():
                 log.settle()
             engine.note_turn(self.turn_began_ns)
+        while self.closed_sessions:
+            self.closed_sessions.pop().break_cycles()
         self.in_turn = False
         if (self.pending or self.left_events) and not self.is_closed:
             self.schedule()

@@ -283,3 +283,4 @@ class SessionConnection(HubConnection):
         session = self.session
         if session is not None:
             self.engine.disconnect(session)
+            self.hub.closed_sessions.append(session)

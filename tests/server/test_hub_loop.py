@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import gc
 import socket
+import weakref
 from collections.abc import Iterator
 
 import pytest
@@ -517,3 +519,35 @@ def test_a_long_reply_is_sent_completely(wire: Wire) -> None:
     elements = received.split(b"\r\n")
     assert elements[0] == b"*50000"
     assert elements[2::2] == [b"%d" % number for number in range(50_000)]
+
+
+@pytest.mark.interpreted
+@pytest.mark.parametrize(
+    "requests",
+    [b"PING", b"SUBSCRIBE news", b"BLPOP jobs 0", b"MULTI\r\nPING", b"*1\r\n$999", b"SETBIT k 80000000 1\r\nGET k"],
+)
+def test_a_closed_connection_is_freed_without_the_garbage_collector(wire: Wire, requests: bytes) -> None:
+    """The server hardly ever collects old objects, and a connection may hold much unsent output."""
+    client, connection = wire.connect()
+    client.send(requests + b"\r\n")
+    wire.turns()
+    references = [weakref.ref(connection), weakref.ref(connection.session)]
+    del connection
+    gc.collect(1)  # makes them old
+    client.close()
+    other, _ = wire.connect()
+    other.send(b"PING\r\n")
+    wire.turns()
+    assert [reference() for reference in references] == [None, None]
+
+
+@pytest.mark.interpreted
+def test_a_blocked_command_that_timed_out_is_freed_without_the_garbage_collector(wire: Wire) -> None:
+    client, _ = wire.connect()
+    client.send(b"BLPOP jobs 1\r\n")
+    wire.turns()
+    [reference] = map(weakref.ref, wire.engine.waiting.waiters.values())
+    gc.collect(1)  # makes it old
+    wire.memory.advance(1)
+    assert wire.read(client) == b"*-1\r\n"
+    assert reference() is None
