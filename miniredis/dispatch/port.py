@@ -62,6 +62,8 @@ class Platform:
         self.kept_links: Callable[[], int] = _nothing
         #: Returns unused memory of the allocator to the operating system.
         self.give_back_memory: Callable[[], object] = _nothing
+        #: Runs the garbage collector on new objects, unless the collector belongs to an application.
+        self.collect_new_objects: Callable[[], object] = _nothing
 
 
 def _nothing() -> int:

@@ -2,20 +2,33 @@
 
 from __future__ import annotations
 
-import heapq
 from collections.abc import Iterator
 from itertools import islice
+from operator import itemgetter
 from typing import Any, Final, TypeAlias
 
 from miniredis.search.columns import Columns, Row, value_at
 from miniredis.search.reducers import Reducer
 from miniredis.search.row_values import Record, distinct_mark
 from miniredis.search.sort_keys import sort_part
+from miniredis.search.sorted_runs import SortedRuns
+from miniredis.search.split_dict import SplitDict
 
 #: Rows that are sorted or converted in one step.
 ROWS_AT_ONCE: Final = 200
 #: Sort key, values of the sort columns, row (or its fields, from another shard).
 Entry: TypeAlias = "tuple[Any, list[object], Row | Record]"
+
+
+class _Collection:
+    """The state of a group while it is finished: its sorted rows, and the records so far."""
+
+    def __init__(self, wanted: int) -> None:
+        self.runs = SortedRuns(wanted, itemgetter(0))
+        self.ordered: Iterator[Entry] | None = None
+        self.known = SplitDict()
+        self.skipped: int = 0
+        self.records: list[object] = []
 
 
 class Collect(Reducer):
@@ -34,11 +47,10 @@ class Collect(Reducer):
         #: The rows of each group.
         self._found: list[list[Entry]] = []
         self._number: int = 0
-        #: For the group that is being finished: sorted runs of its rows, the rows in order, the records so far.
-        self._runs: list[list[Entry]] = []
-        self._ordered: Iterator[Entry] | None = None
-        self._records: list[object] = []
-        self._known: set[object] = set()
+        #: The group that is being finished.
+        self._collection: _Collection | None = None
+        #: Large finished collections, to be freed in steps with the rest of the query.
+        self._spent: list[_Collection] = []
         self._results: dict[int, list[object]] = {}
 
     def open(self) -> None:
@@ -73,41 +85,46 @@ class Collect(Reducer):
         if group in self._results:
             return False
         found = self._found[group]
-        if self._ordered is None:
+        collection = self._collection
+        if collection is None:
+            is_limited = self.count >= 0 and not self.is_distinct
+            collection = self._collection = _Collection(self.offset + self.count if is_limited else len(found))
+            if len(found) > ROWS_AT_ONCE:
+                self._spent.append(collection)
+        if collection.ordered is None:
             if self.keys and found:
-                # Sort in runs: sorting all rows at once could take long.
-                self._runs.append(sorted(found[-ROWS_AT_ONCE:], key=_parts_of))
-                del found[-ROWS_AT_ONCE:]
+                for _ in range(min(len(found), ROWS_AT_ONCE)):
+                    collection.runs.add(found.pop())
                 return True
-            self._ordered = (
-                heapq.merge(*[_drained(run) for run in self._runs], key=_parts_of) if self.keys else iter(found)
-            )
-        end = self.offset + self.count
-        rows = list(islice(self._ordered, ROWS_AT_ONCE))
-        for _, _, row in rows:
-            record = self._record(row)
-            if self.is_distinct:
-                mark = distinct_mark(record.flat)
-                if mark in self._known:
-                    continue
-                self._known.add(mark)
-            self._records.append(record)
-        if len(rows) == ROWS_AT_ONCE and (self.count < 0 or len(self._records) < end):
+            collection.ordered = collection.runs.drain() if self.keys else iter(found)
+        entries = list(islice(collection.ordered, ROWS_AT_ONCE))
+        for _, _, row in entries:
+            self._collect(collection, self._record(row))
+        if len(entries) == ROWS_AT_ONCE and len(collection.records) != self.count:
             return True
-        self._results[group] = self._records[self.offset :] if self.count < 0 else self._records[self.offset : end]
-        self._runs = []
-        self._ordered = None
-        self._records = []
-        self._known = set()
+        self._results[group] = collection.records
+        self._collection = None
         return False
+
+    def _collect(self, collection: _Collection, record: Record) -> None:
+        if self.is_distinct:
+            mark = distinct_mark(record.flat)
+            if collection.known.get(mark):
+                return
+            collection.known.put(mark, True)
+        if collection.skipped < self.offset:
+            collection.skipped += 1
+        elif len(collection.records) != self.count:
+            collection.records.append(record)
 
     def result(self, group: int) -> object:
         while self.finish(group):
             pass
         return self._results.pop(group)
 
-    def state(self, group: int) -> list[object]:
-        return [[values, self._record(row)] for _, values, row in self._found[group]]
+    def state_pieces(self, group: int) -> Iterator[list[object]]:
+        for _, values, row in self._found[group]:
+            yield [[values, self._record(row)]]
 
     def merge(self, group: int, state: list[object]) -> None:
         for entry in state:
@@ -115,14 +132,3 @@ class Collect(Reducer):
             values, record = entry
             self._number += 1
             self._found[group].append((self._parts(values), values, record))
-
-
-def _drained(run: list[Entry]) -> Iterator[Entry]:
-    """Iterate over a run and free its rows one by one: freeing all at the end takes long."""
-    run.reverse()
-    while run:
-        yield run.pop()
-
-
-def _parts_of(entry: Entry) -> Any:
-    return entry[0]

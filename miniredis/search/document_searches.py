@@ -19,6 +19,7 @@ from miniredis.search.query_attributes import UNITS, check_vector_options
 from miniredis.search.query_tree import Around, Keys, Near, Node, Shape
 from miniredis.search.schema import GEO, GEOSHAPE, VECTOR
 from miniredis.search.shapes import NoShape, Shapes
+from miniredis.search.split_dict import SplitDict
 from miniredis.search.vectors import VectorField
 
 #: More document numbers than this are stored as marks in a byte array, which need no sorting.
@@ -69,15 +70,16 @@ class RadiusSearch(DocumentSearch):
 
     def __init__(self, index: SearchIndex, node: Near, field: VectorField) -> None:
         super().__init__(index)
-        self.distances: dict[int, float] = {}
+        self.distances = SplitDict()
         self._search = field.search_within(node.vector, node.radius, node.epsilon)
 
     def step(self) -> bool:
         search = self._search
         more = search.step()
         for distance, number in search.found:
-            known = self.distances.get(number, distance)
-            self.distances[number] = min(known, distance)
+            known = self.distances.get(number)
+            if known is None or distance < known:
+                self.distances.put(number, distance)
         self.found.add([number for _, number in search.found])
         search.found = []
         return more

@@ -51,6 +51,7 @@ from miniredis.search.query_tree import (
     Word,
 )
 from miniredis.search.schema import GEO, GEOSHAPE, NUMERIC, TAG, VECTOR, Field
+from miniredis.search.split_dict import SplitDict
 from miniredis.search.term_scans import expansions, in_small_letters, tag_node, tag_text
 
 #: A union of more words than this collects its documents first (ManyCursor).
@@ -66,7 +67,7 @@ class Evaluation:
         self.index = index
         self.options = options
         #: Distances that vector ranges measured, by the name that results use, then by document number.
-        self.distances: dict[bytes, dict[int, float]] = {}
+        self.distances: dict[bytes, SplitDict] = {}
         #: Terms that `Scan` found beforehand, by the id() of their node.
         self.known: dict[int, list[bytes]] = {}
         #: Finished searches, by the id() of their node.

@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import Final
 
 from miniredis.search.documents import Document
+from miniredis.search.sorted_runs import MERGED_AT_ONCE, sort_in_steps
+from miniredis.search.split_dict import SplitDict
 
 RANK_CONSTANT: Final = 60.0
 WINDOW: Final = 20
@@ -45,20 +48,36 @@ class Fusion:
         self.text_share: float = TEXT_SHARE
         self.vector_share: float = VECTOR_SHARE
 
-    def fuse(self, texts: list[Found], vectors: list[Found]) -> list[Fused]:
-        """Merge two rankings, best first.  Documents with equal scores are ordered by number."""
-        found: dict[int, Fused] = {}
-        for rank, each in enumerate(texts[: self.window], 1):
-            fused = found.setdefault(each.document.number, Fused(each.document))
-            fused.text = each
-            fused.text_rank = rank
-            fused.score += self.text_share * each.score if self.is_linear else 1.0 / (self.constant + rank)
-        for rank, each in enumerate(vectors[: self.window], 1):
-            fused = found.setdefault(each.document.number, Fused(each.document))
-            fused.vector = each
-            fused.vector_rank = rank
-            fused.score += self.vector_share * each.score if self.is_linear else 1.0 / (self.constant + rank)
-        return sorted(found.values(), key=_order)
+    def fuse(self, texts: list[Found], vectors: list[Found], by_score: bool, result: list[Fused]) -> Iterator[bool]:
+        """Merge two rankings into `result`; yields True after each step.
+
+        The order is that of the document numbers, or with `by_score` only for equal scores.
+        """
+        known = SplitDict()
+        for half in (texts, vectors):
+            for rank in range(1, min(len(half), self.window) + 1):
+                found = half[rank - 1]
+                fused = known.get(found.document.number)
+                if fused is None:
+                    fused = Fused(found.document)
+                    known.put(found.document.number, fused)
+                    result.append(fused)
+                self._add(fused, found, rank, half is texts)
+                if rank % MERGED_AT_ONCE == 0:
+                    yield True
+        yield from sort_in_steps(result, _order if by_score else _number)
+
+    def _add(self, fused: Fused, found: Found, rank: int, is_text: bool) -> None:
+        if is_text:
+            fused.text, fused.text_rank = found, rank
+        else:
+            fused.vector, fused.vector_rank = found, rank
+        share = self.text_share if is_text else self.vector_share
+        fused.score += share * found.score if self.is_linear else 1.0 / (self.constant + rank)
+
+
+def _number(fused: Fused) -> int:
+    return fused.document.number
 
 
 def _order(fused: Fused) -> tuple[float, int]:

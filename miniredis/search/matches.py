@@ -11,6 +11,9 @@ tells whether there are more.  A document holds its key but no field values: tho
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from itertools import islice
+from operator import itemgetter
 from typing import Final
 
 from miniredis.search.batches import UNSCORED, Batches, batches_of
@@ -35,6 +38,8 @@ from miniredis.search.profile import CountedEvaluation, Part, describe
 from miniredis.search.query_tree import Near, Node, special_nodes
 from miniredis.search.schema import VECTOR
 from miniredis.search.score_texts import ScoreTexts
+from miniredis.search.sorted_runs import SortedRuns
+from miniredis.search.split_dict import SplitDict
 from miniredis.search.term_scans import scans_of
 from miniredis.search.vectors import VectorSearch
 
@@ -76,9 +81,11 @@ class Matches:
         self._nearest: list[tuple[float, int]] | None = None
         self._nearest_at: int = 0
         self._nearest_name: bytes = b""
-        self._scores: dict[int, float] = {}
-        #: The numbers of the documents that a KNN query found and that still need a score, in descending order.
-        self._unscored: list[int] | None = None
+        self._scores = SplitDict()
+        #: The results of a KNN query are sorted by document number, then scored.
+        self._by_number: SortedRuns | None = None
+        self._sorted_count: int = 0
+        self._unscored: Iterator[tuple[float, int]] | None = None
         self._scoring: Cursor = Cursor(0.0)
         #: Whether this is a KNN query.
         self.is_nearest = isinstance(tree, Near) and tree.count >= 0
@@ -366,7 +373,7 @@ class Matches:
         document = self._document
         assert document is not None
         if self._nearest is not None:
-            return self._scores.get(document.number, 0.0)
+            return self._scores.get(document.number) or 0.0
         return self._score_at(document, self._cursor, too_low)
 
     def _score_at(self, document: Document, cursor: Cursor, too_low: float = -1.0) -> float:
@@ -420,16 +427,21 @@ class Matches:
             return False
         if self._unscored is None:
             # Cursors only move forward, so score in the order of the numbers.
-            self._unscored = sorted([number for _, number in nearest], reverse=True)
+            if self._by_number is None:
+                self._by_number = SortedRuns(len(nearest), itemgetter(1))
+            for result in nearest[self._sorted_count : self._sorted_count + SCORED_AT_ONCE]:
+                self._by_number.add(result)
+                self._sorted_count += 1
+            if self._sorted_count < len(nearest):
+                return True
+            self._unscored = self._by_number.drain()
             self._scoring = self._evaluation.cursor(node.children[0])
-        for _ in range(SCORED_AT_ONCE):
-            if not self._unscored:
-                return False
-            number = self._unscored.pop()
+        some = list(islice(self._unscored, SCORED_AT_ONCE))
+        for _, number in some:
             document = self._documents.get(number)
             if document is not None and self._is_at(self._scoring, number):
-                self._scores[number] = self._score_at(document, self._scoring)
-        return True
+                self._scores.put(number, self._score_at(document, self._scoring))
+        return len(some) == SCORED_AT_ONCE
 
 
 def hamming_score(payload: bytes | None, wanted: bytes) -> float:

@@ -6,10 +6,9 @@ return theirs in batches after the end of the input.
 
 from __future__ import annotations
 
-import heapq
-from bisect import bisect_right
 from collections.abc import Iterator
-from itertools import islice
+from itertools import islice, zip_longest
+from operator import itemgetter
 from typing import Any, Final
 
 from mypy_extensions import mypyc_attr
@@ -21,12 +20,10 @@ from miniredis.search.expressions import Expression
 from miniredis.search.reducers import Reducer
 from miniredis.search.row_values import NULL, distinct_mark, is_true
 from miniredis.search.sort_keys import sort_part
+from miniredis.search.sorted_runs import SortedRuns, skip_some
+from miniredis.search.split_dict import SplitDict
 from miniredis.search.value_hashes import GroupOrder, ValueHash
 
-#: The number of rows in a sorted run.
-RUN: Final = 1024
-#: When runs are cut, every 64th row of a run is a sample.
-STRIDE: Final = 64
 #: The number of groups to return in one step.
 GROUPS_AT_ONCE: Final = 256
 #: The same if results can be long.
@@ -166,7 +163,7 @@ class Group(Step):
         self.keeps_rows = True
         self._places = places
         self._reducers = reducers
-        self._numbers: dict[object, int] = {}
+        self._numbers = SplitDict()
         self._keys: list[list[object]] = []
         self._order = GroupOrder()
         #: The next groups to return; the first ones of them are finished.
@@ -174,6 +171,7 @@ class Group(Step):
         self._finished: int = 0
         self._long_reducers = [reducer for reducer in reducers if reducer.is_long]
         self._gives_states = False
+        self._state_rows: Iterator[Row] = iter([])
         self._takes_states = False
 
     def part(self) -> Step:
@@ -185,15 +183,15 @@ class Group(Step):
         self._takes_states = True
 
     def _merge(self, rows: list[Row]) -> None:
-        """Merge rows from shards: group keys, then the state of each reducer."""
+        """Merge rows from shards: group keys, then for each reducer a piece of its state or None."""
         count = len(self._places)
         keys: list[list[object]] = [[row[place] for row in rows] for place in range(count)]
         groups = self._groups_of(len(rows), keys)
         for at, reducer in enumerate(self._reducers):
             for index, row in enumerate(rows):
                 state = row[count + at]
-                assert isinstance(state, list)
-                reducer.merge(groups[index], state)
+                if isinstance(state, list):
+                    reducer.merge(groups[index], state)
 
     def take(self, rows: list[Row]) -> list[Row]:
         if self._takes_states:
@@ -251,7 +249,7 @@ class Group(Step):
 
     def _groups_of(self, count: int, keys: list[list[object]]) -> list[int]:
         groups: list[int] = []
-        numbers = self._numbers
+        numbers: dict[object, int] = self._numbers.first
         if len(keys) == 1:
             for value in keys[0]:
                 found = numbers.get(value, -1)
@@ -265,16 +263,16 @@ class Group(Step):
         return groups
 
     def _open(self, given: object, values: list[object]) -> int:
-        """The group of a key that is not in `_numbers` in this spelling; adds the group if it is new."""
+        """The group of a key that is not among the first ones in this spelling; adds the group if it is new."""
         mark = given
         if not _are_plain(values):
             values = [NULL if value is None else value for value in values]
             marks = [distinct_mark(value) for value in values]
             mark = marks[0] if len(marks) == 1 else tuple(marks)
-        number = self._numbers.get(mark, -1)
-        if number < 0:
+        number: int | None = self._numbers.get(mark)
+        if number is None:
             number = len(self._keys)
-            self._numbers[mark] = number
+            self._numbers.put(mark, number)
             self._keys.append(values)
             key = ValueHash(0)
             for value in values:
@@ -283,7 +281,7 @@ class Group(Step):
             for reducer in self._reducers:
                 reducer.open()
         if mark is not given:
-            self._numbers[given] = number
+            self._numbers.put(given, number)
         return number
 
     def total(self) -> int:
@@ -303,6 +301,8 @@ class Group(Step):
         return False
 
     def rest(self, most: int) -> list[Row]:
+        if self._gives_states:
+            return self._rows_of_states(most)
         groups = self._next[:most]
         del self._next[: len(groups)]
         self._finished -= len(groups)
@@ -311,9 +311,24 @@ class Group(Step):
             row = self._keys[group]
             self._keys[group] = _RETURNED  # free the groups one by one: freeing all at the end takes long
             for reducer in self._reducers:
-                row.append(reducer.state(group) if self._gives_states else reducer.result(group))
+                row.append(reducer.result(group))
             rows.append(row)
         return rows
+
+    def _rows_of_states(self, most: int) -> list[Row]:
+        """The next rows for `_merge`: one or more for each group."""
+        rows = list(islice(self._state_rows, most))
+        while len(rows) < most and self._next:
+            group = self._next.pop(0)
+            self._state_rows = _state_rows(self._keys[group], [each.state_pieces(group) for each in self._reducers])
+            rows.extend(islice(self._state_rows, most - len(rows)))
+        return rows
+
+
+def _state_rows(keys: list[object], states: list[Iterator[list[object]]]) -> Iterator[Row]:
+    yield [*keys, *[next(pieces, None) for pieces in states]]
+    for further in zip_longest(*states):
+        yield [*keys, *further]
 
 
 def _are_plain(values: list[object]) -> bool:
@@ -374,8 +389,7 @@ class Sort(Step):
         self._offset = offset
         self._wanted = offset + count if count else 0
         self._number: int = 0
-        self._fresh: list[tuple[Any, Row]] = []
-        self._runs: list[list[tuple[Any, Row]]] = []
+        self._runs = SortedRuns(self._wanted, itemgetter(0))
         #: The sort key of the last row that may be returned: rows after it are dropped.
         self._last: Any = None
         self._sorted: Iterator[tuple[Any, Row]] | None = None
@@ -393,10 +407,8 @@ class Sort(Step):
                     continue
             parts: list[Any] = [sort_part(value_at(row, place), descends) for place, descends in self._keys]
             parts.append(-self._number if self._ties_descend else self._number)
-            if last is None or parts < last:
-                self._fresh.append((parts, row))
-        if len(self._fresh) >= RUN:
-            self._end_run()
+            if self._runs.add((parts, row)):
+                last = self._last = self._runs.last[0]
         return []
 
     def possible(self, documents: list[Document], sort_numbers: dict[int, int]) -> list[Document]:
@@ -431,38 +443,17 @@ class Sort(Step):
     def merge_parts(self) -> None:
         self._ties_descend = False  # the shards have already reversed equal rows
 
-    def _end_run(self) -> None:
-        self._fresh.sort(key=_key_of)
-        if self._wanted <= RUN:
-            merged = self._runs[0] + self._fresh if self._runs else self._fresh
-            merged.sort(key=_key_of)  # merges two sorted runs in one pass
-            self._runs = [merged[: self._wanted]]
-            if self._wanted and len(merged) >= self._wanted:
-                self._last = self._runs[0][-1][0]
-        else:
-            self._runs.append(self._fresh)
-            if sum([len(run) for run in self._runs]) > 2 * self._wanted:
-                self._cut_runs()
-        self._fresh = []
+    def _rows_in_order(self) -> Iterator[tuple[Any, Row]]:
+        if self._sorted is None:
+            self._sorted = self._runs.drain()
+        return self._sorted
 
-    def _cut_runs(self) -> None:
-        """Drop rows that cannot be returned from the end of each run, without merging the runs."""
-        samples = sorted([run[at][0] for run in self._runs for at in range(STRIDE - 1, len(run), STRIDE)])
-        if self._wanted // STRIDE < len(samples):
-            self._last = samples[self._wanted // STRIDE]
-            for run in self._runs:
-                del run[bisect_right(run, self._last, key=_key_of) :]
-            self._runs = [run for run in self._runs if run]
+    def prepare(self) -> bool:
+        self._offset = skip_some(self._rows_in_order(), self._offset)
+        return self._offset > 0
 
     def rest(self, most: int) -> list[Row]:
-        if self._sorted is None:
-            self._end_run()
-            self._sorted = islice(heapq.merge(*self._runs, key=_key_of), self._offset, self._wanted)
-        return [row for _, row in islice(self._sorted, most)]
-
-
-def _key_of(entry: tuple[Any, Row]) -> Any:
-    return entry[0]
+        return [row for _, row in islice(self._rows_in_order(), most)]
 
 
 class Nearest(Sort):

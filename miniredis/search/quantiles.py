@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 from array import array
 from bisect import bisect_left, bisect_right
+from collections.abc import Iterator
 from typing import Final
 
 from miniredis.search.reducers import Reducer, unpacked
@@ -14,6 +15,8 @@ from miniredis.search.row_values import number_of
 QUANTILE_SHARE: Final = 0.01
 #: The numbers that are sorted in one step.
 RUN: Final = 4096
+#: So many numbers need no step of their own.
+FEW: Final = 256
 
 
 def number_at(runs: list[list[float]], place: int) -> float:
@@ -46,7 +49,7 @@ class Quantile(Reducer):
         self._share = share
         self._numbers: list[list[float]] = []
         self.is_long = True
-        #: Sorted runs of the numbers of large groups, while `finish` sorts them.
+        #: Sorted runs of the numbers of large groups.
         self._runs: dict[int, list[list[float]]] = {}
 
     def open(self) -> None:
@@ -62,7 +65,7 @@ class Quantile(Reducer):
 
     def finish(self, group: int) -> bool:
         numbers = self._numbers[group]
-        if len(numbers) <= RUN:
+        if len(numbers) <= FEW:
             return False
         # Sort in runs: sorting all numbers at once could take long.
         self._runs.setdefault(group, []).append(sorted(numbers[-RUN:]))
@@ -70,7 +73,7 @@ class Quantile(Reducer):
         return True
 
     def result(self, group: int) -> object:
-        runs = [sorted(self._numbers[group]), *self._runs.pop(group, [])]
+        runs = [*self._runs.get(group, []), sorted(self._numbers[group])]
         count = sum([len(run) for run in runs])
         if not count:
             return 0.0
@@ -78,8 +81,10 @@ class Quantile(Reducer):
         rank += int(rank * QUANTILE_SHARE)
         return number_at(runs, min(max(rank, 1), count) - 1)
 
-    def state(self, group: int) -> list[object]:
-        return [array("d", self._numbers[group]).tobytes()]
+    def state_pieces(self, group: int) -> Iterator[list[object]]:
+        numbers = self._numbers[group]
+        for first in range(0, len(numbers), FEW):
+            yield [array("d", numbers[first : first + FEW]).tobytes()]
 
     def merge(self, group: int, state: list[object]) -> None:
         numbers = state[0]

@@ -2,22 +2,17 @@
 
 from __future__ import annotations
 
-import heapq
 import math
 from collections.abc import Iterator
-from itertools import islice
 from typing import Any, Final
 
 from miniredis.search.documents import Document, SortValue
 from miniredis.search.matches import Matches
 from miniredis.search.row_values import NULL
+from miniredis.search.sorted_runs import RUN, SortedRuns
 
 #: Hits kept beyond twice the wanted number, so that sorting is rare.
 SPARE: Final = 32
-#: For more wanted hits than this: sort in runs of this size, and merge the runs while they are read.
-RUN: Final = 2048
-#: When runs are cut, every 64th hit of a run is a sample.
-STRIDE: Final = 64
 
 
 class Hit:
@@ -31,6 +26,19 @@ class Hit:
         self.distances: list[tuple[bytes, float]] = []
         #: The explanation of the score, if it was requested.
         self.explanation: object = None
+
+
+class _Order:
+    """The sort keys of hits in runs.  Only scores descend while ties ascend."""
+
+    def __init__(self, descends: bool, ties_descend: bool, by_name: bool) -> None:
+        self._descends = descends
+        self._by_score = descends and not ties_descend
+        self._by_name = by_name
+
+    def place(self, hit: Hit) -> Any:
+        tie: bytes | int = hit.document.key if self._by_name else hit.document.number
+        return (-hit.score, tie) if self._by_score else place_of(hit.key, self._descends, tie)
 
 
 class Ranking:
@@ -52,10 +60,10 @@ class Ranking:
         self._hits: list[Hit] = []
         self._nulls: list[Hit] = []
         self._without: list[Hit] = []
-        #: If more than RUN hits are wanted, all hits are here: sorted runs, and new hits not yet in a run.
-        self._fresh: list[Hit] = []
-        self._runs: list[list[Hit]] = []
-        self._in_runs: int = 0
+        #: If more than RUN hits are wanted, all hits are here.
+        self._runs: SortedRuns | None = None
+        if wanted > RUN:
+            self._runs = SortedRuns(wanted, _Order(descends, ties_descend, by_name).place, descends and ties_descend)
         #: Scores up to this one cannot be in the top k; valid only while matches arrive by document number.
         self._too_low: float = float("-inf")
         #: The last sort value that can be in the top k; None: not known yet.
@@ -147,10 +155,13 @@ class Ranking:
         return False
 
     def add(self, hit: Hit) -> None:
-        if self._wanted > RUN:
-            self._fresh.append(hit)
-            if len(self._fresh) >= RUN:
-                self._end_run()
+        runs = self._runs
+        if runs is not None:
+            if runs.add(hit):
+                last: Hit = runs.last
+                self._last_key = None if last.key is NULL else last.key
+                if self._descends and not self._ties_descend:
+                    self._pass_over(last.score)
             return
         hits = self._without if hit.key is None else self._nulls if hit.key is NULL else self._hits
         hits.append(hit)
@@ -171,65 +182,10 @@ class Ranking:
         """Skip matches with this score or a lower one: enough others rank before them."""
         self._too_low = math.nextafter(score, -math.inf) if self._by_name else score
 
-    # -- runs
-
-    def _end_run(self) -> None:
-        self._fresh.sort(key=self._place, reverse=self._is_reversed())
-        self._runs.append(self._fresh)
-        self._in_runs += len(self._fresh)
-        self._fresh = []
-        if self._in_runs > 2 * self._wanted + RUN:
-            self._cut_runs()
-
-    def _cut_runs(self) -> None:
-        """Drop hits that cannot be in the top k from the end of each run, without sorting all of them."""
-        samples = [run[at] for run in self._runs for at in range(STRIDE - 1, len(run), STRIDE)]
-        behind = self._wanted // STRIDE + 1
-        if behind < len(samples):
-            samples.sort(key=self._place, reverse=self._is_reversed())
-            last = samples[behind - 1]
-            for run in self._runs:
-                del run[self._count_before(run, last) :]
-            self._last_key = None if last.key is NULL else last.key
-            if self._descends and not self._ties_descend:
-                self._pass_over(last.score)
-        self._in_runs = sum([len(run) for run in self._runs])
-
-    def _count_before(self, run: list[Hit], last: Hit) -> int:
-        """How many hits of a run rank before `last` or equal it."""
-        bound = self._place(last)
-        is_reversed = self._is_reversed()
-        low, high = 0, len(run)
-        while low < high:
-            middle = (low + high) // 2
-            place = self._place(run[middle])
-            if place < bound if is_reversed else place > bound:
-                high = middle
-            else:
-                low = middle + 1
-        return low
-
-    def _is_reversed(self) -> bool:
-        return self._descends and self._ties_descend
-
-    def _place(self, hit: Hit) -> Any:
-        """The sort key for runs, to be used with `_is_reversed`.  Only scores descend while ties ascend."""
-        tie: bytes | int = hit.document.key if self._by_name else hit.document.number
-        if self._descends and not self._ties_descend:
-            return (0, -hit.score, tie)
-        return place_of(hit.key, self._descends, tie)
-
-    # -- the end
-
-    def best(self) -> list[Hit]:
-        """The top k hits in order."""
-        return list(self.in_order())
-
     def in_order(self) -> Iterator[Hit]:
         """Iterate over the top k hits in order; a large k is merged while it is read."""
-        if self._wanted > RUN:
-            self._end_run()
-            return islice(heapq.merge(*self._runs, key=self._place, reverse=self._is_reversed()), self._wanted)
+        if self._runs is not None:
+            return self._runs.drain()
         for hits in (self._hits, self._nulls, self._without):
             if len(hits) > 1:
                 self._cut(hits)

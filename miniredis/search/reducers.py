@@ -7,15 +7,20 @@ row.
 from __future__ import annotations
 
 import math
+from collections.abc import Iterator
+from itertools import islice
 from random import Random
 from typing import Final
 
 from miniredis.search.columns import Row
 from miniredis.search.row_values import NULL, compare, distinct_mark, number_of
+from miniredis.search.split_dict import SplitDict
 from miniredis.search.value_hashes import DistinctValues, Sketch
 
 #: The highest sample size of RANDOM_SAMPLE.
 MOST_SAMPLES: Final = 1000
+#: Values in a piece of a state.  Each piece is a row, and hundreds of rows are handled in one step.
+VALUES_A_PIECE: Final = 8
 #: Comes before the registers in a result of HLL.
 _SKETCH_HEADER: Final = b"\x00\x00\x00\x00\x08"
 
@@ -59,9 +64,18 @@ class Reducer:
         """The state of a group, to be merged on another server."""
         raise AssertionError("each reducer has a state")
 
+    def state_pieces(self, group: int) -> Iterator[list[object]]:
+        """The state in pieces that can be merged one by one; reducers whose states grow implement only this."""
+        return iter([self.state(group)])
+
     def merge(self, group: int, state: list[object]) -> None:
         """Merge a state from another server into that of a group."""
         raise AssertionError("each reducer merges states")
+
+
+def _in_pieces(values: Iterator[object]) -> Iterator[list[object]]:
+    while piece := list(islice(values, VALUES_A_PIECE)):
+        yield piece
 
 
 def unpacked(groups: list[int], values: list[object]) -> tuple[list[int], list[object]]:
@@ -226,25 +240,26 @@ class CountDistinct(Reducer):
 
     def __init__(self) -> None:
         super().__init__()
-        self._known: list[set[object]] = []
+        self._known: list[SplitDict] = []
 
     def open(self) -> None:
-        self._known.append(set())
+        self._known.append(SplitDict())
 
     def take(self, groups: list[int], values: list[object]) -> None:
         for index in range(len(groups)):
             value = values[index]
             if value is not None and value is not NULL:
-                self._known[groups[index]].add(distinct_mark(value))
+                self._known[groups[index]].put(distinct_mark(value), True)
 
     def result(self, group: int) -> object:
-        return float(len(self._known[group]))
+        return float(self._known[group].size())
 
-    def state(self, group: int) -> list[object]:
-        return list(self._known[group])
+    def state_pieces(self, group: int) -> Iterator[list[object]]:
+        return _in_pieces(self._known[group].each_key())
 
     def merge(self, group: int, state: list[object]) -> None:
-        self._known[group].update([distinct_mark(value) for value in state])
+        for value in state:
+            self._known[group].put(distinct_mark(value), True)
 
 
 class CountRoughly(Reducer):
@@ -308,10 +323,8 @@ class ToList(Reducer):
     def result(self, group: int) -> object:
         return self._found[group].listed
 
-    def state(self, group: int) -> list[object]:
-        while self._found[group].step():
-            pass
-        return self._found[group].listed
+    def state_pieces(self, group: int) -> Iterator[list[object]]:
+        return _in_pieces(self._found[group].each_value())
 
     def merge(self, group: int, state: list[object]) -> None:
         for value in state:

@@ -2,25 +2,16 @@
 
 from __future__ import annotations
 
-from typing import Any
+from typing import Any, Final
 
 from miniredis.search.row_values import Null, Record
 
+_INVERTED: Final = bytes(range(255, -1, -1))
 
-class _Reversed:
-    """A text that sorts in reverse."""
 
-    def __init__(self, value: bytes) -> None:
-        self.value = value
-
-    def __lt__(self, other: object) -> bool:
-        return isinstance(other, _Reversed) and other.value < self.value
-
-    def __eq__(self, other: object) -> bool:
-        return isinstance(other, _Reversed) and other.value == self.value
-
-    def __hash__(self) -> int:
-        return hash(self.value)
+def _in_reverse(text: bytes) -> bytes:
+    """A text that sorts in reverse: its bytes are inverted, and its end comes after every byte."""
+    return text.translate(_INVERTED).replace(b"\xff", b"\xff\x00") + b"\xff\xff"
 
 
 def sort_part(value: object, descends: bool) -> tuple[int, Any]:
@@ -28,7 +19,7 @@ def sort_part(value: object, descends: bool) -> tuple[int, Any]:
     if isinstance(value, float):
         return (-1, -value) if descends else (1, value)
     if isinstance(value, bytes):
-        return (-2, _Reversed(value)) if descends else (2, value)
+        return (-2, _in_reverse(value)) if descends else (2, value)
     if value is None:
         return (9, 0)
     if isinstance(value, Null):

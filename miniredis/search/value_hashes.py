@@ -8,11 +8,13 @@ from __future__ import annotations
 
 import math
 import struct
+from collections.abc import Iterator
 from typing import Final
 
 from mypy_extensions import i64
 
 from miniredis.search.row_values import distinct_mark
+from miniredis.search.split_dict import SplitDict
 
 _double: Final = struct.Struct("<d")
 _LOW: Final = 0xFFFFFFFF
@@ -109,7 +111,7 @@ class GroupOrder:
         size = max(2 * len(self._groups), 4)
         if self._groups:
             self._moving = 0
-        self._groups = self._groups + [-1] * (size - len(self._groups))
+        self._groups.extend([-1] * (size - len(self._groups)))
         self._settled = bytearray(size)
         self._most = int(size * 0.77 + 0.5)
 
@@ -149,7 +151,7 @@ class DistinctValues:
     """Distinct values in the order of a chained hash table that is resized one chain at a time."""
 
     def __init__(self) -> None:
-        self._known: set[object] = set()
+        self._known = SplitDict()
         self._chains: list[list[tuple[int, object]]] = []
         self._next_chains: list[list[tuple[int, object]]] = []
         self._count: int = 0
@@ -174,9 +176,9 @@ class DistinctValues:
                 self._moving = 0
                 self._left = self._count
         mark = distinct_mark(value)
-        if mark in self._known:
+        if self._known.get(mark):
             return
-        self._known.add(mark)
+        self._known.put(mark, True)
         key = ValueHash(0)
         key.add(value)
         chains = self._chains if self._moving < 0 else self._next_chains
@@ -215,6 +217,13 @@ class DistinctValues:
                 self.listed.append(value)
         self._read += min(PLACES_AT_ONCE, len(chains) - at)
         return self._read < end
+
+    def each_value(self) -> Iterator[object]:
+        """Iterate over the values in table order."""
+        for chains in (self._chains, self._next_chains):
+            for chain in chains:
+                for entry in chain:
+                    yield entry[1]
 
 
 _NO_ENTRIES: Final[list[tuple[int, object]]] = []

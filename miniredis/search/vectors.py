@@ -10,6 +10,7 @@ from typing import Final
 
 from miniredis.datatypes.vector_index import IS_NATIVE, FlatIndex, Graph, GraphSearch, VectorIndex, Vectors
 from miniredis.search.schema import VectorOptions
+from miniredis.search.split_dict import SplitDict
 
 STORAGE: Final = {
     b"FLOAT32": b"f32",
@@ -37,6 +38,8 @@ MOST_AT_ONCE: Final = 2048
 MOST_NODES_AT_ONCE: Final = 500
 #: The vectors merged in one step if many are wanted.
 MERGED_AT_ONCE: Final = 1000
+#: The documents whose vectors are marked as allowed in one step.
+ALLOWED_AT_ONCE: Final = 1024
 
 
 class VectorField:
@@ -57,7 +60,7 @@ class VectorField:
             self.index: Vectors = self.graph
         else:
             self.index = FlatIndex(options.dimension, options.metric, storage)
-        self._has_several = has_several
+        self.has_several = has_several
         #: The document of each label, and the labels of each document.
         self._owners: dict[int, int] = {}
         self._labels: dict[int, list[int]] = {}
@@ -69,7 +72,7 @@ class VectorField:
 
     def add(self, number: int, vectors: list[bytes]) -> None:
         """Add the vectors of a new document."""
-        if not self._has_several:
+        if not self.has_several:
             self.index.add(number, self._stored(vectors[0]))
             return
         labels: list[int] = []
@@ -81,7 +84,7 @@ class VectorField:
         self._labels[number] = labels
 
     def remove(self, number: int) -> None:
-        if not self._has_several:
+        if not self.has_several:
             self.index.remove(number)
             return
         for label in self._labels.pop(number, []):
@@ -97,7 +100,6 @@ class VectorField:
         if allowed is not None:
             scans = scans or allowed_count < max(FEW_ALLOWED, size * SMALL_SHARE)
             scans = scans or allowed_count * allowed_count <= 10 * ef * size  # the graph itself would compare all
-            allowed = self._labels_of(allowed) if self._has_several else allowed
         return VectorSearch(self, self._stored(query), count, ef, float("inf"), 0.0, allowed, scans)
 
     def search_within(self, query: bytes, radius: float, epsilon: float) -> VectorSearch:
@@ -106,25 +108,32 @@ class VectorField:
         scans = self.graph is None or len(self.index) <= FEW_ALLOWED
         return VectorSearch(self, self._stored(query), 0, 0, radius, epsilon, None, scans)
 
-    def by_document(self, vectors: list[tuple[float, int]]) -> list[tuple[float, int]]:
-        """The nearest vector of each document; input and result are sorted by distance."""
-        if not self._has_several:
+    def by_document(self, vectors: list[tuple[float, int]], known: SplitDict) -> list[tuple[float, int]]:
+        """The nearest vector of each document that is not `known` yet; input and result are sorted by distance."""
+        if not self.has_several:
             return vectors
-        found: dict[int, float] = {}
+        found: list[tuple[float, int]] = []
         for distance, label in vectors:
             # The document may have been deleted between two steps.
             owner = self._owners.get(label)
-            if owner is not None:
-                found.setdefault(owner, distance)
-        return [(distance, number) for number, distance in found.items()]
+            if owner is not None and not known.get(owner):
+                known.put(owner, True)
+                found.append((distance, owner))
+        return found
 
-    def _labels_of(self, allowed: bytearray) -> bytearray:
-        """Convert a bit for each document to a bit for each vector."""
-        labels = bytearray((self._last_label >> 3) + 1)
-        for label, number in self._owners.items():
-            if allowed[number >> 3] >> (number & 7) & 1:
-                labels[label >> 3] |= 1 << (label & 7)
-        return labels
+    def no_labels(self) -> bytearray:
+        """A cleared bit for each vector, if documents can have several."""
+        return bytearray((self._last_label >> 3) + 1)
+
+    def mark_labels(self, documents: bytearray, first: int, end: int, labels: bytearray) -> None:
+        """Set the bits of the vectors of those documents whose bits are set in the bytes from `first` to `end`."""
+        for at in range(first, min(end, len(documents))):
+            bits = documents[at]
+            for bit in range(bits.bit_length()):
+                if bits >> bit & 1:
+                    for label in self._labels.get(8 * at + bit, []):
+                        if label >> 3 < len(labels):  # the vector may be newer than the search
+                            labels[label >> 3] |= 1 << (label & 7)
 
 
 class VectorSearch:
@@ -150,6 +159,12 @@ class VectorSearch:
         self._radius = radius
         self._epsilon = epsilon
         self._allowed = allowed
+        #: The bits of allowed documents while they are converted to bits of their vectors, and the next byte of them.
+        self._documents: bytearray | None = None
+        self._documents_at: int = 0
+        if allowed is not None and field.has_several:
+            self._documents = allowed
+            self._allowed = field.no_labels()
         self._scans = scans
         self._at: int = 0
         self._at_once = min(max(NUMBERS_AT_ONCE // field.options.dimension, 1), MOST_AT_ONCE)
@@ -160,28 +175,34 @@ class VectorSearch:
         )
         self._graph_search: GraphSearch | None = None
         self._vectors: list[tuple[float, int]] = []
-        #: If many are wanted: the nearest of each step, and all of them merged.
+        #: If many are wanted: the nearest of each step.
         self._runs: list[list[tuple[float, int]]] = []
+        #: The vectors found, nearest first, how many of them are read, and their documents.
         self._merged: Iterator[tuple[float, int]] | None = None
+        self._read: int = 0
+        self._known = SplitDict()
         #: (distance, document number), nearest first; unsorted for a search by radius.
         self.found: list[tuple[float, int]] = []
 
     def step(self) -> bool:
         """Do one step; returns whether there is more to do."""
         index = self._field.index
+        if self._documents is not None:
+            self._allow_some(self._documents)
+            return True
         if self._merged is not None:
-            return self._merge_some(self._merged)
+            return self._read_some(self._merged)
         if self._scans:
             end = self._at + self._at_once
             part = index.scan(self._query, self._wanted, self._radius, self._allowed, self._at, end)
             self._at = end
             if not self._wanted:
-                self.found += self._field.by_document(part)
+                self.found += self._field.by_document(part, SplitDict())
                 return end < index.end()
             if self._wanted > MOST_AT_ONCE:
                 self._runs.append(part)
                 if end >= index.end():
-                    self._merged = heapq.merge(*self._runs)
+                    self._merged = islice(heapq.merge(*self._runs), self._wanted)
                 return True
             self._vectors += part
             self._vectors.sort()  # merges two sorted runs in one pass
@@ -192,10 +213,16 @@ class VectorSearch:
             self._vectors = index.search(self._query, self._wanted, self._ef, self._allowed)
         elif self._search_some():
             return True
-        elif not self._wanted:
-            self.found = self._field.by_document(self._vectors)
-            return False
-        return self._end_round()
+        self._merged = iter(self._vectors)
+        return self._read_some(self._merged)
+
+    def _allow_some(self, documents: bytearray) -> None:
+        assert self._allowed is not None
+        first = self._documents_at
+        self._documents_at += ALLOWED_AT_ONCE // 8
+        self._field.mark_labels(documents, first, self._documents_at, self._allowed)
+        if self._documents_at >= len(documents):
+            self._documents = None
 
     def _search_some(self) -> bool:
         """Visit some nodes of the graph; returns whether there are more."""
@@ -211,22 +238,27 @@ class VectorSearch:
         self._graph_search = None
         return False
 
-    def _merge_some(self, merged: Iterator[tuple[float, int]]) -> bool:
-        """Merge some of the sorted runs' vectors; returns whether there is more to do."""
-        part = list(islice(merged, min(MERGED_AT_ONCE, self._wanted - len(self._vectors))))
-        self._vectors += part
-        if part:
-            return True
-        self._merged = None
-        self._runs = []
-        return self._end_round()
-
-    def _end_round(self) -> bool:
-        """Find the documents of the vectors; returns whether more vectors must be found."""
-        self.found = self._field.by_document(self._vectors)[: self._count]
-        if len(self.found) >= self._count or len(self._vectors) < self._wanted:
+    def _read_some(self, merged: Iterator[tuple[float, int]]) -> bool:
+        """Find the documents of some vectors; returns whether there is more to do."""
+        part = list(islice(merged, MERGED_AT_ONCE))
+        self._read += len(part)
+        self.found += self._field.by_document(part, self._known)
+        if self._count and len(self.found) >= self._count:
+            del self.found[self._count :]
             return False
-        self._wanted *= 2
-        self._at = 0
-        self._vectors = []
+        if len(part) == MERGED_AT_ONCE:
+            return True
+        if not self._wanted or self._read < self._wanted:
+            return False
+        self._search_again()
         return True
+
+    def _search_again(self) -> None:
+        """Search for twice as many vectors: those found belong to too few documents."""
+        self._wanted *= 2
+        self._at = self._read = 0
+        self._merged = None
+        self._known = SplitDict()
+        self._vectors = []
+        self._runs = []
+        self.found = []

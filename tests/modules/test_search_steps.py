@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import struct
 import sys
 from collections.abc import Callable, Iterator
@@ -40,6 +41,8 @@ SEARCHES = {
     "thousands of tags": "@id:{" + "|".join(f"t{number}" for number in range(2000)) + "}",
     "keys": "* INKEYS 4000 " + " ".join(f"d:{number}" for number in range(4000)),
     "sorting": "* SORTBY n DESC LIMIT 0 5000",
+    "a late page": "all LIMIT 3900 10",
+    "a late sorted page": "* SORTBY n LIMIT 3900 10",
     "sorting by documents": "* SORTBY m LIMIT 0 5000",
 }
 AGGREGATIONS = {
@@ -51,6 +54,7 @@ AGGREGATIONS = {
     "loaded values": "LOAD 2 @m @id GROUPBY 1 @id REDUCE SUM 1 @m",
     "everything": "LOAD * LIMIT 0 5000",
     "sorted rows": "SORTBY 2 @n DESC LIMIT 0 5000",
+    "a late page": "LOAD 1 @id SORTBY 2 @id DESC LIMIT 3900 10",
     "expressions": "APPLY sqrt(@n) AS x FILTER @x>3 SORTBY 2 @x DESC LIMIT 0 5000",
 }
 
@@ -119,8 +123,9 @@ def test_each_step_of_an_aggregation_is_short(client: MemoryClient, lines_of_ste
 
 
 @pytest.mark.interpreted
-def test_each_step_of_a_hybrid_search_is_short(client: MemoryClient, lines_of_steps: list[int]) -> None:
-    assert ask(client, "FT.HYBRID i SEARCH all VSIM @v $v").startswith(b"*")
+@pytest.mark.parametrize("options", ["", "RANGE 2 RADIUS 9", "KNN 2 K 4000 COMBINE RRF 2 WINDOW 4000"])
+def test_each_step_of_a_hybrid_search_is_short(client: MemoryClient, lines_of_steps: list[int], options: str) -> None:
+    assert ask(client, f"FT.HYBRID i SEARCH all VSIM @v $v {options}").startswith(b"*")
     assert max(lines_of_steps) <= MOST_LINES
 
 
@@ -151,3 +156,40 @@ def test_each_step_of_a_plan_or_profile_is_short(
     words = b"|".join([b"w%d" % number for number in range(count)])
     assert client.call(*command.encode().split(), words)[:1] in b"*$"
     assert max(lines_of_steps) <= MOST_LINES
+
+
+@pytest.mark.parametrize("count", [500, 501, 511, 512, 513])
+@pytest.mark.parametrize("command", ["FT.SEARCH i", "FT.PROFILE i SEARCH QUERY"])
+def test_replies_near_the_size_of_a_piece_are_whole(client: MemoryClient, command: str, count: int) -> None:
+    reply = ask(client, f"{command} @n:[0~600] NOCONTENT LIMIT 0 {count}")
+    assert reply.count(b"\r\nd:") == count
+
+
+@pytest.mark.interpreted
+@pytest.mark.parametrize(
+    "command",
+    [
+        "FT.SEARCH i all=>[KNN~1000~@v~$v] SORTBY n LIMIT 900 10",
+        "FT.AGGREGATE i * GROUPBY 1 @n REDUCE TOLIST 1 @k LIMIT 0 1",
+        "FT.AGGREGATE i * GROUPBY 1 @n REDUCE COUNT 0 LIMIT 0 1 WITHCURSOR",
+        "FT.HYBRID i SEARCH all VSIM @v $v KNN 2 K 1000 COMBINE RRF 2 WINDOW 1000",
+    ],
+)
+def test_a_long_query_is_freed_in_steps(client: MemoryClient, monkeypatch: pytest.MonkeyPatch, command: str) -> None:
+    """This fails if the query is part of a reference cycle, which only a full garbage collection would free."""
+    freed = []
+
+    class CountedLeftovers(slices.Leftovers):
+        def step(self) -> bool:
+            before = sys.getallocatedblocks()
+            more = super().step()
+            freed.append(before - sys.getallocatedblocks())
+            return more
+
+    monkeypatch.setattr(slices, "Leftovers", CountedLeftovers)
+    monkeypatch.setattr(slices, "SLICE_NS", -1)
+    gc.collect()
+    reply = ask(client, command)
+    client._server.advance(0)
+    assert (reply + client.received()).startswith(b"*")
+    assert max(freed) < 2500 < sum(freed)

@@ -85,7 +85,7 @@ def ranked(index: SearchIndex, query: bytes, scorer: int, wanted: int, by_name: 
     total = 0
     while not matches.is_over:
         total += ranking.take(matches, 300)
-    return total, [(hit.document.key, hit.score) for hit in ranking.best()], matches.has_batches()
+    return total, [(hit.document.key, hit.score) for hit in ranking.in_order()], matches.has_batches()
 
 
 @pytest.mark.parametrize("scorer", [BM25_STANDARD, TFIDF, TFIDF_DOCNORM])
@@ -123,7 +123,7 @@ def test_pages_are_sorted_as_single_documents_are(descends: bool, in_c: None) ->
                 total = 0
                 while not matches.is_over:
                     total += ranking.take_sorted(matches, 200, number)
-                found.append((total, [(hit.document.key, hit.key) for hit in ranking.best()]))
+                found.append((total, [(hit.document.key, hit.key) for hit in ranking.in_order()]))
             assert found[0] == found[1], (query, number, wanted)
 
 

@@ -5,7 +5,8 @@ from random import Random
 import pytest
 
 from miniredis.search.columns import Columns
-from miniredis.search.pipeline_steps import RUN, Sort
+from miniredis.search.pipeline_steps import Sort
+from miniredis.search.sorted_runs import RUN
 
 
 @pytest.mark.parametrize("descends", [False, True])
@@ -18,5 +19,7 @@ def test_rows_behind_a_large_limit_are_dropped_early(descends, is_shuffled):
     sort = Sort(Columns(None), [(0, descends)], 100, RUN)
     for first in range(0, len(rows), 128):
         sort.take(rows[first : first + 128])
-        assert sum(map(len, sort._runs)) < 4 * RUN
+        assert sort._runs.size() < 4 * RUN
+    while sort.prepare():
+        pass
     assert sort.rest(len(rows)) == sorted(rows, reverse=descends)[100 : 100 + RUN]

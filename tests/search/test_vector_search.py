@@ -100,3 +100,13 @@ def test_documents_may_be_deleted_while_a_graph_is_searched() -> None:
     assert number > 49
     assert len(search.found) == 3
     assert all(found < 45 or found >= number for _, found in search.found)
+
+
+def test_a_filter_of_documents_with_several_vectors_is_converted_in_steps() -> None:
+    field = field_of(b"FLAT", 3000, True)
+    allowed = bytearray(376)
+    for number in (7, 1024, 2999):
+        allowed[number >> 3] |= 1 << (number & 7)
+    search = field.search(struct.pack("f", 2100), 5, 0, allowed, 3)
+    assert steps_of(search, 10_000) > 3
+    assert [number for _, number in search.found] == [1024, 2999, 7]

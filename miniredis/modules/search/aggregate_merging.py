@@ -38,8 +38,7 @@ class RowsPart(CursorPart):
         pipeline = self._pipeline
         names = self._columns.names if self._columns.has_everything else None
         failure = None if pipeline.failure is None else pipeline.failure.message
-        cursor = 0 if pipeline.is_done() else self._cursors.keep(self._cursor)
-        return [names, self.rows, pipeline.total, failure, len(self.warnings) > 0, cursor]
+        return [names, self.rows, pipeline.total, failure, len(self.warnings) > 0, self._keep_or_free()]
 
 
 def aggregate_part(ctx: Context, argv: list[bytes]) -> object:

@@ -135,9 +135,14 @@ class CursorPart(Aggregation):
         self._cursor = cursor
 
     def reply(self) -> object:
-        reply = super().reply()
-        is_done = self._pipeline.is_done()
-        return [reply, 0 if is_done else self._cursors.keep(self._cursor)]
+        return [super().reply(), self._keep_or_free()]
+
+    def _keep_or_free(self) -> int:
+        """The number of the cursor; 0 if all its rows are read."""
+        if not self._pipeline.is_done():
+            return self._cursors.keep(self._cursor)
+        self._cursors.free(self._cursor)
+        return 0
 
 
 def open_plan(

@@ -12,7 +12,7 @@ from miniredis.modules.search.aggregate_request import WantedGroup, WantedLoad
 from miniredis.modules.search.aggregating import ALL, Aggregation
 from miniredis.modules.search.catalog import Catalog, Entry
 from miniredis.modules.search.formatting import format_score
-from miniredis.modules.search.hybrid_branches import Branches, GatheredBranches, OwnBranches
+from miniredis.modules.search.hybrid_branches import MATCHES_AT_ONCE, Branches, GatheredBranches, OwnBranches
 from miniredis.modules.search.hybrid_explaining import explained_fusion
 from miniredis.modules.search.hybrid_request import HybridRequest, parse_hybrid
 from miniredis.modules.search.index_access import catalog_of, readable_index
@@ -25,7 +25,6 @@ from miniredis.modules.search.shards import Shard, demand_waiting, shards_of
 from miniredis.modules.search.slices import SlicedQuery, reply_in_slices
 from miniredis.resp.replies import Double, MapReply, Status
 from miniredis.search.columns import Columns, Row
-from miniredis.search.documents import Document
 from miniredis.search.fusion import Found, Fused
 from miniredis.search.pipeline import Pipeline, RowSource
 from miniredis.search.pipeline_steps import Group, Step
@@ -121,7 +120,8 @@ class Hybrid(SlicedQuery):
         pipeline = Pipeline(self._source, self._steps())
         columns = self._plan.last_columns
         self._aggregation = Aggregation(pipeline, columns, ALL, request.fails_on_timeout, ctx.resp, wraps_rows=False)
-        self._is_fused = False
+        self._searching = branches.search()
+        self._fusing = request.fusion.fuse(branches.texts, branches.vectors, request.is_sorted, self._source.found)
         self.pending = branches.pending
 
     def _steps(self) -> list[Step]:
@@ -132,24 +132,13 @@ class Hybrid(SlicedQuery):
     def step(self) -> bool:
         if self.pending is not None:
             return True
-        if self._is_fused:
-            return not self._request.has_cursor and self._aggregation.step()
-        if self._branches.step():
+        if next(self._searching, False) or next(self._fusing, False):
             return True
-        self._fuse()
-        return True
-
-    def _fuse(self) -> None:
-        self._is_fused = True
-        found = self._request.fusion.fuse(self._branches.texts, self._branches.vectors)
-        if not self._request.is_sorted:
-            found.sort(key=lambda fused: fused.document.number)
-        self._source.found = found
+        return not self._request.has_cursor and self._aggregation.step()
 
     def time_is_over(self) -> None:
         self._aggregation.time_is_over()
-        if not self._is_fused:
-            self._fuse()
+        self._searching = iter([])
 
     def is_long(self) -> bool:
         return self._aggregation.is_long()
@@ -195,7 +184,9 @@ class HybridPart(SlicedQuery):
 
     def __init__(self, catalog: Catalog, entry: Entry, ctx: Context, request: HybridRequest) -> None:
         self._branches = OwnBranches(entry, request, True)
-        self._window = request.fusion.window
+        self._searching = self._branches.search()
+        #: For each result: its key, whether it was found by text, its score, the explanation of that, and its row.
+        self._parts: list[object] = []
         plan = hybrid_plan(catalog, entry, request, ctx.server.random)
         self._columns = plan.columns
         self._loads: list[Step] = []
@@ -207,24 +198,24 @@ class HybridPart(SlicedQuery):
         self._was_cut = False
 
     def step(self) -> bool:
-        return not self._was_cut and self._branches.step()
+        if not self._was_cut and next(self._searching, False):
+            return True
+        half = self._branches.texts or self._branches.vectors
+        some = half[:MATCHES_AT_ONCE]
+        del half[:MATCHES_AT_ONCE]
+        rows = [self._branches.row(self._columns, found.document) for found in some]
+        for load in self._loads:
+            rows = load.take(rows)
+        is_text = int(half is self._branches.texts)
+        for found, row in zip(some, sent_rows(rows), strict=True):
+            self._parts.append([found.document.key, is_text, found.score, found.explanation, row])
+        return len(some) > 0
 
     def time_is_over(self) -> None:
         self._was_cut = True
 
     def reply(self) -> object:
-        texts = self._branches.texts[: self._window]
-        vectors = self._branches.vectors
-        documents: dict[bytes, Document] = {each.document.key: each.document for each in texts + vectors}
-        rows = [self._branches.row(self._columns, document) for document in documents.values()]
-        for load in self._loads:
-            rows = load.take(rows)
-        names = self._columns.names if self._columns.has_everything else None
-        return [_parts(texts), _parts(vectors), names, list(documents), sent_rows(rows), self._was_cut]
-
-
-def _parts(half: list[Found]) -> list[object]:
-    return [[found.score, found.document.key, found.explanation] for found in half]
+        return [self._parts, self._columns.names if self._columns.has_everything else None, self._was_cut]
 
 
 def hybrid_part(ctx: Context, argv: list[bytes]) -> object:

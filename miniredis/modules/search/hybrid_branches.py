@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from operator import itemgetter
 from typing import Any, Final
 
 from twisted.internet.defer import Deferred, DeferredList
@@ -19,15 +21,16 @@ from miniredis.search.documents import Document
 from miniredis.search.fusion import Found, likeness
 from miniredis.search.matches import Matches
 from miniredis.search.query_tree import Everything, Near, Node
-from miniredis.search.ranking import Ranking
+from miniredis.search.ranking import Hit, Ranking
 from miniredis.search.schema import VECTOR
 from miniredis.search.sent_values import received_rows
+from miniredis.search.sorted_runs import sort_in_steps
 
 MATCHES_AT_ONCE: Final = 128
 
 
 class Branches:
-    """The results of both searches, best first; complete when `step` returns False."""
+    """The results of both searches, best first; complete at the end of `search`."""
 
     def __init__(self) -> None:
         self.texts: list[Found] = []
@@ -35,8 +38,8 @@ class Branches:
         #: Fires when the next step can run; None: at once.
         self.pending: Deferred[None] | None = None
 
-    def step(self) -> bool:
-        """Do one step; returns whether there is more to do."""
+    def search(self) -> Iterator[bool]:
+        """Run both searches; yields True after each step."""
         raise NotImplementedError
 
     def row(self, columns: Columns, document: Document) -> Row:
@@ -82,40 +85,40 @@ class OwnBranches(Branches):
         self.vector_matches = Matches(entry.index, node, options)
         #: Finds the documents that pass the filter of a range query.
         self._allowing = None if allowing is None else Matches(entry.index, allowing, options)
-        self._allowed: set[int] | None = None if allowing is None else set()
-        self._ranking = Ranking(request.fusion.window, True, False, request.explains_scores, by_name)
-        self._by_name = by_name
-        self._has_texts = False
+        self._allowed = bytearray(0 if allowing is None else entry.index.documents.last_number + 1)
+        self._text_ranking = Ranking(request.fusion.window, True, False, request.explains_scores, by_name)
+        self._vector_ranking = Ranking(request.fusion.window, True, False, False, by_name)
+        #: The number of documents found by vector, also of those outside the window.
+        self.vector_count = 0
 
-    def step(self) -> bool:
-        if not self._has_texts:
-            if not self.text_matches.is_ready and self.text_matches.prepare():
-                return True
-            self._ranking.take(self.text_matches, MATCHES_AT_ONCE)
-            if not self.text_matches.is_over:
-                return True
-            self.texts = [Found(hit.score, hit.document, hit.explanation) for hit in self._ranking.best()]
-            self._has_texts = True
-            return True
+    def search(self) -> Iterator[bool]:
+        yield from _prepare(self.text_matches)
+        while not self.text_matches.is_over:
+            self._text_ranking.take(self.text_matches, MATCHES_AT_ONCE)
+            yield True
+        yield from _read(self._text_ranking, self.texts)
         if self._allowing is not None:
-            assert self._allowed is not None
-            several = self._allowing.several(MATCHES_AT_ONCE)
-            self._allowed.update([document.number for document in several])
-            if self._allowing.is_over:
-                self._allowing = None
-            return True
+            yield from _prepare(self._allowing)
+            while not self._allowing.is_over:
+                for document in self._allowing.several(MATCHES_AT_ONCE):
+                    self._allowed[document.number] = 1
+                yield True
+        yield from _prepare(self.vector_matches)
+        while not self.vector_matches.is_over:
+            self._rank_some_vectors()
+            yield True
+        yield from _read(self._vector_ranking, self.vectors)
+
+    def _rank_some_vectors(self) -> None:
         matches = self.vector_matches
-        if not matches.is_ready and matches.prepare():
-            return True
         for _ in range(MATCHES_AT_ONCE):
-            document = matches.next()
+            document = matches.next_in_step()
             if document is None:
-                by_name = self._by_name
-                self.vectors.sort(key=lambda each: (-each.score, each.document.key if by_name else b""))
-                return False
-            if self._allowed is None or document.number in self._allowed:
-                self.vectors.append(Found(likeness(self._metric, matches.distances()[0][1]), document))
-        return True
+                return
+            if self._allowing is None or self._allowed[document.number]:
+                score = likeness(self._metric, matches.distances()[0][1])
+                self._vector_ranking.add(Hit(document, score, score))
+                self.vector_count += 1
 
     def row(self, columns: Columns, document: Document) -> Row:
         row: Row = [None] * len(columns.names)
@@ -124,6 +127,18 @@ class OwnBranches(Branches):
         if columns.document_place >= 0:
             row[columns.document_place] = document
         return row
+
+
+def _prepare(matches: Matches) -> Iterator[bool]:
+    while not matches.is_ready and matches.prepare():
+        yield True
+
+
+def _read(ranking: Ranking, found: list[Found]) -> Iterator[bool]:
+    for hit in ranking.in_order():
+        found.append(Found(hit.score, hit.document, hit.explanation))
+        if len(found) % MATCHES_AT_ONCE == 0:
+            yield True
 
 
 class GatheredBranches(Branches):
@@ -145,26 +160,33 @@ class GatheredBranches(Branches):
         self._results = results
         waiting.callback(None)
 
-    def step(self) -> bool:
+    def search(self) -> Iterator[bool]:
         answers = self._answers
         replies = [reply for _, result in self._results if (reply := answers.take(result)) is not None]
         answers.demand_some()
-        texts: list[Any] = []
-        vectors: list[Any] = []
-        for texts_of_shard, vectors_of_shard, names, keys, rows, was_cut in replies:
-            texts += texts_of_shard
-            vectors += vectors_of_shard
-            for key, row in zip(keys, received_rows(rows), strict=True):
-                self._rows[key] = (names, row)
+        parts: list[Any] = []
+        for parts_of_shard, names, was_cut in replies:
+            for first in range(0, len(parts_of_shard), MATCHES_AT_ONCE):
+                some = parts_of_shard[first : first + MATCHES_AT_ONCE]
+                for part, row in zip(some, received_rows([part[-1] for part in some]), strict=True):
+                    self._rows[part[0]] = (names, row)
+                parts += some
+                yield True
             if was_cut:
                 answers.miss(True)
-        # Rank equal scores by key, so that every node returns the same order.
-        documents = {key: Document(key, number, 1.0) for number, key in enumerate(sorted(self._rows), 1)}
-        self.texts = _in_order(texts, documents)
-        self.vectors = _in_order(vectors, documents)
+        # Number the documents by key, so that every node returns equal scores in the same order.
+        yield from sort_in_steps(parts, itemgetter(0))
+        document = None
+        for number, (key, is_text, score, explanation, _) in enumerate(parts, 1):
+            if document is None or document.key != key:
+                document = Document(key, number, 1.0)
+            (self.texts if is_text else self.vectors).append(Found(score, document, explanation))
+            if number % MATCHES_AT_ONCE == 0:
+                yield True
+        for half in (self.texts, self.vectors):
+            yield from sort_in_steps(half, lambda found: (-found.score, found.document.number))
         if not self._request.is_range:
             del self.vectors[self._request.nearest :]
-        return False
 
     def row(self, columns: Columns, document: Document) -> Row:
         names, row = self._rows[document.key]
@@ -173,9 +195,3 @@ class GatheredBranches(Branches):
 
     def warnings(self) -> list[object]:
         return self._answers.warnings()
-
-
-def _in_order(parts: list[Any], documents: dict[bytes, Document]) -> list[Found]:
-    found = [Found(score, documents[key], explanation) for score, key, explanation in parts]
-    found.sort(key=lambda each: (-each.score, each.document.number))
-    return found

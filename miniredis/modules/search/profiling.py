@@ -158,7 +158,7 @@ class ProfiledHybrid(ProfiledQuery):
         assert isinstance(reply, MapReply)
         branches = self._branches
         texts = [(b"Index", len(branches.texts)), (b"Scorer", len(branches.texts)), (b"Sorter", len(branches.texts))]
-        vectors = [(b"Index", len(branches.vectors)), (b"Vector Normalizer", len(branches.vectors))]
+        vectors = [(b"Index", branches.vector_count), (b"Vector Normalizer", branches.vector_count)]
         halves = MapReply(
             [
                 *(Status(b"SEARCH"), _as_map(self.rows(self.profiles[0], texts))),

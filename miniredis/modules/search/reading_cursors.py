@@ -9,6 +9,7 @@ from twisted.internet.defer import Deferred
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.port import DelayedCall
 from miniredis.modules.search.aggregate_request import AggregateRequest
+from miniredis.modules.search.slices import free_in_slices
 from miniredis.resp.errors import ReplyError
 from miniredis.search.columns import Columns
 from miniredis.search.pipeline import Pipeline
@@ -103,9 +104,16 @@ class ReadingCursors:
 
     def _forget(self, number: int) -> bool:
         cursor = self._waiting.pop(number, None)
-        if cursor is not None and cursor.gathering is not None:
+        if cursor is None:
+            return False
+        if cursor.gathering is not None:
             cursor.gathering.end()
-        return cursor is not None
+        self.free(cursor)
+        return True
+
+    def free(self, cursor: OpenCursor) -> None:
+        """Free a cursor that is not read any more."""
+        free_in_slices(self._engine, cursor)
 
     def drop_index(self, definition: Definition) -> None:
         """Delete the cursors of a deleted index."""

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 from typing import Final
 
-from miniredis.datatypes.discarded import DISCARDED
 from miniredis.modules.json.text import parse
 from miniredis.modules.search.formatting import format_score
 from miniredis.modules.search.shown_values import ShownNumber, ShownText
@@ -105,6 +104,8 @@ class RowWriter:
         self._at: int = 0
         self._item: int = 0
         self._parts: list[bytes] = []
+        #: Encoded rows with long lists, to be freed in steps with the rest of the query.
+        self._written: list[list[object]] = []
 
     def put(self, rows: list[Row]) -> None:
         """Add rows; all earlier ones must be encoded."""
@@ -165,8 +166,10 @@ class RowWriter:
         if isinstance(value, list) and len(value) > LONG_LIST:
             if not self._item:
                 self._parts.append(b"*%d\r\n" % len(value))
+            piece: list[bytes] = []
             for each in value[self._item : self._item + VALUES_AT_ONCE]:
-                append_reply(self._parts, self._reply(each), self._resp)
+                append_reply(piece, self._reply(each), self._resp)
+            self._parts.append(b"".join(piece))
             self._item += VALUES_AT_ONCE
             if self._item < len(value):
                 return
@@ -176,9 +179,7 @@ class RowWriter:
         self._at += 1
         if self._at == len(self._flat):
             found.append(self._finished(b"".join(self._parts)))
-            for value in self._flat:
-                if isinstance(value, list) and len(value) > LONG_LIST:
-                    DISCARDED.add(list(value), len(value))  # a copy: other rows may have the same list
+            self._written.append(self._flat)
             self._flat = []
             self._parts = []
             self._at = 0

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import heapq
 from collections.abc import Iterator
-from itertools import islice
+from functools import partial
+from itertools import chain, islice
 from typing import Any, Final
 
 from twisted.internet.defer import Deferred, DeferredList
@@ -23,6 +24,7 @@ from miniredis.resp.replies import Status
 from miniredis.search.options import SCORERS
 from miniredis.search.query_tree import Near
 from miniredis.search.ranking import place_of
+from miniredis.search.sorted_runs import SortedRuns, skip_some
 
 #: The number of hits merged in one step.
 MERGED_AT_ONCE: Final = 64
@@ -127,6 +129,9 @@ class MergedSearch(SlicedQuery):
         self._answers = Answers(request)
         self._results: list[tuple[bool, object]] = []
         self._hits: Iterator[ShownHit] | None = None
+        #: The sorts that the hits of a KNN query have yet to pass: by distance, then as the request says.
+        self._sorts: list[SortedRuns] = []
+        self._to_skip = request.offset
         self._total = 0
         wanted = request.offset + request.count if request.count else 0
         if nearest >= 0 and wanted:
@@ -146,10 +151,23 @@ class MergedSearch(SlicedQuery):
             return True
         if self._hits is None:
             self._hits = self._merge()
+        if self._sorts:
+            self._sort_some(self._hits)
+            return True
+        if self._to_skip:
+            self._to_skip = skip_some(self._hits, self._to_skip)
+            return True
         several = list(islice(self._hits, MERGED_AT_ONCE))
         for hit in several:
             self._reply.add(hit)
         return len(several) == MERGED_AT_ONCE
+
+    def _sort_some(self, hits: Iterator[ShownHit]) -> None:
+        several = list(islice(hits, MERGED_AT_ONCE))
+        for hit in several:
+            self._sorts[0].add(hit)
+        if not several:
+            self._hits = self._sorts.pop(0).drain()
 
     def _merge(self) -> Iterator[ShownHit]:
         answers = self._answers
@@ -162,24 +180,17 @@ class MergedSearch(SlicedQuery):
             if was_cut:
                 answers.miss(True)
         request = self._request
-        if self._nearest >= 0:
-            self._total = min(self._total, self._nearest)
-            hits = [hit_of(part) for parts in lists for part in parts]
-            hits.sort(key=lambda hit: (hit.distance, hit.key))
-            found = iter(sorted(hits[: self._nearest], key=self._place, reverse=self._is_reversed()))
-        else:
+        wanted = request.offset + request.count
+        place = partial(_place, request)
+        is_reversed = request.sort_by != b"" and request.descends
+        of_shards = [map(hit_of, parts) for parts in lists]
+        if self._nearest < 0:
             # The list of each shard is sorted already.
-            ordered = [map(hit_of, parts) for parts in lists]
-            found = heapq.merge(*ordered, key=self._place, reverse=self._is_reversed())
-        return islice(found, request.offset, request.offset + request.count)
-
-    def _is_reversed(self) -> bool:
-        return self._request.sort_by != b"" and self._request.descends
-
-    def _place(self, hit: ShownHit) -> Any:
-        """The sort key.  Scores descend and their ties ascend; with SORTBY, both have the same direction."""
-        request = self._request
-        return place_of(hit.rank, request.descends, hit.key) if request.sort_by else (-hit.score, hit.key)
+            return islice(heapq.merge(*of_shards, key=place, reverse=is_reversed), wanted)
+        self._total = min(self._total, self._nearest)
+        nearest = SortedRuns(self._nearest, lambda hit: (hit.distance, hit.key))
+        self._sorts = [nearest, SortedRuns(wanted, place, is_reversed)]
+        return chain(*of_shards)
 
     def time_is_over(self) -> None:
         """Do nothing: each shard checks its own timeout."""
@@ -189,6 +200,11 @@ class MergedSearch(SlicedQuery):
 
     def reply(self) -> object:
         return self._reply.whole(self._total, self._answers.warnings())
+
+
+def _place(request: SearchRequest, hit: ShownHit) -> Any:
+    """The sort key.  Scores descend and their ties ascend; with SORTBY, both have the same direction."""
+    return place_of(hit.rank, request.descends, hit.key) if request.sort_by else (-hit.score, hit.key)
 
 
 def merged_search(ctx: Context, shards: list[Shard], argv: list[bytes]) -> SlicedQuery:

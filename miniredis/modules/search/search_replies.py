@@ -7,6 +7,7 @@ from typing import Final
 from miniredis.modules.search.formatting import format_score
 from miniredis.modules.search.request import SearchRequest
 from miniredis.modules.search.row_writing import explained_reply
+from miniredis.resp.drawn import PIECE_ITEMS
 from miniredis.resp.replies import Double, MapReply, Status
 from miniredis.search.sent_values import received, sent
 
@@ -82,7 +83,7 @@ class SearchReply:
 
     def is_long(self) -> bool:
         """Whether encoding the reply takes long."""
-        return len(self._items) > 500
+        return len(self._items) > PIECE_ITEMS
 
     def whole(self, total: int, warnings: list[object]) -> object:
         if self._resp == 2:

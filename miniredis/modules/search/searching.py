@@ -25,6 +25,7 @@ from miniredis.search.options import Options
 from miniredis.search.ranking import Hit, Ranking
 from miniredis.search.row_values import NULL, Null, parsed_number
 from miniredis.search.schema import NUMERIC, Definition, Field
+from miniredis.search.sorted_runs import skip_some
 from miniredis.search.words import stemmer_for
 
 #: The number of matches ranked in one step.
@@ -74,6 +75,7 @@ class Search(SlicedQuery):
         self._reply = SearchReply(request, resp)
         #: The matches to return, best first; None until all matches are ranked.
         self._hits: Iterator[Hit] | None = None
+        self._to_skip = request.offset
         self._names: dict[bytes, None] = {}
         #: The field names of the last document that had all of its fields in this order.
         self._last_names: list[object] = []
@@ -160,10 +162,13 @@ class Search(SlicedQuery):
         request = self._request
         self._hits = iter([])
         if request.count:
-            self._hits = islice(self._ranking.in_order(), request.offset, None)
+            self._hits = self._ranking.in_order()
 
     def _show_some(self, hits: Iterator[Hit]) -> bool:
         """Read the documents of some of the best matches; returns whether there may be more."""
+        if self._to_skip:
+            self._to_skip = skip_some(hits, self._to_skip)
+            return True
         shown = list(islice(hits, SHOWN_AT_ONCE))
         if self._request.shaping is not None and not self._is_bare:
             self._terms = self.matches.terms_of([hit.document.number for hit in shown])

@@ -13,9 +13,10 @@ from miniredis.resp.drawn import PIECE_ITEMS, ListedReply
 from miniredis.resp.encoder import encode_reply
 from miniredis.resp.errors import ReplyError, internal_error
 from miniredis.resp.replies import MapReply
+from miniredis.search.leftovers import Leftovers
 
 #: The longest time that a slice may block other clients.
-SLICE_NS: Final = 3_000_000
+SLICE_NS: Final = 2_000_000
 
 
 @mypyc_attr(allow_interpreted_subclasses=True)
@@ -83,23 +84,45 @@ class RunningQuery:
 
     def _next(self) -> None:
         try:
-            done = run_slice(self)
-            reply = self.reply_in_pieces() if done else None
+            if not run_slice(self):
+                # Left alone, the collector would examine the objects of many slices at once, for tens of milliseconds.
+                self.engine.platform.collect_new_objects()
+                self._schedule_next()
+                return
+            reply = self.reply_in_pieces()
         except ReplyError as refusal:
-            self._deferred.callback(refusal)
+            reply = refusal.with_traceback(None)  # its frames refer to the query
         except Exception as defect:
             self.engine.log_failure("a search failed", defect)
-            self._deferred.callback(internal_error())
-        else:
-            if done:
-                self._deferred.callback(reply)
-            else:
-                self._schedule_next()
+            reply = internal_error()
+        free_in_slices(self.engine, self.query)
+        self.query = SlicedQuery()
+        self._deferred.callback(reply)
 
     def reply_in_pieces(self) -> object:
         """The reply; a long one is encoded while the client reads it."""
         reply = self.query.reply()
         return in_pieces(reply, self._resp) if self.query.is_long() else reply
+
+
+class _Freeing:
+    """Frees an object between the commands of clients."""
+
+    def __init__(self, engine: Engine, unused: object) -> None:
+        self._time = engine.time
+        self._leftovers = Leftovers(unused)
+
+    def run(self) -> None:
+        end_ns = self._time.monotonic_ns() + SLICE_NS
+        while self._leftovers.step():
+            if self._time.monotonic_ns() >= end_ns:
+                self._time.call_later(0, self.run)
+                return
+
+
+def free_in_slices(engine: Engine, unused: object) -> None:
+    """Free a query or a cursor that may hold many objects, from the next turn on."""
+    engine.time.call_later(0, _Freeing(engine, unused).run)
 
 
 def run_slice(running: RunningQuery) -> bool:
@@ -129,20 +152,36 @@ def reply_in_slices(engine: Engine, query: SlicedQuery, timeout_ms: int, ctx: Co
 
 
 def in_pieces(reply: object, resp: int) -> object:
-    """Prepare a reply that contains one long list, at any depth, to be encoded in parts."""
+    """Prepare a reply that contains a long list, at any depth, to be encoded in parts."""
+    path = _path_to_long_list(reply)
+    if path is None:
+        return reply
     before = after = b""
     while True:
-        if isinstance(reply, list):
-            parts = reply
-            before += b"*%d\r\n" % len(parts)
-        else:
-            assert isinstance(reply, MapReply)
-            parts = reply.flat
-            before += b"*%d\r\n" % len(parts) if resp == 2 else b"%%%d\r\n" % (len(parts) // 2)
-        if len(parts) > PIECE_ITEMS:
+        parts = _parts_of(reply)
+        is_map = resp == 3 and isinstance(reply, MapReply)
+        before += b"%%%d\r\n" % (len(parts) // 2) if is_map else b"*%d\r\n" % len(parts)
+        if not path:
             return ListedReply(before, parts, after, resp)
-        sizes = [len(part) if isinstance(part, list) else int(isinstance(part, MapReply)) for part in parts]
-        longest = sizes.index(max(sizes))
-        before += b"".join([encode_reply(part, resp) for part in parts[:longest]])
-        after = b"".join([encode_reply(part, resp) for part in parts[longest + 1 :]]) + after
-        reply = parts[longest]
+        at = path.pop(0)
+        before += b"".join([encode_reply(part, resp) for part in parts[:at]])
+        after = b"".join([encode_reply(part, resp) for part in parts[at + 1 :]]) + after
+        reply = parts[at]
+
+
+def _parts_of(reply: object) -> list[object]:
+    if isinstance(reply, MapReply):
+        return reply.flat
+    return reply if isinstance(reply, list) else []
+
+
+def _path_to_long_list(reply: object) -> list[int] | None:
+    """The indexes that lead to the first list with more items than a piece; None if there is none."""
+    parts = _parts_of(reply)
+    if len(parts) > PIECE_ITEMS:
+        return []
+    for at, part in enumerate(parts):
+        path = _path_to_long_list(part)
+        if path is not None:
+            return [at, *path]
+    return None

@@ -1,0 +1,17 @@
+"""A split dictionary behaves like a plain one."""
+
+from random import Random
+
+from miniredis.search.split_dict import FIRST_ENTRIES, SplitDict
+
+
+def test_entries_are_found_and_replaced_beyond_the_first_dictionary():
+    random = Random(1)
+    split, plain = SplitDict(), {}
+    for value in range(4 * FIRST_ENTRIES):
+        key = random.randrange(-FIRST_ENTRIES, FIRST_ENTRIES)
+        assert split.get(key) == plain.get(key)
+        split.put(key, value)
+        plain[key] = value
+    assert len(split.first) == FIRST_ENTRIES < split.size() == len(plain)
+    assert sorted(split.each_key()) == sorted(plain)
