@@ -28,7 +28,10 @@ $(shell find miniredis twisted native tools -name '*.py' -o -name '*.[ch]'))
 COMPILED_TESTS := $(wildcard $(addprefix tests/,resp datatypes formats keyspace search commands dispatch server_commands scripting oracle))
 TYPED := miniredis twisted/plugins setup.py tools $(filter-out docs/conf.py,$(wildcard docs/*.py))
 # What runs the same lines again and again, or processes that are not traced: coverage would only make it slow.
-UNTRACED := tests/docs tests/test_architecture.py tests/test_packaging.py $(wildcard tests/*/test_simulation.py)
+UNTRACED := tests/docs tests/test_architecture.py tests/test_packaging.py $(wildcard tests/*/test_simulation.py) \
+tests/commands/test_growth.py tests/fuzz/test_fuzz.py tests/hardening/test_mistakes.py tests/hardening/test_past_vulnerabilities.py \
+tests/oracle/test_oracle_families.py tests/oracle/test_oracle_sequences.py tests/persistence/test_crash.py \
+tests/persistence/test_crash_steps.py tests/persistence/test_faults.py tests/testing/test_comparison.py tests/testing/test_surroundings.py
 SIMULATIONS := tests/system/test_simulations.py
 # $(call pip,PYTHON,WORDS): quiet; where it fails, the end of its log.
 pip = $(1) -m pip --disable-pip-version-check -qq --log build/pip.log $(2) \

@@ -145,8 +145,8 @@ class ClusterNode:
         self._ranges = None
 
     def take_slots(self, first: int, last: int) -> None:
+        self._ranges = None if self.slots else ((first, last),)
         self.slots.update(range(first, last + 1))
-        self._ranges = None
 
     def lose_slots(self, first: int, last: int) -> None:
         self.slots.difference_update(range(first, last + 1))

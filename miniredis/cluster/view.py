@@ -356,10 +356,10 @@ class ClusterView:
 
     def _check(self) -> None:
         """Verify that nodes, slots and roles are consistent; tests call this."""
-        for slot, owner in enumerate(self.owners):
-            assert owner is None or (slot in owner.slots and self.nodes.get(owner.id) is owner), slot
+        assert sum(len(node.slots) for node in self.nodes.values()) == SLOTS - self.owners.count(None)
         for node in self.nodes.values():
-            assert all(self.owners[slot] is node for slot in node.slots)
+            assert self.nodes[node.id] is node
+            assert {self.owners[slot] for slot in node.slots} <= {node}
             assert node.primary is None or node in node.primary.replicas
             assert all(replica.primary is node for replica in node.replicas)
             assert bool(node.flags & PRIMARY) != bool(node.flags & REPLICA) or node.is_in_handshake

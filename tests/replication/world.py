@@ -11,8 +11,7 @@ from collections import deque
 from collections.abc import Callable
 from random import Random
 
-from twisted.internet.task import Clock
-
+from event_clock import EventClock
 from miniredis.config.config import Config
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_LOADING
@@ -50,7 +49,7 @@ class World(Network):
     """The clock, the network, and the servers that can be reached."""
 
     def __init__(self, seed: int = 0, slowest_s: float = 0.0) -> None:
-        self.clock = Clock()
+        self.clock = EventClock()
         self.chance = Random(f"{seed} network")
         self.slowest_s = slowest_s
         self.births = seed * 1_000_000
@@ -75,12 +74,7 @@ class World(Network):
     def run(self, seconds: float) -> None:
         """Advance the clock event by event."""
         end = self.clock.seconds() + seconds
-        while True:
-            calls = self.clock.getDelayedCalls()
-            soonest = min((call.getTime() for call in calls), default=end)
-            if soonest > end:
-                break
-            self.clock.advance(max(0.0, soonest - self.clock.seconds()))
+        while self.clock.advance_to_next(end):
             self.after_step()
         self.clock.advance(end - self.clock.seconds())
         self.after_step()
@@ -263,7 +257,7 @@ class WorldPort(MemoryClient):
             self.connection.carry(False, data)
 
     def unsent_bytes(self) -> int:
-        size = sum(len(piece) for piece in self.connection.to_near)
+        size = sum(map(len, self.connection.to_near))
         return size if size > WINDOW else 0
 
     def disconnect(self) -> None:

@@ -11,8 +11,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from functools import partial
 
-from twisted.internet.task import Clock
-
+from event_clock import EventClock
 from miniredis.resp.errors import ReplyError
 from miniredis.resp.replies import Status
 from miniredis.sentinel import watch
@@ -299,7 +298,7 @@ class World:
     """All hosts, the clock and the network between them."""
 
     seed: int = 0
-    clock: Clock = field(default_factory=Clock)
+    clock: EventClock = field(default_factory=EventClock)
     hosts: dict[str, Host] = field(default_factory=dict)
     cut: set[tuple[str, str]] = field(default_factory=set)
     loss: float = 0.0
@@ -365,12 +364,8 @@ class World:
     def run(self, seconds: float) -> None:
         """Advance from event to event, without a fixed step."""
         end = self.clock.seconds() + seconds
-        while True:
-            calls = self.clock.getDelayedCalls()
-            soonest = min((call.getTime() for call in calls), default=end)
-            if soonest > end:
-                break
-            self.clock.advance(max(0.0, soonest - self.clock.seconds()))
+        while self.clock.advance_to_next(end):
+            pass
         self.clock.advance(max(0.0, end - self.clock.seconds()))
 
     def run_until(self, reached: Callable[[], bool], seconds: float) -> float:

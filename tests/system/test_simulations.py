@@ -20,10 +20,13 @@ SIMULATIONS = {
     "sentinel": ("sentinel.simulation", "run"),
 }
 CODE = """
-import importlib, sys
+import gc, importlib, sys
 run = getattr(importlib.import_module(sys.argv[1]), sys.argv[2])
+gc.freeze()
+gc.disable()  # one collection after each seed takes less time than many within it
 for seed in range(int(sys.argv[3]), int(sys.argv[4])):
     run(seed)
+    gc.collect()
 print(int(sys.argv[4]) - int(sys.argv[3]), "seeds hold")
 """
 
