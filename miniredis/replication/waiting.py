@@ -62,6 +62,7 @@ class Waits:
             self._waits.remove(wait)
         if wait.timer is not None and wait.timer.active():
             wait.timer.cancel()
+        wait.timer = None  # a timer that has fired still refers to the wait
 
 
 def _never(ctx: Context, key: bytes) -> object:

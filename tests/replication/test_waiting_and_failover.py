@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import gc
+import weakref
+
 import pytest
 
 from miniredis.dispatch.gates import GATE_BUSY
@@ -70,6 +73,16 @@ def test_wait_ends_at_its_timeout(world: World, pair: tuple[Node, Node]):
     assert client.received() == b""
     world.run(0.2)
     assert client.received() == b":0\r\n"
+
+
+@pytest.mark.interpreted
+def test_a_wait_that_timed_out_is_freed_without_the_garbage_collector(world: World, pair: tuple[Node, Node]):
+    primary, _ = pair
+    assert primary.connect().call(b"WAIT", b"2", b"500") == b""
+    [reference] = map(weakref.ref, primary.engine.waiting.waiters.values())
+    gc.collect(1)  # makes it old
+    world.run(1)
+    assert reference() is None
 
 
 def test_wait_ends_by_client_unblock_and_by_disconnection(world: World, pair: tuple[Node, Node]):
