@@ -62,13 +62,6 @@ LEVELS = {
 #: A garbage collection of a million objects takes 0.2 s: examine few new objects at once, and all objects rarely.
 #: The last number counts collections of new objects; long queries run hundreds of them a second.
 GC_THRESHOLDS = (10_000, 2, 1_000_000)
-#: A long query has new objects examined as soon as there are this many.
-MANY_NEW_OBJECTS = 300
-
-
-def _collect_new_objects() -> None:
-    if gc.get_count()[0] >= MANY_NEW_OBJECTS:
-        gc.collect(1)
 
 
 class ListenFailed(Exception):
@@ -188,7 +181,7 @@ class MiniRedisService(Service):
             gc.collect()
             gc.freeze()
             gc.set_threshold(*GC_THRESHOLDS)
-            self.engine.platform.collect_new_objects = _collect_new_objects
+            self.engine.platform.collect_new_objects = lambda: gc.collect(1)
         self._loop.start(1 / self.config.int("hz"), now=False).addErrback(self._loop_failed)
         if self._sessions.hub is not None:
             self._sessions.hub.start()

@@ -22,6 +22,8 @@ _LOW: Final = 0xFFFFFFFF
 _PRIME: Final = 0x1B3
 #: Places of a hash table that are filled, moved or read in one step.
 PLACES_AT_ONCE: Final = 1000
+#: Empty places that are added to a table in one step.
+EMPTY_AT_ONCE: Final = 16_384
 #: The seed for hashes in approximate counts of distinct values.
 SKETCH_SEED: Final = 0x5F61767A
 
@@ -85,7 +87,12 @@ class GroupOrder:
     def step(self) -> bool:
         """Insert or move some groups; returns whether there is more to do."""
         for _ in range(PLACES_AT_ONCE):
-            if self._moving >= 0:
+            missing = len(self._settled) - len(self._groups)
+            if missing:
+                self._groups.extend([-1] * min(missing, EMPTY_AT_ONCE))
+                if missing > EMPTY_AT_ONCE:
+                    break
+            elif self._moving >= 0:
                 self._move_one()
             elif self._next == len(self._marks):
                 return False
@@ -107,11 +114,10 @@ class GroupOrder:
         groups[place] = group
 
     def _grow(self) -> None:
-        """Double the table, and begin to move its groups."""
+        """Begin to double the table and to move its groups."""
         size = max(2 * len(self._groups), 4)
         if self._groups:
             self._moving = 0
-        self._groups.extend([-1] * (size - len(self._groups)))
         self._settled = bytearray(size)
         self._most = int(size * 0.77 + 0.5)
 
