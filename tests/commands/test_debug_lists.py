@@ -57,3 +57,11 @@ def test_debug_quicklist_packed_threshold_sets_the_size_of_separate_elements() -
     assert b"ql_nodes:4" in client.run("DEBUG OBJECT l")
     assert client.run("LINDEX l 3") == b"$10\r\n0123456789\r\n"
     assert client.run("DEBUG QUICKLIST-PACKED-THRESHOLD 0") == b"+OK\r\n"
+
+
+def test_lrange_returns_an_element_with_its_own_node_among_others() -> None:
+    _, client = debugger()
+    elements = ["a"] * 50 + ["x" * 10_000] + ["b"] * 50
+    client.run("RPUSH l " + " ".join(elements))
+    assert b" ql_nodes:3 " in client.run("DEBUG OBJECT l")
+    assert client.run("LRANGE l 0 -1").decode() == "*101\r\n" + "".join(f"${len(e)}\r\n{e}\r\n" for e in elements)

@@ -434,3 +434,9 @@ def test_entries_read_at_counts_deleted_entries_of_an_empty_stream() -> None:
     assert stream.entries_read_at(make_id(1, 0)) == 3
     assert stream.entries_read_at(make_id(3, 0)) == 3
     assert stream.entries_read_at(make_id(4, 0)) == UNKNOWN_READ
+
+
+def test_trimmed_entries_count_as_read_before_the_first_entry() -> None:
+    stream = stream_of(10)
+    stream.trim_to_length(3, False, 0)
+    assert stream.entries_read_at(make_id(2, 0)) == 7
