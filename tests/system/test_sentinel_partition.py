@@ -172,7 +172,10 @@ def test_with_a_bound_on_lag_only_the_last_seconds_can_be_lost(
         return client(b"RPUSH", b"log", b"%d" % number).startswith(b":")
 
     for number in range(300):
-        write(number)
+        assert write(number)
+    # A reply can be sent before the write is replicated, so a cut at this moment could lose the last one.
+    for replica in scene.data[1:]:
+        until(lambda replica=replica: replica.ask("LLEN", "log") == "300\n", "the replica lacks writes")
     _, acknowledged = cut_off(scene, write)
     heal(scene)
     count("kills", 1)
