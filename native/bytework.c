@@ -12,49 +12,10 @@
 #include <string.h>
 #include <sys/uio.h>
 
+#include "digits.h"
+
 #define MAX_DEPTH 32
 #define LONG_ENTRY 255
-
-/* -- numbers as text */
-
-static Py_ssize_t
-count_digits(unsigned long long number)
-{
-    Py_ssize_t count = 1;
-    while (number >= 10) {
-        number /= 10;
-        count++;
-    }
-    return count;
-}
-
-static char *
-put_digits(char *to, unsigned long long number)
-{
-    Py_ssize_t count;
-    char *at;
-    if (number < 10) {
-        *to = (char)('0' + number);
-        return to + 1;
-    }
-    count = count_digits(number);
-    at = to + count;
-    do {
-        *--at = (char)('0' + number % 10);
-        number /= 10;
-    } while (number);
-    return to + count;
-}
-
-static char *
-put_header(char *to, char kind, unsigned long long number)
-{
-    *to++ = kind;
-    to = put_digits(to, number);
-    *to++ = '\r';
-    *to++ = '\n';
-    return to;
-}
 
 static char *
 put_bulk(char *to, const void *text, Py_ssize_t length)

@@ -8,6 +8,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "digits.h"
+
 #define DOUBLE_TEXT 64 /* enough for any double */
 #define LARGEST_WHOLE 4611686018427387904.0
 
@@ -73,7 +75,7 @@ double_text(double value, char *text)
     int length;
     if (value >= -LARGEST_WHOLE && value <= LARGEST_WHOLE && value == (double)(long long)value
         && (value != 0 || !signbit(value)))
-        return snprintf(text, DOUBLE_TEXT, "%lld", (long long)value);
+        return (int)(put_signed(text, (long long)value) - text);
     python = PyOS_double_to_string(value, 'r', 0, Py_DTSF_ADD_DOT_0, NULL);
     if (python == NULL)
         return -1;

@@ -8,6 +8,8 @@
 #include <stdint.h>
 #include <string.h>
 
+#include "digits.h"
+
 #define DELETED 1
 #define SAME_FIELDS 2
 
@@ -288,30 +290,6 @@ make_room(Text *text, size_t count)
     return text->data + text->size;
 }
 
-static char *
-put_number(char *to, uint64_t number)
-{
-    char digits[20];
-    int count = 0;
-    do {
-        digits[count++] = (char)('0' + number % 10);
-        number /= 10;
-    } while (number);
-    while (count)
-        *to++ = digits[--count];
-    return to;
-}
-
-static char *
-put_header(char *to, char kind, uint64_t number)
-{
-    *to++ = kind;
-    to = put_number(to, number);
-    *to++ = '\r';
-    *to++ = '\n';
-    return to;
-}
-
 static int
 put_bulk(Text *text, const char *data, size_t length)
 {
@@ -337,9 +315,9 @@ put_entry(Text *text, const Entry *entry, PyObject *fields)
     uint64_t count = (uint64_t)PyList_GET_SIZE(fields), index, length;
     if (!same && !get_varint(&at, entry->end, &count))
         return -1;
-    to = put_number(id, entry->id.ms);
+    to = put_digits(id, entry->id.ms);
     *to++ = '-';
-    to = put_number(to, entry->id.seq);
+    to = put_digits(to, entry->id.seq);
     if (make_room(text, 4) == NULL)
         return 0;
     memcpy(text->data + text->size, "*2\r\n", 4);
@@ -428,9 +406,9 @@ format_id(PyObject *module, PyObject *number)
     char text[48], *to;
     if (!read_id(number, &ms, &seq))
         return NULL;
-    to = put_number(text, ms);
+    to = put_digits(text, ms);
     *to++ = '-';
-    to = put_number(to, seq);
+    to = put_digits(to, seq);
     return PyBytes_FromStringAndSize(text, to - text);
 }
 

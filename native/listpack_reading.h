@@ -3,6 +3,7 @@
 #ifndef MINIREDIS_LISTPACK_READING_H
 #define MINIREDIS_LISTPACK_READING_H
 
+#include "digits.h"
 #include "listpack.h"
 
 typedef struct {
@@ -11,7 +12,8 @@ typedef struct {
     const char *text;          /* the current element */
     Py_ssize_t size;
     int was_number;
-    char digits[24];
+    long long number; /* valid if `was_number` */
+    char digits[INTEGER_TEXT];
 } Elements;
 
 static int
@@ -28,9 +30,9 @@ begin_elements(Elements *elements, PyObject *pack)
     return stored == size && *elements->last == LISTPACK_END;
 }
 
-/* Read the next element; 0 at the end or if it is invalid. */
-static int
-next_element(Elements *elements)
+/* Read the next element; 0 at the end or if it is invalid.  A number gets no text. */
+static inline int
+decode_element(Elements *elements)
 {
     const unsigned char *start = elements->at;
     const Py_ssize_t left = elements->last - start;
@@ -80,16 +82,24 @@ next_element(Elements *elements)
         return 0;
     whole = head + size;
     head = put_back_length(back, whole) - back;
-    if (left < whole + head || memcmp(start + whole, back, head) != 0)
+    if (left < whole + head || (head == 1 ? start[whole] != back[0] : memcmp(start + whole, back, head) != 0))
         return 0;
     elements->at = start + whole + head;
+    elements->number = number;
+    elements->size = size;
+    elements->text = (const char *)start + whole - size;
+    return 1;
+}
+
+/* Read the next element as text; 0 at the end or if it is invalid. */
+static inline int
+next_element(Elements *elements)
+{
+    if (!decode_element(elements))
+        return 0;
     if (elements->was_number) {
-        elements->size = snprintf(elements->digits, sizeof(elements->digits), "%lld", number);
+        elements->size = put_signed(elements->digits, elements->number) - elements->digits;
         elements->text = elements->digits;
-    }
-    else {
-        elements->size = size;
-        elements->text = (const char *)start + whole - size;
     }
     return 1;
 }

@@ -15,9 +15,10 @@
 #include <dlfcn.h>
 #include <math.h>
 #include <stddef.h>
-#include <stdio.h>
 #include <string.h>
 #include <structmember.h>
+
+#include "digits.h"
 
 /* -- declarations from lua.h of Lua 5.1 */
 
@@ -266,8 +267,8 @@ words_of(lua_State *L, Bridge *self, int count, int *is_plain)
         if (type == LUA_TNUMBER) {
             double number = lua_tonumber(L, index + 1);
             if (is_whole(number) && fabs(number) < 1e17) {
-                char digits[24];
-                word = PyBytes_FromStringAndSize(digits, sprintf(digits, "%lld", (long long)number));
+                char digits[INTEGER_TEXT];
+                word = PyBytes_FromStringAndSize(digits, put_signed(digits, (long long)number) - digits);
             }
             else {
                 word = PyFloat_FromDouble(number);

@@ -136,7 +136,11 @@ lzf_unpack(const unsigned char *data, size_t packed, unsigned char *out, size_t 
             length = control + 1;
             if (length > packed - at || length > size - written)
                 return 0;
-            memcpy(out + written, data + at, length);
+            /* A copy of a fixed size needs no call; what it writes beyond `length` is overwritten later. */
+            if (packed - at >= LZF_MAX_LITERALS && size - written >= LZF_MAX_LITERALS)
+                memcpy(out + written, data + at, LZF_MAX_LITERALS);
+            else
+                memcpy(out + written, data + at, length);
             at += length;
             written += length;
             continue;
@@ -149,8 +153,13 @@ lzf_unpack(const unsigned char *data, size_t packed, unsigned char *out, size_t 
         distance = ((control & 31) << 8 | data[at++]) + 1;
         if (distance > written || length > size - written)
             return 0;
-        if (distance >= length)
+        if (distance >= 8 && size - written >= length + 8)
+            for (size_t each = 0; each < length; each += 8)
+                memcpy(out + written + each, out + written + each - distance, 8);
+        else if (distance >= length)
             memcpy(out + written, out + written - distance, length);
+        else if (distance == 1)
+            memset(out + written, out[written - 1], length);
         else
             for (size_t each = 0; each < length; each++) /* byte by byte, because source and target may overlap */
                 out[written + each] = out[written + each - distance];

@@ -77,7 +77,7 @@ read_text(Source *source)
     if (source->at < source->end && *source->at >= 0xC0 && *source->at < 0xC3) {
         const int size = 1 << (*source->at & 3);
         const unsigned char *at = source->at + 1;
-        char digits[16];
+        char digits[INTEGER_TEXT];
         int32_t number;
         if (source->end - at < size)
             return NULL;
@@ -85,7 +85,7 @@ read_text(Source *source)
             : size == 2    ? (int16_t)(at[0] | at[1] << 8)
                            : (int32_t)(at[0] | at[1] << 8 | at[2] << 16 | (uint32_t)at[3] << 24);
         source->at = at + size;
-        return PyBytes_FromStringAndSize(digits, snprintf(digits, sizeof(digits), "%d", (int)number));
+        return PyBytes_FromStringAndSize(digits, put_signed(digits, number) - digits);
     }
     if (!read_length(source, &length) || length > (unsigned long long)(source->end - source->at))
         return NULL;
@@ -260,6 +260,10 @@ score_of(const Elements *element, double *score)
 {
     char text[64], *end;
     Py_ssize_t at;
+    if (element->was_number) {
+        *score = (double)element->number;
+        return 1;
+    }
     for (at = 0; at < element->size; at++)
         if (!strchr("0123456789+-.e", element->text[at]) || element->text[at] == '\0')
             return 0;
@@ -302,7 +306,7 @@ read_zset(Source *source, PyObject *limits, const Limits *known)
     while (fits && elements.at < elements.last) {
         const char *here = (const char *)blob.data + blob.size;
         fits = blob.count < known->zset_entries && next_element(&elements)
-            && add_to_blob(&blob, elements.text, elements.size, known->zset_value, 1) && next_element(&elements)
+            && add_to_blob(&blob, elements.text, elements.size, known->zset_value, 1) && decode_element(&elements)
             && score_of(&elements, &score);
         if (!fits)
             break;

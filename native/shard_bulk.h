@@ -203,9 +203,7 @@ static int
 put_text(Reply *reply, Text text)
 {
     const size_t length = (size_t)text.size;
-    size_t left = length;
-    char digits[20], *to;
-    int count = 0;
+    char *to;
     if (reply->size >= REPLY_PIECE && !end_piece(reply))
         return 0;
     if (reply->room - reply->size < length + 26) {
@@ -218,16 +216,7 @@ put_text(Reply *reply, Text text)
         reply->data = data;
         reply->room = room;
     }
-    to = reply->data + reply->size;
-    *to++ = '$';
-    do {
-        digits[count++] = (char)('0' + left % 10);
-        left /= 10;
-    } while (left);
-    while (count)
-        *to++ = digits[--count];
-    *to++ = '\r';
-    *to++ = '\n';
+    to = put_header(reply->data + reply->size, '$', length);
     memcpy(to, text.text, length);
     to += length;
     *to++ = '\r';

@@ -11,6 +11,7 @@
 #include <Python.h>
 #include <string.h>
 
+#include "digits.h"
 #include "keys.h"
 
 #define TAGS 64
@@ -109,7 +110,13 @@ add_pair(Shard *shard, Pair pair, unsigned char tag)
     if (shard->count < TAGS)
         shard->tags[shard->count] = tag;
     shard->pairs[shard->count++] = pair;
-    if (PyObject_IS_GC(pair.value) && !PyObject_GC_IsTracked((PyObject *)shard))
+}
+
+/* Let the garbage collector examine a shard if this value of it may be part of a cycle. */
+static inline void
+track_for(Shard *shard, PyObject *value)
+{
+    if (PyObject_IS_GC(value) && !PyObject_GC_IsTracked((PyObject *)shard))
         PyObject_GC_Track(shard);
 }
 
@@ -125,6 +132,7 @@ append(Shard *shard, Text text, PyObject *object, Py_hash_t hash, PyObject *valu
         return -1;
     pair.value = Py_NewRef(value);
     add_pair(shard, pair, TAG_OF(hash));
+    track_for(shard, value);
     return 0;
 }
 
@@ -139,8 +147,7 @@ store(Shard *shard, PyObject *key, Py_hash_t hash, PyObject *value)
         return append(shard, text, key, hash, value) < 0 ? -1 : 1;
     old = shard->pairs[at].value;
     shard->pairs[at].value = Py_NewRef(value);
-    if (PyObject_IS_GC(value) && !PyObject_GC_IsTracked((PyObject *)shard))
-        PyObject_GC_Track(shard);
+    track_for(shard, value);
     Py_DECREF(old); /* last, because this may run any code */
     return 0;
 }
@@ -446,6 +453,7 @@ shard_divide(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
     unsigned long long border;
     Py_ssize_t at, below = 0;
     Shard *shard, *lower, *upper;
+    int is_tracked;
     if (nargs != 4 || !IS_SHARD(args[0]) || !IS_SHARD(args[2]) || !IS_SHARD(args[3]) || args[0] == args[2]
         || args[0] == args[3]) {
         PyErr_SetString(PyExc_TypeError, "shard_divide(shard, border, lower, upper)");
@@ -457,6 +465,7 @@ shard_divide(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
     shard = (Shard *)args[0];
     lower = (Shard *)args[2];
     upper = (Shard *)args[3];
+    is_tracked = PyObject_GC_IsTracked(args[0]);
     for (at = 0; at < shard->count; at++)
         below += position_of(shard->pairs[at].key, border) < border;
     if (grow(lower, below) < 0 || grow(upper, shard->count - below) < 0)
@@ -464,7 +473,10 @@ shard_divide(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
     for (at = 0; at < shard->count; at++) {
         const Pair pair = shard->pairs[at];
         const unsigned char tag = at < TAGS ? shard->tags[at] : TAG_OF(hash_of(pair.key));
-        add_pair(position_of(pair.key, border) < border ? lower : upper, pair, tag);
+        Shard *half = position_of(pair.key, border) < border ? lower : upper;
+        add_pair(half, pair, tag);
+        if (is_tracked) /* otherwise no value needs it, and reading each one would wait for memory */
+            track_for(half, pair.value);
     }
     shard->count = 0;
     Py_RETURN_NONE;

@@ -16,15 +16,12 @@ typedef struct {
     unsigned long long seq;
 } StreamId;
 
-static int
+static inline int
 next_number(Elements *elements, long long *number)
 {
-    char text[24];
-    if (!next_element(elements) || !elements->was_number)
+    if (!decode_element(elements) || !elements->was_number)
         return 0;
-    memcpy(text, elements->text, elements->size);
-    text[elements->size] = '\0';
-    *number = strtoll(text, NULL, 10);
+    *number = elements->number;
     return 1;
 }
 
@@ -49,7 +46,7 @@ add_text(Records *body, const Elements *element)
         return -1;
     start = (unsigned char *)PyBytes_AS_STRING(body->bytes);
     at = put_varint(start + body->size, element->size);
-    memcpy(at, element->text, element->size);
+    copy_text(at, (const unsigned char *)element->text, element->size);
     body->size = at + element->size - start;
     return 1;
 }

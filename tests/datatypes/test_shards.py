@@ -264,6 +264,17 @@ def test_a_shard_of_byte_strings_is_not_tracked_by_the_collector(native: ModuleT
     assert gc.is_tracked(shard)
 
 
+@pytest.mark.parametrize("value", [b"v", Kept()], ids=["bytes", "object"])
+def test_only_the_half_with_an_object_is_tracked_after_a_split(native, value):
+    shard, lower, upper = native.Shard(), native.Shard(), native.Shard()
+    for number in range(40):
+        native.shard_set([shard], 48, b"%d" % number, b"v")
+    native.shard_set([shard], 48, b"k", value)
+    native.shard_divide(shard, 1 << 47, lower, upper)
+    for half in (lower, upper):
+        assert gc.is_tracked(half) == (isinstance(value, Kept) and b"k" in list(half))
+
+
 @pytest.mark.parametrize(
     ("function", "arguments"),
     [

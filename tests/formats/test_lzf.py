@@ -52,6 +52,18 @@ def test_python_and_c_agree_on_any_compressed_data(native: ModuleType, stream: b
     assert outcome(lzf.pure_decompress) == outcome(native.decompress)
 
 
+@pytest.mark.parametrize("after", [0, 1, 7, 8, 31, 32])
+def test_c_copies_matches_of_every_overlap_up_to_the_end(native, after):
+    """C copies in pieces of a fixed size if there is room after the match."""
+    start = bytes(range(32))
+    tail = bytes([after - 1]) + b"z" * after if after else b""
+    for distance in range(1, 33):
+        for size in range(3, 42):
+            match = bytes([(size - 2) << 5] if size < 9 else [7 << 5, size - 9]) + bytes([distance - 1])
+            plain = start + (start[-distance:] * size)[:size] + b"z" * after
+            assert native.decompress(b"\x1f" + start + match + tail, len(plain)) == plain
+
+
 def test_data_that_does_not_shrink_by_four_bytes_is_not_compressed() -> None:
     assert lzf.compress(bytes(range(100))) is None
     assert lzf.compress(b"aaaa") is None

@@ -1,0 +1,58 @@
+/* Writes integers as decimal text, several times faster than snprintf.  The texts are not zero-terminated. */
+
+#ifndef MINIREDIS_DIGITS_H
+#define MINIREDIS_DIGITS_H
+
+#define INTEGER_TEXT 20 /* enough for any integer of 64 bits, with its sign */
+
+static inline Py_ssize_t
+count_digits(unsigned long long number)
+{
+    Py_ssize_t count = 1;
+    while (number >= 10) {
+        number /= 10;
+        count++;
+    }
+    return count;
+}
+
+/* This and the following functions return the position after the text. */
+static inline char *
+put_digits(char *to, unsigned long long number)
+{
+    Py_ssize_t count;
+    char *at;
+    if (number < 10) {
+        *to = (char)('0' + number);
+        return to + 1;
+    }
+    count = count_digits(number);
+    at = to + count;
+    do {
+        *--at = (char)('0' + number % 10);
+        number /= 10;
+    } while (number);
+    return to + count;
+}
+
+static inline char *
+put_signed(char *to, long long number)
+{
+    if (number >= 0)
+        return put_digits(to, (unsigned long long)number);
+    *to = '-';
+    return put_digits(to + 1, 0ULL - (unsigned long long)number);
+}
+
+/* Write a line of RESP that consists of a type and a number. */
+static inline char *
+put_header(char *to, char kind, unsigned long long number)
+{
+    *to++ = kind;
+    to = put_digits(to, number);
+    *to++ = '\r';
+    *to++ = '\n';
+    return to;
+}
+
+#endif
