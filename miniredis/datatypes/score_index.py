@@ -107,6 +107,12 @@ class Block:
         self.low_score = low_score
         self.low_member = low_member
 
+    def precedes(self, at: i64, other: Block, other_at: i64) -> bool:
+        """Whether the pair at `at` sorts before the pair at `other_at` in `other`."""
+        score = cast(float, self.scores[at])
+        other_score = cast(float, other.scores[other_at])
+        return score < other_score or (score == other_score and self.members[at] < other.members[other_at])
+
     def place_of(self, score: float, member: bytes) -> i64:
         """The number of pairs in this block before (score, member)."""
         members = self.members
@@ -196,6 +202,30 @@ class ScoreIndex:
             ]
         self._size = len(members)
         self._tree_is_current = False
+
+    def attach(self, members: list[bytes], scores: list[object]) -> bool:
+        """Make up to BLOCK_LIMIT pairs the first or the last block of an index that is not empty; it keeps the lists.
+
+        Returns False and changes nothing unless the pairs ascend, and are all before or all after the existing ones.
+        """
+        added = Block(members, scores, cast(float, scores[0]), members[0])
+        count: i64 = len(members)
+        for at in range(1, count):
+            if not added.precedes(at - 1, added, at):
+                return False
+        first = self._blocks[0]
+        last = self._blocks[-1]
+        if last.precedes(len(last.members) - 1, added, 0):
+            self._blocks.append(added)
+        elif added.precedes(count - 1, first, 0):
+            first.low_score = cast(float, first.scores[0])
+            first.low_member = first.members[0]
+            self._blocks.insert(0, added)
+        else:
+            return False
+        self._size += count
+        self._tree_is_current = False
+        return True
 
     def remove(self, member: bytes, score: float) -> bytes:
         """Remove an existing pair and return the member object that was stored."""

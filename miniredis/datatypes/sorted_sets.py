@@ -111,6 +111,21 @@ class SortedSet(Value):
         table.expect(len(members))
         table.set_all(members, scores)
 
+    def load(self, members: list[bytes], scores: list[object]) -> bool:
+        """Add up to BLOCK_LIMIT pairs of a file.  Returns False if a member occurs twice; the set is invalid then.
+
+        Pairs in order need no search for their place: miniredis saves them ascending, and Redis descending.
+        """
+        size = self.size()
+        if self._is_skiplist and size > 0:
+            index = self._ordered()
+            if index.attach(members[:], scores[:]) or index.attach(members[::-1], scores[::-1]):
+                self._scores().set_all(members, scores)
+                return self._scores().size() == index.size()
+        for at, member in enumerate(members):
+            self.put(member, cast(float, scores[at]))
+        return self.size() == size + len(members)
+
     def remove(self, member: bytes) -> bool:
         """Remove `member`; False if it does not exist."""
         packed = self._packed

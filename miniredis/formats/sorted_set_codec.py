@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 from miniredis.datatypes.limits import EncodingLimits
+from miniredis.datatypes.score_index import BLOCK_FILL
 from miniredis.datatypes.sorted_sets import ADDED, SortedSet
 from miniredis.formats.digest import DIGEST_SIZE, digest_mix, digest_xor
 from miniredis.formats.errors import FormatError
@@ -114,11 +115,25 @@ class _SortedSetLoader(CountedLoader):
         self._set: SortedSet = SortedSet(limits)
         self.value = self._set
         self._text: bool = text
+        self._members: list[bytes] = []
+        self._scores: list[object] = []
 
     def _read_item(self, source: RdbSource) -> None:
         member = source.read_string()
-        if self._set.put(member, source.read_score(self._text)) != ADDED:
+        self._scores.append(source.read_score(self._text))
+        self._members.append(member)
+        if len(self._members) == BLOCK_FILL:
+            self._add_pairs()
+
+    def _complete(self) -> None:
+        if self._members:
+            self._add_pairs()
+
+    def _add_pairs(self) -> None:
+        if not self._set.load(self._members, self._scores):
             raise FormatError("a sorted set has a member twice")
+        self._members.clear()
+        self._scores.clear()
 
 
 class _PackedSortedSetLoader(PackedLoader):

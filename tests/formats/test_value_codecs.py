@@ -520,6 +520,44 @@ def test_empty_values_are_reported(code: int, body: bytes, registry: ValueRegist
     assert loader.advance(source, 1000) and loader.is_empty()
 
 
+def scored(pairs):
+    return length(len(pairs)) + b"".join(text(member) + struct.pack("<d", score) for score, member in pairs)
+
+
+ORDERED_PAIRS = [(float(number // 7), b"m%04d" % number) for number in range(2000)]
+ORDERS = {
+    "ascending": ORDERED_PAIRS,
+    "descending": ORDERED_PAIRS[::-1],
+    "shuffled": random.Random(1).sample(ORDERED_PAIRS, len(ORDERED_PAIRS)),
+    "interleaved": ORDERED_PAIRS[::2] + ORDERED_PAIRS[1::2],
+    "outwards": ORDERED_PAIRS[768:1536] + ORDERED_PAIRS[767::-1] + ORDERED_PAIRS[1536:],
+    "one more than a block": ORDERED_PAIRS[768::-1],
+}
+
+
+@pytest.mark.parametrize("order", ORDERS)
+@pytest.mark.parametrize("most_packed", [0, 128, 5000])
+def test_a_large_sorted_set_is_loaded_in_any_order(order, most_packed, limits, registry):
+    limits.zset_max_listpack_entries = most_packed
+    pairs = ORDERS[order]
+    value = load(registry, 5, scored(pairs))
+    value._check()
+    assert value.encoding() == (b"listpack" if len(pairs) <= most_packed else b"skiplist")
+    for rank, (score, member) in enumerate(sorted(pairs)):
+        assert (value.rank(member), value.score(member)) == (rank, score)
+    for score, member in pairs[::3]:
+        value.put(member + b"+", score)
+        assert value.remove(member)
+    value._check()
+
+
+@pytest.mark.parametrize("order", ORDERS)
+@pytest.mark.parametrize("score", [-1.0, 0.0, 1000.0])
+def test_a_member_of_a_large_sorted_set_cannot_occur_twice(order, score, registry):
+    with pytest.raises(FormatError, match="a member twice"):
+        load(registry, 5, scored([*ORDERS[order], (score, b"m0003")]))
+
+
 def test_randomly_damaged_values_are_loaded_or_refused(limits: EncodingLimits, registry: ValueRegistry) -> None:
     chance = random.Random(6)
     refused = 0
