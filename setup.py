@@ -76,7 +76,7 @@ def why_not_compilable() -> str | None:
 
 
 class ParallelBuild(build_ext):
-    """Compiles the C files of an extension in parallel: mypyc creates one per module."""
+    """Builds extensions, and the C files of each, in parallel: mypyc creates one of both per module."""
 
     def build_extensions(self) -> None:
         compiler: Any = self.compiler
@@ -105,6 +105,7 @@ class ParallelBuild(build_ext):
             return list(objects)
 
         compiler.compile = compile_all
+        self.parallel = True
         super().build_extensions()
 
 
