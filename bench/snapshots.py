@@ -139,13 +139,9 @@ def measure(command: str, commands: Callable[[], Iterator[Command]], rounds: int
             fill(client, commands())
             found["SAVE, s"] = least_seconds(client, rounds, "SAVE")
             found["load, s"] = least_seconds(client, rounds, "DEBUG", "RELOAD", "NOSAVE")
-            client("BGSAVE")
-            while figure(client, "persistence", "rdb_bgsave_in_progress"):
-                time.sleep(0.05)
-            memory = figure(client, "memory", "used_memory_rss")
-            found["child's own memory, %"] = 100 * figure(client, "persistence", "rdb_last_cow_size") / memory
         found["start from RDB, s"] = statistics.median(start_seconds(command, folder) for _ in range(rounds))
         with running(command, folder, "--appendonly", "no") as server:
+            found["child's own memory, %"] = copied_percent(server.client)
             server.client("CONFIG", "SET", "appendonly", "yes")
             time.sleep(0.2)
             while figure(server.client, "persistence", "aof_rewrite_in_progress"):
@@ -154,6 +150,14 @@ def measure(command: str, commands: Callable[[], Iterator[Command]], rounds: int
             start_seconds(command, folder, "--appendonly", "yes") for _ in range(rounds)
         )
     return found
+
+
+def copied_percent(client: Client) -> float:
+    """The server must be idle: after DEBUG RELOAD it is still freeing the old keys, which also copies pages."""
+    client("BGSAVE")
+    while figure(client, "persistence", "rdb_bgsave_in_progress"):
+        time.sleep(0.05)
+    return 100 * figure(client, "persistence", "rdb_last_cow_size") / figure(client, "memory", "used_memory_rss")
 
 
 def least_seconds(client: Client, rounds: int, *words: str) -> float:
