@@ -45,7 +45,7 @@ run: $(RUN_VENV)/installed
 
 $(RUN_VENV)/installed: $(SOURCES) tests/constraints.txt
 	@test -x $(RUN_VENV)/bin/python || { echo "making the virtual environment $(RUN_VENV)"; $(PYTHON) -m venv $(RUN_VENV); }
-	@echo "installing miniredis and what it needs (a few minutes with a C compiler)"
+	@echo "installing miniredis and what it needs (compiling takes up to 15 minutes; MINIREDIS_COMPILE=0 skips it)"
 	@rm -rf build/lib* build/temp*
 	@$(call pip,$(RUN_VENV)/bin/python,install .)
 	@touch $@
