@@ -13,9 +13,7 @@ SYNTAX: Final = {
     "client|kill": "[address] [ID client-id [client-id ...]] [TYPE type] [USER username] [ADDR ip:port] [LADDR ip:port]"
     " [SKIPME <YES | NO>] [MAXAGE maxage]",
     "client|list": "[TYPE type] [ID client-id [client-id ...]]",
-    "clusterscan": "cursor:string [MATCH pattern] [COUNT count] [TYPE type] [SLOT slot]",
     "cluster|migrateslots": "SLOTSRANGE start-slot end-slot [start-slot end-slot ...] NODE node-id",
-    "cluster|setslot": "slot <IMPORTING node-id | MIGRATING node-id | NODE node-id | STABLE> [TIMEOUT timeout]",
     "cluster|slot-stats": "[SLOTSRANGE start-slot end-slot] [ORDERBY metric] [LIMIT limit] [ASC | DESC]",
     "xinfo|stream": "key [FULL] [COUNT count]",
     "migrate": "host port key destination-db timeout [COPY] [REPLACE] [AUTH password | AUTH2 username password]"

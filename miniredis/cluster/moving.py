@@ -169,7 +169,7 @@ def keys_of_migrate(argv: list[bytes]) -> list[int]:
     since="2.6.0",
     complexity="DUMP and DEL here, RESTORE at the other server, and the transfer of O(N) bytes.",
     summary="Moves keys to another server.",
-    syntax='host port key | "" destination-db timeout [COPY] [REPLACE] [AUTH password | AUTH2 username password] '
+    syntax='host port <key | ""> destination-db timeout [COPY] [REPLACE] [AUTH password | AUTH2 username password] '
     "[KEYS key [key ...]]",
     acl="dangerous",
     tips="nondeterministic_output",

@@ -161,7 +161,7 @@ def flushslot(ctx: Context, argv: list[bytes]) -> object:
     flags=CHANGES,
     since="3.0.0",
     summary="Sets the owner of a slot, or its state during a migration.",
-    syntax="slot (IMPORTING node-id | MIGRATING node-id | NODE node-id | STABLE) [TIMEOUT timeout]",
+    syntax="slot <IMPORTING node-id | MIGRATING node-id | NODE node-id | STABLE> [TIMEOUT timeout]",
 )
 def setslot(ctx: Context, argv: list[bytes]) -> object:
     cluster = cluster_of(ctx)

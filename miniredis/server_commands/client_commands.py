@@ -140,8 +140,8 @@ def client_info(ctx: Context, argv: list[bytes]) -> object:
     flags=ADMIN_ALWAYS,
     since="2.4.0",
     complexity="O(N) where N is the number of client connections",
-    summary="Describes the connections.",
-    syntax="[<option> <value> ...]",
+    summary="Describes the connections; the filters of Valkey work as well.",
+    syntax="[TYPE <NORMAL | MASTER | REPLICA | PUBSUB>] [ID client-id [client-id ...]]",
     tips="nondeterministic_output",
 )
 def client_list(ctx: Context, argv: list[bytes]) -> object:
@@ -157,11 +157,13 @@ def client_list(ctx: Context, argv: list[bytes]) -> object:
 
 @group.command(
     "CLIENT KILL",
+    arity=-3,
     flags=ADMIN_ALWAYS,
     since="2.4.0",
     complexity="O(N) where N is the number of client connections",
-    summary="Closes connections.",
-    syntax="<address | option value [option value ...]>",
+    summary="Closes connections; the filters of Valkey work as well.",
+    syntax="<address | <[ID client-id] | [TYPE <NORMAL | MASTER | SLAVE | REPLICA | PUBSUB>] | [USER username]"
+    " | [ADDR address] | [LADDR address] | [SKIPME <YES | NO>] | [MAXAGE maxage]> ...>",
 )
 def client_kill(ctx: Context, argv: list[bytes]) -> object:
     engine = engine_of(ctx)

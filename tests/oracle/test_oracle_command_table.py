@@ -14,11 +14,10 @@ from oracle.grammar import Tree, children, flags, parse, text
 #: Reason -> commands whose arguments are documented differently.
 DOCUMENTED_OTHERWISE: dict[str, str] = {
     "the choice is written as one that repeats as a whole": "bitfield",
-    "the filters are a list of options and values": "client|kill client|list",
     "both keys come from one specification, which Valkey numbers once": "lcs",
     "patterns name keys too, which Valkey numbers": "sort sort_ro",
     "the number of fields has the token": "hsetex",
-    "ours takes more": "lolwut debug bitcount zscan bgsave cluster|replicate geosearch geosearchstore",
+    "ours takes more": "lolwut debug bitcount zscan bgsave cluster|replicate cluster|setslot geosearch geosearchstore",
     "a value is a text here and a number there, or the other way round; a token stands alone or with its value": (
         "ardelrange argetrange argrep arop arscan cluster|migration delex hotkeys|start set trimslots vadd vrange vsim"
     ),
@@ -28,10 +27,8 @@ DOCUMENTED_OTHERWISE: dict[str, str] = {
     "COUNT stands within FULL": "xinfo|stream",
     "these have options of later Redis": "xadd xread xreadgroup xtrim",
     "the key is one, though no command reads it": "cluster|keyslot",
-    "alternatives that our notation does not group yet": (
-        "cluster|migrateslots cluster|setslot cluster|slot-stats cluster|syncslots clusterscan failover migrate"
-        " script|debug"
-    ),
+    "a token belongs to the value after it here, and to the whole group there": "cluster|slot-stats failover",
+    "alternatives that our notation does not group yet": "cluster|migrateslots cluster|syncslots",
 }
 
 #: Reason -> field of COMMAND INFO that differs from Redis 8.8, and the commands.
@@ -166,6 +163,14 @@ def test_every_kind_of_argument_is_known_to_redis_cli(docs: tuple[dict[bytes, Tr
     ours = docs[1]
     wrong = {name: kinds for name in ours for part in children(ours[name]) if (kinds := kinds_in(part) - KINDS)}
     assert wrong == {}
+
+
+def test_no_argument_has_a_bracket_in_its_name_or_token(docs):
+    def words_in(tree):
+        return [text(tree, b"name"), text(tree, b"token"), *(w for part in children(tree) for w in words_in(part))]
+
+    words = {word for tree in docs[1].values() for part in children(tree) for word in words_in(part)}
+    assert [word for word in words if set(word) & set(b"(){}")] == []
 
 
 def test_every_argument_with_multiple_token_has_a_token(docs: tuple[dict[bytes, Tree], dict[bytes, Tree]]) -> None:
