@@ -1,4 +1,4 @@
-/* Sorts texts by their numbers and encodes ranges of sorted sets for replies, in C.  score_index.py and packed_scores.py
+/* Sorts texts by their numbers and encodes ranges of sorted sets for replies, in C.  sorting.py and packed_scores.py
  * in miniredis/datatypes have the same functions in Python, document them, and use those if this file was not compiled.
  * The tests compare both.
  */
@@ -356,7 +356,7 @@ static PyMethodDef methods[] = {
 };
 
 static struct PyModuleDef module = {
-    PyModuleDef_HEAD_INIT, "_sorting", "Sorting in C; see miniredis/datatypes/score_index.py.", -1, methods, NULL, NULL, NULL,
+    PyModuleDef_HEAD_INIT, "_sorting", "Sorting in C; see miniredis/datatypes/sorting.py.", -1, methods, NULL, NULL, NULL,
     NULL,
 };
 

@@ -8,9 +8,9 @@ from miniredis.commands.declaration import CommandGroup
 from miniredis.commands.set_lookup import settled
 from miniredis.datatypes.hashes import HashValue
 from miniredis.datatypes.lists import ListValue
-from miniredis.datatypes.score_index import in_order, sort_integers
 from miniredis.datatypes.sets import SetValue
 from miniredis.datatypes.sorted_sets import SortedSet
+from miniredis.datatypes.sorting import in_order, sort_integers
 from miniredis.keyspace.effects import NOTIFY_GENERIC, NOTIFY_LIST
 from miniredis.resp.errors import error, syntax_error, wrong_type
 from miniredis.resp.numbers import parse_double

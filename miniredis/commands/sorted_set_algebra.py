@@ -15,9 +15,9 @@ from miniredis.commands.declaration import CommandGroup
 from miniredis.commands.set_lookup import settled
 from miniredis.commands.sorted_set_ranges import store_sorted_set
 from miniredis.commands.sorted_sets import scored_reply
-from miniredis.datatypes.score_index import sort_pairs
 from miniredis.datatypes.sets import SetValue
 from miniredis.datatypes.sorted_sets import SortedSet
+from miniredis.datatypes.sorting import sort_pairs
 from miniredis.resp.errors import error, syntax_error, wrong_type
 from miniredis.resp.numbers import parse_double
 

@@ -17,7 +17,7 @@ from typing import Final
 from mypy_extensions import mypyc_attr
 
 from miniredis.datatypes.collector import untrack
-from miniredis.datatypes.score_index import SORTING, encode_range_in_python
+from miniredis.datatypes.sorting import SORTING, encode_range_in_python
 
 PACKED_ENTRIES: Final = 256
 PACKED_MEMBER: Final = 255

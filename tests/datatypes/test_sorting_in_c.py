@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 from budget import examples
 from miniredis.datatypes.packed_scores import PackedScores, encode_packed_range_in_python
-from miniredis.datatypes.score_index import encode_range_in_python, sort_integers_in_python, sort_pairs_in_python
+from miniredis.datatypes.sorting import encode_range_in_python, sort_integers_in_python, sort_pairs_in_python
 from native_build import build_native
 
 integers = st.integers(-(10**16), 10**16).map(lambda number: b"%d" % number) | st.integers(-9, 9).map(

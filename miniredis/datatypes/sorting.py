@@ -1,0 +1,80 @@
+"""Sorts members by their scores, and encodes ranges of them for replies.
+
+The C versions (native/sorting.c) are used if they were built.  The tests compare both.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from importlib import import_module
+from operator import itemgetter
+from typing import Final, cast
+
+from miniredis.resp.bytework import encode_bulk
+from miniredis.resp.numbers import format_double
+
+
+def in_order(pairs: Iterable[tuple[bytes, float]], descending: bool = False) -> list[tuple[bytes, float]]:
+    """Sort pairs by score and then by member; faster than one sort with both as the key."""
+    found = sorted(pairs, key=itemgetter(1), reverse=descending)
+    count = len(found)
+    start = 0
+    for end in range(1, count + 1):
+        if end == count or found[end][1] != found[start][1]:
+            if end - start > 1:
+                found[start:end] = sorted(found[start:end], key=itemgetter(0), reverse=descending)
+            start = end
+    return found
+
+
+def sort_pairs_in_python(members: list[bytes], scores: list[object]) -> tuple[list[bytes], list[object]]:
+    """Sort members and their scores, which are floats, by score and then by member."""
+    pairs = in_order(zip(members, cast("list[float]", scores), strict=True))
+    return [member for member, _ in pairs], [score for _, score in pairs]
+
+
+def sort_integers_in_python(texts: list[bytes], descending: bool) -> list[bytes] | None:
+    """Sort texts by their integer value, then by their bytes; None if one is not an integer or has over 15 digits."""
+    numbers: list[float] = []
+    for text in texts:
+        digits = text[1:] if text[:1] == b"-" else text
+        if not digits.isdigit() or len(digits) > 15:
+            return None
+        numbers.append(float(text))
+    return [text for text, _ in in_order(zip(texts, numbers, strict=True), descending)]
+
+
+def encode_range_in_python(
+    members: list[bytes], scores: list[object] | None, start: int, stop: int, backwards: bool, resp: int
+) -> bytes:
+    """Encode a range of members, each with its score unless `scores` is None, as items of a reply; pairs in RESP3."""
+    parts: list[bytes] = []
+    for at in range(start, stop):
+        rank = start + stop - 1 - at if backwards else at
+        if scores is not None and resp == 3:
+            parts.append(b"*2\r\n")
+        parts.append(encode_bulk(members[rank]))
+        if scores is not None:
+            digits = format_double(cast(float, scores[rank]))
+            parts.append(b"," + digits + b"\r\n" if resp == 3 else encode_bulk(digits))
+    return b"".join(parts)
+
+
+def _load() -> object:
+    try:
+        return import_module("miniredis.datatypes._sorting")
+    except ImportError:
+        return None
+
+
+#: The module of native/sorting.c if it was built.
+SORTING: Final = _load()
+sort_integers: Final[Callable[[list[bytes], bool], list[bytes] | None]] = getattr(
+    SORTING, "sort_integers", sort_integers_in_python
+)
+sort_pairs: Final[Callable[[list[bytes], list[object]], tuple[list[bytes], list[object]]]] = getattr(
+    SORTING, "sort_pairs", sort_pairs_in_python
+)
+encode_range: Final[Callable[[list[bytes], list[object] | None, int, int, bool, int], bytes]] = getattr(
+    SORTING, "encode_range", encode_range_in_python
+)
