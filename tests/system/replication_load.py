@@ -154,10 +154,14 @@ class Load:
 
 
 class BreakingLink:
-    """A TCP proxy to a port; `cut` ends every connection through it, in the middle of whatever it carries."""
+    """A TCP proxy to a port; `cut` ends every connection through it, in the middle of whatever it carries.
 
-    def __init__(self, target: int) -> None:
+    It also cuts itself once for each number in `cut_after`, when a connection has carried that many bytes.
+    """
+
+    def __init__(self, target: int, cut_after: Sequence[int] = ()) -> None:
         self.target = target
+        self.cut_after = list(cut_after)
         self.listener = socket.create_server(("127.0.0.1", 0))
         self.port: int = self.listener.getsockname()[1]
         self.cuts = 0
@@ -180,9 +184,14 @@ class BreakingLink:
                 threading.Thread(target=self._carry, args=(source, sink), daemon=True).start()
 
     def _carry(self, source: socket.socket, sink: socket.socket) -> None:
+        carried = 0
         with suppress(OSError):
             while data := source.recv(4096):
                 sink.sendall(data)
+                carried += len(data)
+                if self.cut_after and carried >= self.cut_after[0]:
+                    del self.cut_after[0]
+                    self.cut()
         self._end([source, sink])
 
     def _end(self, sockets: list[socket.socket]) -> None:

@@ -89,13 +89,12 @@ def test_a_link_that_breaks_every_second_costs_no_full_sync(primary: str, replic
 def test_a_link_that_breaks_within_a_full_sync_is_tried_again(serve: Start) -> None:
     source, target = serve("ours"), serve("ours")
     assert ask(source, "DEBUG", "POPULATE", 50000, "key", 200) == b"+OK\r\n"
-    link = BreakingLink(source.port)
+    link = BreakingLink(source.port, cut_after=[10_000, 100_000, 500_000])
     assert ask(target, "REPLICAOF", "127.0.0.1", link.port) == b"+OK\r\n"
-    for _ in range(3):
-        until(lambda: int(info(target, "master_sync_read_bytes") or 0) > 0, "no sync")
-        link.cut()
+    until(lambda: link.cuts == 3, "no sync", 60)
     until(lambda: info(target, "master_link_status") == "up", target.output[-2000:])
     until_same(source, target)
+    assert info(source, "sync_full", "stats") == "4"
     link.close()
 
 
@@ -111,15 +110,22 @@ def test_offsets_are_the_same_all_down_a_chain(serve: Start) -> None:
     assert len({info(server, "master_replid") for server in servers}) == 1
 
 
+def end_stream(primary, *replicas):
+    """Wait until the replicas have the whole stream, and let neither a PING nor the DEL of an expired key follow."""
+    assert ask(primary, "CONFIG", "SET", "repl-ping-replica-period", 3600) == b"+OK\r\n"
+    assert ask(primary, "DEBUG", "SET-ACTIVE-EXPIRE", 0) == b"+OK\r\n"
+    until(lambda: len({info(each, "master_repl_offset") for each in (primary, *replicas)}) == 1, "different offsets")
+
+
 def test_replicas_go_on_with_the_one_that_was_promoted(serve: Start) -> None:
-    # A PING of the old primary after the promotion would be a difference in history.
-    old, new, other = serve("redis", "--repl-ping-replica-period", "3600"), serve("ours"), serve("redis")
+    old, new, other = serve("redis"), serve("ours"), serve("redis")
     follow(new, old.port)
     follow(other, old.port)
     load = Load(old.port, 5)
     load.run(2000)
     load.close()
     until_same(old, new, other)
+    end_stream(old, new, other)
     old_id = info(old, "master_replid")
     assert ask(new, "REPLICAOF", "NO", "ONE") == b"+OK\r\n"
     assert info(new, "master_replid2") == old_id
@@ -157,6 +163,7 @@ def test_the_replicas_of_a_primary_that_restarts_from_its_file_go_on(serve: Star
     load.run(1000)
     load.close()
     until_same(primary, replica)
+    end_stream(primary, replica)
     assert ask(primary, "SAVE") == b"+OK\r\n"
     primary.process.kill()
     primary.process.wait()
@@ -174,6 +181,7 @@ def test_failover_hands_the_role_over(primary: str, replica: str, serve: Start) 
     load = Load(first.port, 4)
     load.run(1000)
     load.close()
+    until(lambda: "state=online" in info(first, "slave0"), "the replica is not online")
     assert ask(first, "FAILOVER", "TO", "127.0.0.1", second.port, "TIMEOUT", 10000) == b"+OK\r\n"
     until(lambda: info(second, "role") == "master", first.output[-2000:])
     until(lambda: info(first, "master_link_status") == "up", first.output[-2000:])
