@@ -265,6 +265,7 @@ def _bytes(value: object) -> bytes:
     return value if isinstance(value, bytes) else str(value).encode()
 
 
+@pytest.mark.alone
 def test_a_thousand_unfinished_handshakes_delay_nobody_and_are_given_up(serve: Serve) -> None:
     server = serve("ours")
     client = server.client(single_connection_client=True)

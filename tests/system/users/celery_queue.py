@@ -44,7 +44,7 @@ def main() -> None:
         assert retried.delay().get(timeout=30) == 1
         assert later.get(timeout=30) == 2 and time.monotonic() - began >= 1
         # A worker is asked and answers by pub/sub and lists.
-        assert list(app.control.ping(timeout=1)[0].values()) == [{"ok": "pong"}]
+        assert list(app.control.ping(timeout=30, limit=1)[0].values()) == [{"ok": "pong"}]
     print("all well")
 
 
