@@ -21,6 +21,8 @@ SIMULATIONS = {
 }
 CODE = """
 import gc, importlib, sys
+import miniredis
+assert miniredis.__file__.startswith(sys.prefix), "this is the checkout, not the installed package"
 run = getattr(importlib.import_module(sys.argv[1]), sys.argv[2])
 gc.freeze()
 gc.disable()  # one collection after each seed takes less time than many within it
@@ -38,7 +40,7 @@ def test_no_seed_breaks_the_rules(what: str, count: Callable[[str, int], None]) 
     share = SEEDS // PROCESSES
     running = [
         subprocess.Popen(
-            [program("python"), "-c", CODE, module, function, str(begin), str(begin + share)],
+            [program("python"), "-P", "-c", CODE, module, function, str(begin), str(begin + share)],
             env=os.environ | {"PYTHONPATH": str(ROOT / "tests")},
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
