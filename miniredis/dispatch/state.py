@@ -84,10 +84,12 @@ InfoSource = Callable[[], list[tuple[str, object]]]
 RATE_SAMPLES: Final = 16
 #: Minimum time between two samples.
 RATE_PERIOD_MS: Final = 90
+#: A sample reads the counters of every client, so the period has at least a millisecond for so many clients.
+CLIENTS_A_MS: Final = 10
 
 
 class Rate:
-    """The growth of a total per second, averaged over the last second or two."""
+    """The growth of a total per second, averaged over the last RATE_SAMPLES samples."""
 
     def __init__(self) -> None:
         self._samples: list[float] = []
@@ -95,7 +97,7 @@ class Rate:
         self._last_ms = 0
 
     def sample(self, total: int, now_ms: int) -> None:
-        """Add a sample; to be called about ten times a second."""
+        """Add a sample; to be called up to ten times a second."""
         spent_ms = now_ms - self._last_ms
         if spent_ms > 0:
             if self._last_ms > 0:
@@ -266,9 +268,9 @@ class ServerState(Server):
         self.counters.turn_ns += self.time.monotonic_ns() - began_ns
 
     def sample_rates(self) -> None:
-        """Sample the rates for INFO about ten times a second; more frequent calls have no effect."""
+        """Sample the rates for INFO up to ten times a second; more frequent calls have no effect."""
         now_ms = self.keyspace.clock.now_ms
-        if 0 <= now_ms - self._sampled_ms < RATE_PERIOD_MS:
+        if 0 <= now_ms - self._sampled_ms < max(RATE_PERIOD_MS, len(self.sessions) // CLIENTS_A_MS):
             return
         self._sampled_ms = now_ms
         self.rates.commands.sample(self.total_commands(), now_ms)

@@ -168,6 +168,20 @@ def test_rates_are_sampled_at_most_ten_times_a_second():
     assert 8 < server.engine.rates.commands.per_second() < 12
 
 
+def test_rates_are_sampled_less_often_with_thousands_of_clients():
+    server = MemoryServer()
+    clients = [server.connect() for _ in range(3000)]
+    server.engine.sample_rates()
+    for _ in range(30):
+        clients[0].call(b"PING")
+    rates = []
+    for _ in range(3):
+        server.advance(0.125)
+        server.engine.sample_rates()
+        rates.append(server.engine.rates.commands.per_second())
+    assert rates == [0, 0, 80]
+
+
 def test_cluster_reset_empties_a_replica_that_has_no_files():
     replica = nodes_of(formed(1, 1))[1]
     replica.engine.keyspace.databases[0].set_key(b"last", b"copy")

@@ -117,6 +117,17 @@ def assert_unharmed(before: float, measure: Callable[[], float]) -> float:
     raise AssertionError(f"p99 was {before * 1e3:.2f} ms, then {[round(each * 1e3, 2) for each in found]}")
 
 
+def assert_as_fast(control: Callable[[], float], measure: Callable[[], float]) -> tuple[float, float]:
+    """As `assert_unharmed`, beside a second server: the speed of a shared machine can halve within seconds."""
+    found = []
+    for _ in range(ATTEMPTS):
+        without, beside = control(), measure()
+        if beside <= max(2 * without, without + NOISE_S):
+            return without, beside
+        found.append(f"{beside * 1e3:.2f} ms instead of {without * 1e3:.2f}")
+    raise AssertionError(f"p99 was {', '.join(found)}")
+
+
 def open_files(server: ServerProcess) -> int:
     return len(os.listdir(f"/proc/{server.process.pid}/fd"))
 

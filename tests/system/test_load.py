@@ -24,6 +24,7 @@ from system.crowds import (
     WATCHED,
     ActiveClients,
     allow_many_files,
+    assert_as_fast,
     assert_no_defects,
     assert_unharmed,
     client_from,
@@ -108,20 +109,22 @@ def test_ten_thousand_idle_clients_cost_fifty_active_ones_nothing(
 ) -> None:
     idle = min(IDLE, allow_many_files() - 300)
     served = serve("--maxclients", str(idle + ACTIVE + 100))
-    active = ActiveClients(served.server.port, ACTIVE)
-    before, size = active.p99(), resident_bytes(served.server)
+    active, control = ActiveClients(served.server.port, ACTIVE), ActiveClients(serve().server.port, ACTIVE)
+    active.p99()  # the memory that active clients need does not count
+    size = resident_bytes(served.server)
     clients = idle_clients(served.server.port, idle)
-    until(lambda: served.connected() == 1 + ACTIVE + idle, "not all were taken")
-    each = (resident_bytes(served.server) - size) // idle
-    after = assert_unharmed(before, active.p99)
-    active.close()
-    for client in clients:
-        client.close()
+    try:
+        until(lambda: served.connected() == 1 + ACTIVE + idle, "not all were taken")
+        each = (resident_bytes(served.server) - size) // idle
+        without, beside = assert_as_fast(control.p99, active.p99)
+    finally:
+        for client in (active, control, *clients):
+            client.close()
     assert each < IDLE_CLIENT_BYTES
     count("idle clients", idle)
     count("bytes an idle client", each)
-    count("microseconds of p99 before them", round(before * 1e6))
-    count("microseconds of p99 beside them", round(after * 1e6))
+    count("microseconds of p99 without them", round(without * 1e6))
+    count("microseconds of p99 beside them", round(beside * 1e6))
 
 
 def come_and_go(number: int, port: int) -> None:
