@@ -296,7 +296,7 @@ class Database:
         old = self.table.get(key)
         if old is None:
             self.memory.used += len(key) + KEY_OVERHEAD
-        elif old is not value:
+        elif old is not value or not isinstance(value, Value):
             self.memory.used -= self._accounted(old)
         if isinstance(value, Value):
             self.recount(value)

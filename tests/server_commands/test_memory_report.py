@@ -67,3 +67,14 @@ def test_memory_stats_agrees_with_info() -> None:
     assert value(b"dataset.bytes") == fields["used_memory_dataset"]
     assert value(b"startup.allocated") == 50 * MB == fields["used_memory_startup"]
     assert value(b"total.allocated") == value(b"overhead.total") + value(b"dataset.bytes")
+
+
+@pytest.mark.parametrize("command", [b"SET k 1", b"SETEX k 100 x", b"MSET k 1", b"SET k 12345"])
+def test_storing_the_same_string_again_counts_no_more_memory(command: bytes) -> None:
+    server = MemoryServer()
+    client = server.connect()
+    client.call(b"CONFIG", b"SET", b"maxmemory", b"100mb")
+    client.call(*command.split())
+    used = server.engine.keyspace.memory.used
+    client.call(*command.split())
+    assert server.engine.keyspace.memory.used == used > 0
