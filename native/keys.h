@@ -83,13 +83,13 @@ high_position(Key key)
     return high;
 }
 
-/* Create a key; 0 with an exception. */
+/* Create a key with `room` bytes after it; 0 with an exception. */
 static Key
-new_key(Text text, Py_hash_t hash)
+new_key(Text text, Py_hash_t hash, size_t room)
 {
     const uint32_t high = (uint32_t)(((unsigned long long)hash & POSITION_MASK) >> LOW_BITS);
     const int head = text.size < LONG_KEY ? 5 : 13;
-    char *key = PyMem_Malloc(head + text.size);
+    char *key = PyMem_Malloc(head + text.size + room);
     if (key == NULL) {
         PyErr_NoMemory();
         return 0;
@@ -100,6 +100,21 @@ new_key(Text text, Py_hash_t hash)
         memcpy(key + 5, &text.size, 8);
     memcpy(key + head, text.text, text.size);
     return (Key)key + 1;
+}
+
+/* Change the room after a key that is stored as text; -1 with an exception. */
+static int
+resize_key(Key *key, size_t room)
+{
+    char *start = (char *)(*key - 1);
+    const Text text = text_of(*key);
+    start = PyMem_Realloc(start, text.text - start + text.size + room);
+    if (start == NULL) {
+        PyErr_NoMemory();
+        return -1;
+    }
+    *key = (Key)start + 1;
+    return 0;
 }
 
 static inline void

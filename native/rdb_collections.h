@@ -106,7 +106,7 @@ write_shards(Writer *writer, PyObject *table, Py_ssize_t place, Py_ssize_t most,
             const Pair pair = shard->pairs[at];
             const Text key = text_of(pair.key);
             if (write_text(writer, key.text, key.size) < 0
-                || (has_values && write_text(writer, PyBytes_AS_STRING(pair.value), PyBytes_GET_SIZE(pair.value)) < 0))
+                || (has_values && write_text(writer, value_text(pair).text, value_text(pair).size) < 0))
                 return FAILED;
         }
         while (++place < places && PyList_GET_ITEM(directory, place) == (PyObject *)shard)
@@ -130,7 +130,7 @@ pack_table(Writer *writer, PyObject *table)
             const Pair pair = shard->pairs[at];
             const Text key = text_of(pair.key);
             if (add_element(&writer->pack, key.text, key.size) < 0
-                || add_element(&writer->pack, PyBytes_AS_STRING(pair.value), PyBytes_GET_SIZE(pair.value)) < 0)
+                || add_element(&writer->pack, value_text(pair).text, value_text(pair).size) < 0)
                 return -1;
         }
     }

@@ -540,7 +540,8 @@ load_records(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
             value = read_value(&source, type, args[6], &known);
         if (value != NULL && (shard = shard_of(args[2], args[3], key, &hash)) != NULL && find(shard, text_of_bytes(key), TAG_OF(hash)) < 0) {
             before = shard->count;
-            stored = append(shard, text_of_bytes(key), key, hash, value) == 0 && (expiry_ms < 0 || note_expiry(args[8], key, expiry_ms) == 0);
+            stored = insert(shard, key, hash, value, joins_values(args[2])) == 0
+                && (expiry_ms < 0 || note_expiry(args[8], key, expiry_ms) == 0);
         }
         Py_XDECREF(value);
         if (!stored)

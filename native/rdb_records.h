@@ -33,7 +33,7 @@ number_of(PyObject *directory, long shift, Key key)
         return -1;
     shard = (Shard *)PyList_GET_ITEM(directory, place);
     at = IS_SHARD(shard) ? find(shard, text_of(key), TAG_OF(hash)) : -1;
-    return at < 0 ? -1 : PyLong_AsLongLong(shard->pairs[at].value);
+    return at < 0 || is_joined(shard->pairs[at]) ? -1 : PyLong_AsLongLong(held_object(shard->pairs[at]));
 }
 
 static unsigned char *
@@ -79,22 +79,22 @@ static int
 write_record(Writer *writer, Pair pair, long long expiry_ms, const Access *access, Py_ssize_t most)
 {
     const Py_ssize_t before = writer->out.size;
+    PyObject *value = held_object(pair);
     Py_ssize_t ended;
     int kind, type;
-    if (PyBytes_CheckExact(pair.value) || PyByteArray_CheckExact(pair.value)) {
-        const char *text =
-            PyBytes_CheckExact(pair.value) ? PyBytes_AS_STRING(pair.value) : PyByteArray_AS_STRING(pair.value);
+    if (has_bytes(pair) || PyByteArray_CheckExact(value)) {
+        const Text text = has_bytes(pair) ? value_text(pair) : (Text){PyByteArray_AS_STRING(value), Py_SIZE(value)};
         if (write_key(writer, pair.key, RDB_TYPE_STRING, expiry_ms, access) < 0)
             return -1;
-        return write_text(writer, text, Py_SIZE(pair.value)) < 0 ? -1 : 1;
+        return write_text(writer, text.text, text.size) < 0 ? -1 : 1;
     }
-    kind = kind_of(pair.value);
-    type = type_of(writer, pair.value, kind);
+    kind = kind_of(value);
+    type = type_of(writer, value, kind);
     if (type < 0)
         return PyErr_Occurred() ? -1 : 0;
     if (write_key(writer, pair.key, type, expiry_ms, access) < 0)
         return -1;
-    ended = write_value(writer, pair.value, kind, 0, writer->out.size + most);
+    ended = write_value(writer, value, kind, 0, writer->out.size + most);
     if (ended == ENDED)
         return 1;
     if (ended == FAILED)
@@ -237,8 +237,8 @@ shard_collections(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
         if (!IS_SHARD(shard) || (place > 0 && PyList_GET_ITEM(args[0], place - 1) == (PyObject *)shard))
             continue;
         for (at = 0; at < shard->count; at++) {
-            PyObject *value = shard->pairs[at].value;
-            if (!is_usual(value) && PyList_Append(found, value) < 0) {
+            PyObject *value = held_object(shard->pairs[at]);
+            if (value != NULL && !is_usual(value) && PyList_Append(found, value) < 0) {
                 Py_DECREF(found);
                 return NULL;
             }

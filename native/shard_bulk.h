@@ -157,15 +157,11 @@ shard_sample(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
                 fetch_pair(&draws[at].shard->pairs[draws[at].rank]);
         for (at = 0; found != NULL && at < chosen && left > 0; at++) {
             const Shard *shard = draws[at].shard;
-            PyObject *key;
             /* Each pair has an address of its own, which no other may take during this call. */
             if (shard == NULL || (is_unique && !is_first_draw(drawn, mask, (uint64_t)(size_t)&shard->pairs[draws[at].rank])))
                 continue;
-            key = key_object(shard->pairs[draws[at].rank].key);
-            if (key == NULL || PyList_Append(found, key) < 0
-                || (has_values && PyList_Append(found, shard->pairs[draws[at].rank].value) < 0))
+            if (list_pair(found, shard->pairs[draws[at].rank], has_values) < 0)
                 Py_CLEAR(found);
-            Py_XDECREF(key);
             left--;
         }
     }
@@ -255,13 +251,13 @@ shard_replies(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
         for (at = 0; at < shard->count && at < AHEAD; at++)
             fetch_pair(&shard->pairs[at]);
         for (at = 0; at < shard->count; at++) {
-            PyObject *value = shard->pairs[at].value;
+            const Pair pair = shard->pairs[at];
             if (at + AHEAD < shard->count)
                 fetch_pair(&shard->pairs[at + AHEAD]);
-            if (with_values && !PyBytes_CheckExact(value))
+            if (with_values && !has_bytes(pair))
                 goto failed; /* returns None without an exception */
-            if ((with_keys && !put_text(&reply, text_of(shard->pairs[at].key)))
-                || (with_values && !put_text(&reply, text_of_bytes(value))))
+            if ((with_keys && !put_text(&reply, text_of(pair.key)))
+                || (with_values && !put_text(&reply, value_text(pair))))
                 goto failed;
         }
     }

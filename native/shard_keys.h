@@ -27,6 +27,7 @@ shard_choose(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
 
 #define FETCHED 64
 #define FETCHED_PLACES 256 /* smaller directories are not prefetched */
+#define USUAL_KEY_BYTES 24 /* to guess where a joined value ends, without waiting for the length of its key */
 #if defined(__GNUC__)
 /* Without the empty instruction, GCC removes calls of functions that only prefetch, since they return nothing. */
 #define FETCH(address)                                                                                                 \
@@ -41,8 +42,9 @@ shard_choose(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
 static inline void
 fetch_pair(const Pair *pair)
 {
-    FETCH((const void *)pair->key);
-    FETCH(pair->value);
+    const char *key = (const char *)pair->key;
+    FETCH(key);
+    FETCH(is_joined(*pair) ? key + USUAL_KEY_BYTES + (pair->held >> 1) : (const char *)pair->held);
 }
 
 /* The place in the directory for a hash, which may be too short for it. */
@@ -75,10 +77,8 @@ fetch(Shard *const *shards, const Py_hash_t *hashes, Py_ssize_t count)
         FETCH(pairs[at]);
     }
     for (at = 0; at < count; at++)
-        if (pairs[at] != NULL) {
-            FETCH((const void *)pairs[at]->key);
-            FETCH(pairs[at]->value);
-        }
+        if (pairs[at] != NULL)
+            fetch_pair(pairs[at]);
 }
 
 /* shard_fetch(directory, shift, requests, word) -> None
@@ -162,17 +162,19 @@ shard_find(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
     }
     found = PyList_New(count);
     for (index = 0; found != NULL && index < count; index++) {
-        PyObject *key = PyList_GET_ITEM(args[2], first + index);
+        PyObject *key = PyList_GET_ITEM(args[2], first + index), *value = NULL;
         Py_hash_t hash;
         Shard *shard = NULL;
         if (index % FETCHED != 0 || fetch_keys(args[0], args[1], args[2], first + index) == 0)
             shard = shard_of(args[0], args[1], key, &hash);
-        if (shard == NULL)
-            Py_CLEAR(found);
-        else {
+        if (shard != NULL) {
             const Py_ssize_t at = find(shard, text_of_bytes(key), TAG_OF(hash));
-            PyList_SET_ITEM(found, index, Py_NewRef(at < 0 ? Py_None : shard->pairs[at].value));
+            value = at < 0 ? Py_NewRef(Py_None) : value_object(shard->pairs[at]);
         }
+        if (value == NULL)
+            Py_CLEAR(found);
+        else
+            PyList_SET_ITEM(found, index, value);
     }
     return found;
 }
@@ -206,7 +208,7 @@ shard_store(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
         if (shard == NULL)
             return NULL;
         before = shard->count;
-        is_new = store(shard, key, hash, PyList_GET_ITEM(args[3], at));
+        is_new = store(shard, key, hash, PyList_GET_ITEM(args[3], at), joins_values(args[0]));
         if (is_new < 0)
             return NULL;
         added += is_new;

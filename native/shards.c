@@ -4,7 +4,7 @@
  * A shard holds dozens of pairs, without an order.  It contains one byte of each key's hash (the tag), so that a
  * look-up only reads the shard, the pair and the key, each in one or two cache lines.  A dict reads more cache lines
  * and needs twice the memory.  The array of pairs grows in small steps.  A shard with more than TAGS pairs, which is
- * only possible if keys have almost equal hashes, is searched without tags.
+ * only possible if keys have almost equal hashes, is searched without tags.  pairs.h says how a value is stored.
  */
 
 #define PY_SSIZE_T_CLEAN
@@ -12,15 +12,11 @@
 #include <string.h>
 
 #include "digits.h"
-#include "keys.h"
+#include "pairs.h"
 
 #define TAGS 64
 #define STEP 8
-
-typedef struct {
-    Key key;
-    PyObject *value;
-} Pair;
+#define JOINED_PLACES 64 /* tables with a smaller directory join no values to their keys */
 
 typedef struct {
     PyObject_HEAD
@@ -112,44 +108,58 @@ add_pair(Shard *shard, Pair pair, unsigned char tag)
     shard->pairs[shard->count++] = pair;
 }
 
-/* Let the garbage collector examine a shard if this value of it may be part of a cycle. */
+/* Let the garbage collector examine a shard if the value of this pair may be part of a cycle. */
 static inline void
-track_for(Shard *shard, PyObject *value)
+track_for(Shard *shard, Pair pair)
 {
-    if (PyObject_IS_GC(value) && !PyObject_GC_IsTracked((PyObject *)shard))
+    if (!is_joined(pair) && PyObject_IS_GC(held_object(pair)) && !PyObject_GC_IsTracked((PyObject *)shard))
         PyObject_GC_Track(shard);
 }
 
-/* Add a new key; `object` is the key as a Python object, or NULL. */
+/* Add a pair that was just created, or whose creation failed; -1 with an exception. */
 static int
-append(Shard *shard, Text text, PyObject *object, Py_hash_t hash, PyObject *value)
+append(Shard *shard, Pair pair, Py_hash_t hash)
 {
-    Pair pair;
-    if (grow(shard, 1) < 0)
-        return -1;
-    pair.key = object != NULL && PyFloat_CheckExact(value) ? (Key)Py_NewRef(object) : new_key(text, hash);
     if (pair.key == 0)
         return -1;
-    pair.value = Py_NewRef(value);
+    if (grow(shard, 1) < 0) {
+        free_pair(pair);
+        return -1;
+    }
     add_pair(shard, pair, TAG_OF(hash));
-    track_for(shard, value);
+    track_for(shard, pair);
+    return 0;
+}
+
+/* Add a new key; -1 with an exception. */
+static inline int
+insert(Shard *shard, PyObject *key, Py_hash_t hash, PyObject *value, int may_join)
+{
+    if (may_join && is_joinable(value))
+        return append(shard, new_joined_pair(text_of_bytes(key), hash, text_of_bytes(value)), hash);
+    return append(shard, new_pair(text_of_bytes(key), key, hash, value), hash);
+}
+
+/* Replace the value at an index; -1 with an exception. */
+static inline int
+replace(Shard *shard, Py_ssize_t at, PyObject *value, int may_join)
+{
+    PyObject *old = held_object(shard->pairs[at]);
+    if (replace_value(&shard->pairs[at], value, may_join) < 0)
+        return -1;
+    track_for(shard, shard->pairs[at]);
+    Py_XDECREF(old); /* last, because this may run any code */
     return 0;
 }
 
 /* Store a value: 1 if the key is new, 0 if it existed, -1 with an exception. */
 static int
-store(Shard *shard, PyObject *key, Py_hash_t hash, PyObject *value)
+store(Shard *shard, PyObject *key, Py_hash_t hash, PyObject *value, int may_join)
 {
-    const Text text = text_of_bytes(key);
-    const Py_ssize_t at = find(shard, text, TAG_OF(hash));
-    PyObject *old;
+    const Py_ssize_t at = find(shard, text_of_bytes(key), TAG_OF(hash));
     if (at < 0)
-        return append(shard, text, key, hash, value) < 0 ? -1 : 1;
-    old = shard->pairs[at].value;
-    shard->pairs[at].value = Py_NewRef(value);
-    track_for(shard, value);
-    Py_DECREF(old); /* last, because this may run any code */
-    return 0;
+        return insert(shard, key, hash, value, may_join) < 0 ? -1 : 1;
+    return replace(shard, at, value, may_join);
 }
 
 /* -- the Shard class */
@@ -167,7 +177,7 @@ shard_traverse(Shard *shard, visitproc visit, void *arg)
 {
     Py_ssize_t at;
     for (at = 0; at < shard->count; at++)
-        Py_VISIT(shard->pairs[at].value);
+        Py_VISIT(held_object(shard->pairs[at]));
     return 0;
 }
 
@@ -179,10 +189,8 @@ shard_clear(Shard *shard)
     shard->pairs = NULL;
     shard->count = 0;
     shard->capacity = 0;
-    for (at = 0; at < count; at++) {
-        free_key(pairs[at].key);
-        Py_DECREF(pairs[at].value);
-    }
+    for (at = 0; at < count; at++)
+        free_pair(pairs[at]);
     PyMem_Free(pairs);
     return 0;
 }
@@ -228,17 +236,6 @@ shard_iter(Shard *shard)
 }
 
 static PyObject *
-pair_object(Pair pair)
-{
-    PyObject *key = key_object(pair.key), *item;
-    if (key == NULL)
-        return NULL;
-    item = PyTuple_Pack(2, key, pair.value);
-    Py_DECREF(key);
-    return item;
-}
-
-static PyObject *
 shard_pairs(Shard *shard, PyObject *unused)
 {
     /* Creating objects may start a garbage collection, whose finalizers may change the shard, so list a copy. */
@@ -264,12 +261,16 @@ shard_take(Shard *shard, PyObject *name)
     Py_hash_t hash;
     Py_ssize_t at, last;
     Pair pair;
+    PyObject *value;
     if (!is_key(name, &hash))
         return NULL;
     at = find(shard, text_of_bytes(name), TAG_OF(hash));
     if (at < 0)
         Py_RETURN_NONE;
     pair = shard->pairs[at];
+    value = value_object(pair);
+    if (value == NULL)
+        return NULL;
     last = --shard->count;
     shard->pairs[at] = shard->pairs[last];
     if (last < TAGS)
@@ -285,8 +286,8 @@ shard_take(Shard *shard, PyObject *name)
             shard->capacity = capacity;
         }
     }
-    free_key(pair.key);
-    return pair.value;
+    free_pair(pair);
+    return value;
 }
 
 /* Add the key and the value of a pair in another shard. */
@@ -294,7 +295,11 @@ static int
 append_copy(Shard *shard, Pair pair)
 {
     PyObject *object = pair.key & 1 ? NULL : (PyObject *)pair.key;
-    return append(shard, text_of(pair.key), object, hash_of(pair.key), pair.value);
+    const Text key = text_of(pair.key);
+    const Py_hash_t hash = hash_of(pair.key);
+    if (is_joined(pair))
+        return append(shard, new_joined_pair(key, hash, value_text(pair)), hash);
+    return append(shard, new_pair(key, object, hash, held_object(pair)), hash);
 }
 
 static PyObject *
@@ -319,9 +324,10 @@ shard_absorb(Shard *shard, PyObject *other)
     for (at = 0; at < ((Shard *)other)->count; at++) {
         const Pair pair = ((Shard *)other)->pairs[at];
         const Py_ssize_t place = find(shard, text_of(pair.key), TAG_OF(hash_of(pair.key)));
-        if (place >= 0)
-            Py_SETREF(shard->pairs[place].value, Py_NewRef(pair.value));
-        else if (append_copy(shard, pair) < 0)
+        PyObject *value = place < 0 ? NULL : value_object(pair);
+        const int failed = place < 0 ? append_copy(shard, pair) : value == NULL || replace(shard, place, value, 0);
+        Py_XDECREF(value);
+        if (failed)
             return NULL;
     }
     Py_RETURN_NONE;
@@ -366,6 +372,12 @@ static PyTypeObject ShardType = {
 };
 
 /* -- functions for a directory of shards */
+
+static inline int
+joins_values(PyObject *directory)
+{
+    return PyList_GET_SIZE(directory) >= JOINED_PLACES;
+}
 
 /* The shard of a key, as a borrowed reference; NULL with an exception. */
 static Shard *
@@ -415,7 +427,7 @@ shard_get(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
     if (shard == NULL)
         return NULL;
     at = find(shard, text_of_bytes(args[2]), TAG_OF(hash));
-    return Py_NewRef(at < 0 ? Py_None : shard->pairs[at].value);
+    return at < 0 ? Py_NewRef(Py_None) : value_object(shard->pairs[at]);
 }
 
 /* shard_set(directory, shift, key, value) -> int */
@@ -434,7 +446,7 @@ shard_set(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
     if (shard == NULL)
         return NULL;
     before = shard->count;
-    is_new = store(shard, args[2], hash, args[3]);
+    is_new = store(shard, args[2], hash, args[3], joins_values(args[0]));
     return is_new < 0 ? NULL : PyLong_FromSsize_t(is_new ? before : -1);
 }
 
@@ -476,7 +488,7 @@ shard_divide(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
         Shard *half = position_of(pair.key, border) < border ? lower : upper;
         add_pair(half, pair, tag);
         if (is_tracked) /* otherwise no value needs it, and reading each one would wait for memory */
-            track_for(half, pair.value);
+            track_for(half, pair);
     }
     shard->count = 0;
     Py_RETURN_NONE;
@@ -497,14 +509,9 @@ append_pairs(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
         const Shard *shard = (Shard *)PyList_GET_ITEM(args[0], place);
         if (!IS_SHARD(shard) || (place > 0 && PyList_GET_ITEM(args[0], place - 1) == (PyObject *)shard))
             continue;
-        for (at = 0; at < shard->count; at++) {
-            PyObject *key = key_object(shard->pairs[at].key);
-            const int failed = key == NULL || PyList_Append(args[1], key) < 0
-                || (has_values && PyList_Append(args[1], shard->pairs[at].value) < 0);
-            Py_XDECREF(key);
-            if (failed)
+        for (at = 0; at < shard->count; at++)
+            if (list_pair(args[1], shard->pairs[at], has_values) < 0)
                 return NULL;
-        }
     }
     Py_RETURN_NONE;
 }

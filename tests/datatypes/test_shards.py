@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import gc
+import sys
 import weakref
 from types import ModuleType
 from typing import Any
@@ -404,3 +405,65 @@ def test_a_member_with_a_score_remains_the_same_object(native: ModuleType) -> No
     native.shard_divide(shard, 1 << 47, *halves)
     kept = next(key for half in halves for key, value in half.clone().pairs() if value == 1.5)
     assert kept is member
+
+
+# -- short strings in large tables, which are stored with their keys
+
+LARGE_SHIFT = 42
+names_of_any_length = keys | st.sampled_from([b"k" * 254, b"k" * 255, b"k" * 600])
+stored_values = (
+    st.binary(max_size=40) | st.binary(min_size=250, max_size=260) | st.floats(0, 1) | st.builds(bytearray, keys)
+)
+
+
+def large_directory(new_shard: Any) -> list[Shard]:
+    """A large directory with one shard."""
+    return [new_shard()] * (1 << (48 - LARGE_SHIFT))
+
+
+@settings(max_examples=examples(100))
+@given(steps=st.lists(st.tuples(names_of_any_length, st.none() | stored_values), max_size=200))
+def test_values_of_a_large_table_may_change_their_length_and_type(
+    native: ModuleType, steps: list[tuple[bytes, object]]
+) -> None:
+    directory = large_directory(native.Shard)
+    shard, expected = directory[0], {}
+    for key, value in steps:
+        if value is None:
+            assert shard.take(key) == expected.pop(key, None)
+        else:
+            assert (native.shard_set(directory, LARGE_SHIFT, key, value) < 0) == (key in expected)
+            expected[key] = value
+        assert type(native.shard_get(directory, LARGE_SHIFT, key)) is type(value)
+    assert native.shard_find(directory, LARGE_SHIFT, list(expected), 0) == list(expected.values())
+    merged = shard.clone()
+    merged.absorb(shard)
+    assert dict(merged.pairs()) == dict(shard.pairs()) == expected
+    listed: list[object] = []
+    native.append_pairs(directory, listed, True)
+    assert dict(zip(listed[::2], listed[1::2], strict=True)) == expected
+    lower, upper = native.Shard(), native.Shard()
+    native.shard_divide(shard, 1 << 47, lower, upper)
+    assert dict(lower.pairs() + upper.pairs()) == expected
+
+
+def test_a_large_table_keeps_no_objects_for_short_strings(native: ModuleType) -> None:
+    directory = large_directory(native.Shard)
+    short, long = bytes(range(256)), bytes(257)
+    before = sys.getrefcount(short), sys.getrefcount(long)
+    native.shard_set(directory, LARGE_SHIFT, b"short", short)
+    native.shard_set(directory, LARGE_SHIFT, b"long", long)
+    assert (sys.getrefcount(short), sys.getrefcount(long)) == (before[0], before[1] + 1)
+    native.shard_set(directory, LARGE_SHIFT, b"long", short)
+    assert (sys.getrefcount(short), sys.getrefcount(long)) == before
+
+
+def test_short_strings_of_a_large_table_are_encoded_and_drawn(native: ModuleType) -> None:
+    here, there = large_directory(ShardInPython), large_directory(native.Shard)
+    for number in range(60):
+        shard_set_in_python(here, LARGE_SHIFT, b"%d" % number, b"v" * 5 * number)
+        native.shard_set(there, LARGE_SHIFT, b"%d" % number, b"v" * 5 * number)
+    assert native.shard_replies(there, True, True) == shard_replies_in_python(here, True, True)
+    drawn = native.shard_sample(there[:1], 20, 1, True, True)
+    assert len(drawn) == 40
+    assert drawn == shard_sample_in_python(here[:1], 20, 1, True, True)
