@@ -419,32 +419,45 @@ encode_bulk(PyObject *module, PyObject *value)
     return data;
 }
 
+/* The size of an encoded request; -1 with an exception. */
+static Py_ssize_t
+request_size(PyObject *argv)
+{
+    Py_ssize_t index, size = count_digits((unsigned long long)PyList_GET_SIZE(argv)) + 3;
+    for (index = 0; index < PyList_GET_SIZE(argv); index++) {
+        PyObject *item = PyList_GET_ITEM(argv, index);
+        if (!PyBytes_CheckExact(item)) {
+            PyErr_SetString(PyExc_TypeError, "the words of a request must be bytes");
+            return -1;
+        }
+        size += PyBytes_GET_SIZE(item) + count_digits((unsigned long long)PyBytes_GET_SIZE(item)) + 5;
+    }
+    return size;
+}
+
+static void
+put_words(char *to, PyObject *argv)
+{
+    Py_ssize_t index;
+    to = put_header(to, '*', (unsigned long long)PyList_GET_SIZE(argv));
+    for (index = 0; index < PyList_GET_SIZE(argv); index++)
+        to = put_bulk(to, PyBytes_AS_STRING(PyList_GET_ITEM(argv, index)), PyBytes_GET_SIZE(PyList_GET_ITEM(argv, index)));
+}
+
 /* add_request(buffer: bytearray, argv: list[bytes], most: int) -> int */
 static PyObject *
 add_request(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
 {
-    PyObject *buffer, *argv;
-    Py_ssize_t count, index, most, size, before, room;
-    char *to;
+    PyObject *buffer;
+    Py_ssize_t most, size, before, room;
     if (nargs != 3 || !PyByteArray_CheckExact(args[0]) || !PyList_CheckExact(args[1])) {
         PyErr_SetString(PyExc_TypeError, "add_request(bytearray, list of bytes, int)");
         return NULL;
     }
     buffer = args[0];
-    argv = args[1];
     most = PyLong_AsSsize_t(args[2]);
-    if (most == -1 && PyErr_Occurred())
+    if ((most == -1 && PyErr_Occurred()) || (size = request_size(args[1])) < 0)
         return NULL;
-    count = PyList_GET_SIZE(argv);
-    size = count_digits((unsigned long long)count) + 3;
-    for (index = 0; index < count; index++) {
-        PyObject *item = PyList_GET_ITEM(argv, index);
-        if (!PyBytes_CheckExact(item)) {
-            PyErr_SetString(PyExc_TypeError, "the words of a request must be bytes");
-            return NULL;
-        }
-        size += PyBytes_GET_SIZE(item) + count_digits((unsigned long long)PyBytes_GET_SIZE(item)) + 5;
-    }
     if (size > most)
         return PyLong_FromLong(0);
     before = PyByteArray_GET_SIZE(buffer);
@@ -454,9 +467,29 @@ add_request(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
         return NULL;
     if (PyByteArray_Resize(buffer, before + size) < 0)
         return NULL;
-    to = put_header(PyByteArray_AS_STRING(buffer) + before, '*', (unsigned long long)count);
-    for (index = 0; index < count; index++)
-        to = put_reply(to, PyList_GET_ITEM(argv, index), 0);
+    put_words(PyByteArray_AS_STRING(buffer) + before, args[1]);
+    return PyLong_FromSsize_t(size);
+}
+
+/* put_request(block: mmap, position: int, argv: list[bytes]) -> int */
+static PyObject *
+put_request(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
+{
+    Py_buffer block;
+    Py_ssize_t position, size;
+    if (nargs != 3 || !PyList_CheckExact(args[2])) {
+        PyErr_SetString(PyExc_TypeError, "put_request(memory map, int, list of bytes)");
+        return NULL;
+    }
+    position = PyLong_AsSsize_t(args[1]);
+    if ((position == -1 && PyErr_Occurred()) || (size = request_size(args[2])) < 0
+        || PyObject_GetBuffer(args[0], &block, PyBUF_WRITABLE) < 0)
+        return NULL;
+    if (position < 0 || size > block.len - position)
+        size = 0;
+    else
+        put_words((char *)block.buf + position, args[2]);
+    PyBuffer_Release(&block);
     return PyLong_FromSsize_t(size);
 }
 
@@ -725,6 +758,7 @@ static PyMethodDef methods[] = {
     {"encode_plain", (PyCFunction)(void (*)(void))encode_plain, METH_FASTCALL, NULL},
     {"encode_bulk", encode_bulk, METH_O, NULL},
     {"add_request", (PyCFunction)(void (*)(void))add_request, METH_FASTCALL, NULL},
+    {"put_request", (PyCFunction)(void (*)(void))put_request, METH_FASTCALL, NULL},
     {"pack_entries", pack_entries, METH_O, NULL},
     {"unpack_entries", (PyCFunction)(void (*)(void))unpack_entries, METH_FASTCALL, NULL},
     {"encode_entries", (PyCFunction)(void (*)(void))encode_entries, METH_FASTCALL, NULL},

@@ -4,13 +4,13 @@ Offsets count the stream's bytes since its history began; `end` is the offset af
 the replicated commands, with SELECT where the database changes, and MULTI and EXEC around commands that belong
 together.
 
-A Reader is a replica's position in the stream.  A replica that keeps up (`in_step`) gets each piece immediately,
-without copying.  A slower one stays at its offset and gets its data later with `fetch`.  Bytes are kept until they are
+A Reader is a replica's position in the stream.  A replica that keeps up (`in_step`) gets each piece immediately.
+A slower one stays at its offset and gets its data later with `fetch`.  Bytes are kept until they are
 older than `size` and every reader has received them, so slow replicas need only as much memory as the slowest one.
 
 The bytes are stored in blocks of equal size, each a memory map.  With the normal allocator, fragmentation took a tenth
-more memory, and freed memory was not returned to the system.  The last few kilobytes are kept as separate pieces, one
-for each client's turn, so that a block is written only once for hundreds of commands.
+more memory, and freed memory was not returned to the system.  Commands are encoded directly into the last block,
+and those of a client's turn are copied from there once, for all replicas.
 """
 
 from __future__ import annotations
@@ -19,16 +19,18 @@ import mmap
 from collections.abc import Callable
 from typing import Final
 
+from mypy_extensions import i64
+
 from miniredis.dispatch.session import Session
 from miniredis.dispatch.sinks import FOR_REPLICAS, LogSink, Replay
 from miniredis.dispatch.state import ServerState
 from miniredis.formats.aof import encode_command
-from miniredis.resp.bytework import add_request
+from miniredis.resp.bytework import put_request
 
 MULTI: Final[list[bytes]] = [b"MULTI"]
 EXEC: Final[list[bytes]] = [b"EXEC"]
 BLOCK_BYTES: Final = 256 * 1024
-#: Granularity at which old data is dropped, and the maximum size of the data that is not in a block yet.
+#: Granularity at which old data is dropped.
 GRAIN_BYTES: Final = 16 * 1024
 
 
@@ -56,12 +58,12 @@ class Backlog(LogSink):
         self.on_behind: Callable[[], None] = _nobody
         self._in_step: list[Reader] = []
         #: All blocks except the last one are full.
-        self._blocks: list[mmap.mmap] = []
+        self._blocks: list[mmap.mmap] = [new_block()]
+        self._last: mmap.mmap = self._blocks[0]
         self._spare: mmap.mmap | None = None  # the block that was dropped last, for reuse
         self._base: int = offset  # offset of the first byte in the first block
-        self._room: int = 0  # free bytes in the last block
-        self._tail: list[bytes] = []  # data that is not in a block yet
-        self._fresh: bytearray = bytearray()  # commands that were neither sent nor added to the tail yet
+        self._used: i64 = 0  # bytes in the last block
+        self._sent: i64 = 0  # those of them that the readers in step have received
         self._next_trim: int = offset + GRAIN_BYTES  # `trim` runs when `end` reaches this
         self._db_index: int = -1
 
@@ -77,45 +79,44 @@ class Backlog(LogSink):
     def append_block(self, commands: list[Replay]) -> None:
         # Like Redis, select the database before MULTI.
         self._select(commands[0].db_index)
-        self._gather(MULTI)
+        self._gather(MULTI, None)
         for command in commands:
             self._add(command.db_index, command.argv, command.raw)
-        self._gather(EXEC)
+        self._gather(EXEC, None)
         self._added()
 
     def write(self, data: bytes) -> None:
         """Add encoded data to the stream, for example data received from our own primary."""
         self.send_collected()
         self.end += len(data)
+        self._store(data)
         self._forward(data)
         if self.end >= self._next_trim:
             self.trim()
 
     def send_collected(self) -> None:
-        fresh = self._fresh
-        if fresh:
-            data = bytes(fresh)
-            fresh.clear()
-            self._forward(data)
+        sent = self._sent
+        if sent < self._used:
+            self._sent = self._used
+            if self._in_step:
+                self._forward(self._last[sent : self._used])
 
     def _select(self, db_index: int) -> None:
         if db_index != self._db_index:
             self._db_index = db_index
-            self._gather([b"SELECT", b"%d" % db_index])
+            self._gather([b"SELECT", b"%d" % db_index], None)
 
     def _add(self, db_index: int, argv: list[bytes], raw: bytes | None) -> None:
         self._select(db_index)
-        if raw is None:
-            self._gather(argv)
-        else:
-            self.write(raw)
+        self._gather(argv, raw)
 
-    def _gather(self, argv: list[bytes]) -> None:
-        added = add_request(self._fresh, argv, GRAIN_BYTES)
+    def _gather(self, argv: list[bytes], raw: bytes | None) -> None:
+        added = put_request(self._last, self._used, argv)
         if added > 0:
+            self._used += added
             self.end += added
         else:
-            self.write(encode_command(argv))
+            self.write(encode_command(argv) if raw is None else raw)
 
     def _added(self) -> None:
         if self.end >= self._next_trim:
@@ -125,7 +126,6 @@ class Backlog(LogSink):
 
     def _forward(self, data: bytes) -> None:
         """Send new data, which `end` already includes, to all readers that keep up."""
-        self._tail.append(data)
         for reader in self._in_step:
             session = reader.session
             out = session.out
@@ -158,28 +158,25 @@ class Backlog(LogSink):
         # A new list, since the caller may be iterating over the old one.
         self._in_step = [each for each in self._in_step if each is not reader]
 
-    def _store_tail(self) -> None:
-        """Move the newest data into the blocks."""
-        self.send_collected()
-        tail = self._tail
-        data = tail[0] if len(tail) == 1 else b"".join(tail)
-        tail.clear()
+    def _store(self, data: bytes) -> None:
+        """Copy data to the blocks; the caller sends it to the readers."""
         done = 0
         while done < len(data):
-            if self._room == 0:
-                self._blocks.append(self._next_block())
-                self._room = BLOCK_BYTES
-            part = data if done == 0 and len(data) <= self._room else data[done : done + self._room]
-            self._blocks[-1].write(part)
-            self._room -= len(part)
-            done += len(part)
+            if self._used == BLOCK_BYTES:
+                self._last = self._next_block()
+                self._blocks.append(self._last)
+                self._used = 0
+            size = min(len(data) - done, BLOCK_BYTES - int(self._used))
+            self._last[self._used : self._used + size] = data[done : done + size]
+            self._used += size
+            done += size
+        self._sent = self._used
 
     def _next_block(self) -> mmap.mmap:
         block = self._spare
         if block is None:
             return new_block()
         self._spare = None
-        block.seek(0)
         return block
 
     # -- reading
@@ -199,7 +196,7 @@ class Backlog(LogSink):
 
     def read(self, offset: int, most: int) -> bytes:
         """Up to `most` bytes from `offset` on; empty at the end.  The caller must check `holds(offset)`."""
-        self._store_tail()
+        self.send_collected()
         pieces: list[bytes] = []
         most = min(most, self.end - offset)
         place, skipped = divmod(offset - self._base, BLOCK_BYTES)
@@ -233,7 +230,7 @@ class Backlog(LogSink):
 
     def trim(self) -> None:
         """Free the blocks that are older than `size` and that no reader needs."""
-        self._store_tail()
+        self.send_collected()
         wanted = self.end - self.size
         for reader in self.readers:
             if not reader.in_step and reader.offset < wanted:
@@ -252,9 +249,8 @@ class Backlog(LogSink):
 
     def _check(self) -> None:
         assert self._base <= self.start <= self.end
-        waiting = sum([len(piece) for piece in self._tail]) + len(self._fresh)
-        assert self._base + len(self._blocks) * BLOCK_BYTES == self.end - waiting + self._room
-        assert 0 <= self._room < BLOCK_BYTES or self.end == self._base
+        assert self._base + (len(self._blocks) - 1) * BLOCK_BYTES + self._used == self.end
+        assert 0 <= self._sent <= self._used <= BLOCK_BYTES
         for reader in self.readers:
             assert reader.in_step == (reader in self._in_step)
             assert reader.in_step or self.holds(reader.offset)

@@ -9,7 +9,7 @@ from __future__ import annotations
 from binascii import crc_hqx
 from collections.abc import Callable
 from importlib import import_module
-from typing import Final
+from typing import Any, Final
 
 from miniredis.resp.numbers import format_double
 
@@ -70,9 +70,22 @@ def encode_bulk_in_python(value: bytes) -> bytes:
     return b"$" + str(len(value)).encode() + b"\r\n" + value + b"\r\n"
 
 
+def _request(argv: list[bytes]) -> bytes:
+    return b"*%d\r\n" % len(argv) + b"".join([encode_bulk_in_python(argument) for argument in argv])
+
+
+def put_request_in_python(block: Any, position: int, argv: list[bytes]) -> int:
+    """Write a request at a position of a memory map; return its size, or 0 if it does not fit and was not written."""
+    data = _request(argv)
+    if not 0 <= position <= len(block) - len(data):
+        return 0
+    block[position : position + len(data)] = data
+    return len(data)
+
+
 def add_request_in_python(buffer: bytearray, argv: list[bytes], most: int) -> int:
     """Append a request as clients send it; return its size, or 0 if it is larger than `most` and was not added."""
-    data = b"*%d\r\n" % len(argv) + b"".join([encode_bulk_in_python(argument) for argument in argv])
+    data = _request(argv)
     if len(data) > most:
         return 0
     buffer += data
@@ -150,6 +163,7 @@ make_room: Final[Callable[[int], bytes | bytearray]] = getattr(_native, "make_ro
 fill: Final[Callable[[bytes | bytearray, int, bytes, int, int], None]] = getattr(_native, "fill", fill_in_python)
 encode_plain: Final[Callable[[object, int], bytes | None]] = getattr(_native, "encode_plain", encode_plain_in_python)
 encode_bulk: Final[Callable[[bytes], bytes]] = getattr(_native, "encode_bulk", encode_bulk_in_python)
+put_request: Final[Callable[[Any, int, list[bytes]], int]] = getattr(_native, "put_request", put_request_in_python)
 add_request: Final[Callable[[bytearray, list[bytes], int], int]] = getattr(
     _native, "add_request", add_request_in_python
 )

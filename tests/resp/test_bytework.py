@@ -20,6 +20,7 @@ from miniredis.resp.bytework import (
     make_room_in_python,
     mark_of_key_in_python,
     pack_entries_in_python,
+    put_request_in_python,
     unpack_entries_in_python,
 )
 from miniredis.resp.decoder import RequestDecoder
@@ -125,6 +126,16 @@ def test_incomplete_entries_are_refused_in_c_and_python(
     assert results[0] == results[1]
 
 
+@given(argv=st.lists(st.binary(max_size=120), max_size=4), position=st.integers(-1, 201))
+def test_put_request_writes_a_whole_request_or_nothing(native: ModuleType, argv: list[bytes], position: int) -> None:
+    data = encode_command(argv)
+    fits = 0 <= position <= 200 - len(data)
+    for put_request in (native.put_request, put_request_in_python):
+        block = bytearray(200)
+        assert put_request(block, position, argv) == (len(data) if fits else 0)
+        assert block == (bytes(position) + data if fits else b"").ljust(200, b"\0")
+
+
 @given(arguments=st.lists(st.lists(st.binary(max_size=300), max_size=6), max_size=30), most=st.integers(0, 700))
 def test_add_request_appends_equal_bytes_in_c_and_python(
     native: ModuleType, arguments: list[list[bytes]], most: int
@@ -175,6 +186,8 @@ def test_deeply_nested_replies_are_left_to_the_general_encoder(native: ModuleTyp
         ("fill", (b"room", -1, b"data", 0, 4)),
         ("fill", (b"room", 0, b"data", 1, 4)),
         ("fill", (b"room", 0, b"data", 0, -1)),
+        ("put_request", (bytearray(20), 0, ["PING"])),
+        ("put_request", (bytearray(20), 0)),
         ("add_request", (b"", [b"PING"], 10)),
         ("add_request", (bytearray(), (b"PING",), 10)),
         ("add_request", (bytearray(), ["PING"], 10)),
