@@ -24,6 +24,7 @@
 
 typedef struct lua_State lua_State;
 typedef int (*lua_CFunction)(lua_State *);
+typedef void *(*lua_Alloc)(void *, void *, size_t, size_t);
 
 #define LUA_REGISTRYINDEX (-10000)
 #define UPVALUE(number) (-10002 - (number))
@@ -57,6 +58,8 @@ enum { LUA_TNIL, LUA_TBOOLEAN, LUA_TLIGHTUSERDATA, LUA_TNUMBER, LUA_TSTRING, LUA
     X(int, lua_pcall, (lua_State *, int, int, int))                                                                    \
     X(int, lua_error, (lua_State *))                                                                                   \
     X(int, lua_gc, (lua_State *, int, int))                                                                            \
+    X(lua_Alloc, lua_getallocf, (lua_State *, void **))                                                                \
+    X(void, lua_setallocf, (lua_State *, lua_Alloc, void *))                                                           \
     X(int, luaL_ref, (lua_State *, int))
 
 #define DECLARED(result, name, arguments) static result(*name) arguments;
@@ -82,6 +85,8 @@ find_functions(const char *path)
     dlclose(library); /* lupa keeps it open */
     return 1;
 }
+
+#include "lua_memory.h"
 
 /* -- a bridge; each sandbox has one */
 
@@ -429,7 +434,7 @@ typedef struct {
     int id, resp, is_function;
 } Visit;
 
-enum { PREPARED = 1, FUNCTIONS_BY_ID, BASE, STATE, LOCATED, OUTCOME };
+enum { PREPARED = 1, FUNCTIONS_BY_ID, BASE, STATE, LOCATED, OUTCOME, KEYS_NAME, ARGV_NAME };
 
 static void
 set_number(lua_State *L, int table, const char *name, size_t size, int number)
@@ -488,11 +493,11 @@ enter(lua_State *L)
         arguments = 2;
     }
     else {
-        lua_pushlstring(L, "KEYS", 4);
+        lua_pushvalue(L, UPVALUE(KEYS_NAME));
         if (!push(L, visit->keys))
             return lua_error(L);
         lua_rawset(L, UPVALUE(BASE));
-        lua_pushlstring(L, "ARGV", 4);
+        lua_pushvalue(L, UPVALUE(ARGV_NAME));
         if (!push(L, visit->argv))
             return lua_error(L);
         lua_rawset(L, UPVALUE(BASE));
@@ -572,7 +577,9 @@ enter_by(lua_State *L)
 {
     Bridge *self = lua_touserdata(L, UPVALUE(1));
     self->stop = luaL_ref(L, LUA_REGISTRYINDEX);
-    lua_pushcclosure(L, enter, OUTCOME);
+    lua_pushlstring(L, "KEYS", 4);
+    lua_pushlstring(L, "ARGV", 4);
+    lua_pushcclosure(L, enter, ARGV_NAME);
     self->enter = luaL_ref(L, LUA_REGISTRYINDEX);
     return 0;
 }
@@ -587,6 +594,7 @@ attach_bridge(lua_State *L)
     Bridge *self = (Bridge *)(uintptr_t)lua_tonumber(L, 1);
     size_t index;
     self->L = L;
+    keep_freed_blocks(L);
     for (index = 0; index < sizeof(given) / sizeof(*given); index++) {
         lua_pushlightuserdata(L, self);
         lua_pushcclosure(L, given[index], 1);

@@ -107,8 +107,7 @@ class CallTimer:
                 return
             latencies = command.latencies = [0] * BUCKETS
         each_ns = spent_ns if calls == 1 else spent_ns // calls
-        fine = each_ns >> FINE_SHIFT
-        if fine < FINE_BUCKETS:
-            latencies[fine] += calls
-        else:
-            latencies[coarse_bucket(each_ns)] += calls
+        bucket = each_ns >> FINE_SHIFT
+        if bucket >= FINE_BUCKETS:
+            bucket = coarse_bucket(each_ns)
+        latencies[bucket] = latencies[bucket] + calls  # mypyc compiles += on an item to a slower, generic call

@@ -96,6 +96,7 @@ class Sandbox:
             max_memory=max_memory,
         )
         self.runtime = runtime
+        self._used_bytes: Callable[[], int] = runtime.get_memory_used  # each script needs it: look it up once
         major, minor, patch = [int(part) for part in version.split(b".")[:3]]
         functions: dict[bytes, object] = {
             b"call": self._call,
@@ -270,7 +271,7 @@ class Sandbox:
     def has_room(self, size: int) -> bool:
         """Whether `size` more bytes fit, if necessary after a garbage collection."""
         most = self.max_memory - MARGIN
-        if self.runtime.get_memory_used() + size <= most:
+        if self._used_bytes() + size <= most:
             return True
         self._collect()
         return self.runtime.get_memory_used() + size <= most

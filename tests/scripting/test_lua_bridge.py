@@ -142,3 +142,14 @@ def test_lupa_is_used_alone_if_the_bridge_cannot_load() -> None:
     sandbox = Sandbox(ScriptHost(), b"7.2.4", make_bridge=refuse)  # type: ignore[arg-type]
     sandbox.prepare(1, sandbox.compile(b"return 1", False), False)
     assert sandbox.run(1, 2, [], []) == 1
+
+
+def test_freed_memory_of_lua_is_reused_and_little_of_it_is_kept(sandbox: Sandbox, run: Callable[..., object]) -> None:
+    script = b"""local all, size = {}, 0
+    for i = 1, 100000 do all[i] = {string.rep("x", i % 300) .. i} end
+    for i = 1, 100000 do size = size + #all[i][1] end
+    all = nil collectgarbage() return size"""
+    before = sandbox.memory_used()
+    for _ in range(2):
+        assert run(script) == sum(number % 300 + len(str(number)) for number in range(1, 100_001))
+        assert sandbox.memory_used() < before + (2 << 20)
