@@ -15,6 +15,7 @@
 #include "digits.h"
 
 #define MAX_DEPTH 32
+#define PREFETCHED_BYTES 1024
 #define LONG_ENTRY 255
 
 static char *
@@ -487,8 +488,16 @@ put_request(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
         return NULL;
     if (position < 0 || size > block.len - position)
         size = 0;
-    else
-        put_words((char *)block.buf + position, args[2]);
+    else {
+        char *to = (char *)block.buf + position;
+#if defined(__GNUC__)
+        /* A large backlog is not in the processor's cache: prefetch the room for a later request. */
+        Py_ssize_t ahead;
+        for (ahead = 0; ahead < size && ahead < PREFETCHED_BYTES; ahead += 64)
+            __builtin_prefetch((void *)((uintptr_t)to + PREFETCHED_BYTES + ahead), 1);
+#endif
+        put_words(to, args[2]);
+    }
     PyBuffer_Release(&block);
     return PyLong_FromSsize_t(size);
 }

@@ -85,6 +85,11 @@ class Delivery(ServerState):
     def _deliver(self, session: Session, argv: list[bytes], is_dirty: bool) -> None:
         """Deliver a command's effects to the sinks; outside of blocks, also serve clients blocked on changed keys."""
         effects = self.effects
+        only_sink = self.only_sink
+        if only_sink is not None and self._nesting == 0 and effects.is_empty():
+            if is_dirty:
+                only_sink.append(session.context.db.index, argv, session.decoder.raw())
+            return
         if effects.replaying:
             if effects.removals:
                 for removal in effects.removals:
@@ -134,6 +139,11 @@ class Delivery(ServerState):
             block = [Replay(db_index, argv, None) for argv in commands]
             for sink in self.log_sinks:
                 sink.append_block(block)
+
+    def send_collected(self) -> None:
+        """Let the sinks send the commands that they have collected."""
+        for sink in self.log_sinks:
+            sink.send_collected()
 
     def deliver_background(self, session: Session) -> None:
         """Deliver effects that no command caused: those of active expiry, eviction or a timer."""

@@ -211,8 +211,11 @@ class Engine(Delivery):
 
     # -- requests
 
-    def proceed(self, session: Session, most: int) -> bool:
-        """Run up to `most` requests of a client, fewer if they take long; return whether more may be ready."""
+    def proceed(self, session: Session, most: int, is_in_turn: bool = False) -> bool:
+        """Run up to `most` requests of a client, fewer if they take long; return whether more may be ready.
+
+        `is_in_turn`: the caller serves other clients first, and then calls `send_collected` once for all.
+        """
         decoder = session.decoder
         out = session.out
         session.active_ms = self.keyspace.clock.now_ms
@@ -274,13 +277,9 @@ class Engine(Delivery):
         timer.end()
         self.counters.request_ns += timer.mark_ns - begun_ns
         self.gathers = False
-        if self.effects.replaying:
-            self._send_collected()
+        if self.effects.replaying and not is_in_turn:
+            self.send_collected()
         return more
-
-    def _send_collected(self) -> None:
-        for sink in self.log_sinks:
-            sink.send_collected()
 
     def _append_and_log(self, session: Session, argv: list[bytes], reply: object) -> None:
         """Append a reply of any type and log it if it is large."""

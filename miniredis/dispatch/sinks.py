@@ -45,7 +45,7 @@ class LogSink:
         return audience != 0
 
     def send_collected(self) -> None:
-        """Send what was collected during a client's turn."""
+        """Send what was collected during a turn."""
 
 
 @mypyc_attr(allow_interpreted_subclasses=True)

@@ -148,6 +148,8 @@ class ServerState(Server):
         self.watching = WatchedKeys(keyspace)
         self.event_sinks: list[EventSink] = []
         self.log_sinks: list[LogSink] = []
+        #: The one of them, if no other sink or client needs the effects of commands.
+        self.only_sink: LogSink | None = None
         #: Whether a client's turn is running: log sinks may collect commands until `send_collected` is called.
         self.gathers = False
         #: The append-only file's buffer, which replies wait for; None without such a file.
@@ -347,6 +349,7 @@ class ServerState(Server):
             len(self.event_sinks) > 0 or not self.waiting.is_empty() or not self.watching.is_empty()
         )
         self.effects.replaying = len(self.log_sinks) > 0
+        self.only_sink = self.log_sinks[0] if len(self.log_sinks) == 1 and not self.effects.listening else None
         self.effects.active = self.effects.listening or self.effects.replaying
 
 

@@ -136,6 +136,10 @@ class Effects:
         if self.replaying:
             self.replay = []
 
+    def is_empty(self) -> bool:
+        """Whether nothing was recorded since `clear`."""
+        return self.replay is None and not self.removals and not self.events and not self.flushed and not self.swapped
+
     def clear(self) -> None:
         """Prepare for the next command."""
         self.replay = None

@@ -10,7 +10,7 @@ older than `size` and every reader has received them, so slow replicas need only
 
 The bytes are stored in blocks of equal size, each a memory map.  With the normal allocator, fragmentation took a tenth
 more memory, and freed memory was not returned to the system.  Commands are encoded directly into the last block,
-and those of a client's turn are copied from there once, for all replicas.
+and those of a turn are copied from there once, for all replicas.
 """
 
 from __future__ import annotations
@@ -45,7 +45,7 @@ class Reader:
 
 
 class Backlog(LogSink):
-    """The backlog of one server.  If `state.gathers`, commands are collected until the client's turn ends."""
+    """The backlog of one server.  If `state.gathers`, commands are collected until the turn ends."""
 
     def __init__(self, size: int, offset: int, state: ServerState | None = None) -> None:
         self.size: int = size
@@ -163,8 +163,8 @@ class Backlog(LogSink):
         done = 0
         while done < len(data):
             if self._used == BLOCK_BYTES:
-                self._last = self._next_block()
-                self._blocks.append(self._last)
+                self._blocks.append(self._next_block())
+                self._last = self._blocks[-1]
                 self._used = 0
             size = min(len(data) - done, BLOCK_BYTES - int(self._used))
             self._last[self._used : self._used + size] = data[done : done + size]

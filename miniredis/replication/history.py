@@ -121,6 +121,7 @@ class History:
             backlog.forget_database()
             engine.log_sinks.append(backlog)
         elif not wanted and backlog in engine.log_sinks:
+            backlog.send_collected()
             engine.log_sinks.remove(backlog)
         engine.refresh_listening()
 

@@ -114,8 +114,7 @@ class Hub:
         engine = self.engine
         if engine is not None and engine.tracking.is_due:
             engine.tracking.broadcast()
-        # Send what this turn has written to other connections.
-        self.proceed_pending(False)
+        self.send_to_others()
         if engine is not None:
             log = engine.log_buffer
             if log is not None and log.is_behind():
@@ -126,6 +125,15 @@ class Hub:
         self.in_turn = False
         if (self.pending or self.left_events) and not self.is_closed:
             self.schedule()
+
+    def send_to_others(self) -> None:
+        """Send what this turn has written to other connections, such as those of subscribers and replicas."""
+        engine = self.engine
+        if engine is not None:
+            engine.send_collected()
+        self.proceed_pending(False)
+        if engine is not None:
+            engine.send_collected()  # a client that was unblocked may have run further commands
 
     def linger(self) -> None:
         """Run further turns while clients send new requests within a millisecond, for at most LINGER_NS.
@@ -211,7 +219,7 @@ class Hub:
         self.busy_turns += 1
         self.proceed_pending(True)
         self.handle_events(self.next_events())
-        self.proceed_pending(False)
+        self.send_to_others()
         self.is_busy = False
         self.in_turn = was_in_turn
         if self.pending and not was_in_turn:
@@ -271,6 +279,8 @@ class Hub:
         """Send what the kernel accepts, then close all connections and the epoll set."""
         if self.is_closed:
             return
+        if self.engine is not None:
+            self.engine.send_collected()
         for connection in list(self.connections.values()):
             connection.flush()
             connection.lose()

@@ -129,7 +129,7 @@ class SessionConnection(HubConnection):
         # While the peer does not read its replies, run no more of its requests.
         if self.unsent_size == 0:
             self.is_running = True
-            self.has_more = self.engine.proceed(session, COMMANDS_AT_ONCE)
+            self.has_more = self.engine.proceed(session, COMMANDS_AT_ONCE, self.hub.in_turn)
             self.is_running = False
             if self.has_more:
                 self.hub.has_long_pipeline = True

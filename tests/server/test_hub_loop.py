@@ -10,6 +10,7 @@ from collections.abc import Iterator
 import pytest
 
 from miniredis.dispatch.log_buffer import LogBuffer
+from miniredis.replication.backlog import Backlog, Reader
 from miniredis.resp.encoder import encode_command
 from miniredis.server.hub_loop import BATCHES_A_TURN, BROKEN, READABLE, Hub
 from miniredis.server.session_loop import COMMANDS_AT_ONCE, SessionConnection, add_client
@@ -354,6 +355,21 @@ def test_linger_does_not_wait_while_the_reactor_has_work(wire: Wire) -> None:
     assert log.settled == 1
     wire.engine.log_buffer = None
     log.release(log.appended)
+
+
+def test_the_writes_of_all_clients_reach_a_replica_at_the_end_of_their_turn(wire: Wire) -> None:
+    replica, link = wire.connect()
+    assert link.session is not None
+    backlog, reader = Backlog(1000, 0, wire.engine), Reader(link.session, 0)
+    backlog.add(reader)
+    backlog.fetch(reader, 100)
+    wire.engine.log_sinks.append(backlog)
+    wire.engine.refresh_listening()
+    for key in (b"a", b"b"):
+        wire.connect()[0].send(b"SET %b 1\r\nGET %b\r\n" % (key, key))
+    wire.turns(1)
+    commands = [[b"SELECT", b"0"], [b"SET", b"a", b"1"], [b"SET", b"b", b"1"]]
+    assert replica.recv(1000) == b"".join([encode_command(argv) for argv in commands])
 
 
 class SlowLog(LogBuffer):
