@@ -9,6 +9,7 @@ import subprocess
 import threading
 import time
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -121,24 +122,33 @@ def test_a_replica_that_stands_still_is_cut_at_its_limit_and_harms_nobody(start:
 @pytest.mark.parametrize("pipeline", [1, 16])
 @pytest.mark.timeout(300)
 def test_a_replica_costs_its_primary_at_most_a_fifth(pipeline: int, start: Start) -> None:
-    """By the processor time a command takes, which does not depend on who else uses the machine."""
+    """By the processor time a command takes.
+
+    That time grows when other processors are busy, on a shared machine by half and more.  So both servers are loaded at
+    the same time, and all processes share one processor.
+    """
     alone, followed, replica = start(*AT_ONCE), start(*AT_ONCE), start(*AT_ONCE)
     follow(replica, followed.port)
+    processor = {min(os.sched_getaffinity(0))}
+    for server in (alone, followed, replica):
+        os.sched_setaffinity(server.process.pid, processor)
+
+    def used(server: ServerProcess) -> float:
+        return float(info(server, "used_cpu_user", "cpu")) + float(info(server, "used_cpu_sys", "cpu"))
 
     def cost(server: ServerProcess) -> float:
-        def used() -> float:
-            return float(info(server, "used_cpu_user", "cpu")) + float(info(server, "used_cpu_sys", "cpu"))
-
+        os.sched_setaffinity(0, processor)  # of this thread, and so of its child
         count = 60_000 * (1 + pipeline // 4)
         words = ["redis-benchmark", "-p", str(server.port), "-q", "-t", "set", "-d", "100", "-r", "1000"]
-        began = used()
+        began = used(server)
         subprocess.run([*words, "-n", str(count), "-P", str(pipeline)], check=True, capture_output=True, timeout=120)
-        return used() - began
+        return used(server) - began
 
     ratios: list[float] = []
-    for _ in range(5):
-        without = cost(alone)
-        ratios.append(cost(followed) / without)
+    with ThreadPoolExecutor(2) as pool:
+        for _ in range(5):
+            without, beside = pool.map(cost, (alone, followed))
+            ratios.append(beside / without)
     until_same(followed, replica)
     # 20% less throughput is 25% more time for each command.
     assert min(ratios) < 1.25, ratios
