@@ -45,6 +45,15 @@ lzf_match(const unsigned char *earlier, const unsigned char *at, size_t left)
         longest = LZF_MAX_MATCH;
     else if (longest == 17 || longest == 18)
         longest = 19;
+#if defined(__GNUC__) && __BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__
+    for (; length + 8 <= longest; length += 8) {
+        uint64_t one, other;
+        memcpy(&one, earlier + length, 8);
+        memcpy(&other, at + length, 8);
+        if (one != other)
+            return length + (size_t)__builtin_ctzll(one ^ other) / 8;
+    }
+#endif
     while (length < longest && earlier[length] == at[length])
         length++;
     return length;
