@@ -54,8 +54,8 @@ def prepare_process() -> None:
     # Until the server installs its own handlers, Ctrl-C ends the process with one line instead of a traceback.
     with suppress(ValueError):  # only the main thread may set a handler, and only there one is called
         signal.signal(signal.SIGINT, _interrupted)
-    # Importing creates many objects and no garbage; the service collects once when it starts.
-    gc.set_threshold(20_000)
+    # Importing creates many objects and hardly any garbage; the service sets its own thresholds when it starts.
+    gc.set_threshold(200_000)
     from miniredis.app.late_imports import load_unused_late
 
     load_unused_late()
@@ -99,6 +99,7 @@ def run(start: Start) -> None:
 
     end_substitutes()
     process = ServerProcess(start, reactor)
+    gc.freeze()  # examining these objects would take a tenth of the start
     observer: Any = process.log
     # Text that libraries print becomes log events, so that it cannot appear in the middle of a log line.
     globalLogBeginner.beginLoggingTo([observer], redirectStandardIO=True)
