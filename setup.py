@@ -165,6 +165,7 @@ def extensions() -> list[Extension]:
         "miniredis.search._terms": "native/terms.c",
         "miniredis.scripting._lua_bridge": "native/lua_bridge.c",
         "miniredis.server._tls": "native/tls.c",
+        "miniredis.app._growth": "native/growth.c",
         "miniredis.modules.vectors._filters": "native/filters.c",
         "miniredis.modules.timeseries._samples": "native/samples.c",
     }

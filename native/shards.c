@@ -16,7 +16,7 @@
 
 #define TAGS 64
 #define STEP 8
-#define JOINED_PLACES 64 /* tables with a smaller directory join no values to their keys */
+#define JOINED_PLACES 512 /* tables with a smaller directory join no values to their keys */
 
 typedef struct {
     PyObject_HEAD

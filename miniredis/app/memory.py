@@ -14,6 +14,7 @@ import re
 from array import array
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
+from importlib import import_module
 from mmap import PAGESIZE
 from typing import Any, ClassVar, Final
 
@@ -81,6 +82,19 @@ class Allocator:
     def give_back(self) -> None:
         if self._trim is not None:
             self._trim(0)
+
+
+def growth_switch() -> Callable[[bool], object]:
+    """A function that, while it is on, lets long lists grow without being copied; without C it does nothing.
+
+    Copying a list of a million items to new pages blocks the server for tens of milliseconds.  It is normally off,
+    because large values would then get new pages, too.
+    """
+    try:
+        switch: Callable[[bool], object] = import_module("miniredis.app._growth").map_growing
+    except ImportError:
+        return bool
+    return switch
 
 
 #: Lines of /proc/self/maps that describe code of a file, and data of a file that is only read.

@@ -25,7 +25,7 @@ from twisted.python.components import Componentized
 
 from miniredis.app.activation import handed_over, inherited_sockets
 from miniredis.app.log import LogFile, ServerLog
-from miniredis.app.memory import WORTH_BYTES, Allocator, release_code_pages
+from miniredis.app.memory import WORTH_BYTES, Allocator, growth_switch, release_code_pages
 from miniredis.app.open_files import ClientCapacity, TooFewFiles
 from miniredis.app.options import Start, fatal, find_files, read_file
 from miniredis.app.service import ListenFailed, MiniRedisService
@@ -214,6 +214,7 @@ class ServerProcess(Service):
     def startService(self) -> None:
         self.running = 1
         Allocator().keep_ready()
+        self.server.engine.platform.map_growing_memory = growth_switch()
         # Before other programs can see that the server is ready, and again after the reactor has installed its own.
         self._install_signal_handlers()
         self.reactor.callWhenRunning(self._install_signal_handlers)

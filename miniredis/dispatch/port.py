@@ -64,6 +64,8 @@ class Platform:
         self.give_back_memory: Callable[[], object] = _nothing
         #: Runs the garbage collector on new objects, unless the collector belongs to an application.
         self.collect_new_objects: Callable[[], object] = _nothing
+        #: While it is on, long lists grow without being copied, unless the allocator belongs to an application.
+        self.map_growing_memory: Callable[[bool], object] = bool
 
 
 def _nothing() -> int:

@@ -42,6 +42,7 @@ from miniredis.resp.replies import (
     Attribute,
     BigNumber,
     Double,
+    EncodedItems,
     MapReply,
     NoReply,
     NullArray,
@@ -75,7 +76,21 @@ V = TypeVar("V", bound=ModuleValue)
 
 #: Arguments: database index, NOTIFY_ class, event name, key.
 EventListener = Callable[[int, int, bytes, bytes], None]
-PLAIN = (bytes, int, float, ReplyError, Status, Preencoded, Double, Verbatim, BigNumber, NullArray, NoReply, DrawnReply)
+PLAIN = (
+    bytes,
+    int,
+    float,
+    ReplyError,
+    Status,
+    Preencoded,
+    EncodedItems,
+    Double,
+    Verbatim,
+    BigNumber,
+    NullArray,
+    NoReply,
+    DrawnReply,
+)
 
 
 class LoadRefused(Exception):

@@ -47,8 +47,9 @@ class ListedReply(DrawnReply):
 
     def __init__(self, before: bytes, items: list[object], after: bytes, resp: int) -> None:
         super().__init__(before, [], len(items), None)
-        self._items = items
-        self._at: int = 0
+        self.items = items
+        #: Chunks of the last encoded item that no piece had room for, last one first.
+        self._rest: list[bytes] = []
         self._after = after
         self._resp = resp
 
@@ -56,21 +57,25 @@ class ListedReply(DrawnReply):
         if self._header:
             out.append(self._header)
             self._header = b""
-        items = self._items
-        begin = at = self._at
+        items = self.items
+        rest = self._rest
+        at = len(items) - self.left
         end = min(len(items), at + PIECE_ITEMS)
         size = 0
-        chunk = len(out)
-        while at < end and size < PIECE_BYTES:
-            append_reply(out, items[at], self._resp)
-            items[at] = None  # free the items one by one: freeing all at the end takes long
-            at += 1
-            while chunk < len(out):
-                size += len(out[chunk])
-                chunk += 1
-        self._at = at
-        self.left -= at - begin
-        if self.left:
+        while size < PIECE_BYTES:
+            if rest:
+                chunk = rest.pop()
+                out.append(chunk)
+                size += len(chunk)
+            elif at < end:
+                append_reply(rest, items[at], self._resp)
+                rest.reverse()
+                items[at] = None  # free the items one by one: freeing all at the end takes long
+                at += 1
+            else:
+                break
+        self.left = len(items) - at
+        if self.left or rest:
             return True
         if self._after:
             out.append(self._after)

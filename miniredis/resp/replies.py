@@ -29,7 +29,7 @@ class Preencoded:
 class EncodedItems:
     """`size` items that are already encoded, in `pieces`: an array, or in RESP3 a map or a set.
 
-    Return it only if `Context.may_block` is true: otherwise the caller may be a script, which needs the items.
+    Prefer plain items unless `Context.may_block` is true: the caller may be a script, which must decode these again.
     """
 
     __slots__ = ("kind", "pieces", "size")

@@ -10,12 +10,14 @@ from __future__ import annotations
 from math import copysign
 from typing import Final
 
+from miniredis.resp.encoder import encode_reply
 from miniredis.resp.errors import ReplyError
 from miniredis.resp.numbers import format_double
 from miniredis.resp.replies import (
     Attribute,
     BigNumber,
     Double,
+    EncodedItems,
     MapReply,
     Preencoded,
     Push,
@@ -84,7 +86,7 @@ def encoded_to_lua(sandbox: Sandbox, data: bytes, resp: int) -> object:
 
 
 def parse_encoded(data: bytes, position: int) -> tuple[object, int]:
-    """Decode a RESP2 reply at this position; return it and its end.  Supports the types in prepared replies."""
+    """Decode a reply at this position; return it and its end.  Supports the types in prepared replies."""
     end = data.find(b"\r\n", position)
     if end < 0:
         return None, len(data)
@@ -97,16 +99,18 @@ def parse_encoded(data: bytes, position: int) -> tuple[object, int]:
         return ReplyError(line), position
     if kind == 58:
         return int(line), position
-    size = int(line)
+    if kind == 44:  # ,
+        return Double(line), position
+    size = -1 if kind == 95 else int(line)  # _
     if size < 0:
         return None, position
     if kind == 36:
         return data[position : position + size], position + size + 2
     items: list[object] = []
-    for _ in range(size):
+    for _ in range(2 * size if kind == 37 else size):  # %
         item, position = parse_encoded(data, position)
         items.append(item)
-    return items, position
+    return (MapReply(items) if kind == 37 else items), position
 
 
 def words_of(arguments: tuple[object, ...]) -> list[bytes] | None:
@@ -166,8 +170,9 @@ class Tree:
         if isinstance(reply, MapReply):
             if self.resp == 2:
                 return [self.value(item) for item in reply.flat]
-            items = [self.value(item) for item in reply.flat]
-            return {b"map": dict(zip(items[::2], items[1::2], strict=True))}
+            # A script could not look up a name that is a table, as a status is elsewhere.
+            names = [self.value(name.text if isinstance(name, Status) else name) for name in reply.flat[::2]]
+            return {b"map": dict(zip(names, [self.value(item) for item in reply.flat[1::2]], strict=True))}
         if isinstance(reply, SetReply):
             members = [self.value(member) for member in reply.members]
             return members if self.resp == 2 else {b"set": dict.fromkeys(members, True)}
@@ -180,6 +185,8 @@ class Tree:
             return reply.digits if self.resp == 2 else {b"big_number": reply.digits}
         if isinstance(reply, Push):
             return [self.value(item) for item in reply.items]
+        if isinstance(reply, EncodedItems):
+            return self.value(Preencoded(encode_reply(reply, self.resp)))
         if isinstance(reply, Attribute):
             return self.value(reply.reply)
         return False if self.resp == 2 else None

@@ -224,7 +224,7 @@ class ManyCursor(NumbersCursor):
         #: By document number: which word it has, counted from 1.
         self._few_owners: dict[int, int] = {}
         #: The same if there are many; 0: none of them.
-        self._owners = array("I", [0]) * size
+        self._owners = array("B" if len(words) < 256 else "I", [0]) * size
         self._found = bytearray(size)
         self._left = len(words)
         #: The lists of the current word that are not marked yet.

@@ -11,8 +11,8 @@ from gc import get_referents
 from sys import getrefcount
 from typing import Any, Final
 
-#: The number of objects dropped in one step.
-OBJECTS_AT_ONCE: Final = 1000
+#: The number of objects dropped in one step.  Each may be the last one in a megabyte that returns to the system.
+OBJECTS_AT_ONCE: Final = 32
 #: Larger containers are emptied in pieces of this size.
 PIECE: Final = 256
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import heapq
 from bisect import bisect_left, bisect_right, insort
 from collections.abc import Callable, Iterator
-from itertools import islice
+from itertools import chain, islice
 from typing import Any, Final
 
 #: The number of items in a run.
@@ -16,6 +16,35 @@ STRIDE: Final = 32
 CUT_AT_ONCE: Final = 4
 #: The number of merged items that are read in one step.
 MERGED_AT_ONCE: Final = 256
+#: The number of runs, or of merged ones, that are merged together.
+JOINED_AT_ONCE: Final = 64
+
+
+class Merge:
+    """Merges runs while they are read.  A merge starts by reading all its runs, so many are joined as they come."""
+
+    def __init__(self, key: Callable[[Any], Any] | None = None, is_reversed: bool = False) -> None:
+        self._key = key
+        self._is_reversed = is_reversed
+        #: Runs, then merges of runs, merges of these and so on.
+        self._levels: list[list[Iterator[Any]]] = []
+
+    def add(self, run: Iterator[Any]) -> None:
+        for level in self._levels:
+            level.append(run)
+            if len(level) < JOINED_AT_ONCE:
+                return
+            merged = self._merged(level)
+            run = chain(list(islice(merged, 1)), merged)
+            level.clear()
+        self._levels.append([run])
+
+    def drain(self) -> Iterator[Any]:
+        """All items in their order, after the last `add`."""
+        return self._merged([run for level in self._levels for run in level])
+
+    def _merged(self, runs: list[Iterator[Any]]) -> Iterator[Any]:
+        return iter(heapq.merge(*runs, key=self._key, reverse=self._is_reversed))
 
 
 class SortedRuns:
@@ -29,6 +58,7 @@ class SortedRuns:
         #: Runs and samples ascend, also if the order is reversed.
         self._runs: list[list[Any]] = []
         self._samples: list[Any] = []
+        self._merge = Merge(key, is_reversed)
         #: No item behind this one is wanted; None: not known yet.
         self.last: Any = None
         self._bound: Any = None  # its key
@@ -65,6 +95,7 @@ class SortedRuns:
         self._keep_first(self._samples, self._wanted // STRIDE + 1)
         if self.last is not None:
             self._cut_oldest_runs()
+        self._merge.add(_popped(run, self._is_reversed))
 
     def _keep_first(self, items: list[Any], count: int) -> None:
         """If there are `count` ascending items, drop those behind them and set `last`."""
@@ -91,16 +122,14 @@ class SortedRuns:
     def drain(self) -> Iterator[Any]:
         """Remove the wanted items in their order, after the last `add`."""
         self._end_run()
-        if not self._is_reversed:
-            for run in self._runs:
-                run.reverse()
-        runs = [_popped(run) for run in self._runs]
-        return islice(heapq.merge(*runs, key=self._key, reverse=self._is_reversed), self._wanted)
+        if self._wanted <= RUN:
+            return _popped(self._runs[0], self._is_reversed)
+        return islice(self._merge.drain(), self._wanted)
 
 
-def _popped(run: list[Any]) -> Iterator[Any]:
+def _popped(run: list[Any], is_reversed: bool) -> Iterator[Any]:
     while run:
-        yield run.pop()
+        yield run.pop(-1 if is_reversed else 0)
 
 
 def skip_some(items: Iterator[Any], count: int) -> int:

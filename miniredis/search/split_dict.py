@@ -12,6 +12,11 @@ FIRST_ENTRIES: Final = 10_000
 PARTS: Final = 251
 
 
+def _part_of(key: object) -> int:
+    # Consecutive numbers go to the same part: spread evenly, they would fill all parts at the same moment.
+    return (hash(key) >> 8) % PARTS
+
+
 class SplitDict:
     """The first entries are in one dictionary, later ones in many, by their hashes.  Values are never None."""
 
@@ -27,7 +32,7 @@ class SplitDict:
         """The value of a key; None if it has none."""
         value = self.first.get(key)
         if value is None and self._parts is not None:
-            return self._parts[hash(key) % PARTS].get(key)
+            return self._parts[_part_of(key)].get(key)
         return value
 
     def put(self, key: object, value: object) -> None:
@@ -36,7 +41,7 @@ class SplitDict:
             return
         if self._parts is None:
             self._parts = [{} for _ in range(PARTS)]
-        self._parts[hash(key) % PARTS][key] = value
+        self._parts[_part_of(key)][key] = value
 
     def each_key(self) -> Iterator[object]:
         return chain(self.first, *(self._parts or []))

@@ -9,7 +9,7 @@ from __future__ import annotations
 import math
 import struct
 from collections.abc import Iterator
-from typing import Final
+from typing import Final, TypeAlias
 
 from mypy_extensions import i64
 
@@ -20,10 +20,12 @@ _double: Final = struct.Struct("<d")
 _LOW: Final = 0xFFFFFFFF
 #: The low bits of FNV's prime.  Its only other bit is 1 << 40: `_add_bytes` multiplies by that with `low << 8`.
 _PRIME: Final = 0x1B3
-#: Places of a hash table that are filled, moved or read in one step.
+#: Places of a hash table that are filled or moved in one step.
 PLACES_AT_ONCE: Final = 1000
 #: Empty places that are added to a table in one step.
 EMPTY_AT_ONCE: Final = 16_384
+#: Chains of a hash table that are created, read or freed together.
+CHAINS_A_BLOCK: Final = 512
 #: The seed for hashes in approximate counts of distinct values.
 SKETCH_SEED: Final = 0x5F61767A
 
@@ -153,34 +155,67 @@ class GroupOrder:
         return found
 
 
+Chain: TypeAlias = list[tuple[int, object]]
+_NO_ENTRIES: Final[Chain] = []
+_NO_CHAINS: Final[list[Chain]] = [_NO_ENTRIES] * CHAINS_A_BLOCK
+
+
+class _Chains:
+    """The chains of a hash table, in blocks that are created when needed: one long list takes long to fill and free."""
+
+    def __init__(self, size: int) -> None:
+        self.size = size
+        self.blocks: list[list[Chain]] = [_NO_CHAINS] * -(-size // CHAINS_A_BLOCK)
+
+    def put_first(self, entry: tuple[int, object]) -> None:
+        """Put an entry at the beginning of its chain."""
+        place = entry[0] & (self.size - 1)
+        block = self.blocks[place // CHAINS_A_BLOCK]
+        if block is _NO_CHAINS:
+            block = self.blocks[place // CHAINS_A_BLOCK] = _NO_CHAINS[: self.size]
+        if block[place % CHAINS_A_BLOCK]:
+            block[place % CHAINS_A_BLOCK].insert(0, entry)
+        else:
+            block[place % CHAINS_A_BLOCK] = [entry]
+
+    def take(self, place: int) -> Chain:
+        """Remove a chain; all before it are removed already."""
+        block = self.blocks[place // CHAINS_A_BLOCK]
+        chain = block[place % CHAINS_A_BLOCK]
+        block[place % CHAINS_A_BLOCK] = _NO_ENTRIES
+        if (place + 1) % CHAINS_A_BLOCK == 0:
+            self.blocks[place // CHAINS_A_BLOCK] = _NO_CHAINS
+        return chain
+
+
+_NO_TABLE: Final = _Chains(0)
+
+
 class DistinctValues:
     """Distinct values in the order of a chained hash table that is resized one chain at a time."""
 
     def __init__(self) -> None:
         self._known = SplitDict()
-        self._chains: list[list[tuple[int, object]]] = []
-        self._next_chains: list[list[tuple[int, object]]] = []
+        self._chains = _Chains(4)
+        self._next_chains = _NO_TABLE
         self._count: int = 0
         #: The next chain to move to the larger table; -1: there is only one table.
         self._moving: int = -1
         #: The number of values that have not been moved yet.
         self._left: int = 0
-        #: The values read so far by `step`, and the next chain to read.
+        #: The values read so far by `step`, and the next block of chains to read.
         self.listed: list[object] = []
         self._read: int = 0
 
     def add(self, value: object) -> None:
         self._move()
-        if self._moving < 0:
-            if not self._chains:
-                self._chains = _empty_chains(4)
-            elif self._count >= len(self._chains):
-                size = 4
-                while size < 2 * self._count:
-                    size *= 2
-                self._next_chains = _empty_chains(size)
-                self._moving = 0
-                self._left = self._count
+        if self._moving < 0 and self._count >= self._chains.size:
+            size = 4
+            while size < 2 * self._count:
+                size *= 2
+            self._next_chains = _Chains(size)
+            self._moving = 0
+            self._left = self._count
         mark = distinct_mark(value)
         if self._known.get(mark):
             return
@@ -188,64 +223,42 @@ class DistinctValues:
         key = ValueHash(0)
         key.add(value)
         chains = self._chains if self._moving < 0 else self._next_chains
-        _put_first(chains, (int(key.low), value))
+        chains.put_first((int(key.low), value))
         self._count += 1
 
     def _move(self) -> None:
-        """Move one chain to the larger table."""
+        """Move one chain to the larger table, unless the next ten are empty."""
         if self._moving < 0:
             return
-        chains = self._chains
-        passed = 0
-        while not chains[self._moving]:
+        for _ in range(10):
+            chain = self._chains.take(self._moving)
             self._moving += 1
-            passed += 1
-            if passed == 10:
-                return
-        for entry in chains[self._moving]:
-            _put_first(self._next_chains, entry)
-        self._left -= len(chains[self._moving])
-        chains[self._moving] = _NO_ENTRIES
-        self._moving += 1
+            if chain:
+                for entry in chain:
+                    self._next_chains.put_first(entry)
+                self._left -= len(chain)
+                break
         if not self._left:
             self._chains = self._next_chains
-            self._next_chains = []
+            self._next_chains = _NO_TABLE
             self._moving = -1
 
     def step(self) -> bool:
         """Read some values into `listed`, in table order; returns whether there are more."""
-        first = len(self._chains)
-        end = first + len(self._next_chains)
-        chains = self._chains if self._read < first else self._next_chains
-        at = self._read if self._read < first else self._read - first
-        for chain in chains[at : at + PLACES_AT_ONCE]:
-            for _, value in chain:
-                self.listed.append(value)
-        self._read += min(PLACES_AT_ONCE, len(chains) - at)
-        return self._read < end
+        first, following = self._chains.blocks, self._next_chains.blocks
+        if self._read < len(first) + len(following):
+            for chain in first[self._read] if self._read < len(first) else following[self._read - len(first)]:
+                for _, value in chain:
+                    self.listed.append(value)
+            self._read += 1
+        return self._read < len(first) + len(following)
 
     def each_value(self) -> Iterator[object]:
         """Iterate over the values in table order."""
-        for chains in (self._chains, self._next_chains):
-            for chain in chains:
+        for block in self._chains.blocks + self._next_chains.blocks:
+            for chain in block:
                 for entry in chain:
                     yield entry[1]
-
-
-_NO_ENTRIES: Final[list[tuple[int, object]]] = []
-
-
-def _empty_chains(size: int) -> list[list[tuple[int, object]]]:
-    return [_NO_ENTRIES] * size
-
-
-def _put_first(chains: list[list[tuple[int, object]]], entry: tuple[int, object]) -> None:
-    """Put an entry at the beginning of its chain."""
-    place = entry[0] & (len(chains) - 1)
-    if chains[place]:
-        chains[place].insert(0, entry)
-    else:
-        chains[place] = [entry]
 
 
 class Sketch:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import heapq
 from array import array
 from collections.abc import Iterator
 from itertools import islice
@@ -10,6 +9,7 @@ from typing import Final
 
 from miniredis.datatypes.vector_index import IS_NATIVE, FlatIndex, Graph, GraphSearch, VectorIndex, Vectors
 from miniredis.search.schema import VectorOptions
+from miniredis.search.sorted_runs import Merge
 from miniredis.search.split_dict import SplitDict
 
 STORAGE: Final = {
@@ -176,7 +176,7 @@ class VectorSearch:
         self._graph_search: GraphSearch | None = None
         self._vectors: list[tuple[float, int]] = []
         #: If many are wanted: the nearest of each step.
-        self._runs: list[list[tuple[float, int]]] = []
+        self._runs = Merge()
         #: The vectors found, nearest first, how many of them are read, and their documents.
         self._merged: Iterator[tuple[float, int]] | None = None
         self._read: int = 0
@@ -200,9 +200,9 @@ class VectorSearch:
                 self.found += self._field.by_document(part, SplitDict())
                 return end < index.end()
             if self._wanted > MOST_AT_ONCE:
-                self._runs.append(part)
+                self._runs.add(iter(part))
                 if end >= index.end():
-                    self._merged = islice(heapq.merge(*self._runs), self._wanted)
+                    self._merged = islice(self._runs.drain(), self._wanted)
                 return True
             self._vectors += part
             self._vectors.sort()  # merges two sorted runs in one pass
@@ -260,5 +260,5 @@ class VectorSearch:
         self._merged = None
         self._known = SplitDict()
         self._vectors = []
-        self._runs = []
+        self._runs = Merge()
         self.found = []

@@ -5,6 +5,7 @@ from __future__ import annotations
 import subprocess
 import sys
 from collections.abc import Callable
+from pathlib import Path
 
 import pytest
 
@@ -20,6 +21,7 @@ from miniredis.app.memory import (
     is_unchanged,
     release_code_pages,
 )
+from native_build import build_native
 
 MEGABYTE = 1 << 20
 
@@ -131,6 +133,32 @@ print(getrusage(RUSAGE_SELF).ru_minflt - before)
 def test_memory_of_deleted_large_values_is_reused() -> None:
     printed = subprocess.run([sys.executable, "-c", LARGE_VALUES], check=True, capture_output=True, text=True).stdout
     assert int(printed) < 4 * 256, "pages that had to be asked for, of 102,400 that were used"
+
+
+GROWING_LISTS = """
+import sys
+from resource import RUSAGE_SELF, getrusage
+from miniredis.app.memory import Allocator
+sys.path.insert(0, sys.argv[1])
+import _growth
+Allocator().keep_ready()
+_growth.map_growing(sys.argv[2] == "on")
+lists, most = [[], []], 0
+for number in range(1000):
+    before = getrusage(RUSAGE_SELF).ru_minflt
+    for each in lists:
+        each += [number] * 1000
+    most = max(most, getrusage(RUSAGE_SELF).ru_minflt - before)
+assert lists[0][::1000] == lists[1][999::1000] == list(range(1000))
+print(most)
+"""
+
+
+def test_long_lists_can_grow_without_being_copied(tmp_path: Path) -> None:
+    folder = Path(build_native("growth", tmp_path).__file__).parent
+    command = [sys.executable, "-c", GROWING_LISTS, str(folder)]
+    off, on = (int(subprocess.check_output([*command, switch])) for switch in ("off", "on"))
+    assert on < off / 4, "the most new pages in one step"
 
 
 def test_without_glibc_the_allocator_does_nothing() -> None:

@@ -409,7 +409,7 @@ def test_a_member_with_a_score_remains_the_same_object(native: ModuleType) -> No
 
 # -- short strings in large tables, which are stored with their keys
 
-LARGE_SHIFT = 42
+LARGE_SHIFT = 39
 names_of_any_length = keys | st.sampled_from([b"k" * 254, b"k" * 255, b"k" * 600])
 stored_values = (
     st.binary(max_size=40) | st.binary(min_size=250, max_size=260) | st.floats(0, 1) | st.builds(bytearray, keys)

@@ -48,7 +48,7 @@ def test_records_written_in_c_equal_those_in_python(
     expiring = data.draw(st.dictionaries(st.sampled_from(sorted(pairs)), st.integers(0, 1 << 60))) if pairs else {}
     shard, expires = native.Shard(), native.Shard()
     for key, value in pairs.items():
-        shift = data.draw(st.sampled_from([48, 42]))  # a large table stores short strings with their keys
+        shift = data.draw(st.sampled_from([48, 39]))  # a large table stores short strings with their keys
         native.shard_set([shard] * (1 << (48 - shift)), shift, key, value)
     for key, time_ms in expiring.items():
         native.shard_set([expires], 48, key, time_ms)

@@ -13,7 +13,7 @@ from miniredis.formats.errors import FormatError
 from miniredis.modules.loading import LoadedModules
 from miniredis.modules.search import slices
 from miniredis.modules.search.definitions import definition_commands
-from miniredis.resp.drawn import ListedReply
+from miniredis.resp.drawn import PIECE_BYTES, ListedReply
 from miniredis.resp.encoder import encode_reply
 from miniredis.resp.replies import MapReply
 from miniredis.testing.memory import MemoryClient, MemoryServer
@@ -139,6 +139,21 @@ def test_existing_documents_are_indexed_in_slices() -> None:
         server.advance(0.01)
     assert len(keys(client, "hello", "LIMIT", "0", "1000")) == 499
     assert b"+indexing\r\n:0" in call(client, "FT.INFO i")
+
+
+@pytest.mark.parametrize("is_idle", [False, True])
+def test_indexing_pauses_between_slices_only_while_clients_run_commands(is_idle: bool) -> None:
+    server, client = serving()
+    call(client, "FT._LIST")
+    server.engine.parts.get(LoadedModules).servers[b"search"].state.slice_ns = -1
+    for number in range(100):
+        call(client, f"HSET d:{number} t hello")
+    call(client, "FT.CREATE i SCHEMA t TEXT")
+    for _ in range(200):
+        server.engine.counters.request_ns += not is_idle
+        server.advance(0.0002)
+    found = len(keys(client, "hello", "LIMIT", "0", "1000"))
+    assert found == 100 if is_idle else 10 < found < 30
 
 
 def test_ft_alter_indexes_a_new_field_of_existing_documents(client: MemoryClient) -> None:
@@ -353,6 +368,59 @@ def test_a_long_search_reply_is_sent_in_pieces(served: tuple[MemoryServer, Memor
     client.send(command.encode() + b"\r\nPING\r\n")
     server.advance(1)
     assert client.received() == at_once + b"+PONG\r\n"
+
+
+@pytest.mark.parametrize("resp", [2, 3])
+def test_a_long_row_is_sent_in_pieces(
+    served: tuple[MemoryServer, MemoryClient], resp: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    server, client = served
+    texts = [b"%0100d" % number for number in range(6000)]
+    for text in texts:
+        client.call(b"HSET", b"d:" + text, b"n", b"1", b"other", text)
+    call(client, f"HELLO {resp}")
+    command = "FT.AGGREGATE i * LOAD 1 @other GROUPBY 1 @n REDUCE TOLIST 1 @other AS all"
+    call(client, "MULTI")
+    call(client, command)
+    at_once = call(client, "EXEC").removeprefix(b"*1\r\n")
+    assert sorted(line for line in at_once.split(b"\r\n") if len(line) == 100) == texts
+    sizes = []
+    append_piece = ListedReply.append_piece
+
+    def measured(reply: ListedReply, out: list[bytes]) -> bool:
+        before = len(out)
+        more = append_piece(reply, out)
+        sizes.append(len(b"".join(out[before:])))
+        return more
+
+    monkeypatch.setattr(ListedReply, "append_piece", measured)
+    client.send(command.encode() + b"\r\n")
+    server.advance(1)
+    assert client.received() == at_once
+    assert sum(sizes) == len(at_once) > 4 * PIECE_BYTES
+    assert max(sizes) < 2 * PIECE_BYTES
+
+
+@pytest.mark.parametrize("count", [3, 600])
+@pytest.mark.parametrize(("resp", "values"), [(2, "[2][4]"), (3, ".map.results[1].map.extra_attributes.map.all")])
+def test_a_script_reads_the_rows_of_an_aggregation(client: MemoryClient, count: int, resp: int, values: str) -> None:
+    for number in range(count):
+        call(client, f"HSET d:{number} n 1 other {number}")
+    script = f"redis.setresp({resp}) return #redis.call(unpack(ARGV)){values}"
+    words = b"FT.AGGREGATE i * LOAD 1 @other GROUPBY 1 @n REDUCE TOLIST 1 @other AS all".split()
+    assert client.call(b"EVAL", script.encode(), b"0", *words) == b":%d\r\n" % count
+
+
+def test_the_unsent_rest_of_a_long_reply_is_freed_in_steps() -> None:
+    items: list[object] = [[number] for number in range(3 * LARGE)]
+    listed = slices.in_pieces(items, 2)
+    assert isinstance(listed, ListedReply)
+    listed.append_piece([])
+    before, left = DISCARDED.pending, listed.left
+    del listed
+    assert DISCARDED.pending - before == left > LARGE
+    DISCARDED.free(1 << 30)
+    assert items == []
 
 
 def test_the_longest_list_of_a_reply_is_encoded_in_pieces() -> None:

@@ -5,7 +5,7 @@ import pytest
 from miniredis.search.leftovers import OBJECTS_AT_ONCE, Leftovers
 from miniredis.search.sorted_runs import SortedRuns
 
-COUNT = 5 * OBJECTS_AT_ONCE
+COUNT = 5000
 
 
 def half_read(items):

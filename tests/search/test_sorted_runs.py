@@ -23,6 +23,16 @@ def test_the_first_items_are_kept(wanted, is_reversed, is_shuffled):
     assert list(runs.drain()) == sorted(items, reverse=is_reversed)[:wanted]
 
 
+@pytest.mark.parametrize("wanted", [RUN + 1, 40 * RUN])
+@pytest.mark.parametrize("is_reversed", [False, True])
+def test_runs_can_be_cut_after_they_were_joined(wanted, is_reversed):
+    items = Random(wanted).sample(range(150 * RUN), 150 * RUN)
+    runs = SortedRuns(wanted, float, is_reversed)
+    for item in items:
+        runs.add(item)
+    assert list(runs.drain()) == sorted(items, reverse=is_reversed)[:wanted]
+
+
 @pytest.mark.parametrize("count", [0, RUN, 5 * RUN + 1])
 def test_a_list_is_sorted_in_steps(count):
     items = Random(count).sample(range(count), count)
@@ -39,3 +49,14 @@ def test_skipping_ends_with_the_items():
 def test_descending_keys_reverse_the_order_of_all_texts():
     texts = [bytes(codes) for length in range(4) for codes in product((0, 1, 254, 255), repeat=length)]
     assert sorted(texts, key=lambda text: sort_part(text, True)) == sorted(texts, reverse=True)
+
+
+@pytest.mark.parametrize("is_reversed", [False, True])
+def test_the_first_item_is_found_without_reading_every_run(is_reversed):
+    asked = []
+    runs = SortedRuns(100 * RUN, lambda item: asked.append(item) or item, is_reversed)
+    for item in Random(1).sample(range(100 * RUN), 100 * RUN):
+        runs.add(item)
+    asked.clear()
+    assert next(runs.drain()) == (100 * RUN - 1 if is_reversed else 0)
+    assert len(asked) < 64

@@ -24,7 +24,7 @@ from miniredis.modules.search.search_replies import (
 )
 from miniredis.modules.search.searching import options_of
 from miniredis.modules.search.slices import SlicedQuery, reply_in_slices
-from miniredis.resp.drawn import PIECE_ITEMS
+from miniredis.resp.drawn import PIECE_BYTES, PIECE_ITEMS
 from miniredis.resp.errors import ReplyError
 from miniredis.resp.replies import MapReply, Status
 from miniredis.search.columns import Columns, Row
@@ -96,7 +96,7 @@ class Aggregation(SlicedQuery):
         self._is_cut = True
 
     def is_long(self) -> bool:
-        return len(self.rows) > PIECE_ITEMS
+        return len(self.rows) > PIECE_ITEMS or self._writer.size > PIECE_BYTES
 
     def reply(self) -> object:
         total = self._pipeline.total
@@ -107,7 +107,8 @@ class Aggregation(SlicedQuery):
             if self._pipeline.is_done():
                 self._gathering.end()
         if self._resp == 2:
-            return [total, *self.rows]
+            self.rows.insert(0, total)  # a copy would read every row
+            return self.rows
         if failure is not None:
             self.warnings.append(Status(failure.message))
         return MapReply(

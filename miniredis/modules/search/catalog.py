@@ -25,6 +25,8 @@ from miniredis.search.words import stemmer_for
 
 #: The pause between two slices of filling or cleaning an index.
 PAUSE_SECONDS: Final = 0.002
+#: The same if no client has run a command since the last slice: only a turn of the reactor.
+IDLE_PAUSE_SECONDS: Final = 0.000_001
 KEYS_AT_ONCE: Final = 32
 POSTINGS_AT_ONCE: Final = 2000
 
@@ -115,6 +117,8 @@ class Catalog(IndexedKeys):
         self.cursors = ReadingCursors(engine)
         self._following = Following(self)
         self._is_filling = False
+        #: The time that all requests had taken when the last slice was scheduled.
+        self._request_ns: int = -1
         #: The longest time for one slice.
         self.slice_ns: int = 1_500_000
 
@@ -387,7 +391,9 @@ class Catalog(IndexedKeys):
     def _fill_later(self) -> None:
         if not self._is_filling:
             self._is_filling = True
-            self.engine.time.call_later(PAUSE_SECONDS, self._fill_on)
+            request_ns = self.engine.counters.request_ns
+            is_idle, self._request_ns = request_ns == self._request_ns, request_ns
+            self.engine.time.call_later(IDLE_PAUSE_SECONDS if is_idle else PAUSE_SECONDS, self._fill_on)
 
     def _fill_on(self) -> None:
         self._is_filling = False

@@ -12,12 +12,13 @@ from miniredis.modules.search.formatting import format_score
 from miniredis.modules.search.shown_values import ShownNumber, ShownText
 from miniredis.resp.bytework import encode_plain
 from miniredis.resp.encoder import append_reply, encode_reply
-from miniredis.resp.replies import Double, MapReply, Preencoded, Status
+from miniredis.resp.replies import Double, EncodedItems, MapReply, Preencoded, Status
 from miniredis.search.columns import Columns, Row
 from miniredis.search.row_values import MOST_WHOLE, Null, Record, number_text
 
 #: Comes before and after each row in RESP3.
-BEFORE: Final = b"%2\r\n+extra_attributes\r\n"
+FIRST_NAME: Final = b"+extra_attributes\r\n"
+BEFORE: Final = b"%2\r\n" + FIRST_NAME
 AFTER: Final = b"+values\r\n*0\r\n"
 #: A row with a list of more values than this is encoded in parts.
 LONG_LIST: Final = 500
@@ -99,6 +100,8 @@ class RowWriter:
         self._wraps = wraps
         self._expands = expands
         self._rows: list[Row] = []
+        #: The bytes of all finished rows.
+        self.size: int = 0
         #: The rest of a row with a long list: names and values, and the encoded part.
         self._flat: list[object] = []
         self._at: int = 0
@@ -126,8 +129,6 @@ class RowWriter:
             flat, longest = self._shown(self._rows.pop())
             if longest > LONG_LIST:
                 self._flat = flat
-                count = len(flat) if self._resp == 2 else len(flat) // 2
-                self._parts = [b"%s%d\r\n" % (b"*" if self._resp == 2 else b"%", count)]
                 return
             values += len(flat) + longest
             # Encode a row of texts, the usual case, with one call.
@@ -136,13 +137,18 @@ class RowWriter:
                 data = encode_reply(MapReply(flat), self._resp)
             elif self._resp == 3:
                 data = b"%%%d" % (len(flat) // 2) + data[data.index(b"\r\n") :]
-            found.append(self._finished(data))
+            self.size += len(data)
+            found.append(Preencoded(BEFORE + data + AFTER if self._wraps else data))
 
     def _reply(self, value: object) -> object:
         return expanded_reply(value) if self._expands else value_reply(value)
 
-    def _finished(self, data: bytes) -> Preencoded:
-        return Preencoded(BEFORE + data + AFTER if self._wraps else data)
+    def _long_row(self) -> EncodedItems:
+        """The finished row with a long list; joining its parts would take long."""
+        self.size += sum([len(part) for part in self._parts])
+        if not self._wraps:
+            return EncodedItems(len(self._flat), self._parts, b"%")
+        return EncodedItems(4, [FIRST_NAME, b"%%%d\r\n" % (len(self._flat) // 2), *self._parts, AFTER], b"%")
 
     def _shown(self, row: Row) -> tuple[list[object], int]:
         """The names and values to return, and the length of the longest list; long lists are unchanged."""
@@ -178,7 +184,7 @@ class RowWriter:
         self._item = 0
         self._at += 1
         if self._at == len(self._flat):
-            found.append(self._finished(b"".join(self._parts)))
+            found.append(self._long_row())
             self._written.append(self._flat)
             self._flat = []
             self._parts = []

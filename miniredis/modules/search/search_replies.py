@@ -86,8 +86,10 @@ class SearchReply:
         return len(self._items) > PIECE_ITEMS
 
     def whole(self, total: int, warnings: list[object]) -> object:
+        """The reply; call it once."""
         if self._resp == 2:
-            return [total, *self._items]
+            self._items.insert(0, total)  # a copy would read every item
+            return self._items
         shown = EXPAND if self._request.expands else STRING
         return MapReply([ATTRIBUTES, [], TOTAL_RESULTS, total, FORMAT, shown, RESULTS, self._items, WARNING, warnings])
 

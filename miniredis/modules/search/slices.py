@@ -8,11 +8,12 @@ from mypy_extensions import mypyc_attr
 from twisted.internet.defer import Deferred
 
 from miniredis.commands.context import Context
+from miniredis.datatypes.discarded import DISCARDED, LARGE
 from miniredis.dispatch.executor import Engine
-from miniredis.resp.drawn import PIECE_ITEMS, ListedReply
+from miniredis.resp.drawn import PIECE_BYTES, PIECE_ITEMS, ListedReply
 from miniredis.resp.encoder import encode_reply
 from miniredis.resp.errors import ReplyError, internal_error
-from miniredis.resp.replies import MapReply
+from miniredis.resp.replies import EncodedItems, MapReply, Preencoded
 from miniredis.search.leftovers import Leftovers
 
 #: The longest time that a slice may block other clients.
@@ -40,7 +41,7 @@ class SlicedQuery:
         raise NotImplementedError
 
     def reply(self) -> object:
-        """The reply, after the last step."""
+        """The reply; called once, after the last step."""
         raise NotImplementedError
 
     def is_long(self) -> bool:
@@ -83,10 +84,12 @@ class RunningQuery:
             pending.addCallback(lambda _: self.engine.time.call_later(0, self._next))
 
     def _next(self) -> None:
+        platform = self.engine.platform
+        platform.map_growing_memory(True)
         try:
             if not run_slice(self):
                 # Left alone, the collector would examine the objects of many slices at once, for tens of milliseconds.
-                self.engine.platform.collect_new_objects()
+                platform.collect_new_objects()
                 self._schedule_next()
                 return
             reply = self.reply_in_pieces()
@@ -95,14 +98,17 @@ class RunningQuery:
         except Exception as defect:
             self.engine.log_failure("a search failed", defect)
             reply = internal_error()
+        finally:
+            platform.map_growing_memory(False)
         free_in_slices(self.engine, self.query)
         self.query = SlicedQuery()
         self._deferred.callback(reply)
 
     def reply_in_pieces(self) -> object:
         """The reply; a long one is encoded while the client reads it."""
+        is_long = self.query.is_long()
         reply = self.query.reply()
-        return in_pieces(reply, self._resp) if self.query.is_long() else reply
+        return in_pieces(reply, self._resp) if is_long else reply
 
 
 class _Freeing:
@@ -151,6 +157,14 @@ def reply_in_slices(engine: Engine, query: SlicedQuery, timeout_ms: int, ctx: Co
     return running.reply_in_pieces() if ctx.may_block else query.reply()
 
 
+class _LongReply(ListedReply):
+    """If the client disconnects before the end, the rest is freed in steps."""
+
+    def __del__(self) -> None:
+        if self.left >= LARGE:
+            DISCARDED.add(self.items, self.left)
+
+
 def in_pieces(reply: object, resp: int) -> object:
     """Prepare a reply that contains a long list, at any depth, to be encoded in parts."""
     path = _path_to_long_list(reply)
@@ -162,7 +176,7 @@ def in_pieces(reply: object, resp: int) -> object:
         is_map = resp == 3 and isinstance(reply, MapReply)
         before += b"%%%d\r\n" % (len(parts) // 2) if is_map else b"*%d\r\n" % len(parts)
         if not path:
-            return ListedReply(before, parts, after, resp)
+            return _LongReply(before, parts, after, resp)
         at = path.pop(0)
         before += b"".join([encode_reply(part, resp) for part in parts[:at]])
         after = b"".join([encode_reply(part, resp) for part in parts[at + 1 :]]) + after
@@ -175,10 +189,16 @@ def _parts_of(reply: object) -> list[object]:
     return reply if isinstance(reply, list) else []
 
 
+def _encoded_bytes(part: object) -> int:
+    if isinstance(part, EncodedItems):
+        return sum([len(piece) for piece in part.pieces])
+    return len(part.data) if isinstance(part, Preencoded) else 0
+
+
 def _path_to_long_list(reply: object) -> list[int] | None:
-    """The indexes that lead to the first list with more items than a piece; None if there is none."""
+    """The indexes that lead to the first list with more items or bytes than a piece; None if there is none."""
     parts = _parts_of(reply)
-    if len(parts) > PIECE_ITEMS:
+    if len(parts) > PIECE_ITEMS or sum([_encoded_bytes(part) for part in parts]) > PIECE_BYTES:
         return []
     for at, part in enumerate(parts):
         path = _path_to_long_list(part)
