@@ -40,7 +40,7 @@ from miniredis.dispatch.memory_limit import MemoryLimit
 from miniredis.dispatch.monitors import Monitors
 from miniredis.dispatch.pause import Pause
 from miniredis.dispatch.port import Log, Port, TimeSource
-from miniredis.dispatch.pubsub import KeyspaceNotifications, PubSub
+from miniredis.dispatch.pubsub import KeyspaceNotifications, PubSub, subscription_confirmations
 from miniredis.dispatch.registry import CommandTable
 from miniredis.dispatch.routing import read_from_replica
 from miniredis.dispatch.session import REPLY_ON, REPLY_SKIP, REPLY_SKIP_NEXT, QueuedCommand, Session
@@ -58,7 +58,7 @@ from miniredis.resp.errors import (
     transaction_refused,
     wrong_number_of_arguments,
 )
-from miniredis.resp.replies import EncodedItems, Preencoded, Push, Several
+from miniredis.resp.replies import EncodedItems, Preencoded
 
 #: Upper limit for the bytes that a bulk string's header and line end add.
 HEADER_BYTES: Final = 24
@@ -68,13 +68,6 @@ TURN_OF_CLIENT_NS: Final = 2_000_000
 REDIRECTIONS: Final = (b"MOVED", b"ASK", b"CROSSSLOT", b"TRYAGAIN", b"CLUSTERDOWN")
 #: Starts of lines in an HTTP request, which a malicious web page can make a browser send (cross-protocol scripting).
 CROSS_PROTOCOL: Final = (b"post", b"host:")
-
-
-def subscription_confirmations(reply: object) -> list[object]:
-    """The subscription confirmations in `reply`, also in a reply of EXEC; sent even after CLIENT REPLY OFF."""
-    if isinstance(reply, (Push, Several)):
-        return [reply]
-    return [each for each in reply if isinstance(each, (Push, Several))] if isinstance(reply, list) else []
 
 
 class Engine(Delivery):

@@ -28,7 +28,7 @@ from miniredis.keyspace.effects import (
 from miniredis.resp.encoder import encode_reply
 from miniredis.resp.errors import ReplyError
 from miniredis.resp.glob import Glob
-from miniredis.resp.replies import Push
+from miniredis.resp.replies import Push, Several
 
 #: Commands that a RESP2 client may use while it is subscribed.
 WHILE_SUBSCRIBED: Final = (
@@ -46,6 +46,13 @@ WHILE_SUBSCRIBED: Final = (
 CONFIRMED: Final = tuple([name for name in WHILE_SUBSCRIBED if name.endswith(b"subscribe")])
 
 Subscribers = dict[Session, None]
+
+
+def subscription_confirmations(reply: object) -> list[object]:
+    """The subscription confirmations in `reply`, also in a reply of EXEC; sent even after CLIENT REPLY OFF."""
+    if isinstance(reply, (Push, Several)):
+        return [reply]
+    return [each for each in reply if isinstance(each, (Push, Several))] if isinstance(reply, list) else []
 
 
 class PubSub(Rule):
