@@ -7,21 +7,33 @@ and a comparison flushes them first.  The fixtures are session-scoped, so Hypoth
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Generator, Iterator
 
 import pytest
 
 from oracle.comparison import Backend, Peer
+from oracle.crashes import SharedServers
 from oracle.differences import REDIS, REDIS8, SEARCH, SERIES, VALKEY
 from oracle.ours import our_backend
 from oracle.servers import ServerProcess, redis_server, reference_server, valkey_server
 
+SHARED = SharedServers()
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_call(item: pytest.Item) -> Generator[None, None, None]:
+    try:
+        yield
+    except (OSError, AssertionError) as failure:
+        SHARED.repeat_after_crash(failure, item.runtest)
+
 
 def serve(name: str, server: ServerProcess) -> Iterator[Backend]:
-    backend = Backend(name, server.connect)
+    backend = SHARED.running[server] = Backend(name, server.connect)
     try:
         yield backend
     finally:
+        del SHARED.running[server]
         backend.close()
         server.remove()
 

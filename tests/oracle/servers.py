@@ -85,6 +85,10 @@ class ServerProcess:
     def output(self) -> str:
         return self.output_path.read_text(errors="replace")
 
+    def forget_output(self) -> None:
+        self._output.seek(0)
+        self._output.truncate()
+
     def wait_ready(self, seconds: float = START_SECONDS) -> None:
         """Wait until PING is answered with PONG."""
         deadline = time.monotonic() + seconds
