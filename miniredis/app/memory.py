@@ -2,9 +2,11 @@
 
 glibc keeps freed memory of large values for the next ones, which makes them fast: SET of a megabyte takes three times
 as long if each value is mapped separately.  But after a flush of a gigabyte the process would keep most of that
-memory.  So every few seconds the free memory is measured, and returned if there is much of it.  Measuring and
-returning both walk through all free memory, which takes some 70 ms for a gigabyte; they run in a thread, and only
-large allocations wait.
+memory.  So every few seconds the free memory is measured, and returned if there is much of it.
+
+glibc's own ways to return memory hold its lock for 70 ms or more a gigabyte, and every command needs that lock.  So the
+server first takes the large free blocks for itself, a few between two commands, and releases their pages.  A thread
+then lets glibc return the small rest.
 """
 
 from __future__ import annotations
@@ -52,13 +54,20 @@ MMAP_THRESHOLD: Final = -3
 #: Allocations from this size on are mapped separately, with new pages each time; the highest threshold that glibc sets
 #: by itself.
 MAPPED_BYTES: Final = 32 << 20
+#: The threshold with which glibc never shortens the heap by itself.
+NEVER: Final = -1
+#: The size of the free blocks whose pages are released, and their number in one step of about half a millisecond.
+BLOCK_BYTES: Final = 256 << 10
+BLOCKS_AT_ONCE: Final = 8
+FREED_AT_ONCE: Final = 256
+MADV_DONTNEED: Final = 4
 
 
 class Allocator:
     """The C allocator of this process.  Without glibc's functions the methods do nothing."""
 
     def __init__(self) -> None:
-        library = ctypes.CDLL(None)
+        library = self._library = ctypes.CDLL(None)
         self._set: Any = getattr(library, "mallopt", None)
         self._trim: Any = getattr(library, "malloc_trim", None)
         self._information: Any = getattr(library, "mallinfo2", None)
@@ -70,14 +79,39 @@ class Allocator:
         return int(self._information().fordblks) if self._information is not None else 0
 
     def keep_ready(self) -> None:
-        """Keep freed memory of large values, up to the amount that `MemoryReturn` checks for.
+        """Keep freed memory of large values until `MemoryReturn` returns it.
 
         By default, glibc returns the end of the heap after every second such value, and each new value causes a page
-        fault for every page.
+        fault for every page.  With a high threshold it returns a long end in one call, which blocks the server.
         """
         if self._set is not None:
-            self._set(TRIM_THRESHOLD, WORTH_BYTES)
+            self._set(TRIM_THRESHOLD, NEVER)
             self._set(MMAP_THRESHOLD, MAPPED_BYTES)
+
+    def release_blocks(self, free_bytes: int) -> Iterator[None]:
+        """Release the pages of large free blocks, in steps.  Call it in the reactor: each thread has its own heap."""
+        if self._trim is None:
+            return
+        allocate, free, advise = self._library.malloc, self._library.free, self._library.madvise
+        allocate.restype = ctypes.c_void_p
+        blocks: list[int] = []
+        try:
+            for number in range(free_bytes // BLOCK_BYTES):
+                block = allocate(ctypes.c_size_t(BLOCK_BYTES))
+                if block is None:
+                    break
+                blocks.append(block)
+                first, end = -(-block // PAGESIZE) * PAGESIZE, (block + BLOCK_BYTES) // PAGESIZE * PAGESIZE
+                advise(ctypes.c_void_p(first), ctypes.c_size_t(end - first), MADV_DONTNEED)
+                if number % BLOCKS_AT_ONCE == 0:
+                    yield
+            while blocks:
+                free(ctypes.c_void_p(blocks.pop()))
+                if len(blocks) % FREED_AT_ONCE == 0:
+                    yield
+        finally:
+            for block in blocks:
+                free(ctypes.c_void_p(block))
 
     def give_back(self) -> None:
         if self._trim is not None:
@@ -100,7 +134,6 @@ def growth_switch() -> Callable[[bool], object]:
 #: Lines of /proc/self/maps that describe code of a file, and data of a file that is only read.
 CODE: Final = re.compile(r"([0-9a-f]+)-([0-9a-f]+) r-xp \S+ \S+ (?!0 )\d+ +/", re.ASCII)
 READ_ONLY: Final = re.compile(r"([0-9a-f]+)-([0-9a-f]+) r--p \S+ \S+ (?!0 )\d+ +/", re.ASCII)
-MADV_DONTNEED: Final = 4
 #: Bits of an entry of /proc/self/pagemap: the page is in memory, in swap space, or still the file's own.
 IN_MEMORY: Final = 1 << 63
 IN_SWAP: Final = 1 << 62
@@ -145,7 +178,11 @@ def release_code_pages() -> None:
 
 
 class MemoryReturn:
-    """Decides when to return memory to the system; `in_thread` runs a function without blocking the reactor."""
+    """Decides when to return memory to the system.
+
+    `in_thread` runs a function without blocking the reactor; `in_reactor` runs it in the reactor's next turn, and may
+    be called from any thread.
+    """
 
     def __init__(
         self,
@@ -153,14 +190,20 @@ class MemoryReturn:
         rss_bytes: Callable[[], int],
         monotonic_ns: Callable[[], int],
         in_thread: Callable[[Callable[[], None]], object],
+        in_reactor: Callable[[Callable[[], None]], object] | None = None,
     ) -> None:
         self.allocator = allocator
         self.rss_bytes = rss_bytes
         self.monotonic_ns = monotonic_ns
         self.in_thread = in_thread
+        self.in_reactor = in_reactor or in_thread
+        #: The steps of a return that is under way.
+        self._steps: Iterator[None] | None = None
         self._next_ns = monotonic_ns() + EVERY_NS
-        #: The resident memory after the last return, or at the start.
-        self._left_bytes = rss_bytes()
+        self._start_bytes = rss_bytes()
+        #: The resident and the free memory after the last return, or at the start.
+        self._left_bytes = self._start_bytes
+        self._returned_bytes = 0
 
     def return_unused(self) -> None:
         """Return memory if the interval has passed and there is enough; called in each round of upkeep."""
@@ -168,15 +211,30 @@ class MemoryReturn:
         if now_ns < self._next_ns:
             return
         self._next_ns = now_ns + EVERY_NS
-        # glibc still counts returned memory as free, so check that the process has grown since the last return.
-        if self.rss_bytes() > self._left_bytes + WORTH_BYTES:
-            self.in_thread(self._give_back_much)
+        if self._steps is None and self.rss_bytes() > self._start_bytes + WORTH_BYTES:
+            self.in_thread(self._measure)
 
     def purge(self) -> None:
         """Return all free memory, however little, for MEMORY PURGE."""
         self.in_thread(self.allocator.give_back)
 
-    def _give_back_much(self) -> None:
-        if self.allocator.free_bytes() > max(WORTH_BYTES, self.rss_bytes() // WORTH_SHARE):
-            self.allocator.give_back()
-            self._left_bytes = self.rss_bytes()
+    def _measure(self) -> None:
+        free_bytes, rss_bytes = self.allocator.free_bytes(), self.rss_bytes()
+        self._returned_bytes = min(self._returned_bytes, free_bytes)
+        # glibc still counts returned memory as free, so check that more was freed, or that the process has grown.
+        new_bytes = max(free_bytes - self._returned_bytes, rss_bytes - self._left_bytes)
+        if new_bytes > WORTH_BYTES and free_bytes > max(WORTH_BYTES, rss_bytes // WORTH_SHARE):
+            self._steps = self.allocator.release_blocks(free_bytes)
+            self.in_reactor(self._release_some)
+
+    def _release_some(self) -> None:
+        steps, self._steps = self._steps, None
+        for _ in steps or ():
+            self._steps = steps
+            self.in_reactor(self._release_some)
+            return
+        self.in_thread(self._give_back_rest)
+
+    def _give_back_rest(self) -> None:
+        self.allocator.give_back()
+        self._left_bytes, self._returned_bytes = self.rss_bytes(), self.allocator.free_bytes()

@@ -95,7 +95,9 @@ class MiniRedisService(Service):
         self.upkeep = Upkeep(self.engine, self.engine.own_session(Port()))
         figures = ProcessFigures()
         self.persistence = PersistenceService(self.engine, reactor, disk or TimedDisk(figures.syncs))
-        memory = MemoryReturn(Allocator(), self.engine.platform.rss_bytes, source.monotonic_ns, self._in_thread)
+        memory = MemoryReturn(
+            Allocator(), self.engine.platform.rss_bytes, source.monotonic_ns, self._in_thread, self._in_reactor
+        )
         self.engine.platform.give_back_memory = memory.purge
         self.upkeep.rounds.append(memory.return_unused)
         self.upkeep.rounds.append(self.persistence.persistence.poll)
@@ -154,6 +156,9 @@ class MiniRedisService(Service):
 
     def _in_thread(self, work: Callable[[], None]) -> None:
         self.reactor.callInThread(work)
+
+    def _in_reactor(self, work: Callable[[], None]) -> None:
+        self.reactor.callFromThread(work)
 
     def log(self, level: str, text: str) -> None:
         self._log.emit(LEVELS[level], "{text}", text=text, redis_level=level)

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import subprocess
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from itertools import pairwise
 from pathlib import Path
 
 import pytest
@@ -33,10 +34,15 @@ class Heap(Allocator):
         super().__init__()
         self.free = 0
         self.resident = 50 * MEGABYTE
-        self.given = 0
+        self.given = self.steps = 0
 
     def free_bytes(self) -> int:
         return self.free
+
+    def release_blocks(self, free_bytes: int) -> Iterator[None]:
+        for _ in range(3):
+            self.steps += 1
+            yield
 
     def give_back(self) -> None:
         # In glibc, memory that was returned to the system still counts as free.
@@ -84,6 +90,17 @@ def test_memory_is_returned_again_only_after_it_has_grown(world: World) -> None:
     assert world.heap.given == 2, "as much has come since"
 
 
+def test_memory_that_is_freed_after_a_return_is_returned_too(world: World) -> None:
+    world.heap.resident = 1000 * MEGABYTE
+    world.heap.free = 400 * MEGABYTE
+    world.pass_time()
+    world.pass_time()
+    assert world.heap.given == 1
+    world.heap.free = 940 * MEGABYTE
+    world.pass_time()
+    assert world.heap.given == 2
+
+
 def test_a_moderate_amount_of_free_memory_is_kept(world: World) -> None:
     world.heap.resident = 1000 * MEGABYTE
     world.heap.free = 200 * MEGABYTE
@@ -103,6 +120,19 @@ def test_free_memory_is_checked_only_at_intervals(world: World) -> None:
     world.now_ns += EVERY_NS - 1
     world.memory.return_unused()
     assert world.threads == []
+
+
+def test_large_blocks_are_released_in_turns_of_the_reactor_before_the_rest(world: World) -> None:
+    turns: list[Callable[[], None]] = []
+    world.memory.in_reactor = turns.append
+    world.heap.resident = 1000 * MEGABYTE
+    world.heap.free = 940 * MEGABYTE
+    for steps in range(4):
+        world.pass_time()
+        assert (world.heap.steps, world.heap.given, len(turns)) == (steps, 0, 1)
+        turns.pop()()
+    world.threads.pop()()
+    assert (world.heap.given, turns) == (1, [])
 
 
 def test_memory_purge_always_returns_memory(world: World) -> None:
@@ -133,6 +163,32 @@ print(getrusage(RUSAGE_SELF).ru_minflt - before)
 def test_memory_of_deleted_large_values_is_reused() -> None:
     printed = subprocess.run([sys.executable, "-c", LARGE_VALUES], check=True, capture_output=True, text=True).stdout
     assert int(printed) < 4 * 256, "pages that had to be asked for, of 102,400 that were used"
+
+
+FREED_VALUES = """
+from miniredis.app.memory import Allocator
+def resident():
+    return int(open("/proc/self/statm").read().split()[1])
+allocator = Allocator()
+allocator.keep_ready()
+pages = [resident()]
+values = [bytes([number]) * (1 << 20) for number in range(200)]
+pages.append(resident())
+kept = values[:100:10]
+del values
+pages.append(resident())
+for _ in allocator.release_blocks(allocator.free_bytes()):
+    pages.append(resident())
+assert kept == [bytes([number]) * (1 << 20) for number in range(0, 100, 10)]
+print(*pages)
+"""
+
+
+def test_freed_memory_leaves_the_process_in_small_steps() -> None:
+    empty, *pages = map(int, subprocess.check_output([sys.executable, "-c", FREED_VALUES]).split())
+    used = pages[0] - empty
+    assert pages[-1] - empty < used / 8
+    assert max(before - after for before, after in pairwise(pages)) < used / 50
 
 
 GROWING_LISTS = """
@@ -166,6 +222,7 @@ def test_without_glibc_the_allocator_does_nothing() -> None:
     allocator._trim = allocator._information = allocator._set = None
     allocator.keep_ready()
     assert allocator.free_bytes() == 0
+    assert list(allocator.release_blocks(MEGABYTE)) == []
     allocator.give_back()
 
 
