@@ -19,17 +19,22 @@ typedef struct {
 } Item;
 
 static int
+compare_texts(PyObject *one, PyObject *other)
+{
+    const Py_ssize_t here = PyBytes_GET_SIZE(one), there = PyBytes_GET_SIZE(other);
+    const int order = memcmp(PyBytes_AS_STRING(one), PyBytes_AS_STRING(other), (size_t)(here < there ? here : there));
+    return order ? order : (here > there) - (here < there);
+}
+
+#include "score_search.h"
+
+static int
 compare(const void *first, const void *second)
 {
     const Item *one = first, *other = second;
-    Py_ssize_t here, there;
-    int order;
     if (one->number != other->number)
         return one->number < other->number ? -1 : 1;
-    here = PyBytes_GET_SIZE(one->text);
-    there = PyBytes_GET_SIZE(other->text);
-    order = memcmp(PyBytes_AS_STRING(one->text), PyBytes_AS_STRING(other->text), (size_t)(here < there ? here : there));
-    return order ? order : (here > there) - (here < there);
+    return compare_texts(one->text, other->text);
 }
 
 static int
@@ -350,6 +355,8 @@ done:
 static PyMethodDef methods[] = {
     {"encode_range", (PyCFunction)(void (*)(void))encode_range, METH_FASTCALL, NULL},
     {"encode_packed_range", (PyCFunction)(void (*)(void))encode_packed_range, METH_FASTCALL, NULL},
+    {"find_pair", (PyCFunction)(void (*)(void))find_pair, METH_FASTCALL, NULL},
+    {"insert_pair", (PyCFunction)(void (*)(void))insert_pair, METH_FASTCALL, NULL},
     {"sort_pairs", (PyCFunction)(void (*)(void))sort_pairs, METH_FASTCALL, NULL},
     {"sort_integers", (PyCFunction)(void (*)(void))sort_integers, METH_FASTCALL, NULL},
     {NULL, NULL, 0, NULL},

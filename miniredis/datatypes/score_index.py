@@ -20,7 +20,7 @@ from typing import Final, cast
 
 from mypy_extensions import i64
 
-from miniredis.datatypes.sorting import encode_range
+from miniredis.datatypes.sorting import encode_range, find_pair, insert_pair
 
 BLOCK_LIMIT: Final = 512
 BLOCK_FILL: Final = 384  # pairs per block when many are loaded at once; leaves room for more
@@ -45,18 +45,7 @@ class Block:
 
     def place_of(self, score: float, member: bytes) -> i64:
         """The number of pairs in this block before (score, member)."""
-        members = self.members
-        scores = self.scores
-        low: i64 = 0
-        high: i64 = len(members)
-        while low < high:
-            middle = (low + high) >> 1
-            here = cast(float, scores[middle])
-            if here < score or (here == score and members[middle] < member):
-                low = middle + 1
-            else:
-                high = middle
-        return low
+        return find_pair(self.members, self.scores, member, score)
 
     def count_below(self, score: float, inclusive: bool) -> i64:
         """Count the scores in this block below `score`; if `inclusive`, also those equal to it."""
@@ -103,23 +92,19 @@ class ScoreIndex:
         """Add a new pair; `shared_score` is the float object of `score` that the member table holds."""
         at = self._block_for(score, member)
         block = self._blocks[at]
-        place = block.place_of(score, member)
-        length: i64 = len(block.members)
         self._size += 1
-        if length >= BLOCK_LIMIT:
-            if place == length and at == len(self._blocks) - 1:
+        if len(block.members) >= BLOCK_LIMIT:
+            place = block.place_of(score, member)
+            if place == len(block.members) and at == len(self._blocks) - 1:
                 # Start a new block, so that ascending input leaves full blocks behind instead of half-empty ones.
                 self._blocks.append(Block([member], [shared_score], score, member))
                 self._tree_is_current = False
                 return
             self._split(at)
-            half: i64 = BLOCK_LIMIT // 2
-            if place > half:
+            if place > BLOCK_LIMIT // 2:
                 at += 1
-                place -= half
             block = self._blocks[at]
-        block.members.insert(place, member)
-        block.scores.insert(place, shared_score)
+        insert_pair(block.members, block.scores, member, shared_score)
         if self._tree_is_current:
             self._add_to_tree(at, 1)
 

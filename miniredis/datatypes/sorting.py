@@ -1,10 +1,11 @@
-"""Sorts members by their scores, and encodes ranges of them for replies.
+"""Sorts and finds members by their scores, and encodes ranges of them for replies.
 
 The C versions (native/sorting.c) are used if they were built.  The tests compare both.
 """
 
 from __future__ import annotations
 
+from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Iterable
 from importlib import import_module
 from operator import itemgetter
@@ -31,6 +32,20 @@ def sort_pairs_in_python(members: list[bytes], scores: list[object]) -> tuple[li
     """Sort members and their scores, which are floats, by score and then by member."""
     pairs = in_order(zip(members, cast("list[float]", scores), strict=True))
     return [member for member, _ in pairs], [score for _, score in pairs]
+
+
+def find_pair_in_python(members: list[bytes], scores: list[object], member: bytes, score: object) -> int:
+    """The number of sorted pairs before (score, member); all scores are floats."""
+    numbers, wanted = cast("list[float]", scores), cast(float, score)
+    low = bisect_left(numbers, wanted)
+    return bisect_left(members, member, low, bisect_right(numbers, wanted, low))
+
+
+def insert_pair_in_python(members: list[bytes], scores: list[object], member: bytes, score: object) -> None:
+    """Insert a pair into sorted pairs."""
+    place = find_pair_in_python(members, scores, member, score)
+    members.insert(place, member)
+    scores.insert(place, score)
 
 
 def sort_integers_in_python(texts: list[bytes], descending: bool) -> list[bytes] | None:
@@ -74,6 +89,12 @@ sort_integers: Final[Callable[[list[bytes], bool], list[bytes] | None]] = getatt
 )
 sort_pairs: Final[Callable[[list[bytes], list[object]], tuple[list[bytes], list[object]]]] = getattr(
     SORTING, "sort_pairs", sort_pairs_in_python
+)
+find_pair: Final[Callable[[list[bytes], list[object], bytes, object], int]] = getattr(
+    SORTING, "find_pair", find_pair_in_python
+)
+insert_pair: Final[Callable[[list[bytes], list[object], bytes, object], object]] = getattr(
+    SORTING, "insert_pair", insert_pair_in_python
 )
 encode_range: Final[Callable[[list[bytes], list[object] | None, int, int, bool, int], bytes]] = getattr(
     SORTING, "encode_range", encode_range_in_python

@@ -11,7 +11,13 @@ from hypothesis import strategies as st
 
 from budget import examples
 from miniredis.datatypes.packed_scores import PackedScores, encode_packed_range_in_python
-from miniredis.datatypes.sorting import encode_range_in_python, sort_integers_in_python, sort_pairs_in_python
+from miniredis.datatypes.sorting import (
+    encode_range_in_python,
+    find_pair_in_python,
+    insert_pair_in_python,
+    sort_integers_in_python,
+    sort_pairs_in_python,
+)
 from native_build import build_native
 
 integers = st.integers(-(10**16), 10**16).map(lambda number: b"%d" % number) | st.integers(-9, 9).map(
@@ -107,3 +113,25 @@ def test_ranges_are_encoded_only_within_their_bounds(native: ModuleType) -> None
         native.encode_range((b"a",), None, 0, 1, False, 2)
     with pytest.raises(TypeError):
         native.encode_packed_range(b"", array("d"), True, 0, 0, False)
+
+
+@settings(max_examples=examples(200))
+@given(st.lists(st.tuples(scores | st.integers(-2, 2).map(float), st.binary(max_size=3)), max_size=100))
+def test_pairs_are_found_and_inserted_in_order(native: ModuleType, pairs: list[tuple[float, bytes]]) -> None:
+    for find, insert in ((native.find_pair, native.insert_pair), (find_pair_in_python, insert_pair_in_python)):
+        members: list[bytes] = []
+        numbers: list[object] = []
+        for count, (score, member) in enumerate(pairs):
+            assert find(members, numbers, member, score) == sum(pair < (score, member) for pair in pairs[:count])
+            insert(members, numbers, member, score)
+        assert list(zip(numbers, members, strict=True)) == sorted(pairs)
+
+
+@pytest.mark.parametrize(
+    "arguments",
+    [([b"a"], [], b"a", 1.0), ([b"a"], [1], b"a", 1.0), (["a"], [1.0], b"a", 1.0), ([], [], "a", 1.0), ([], [], b"a")],
+)
+def test_wrong_pairs_are_refused(native: ModuleType, arguments: tuple[object, ...]) -> None:
+    for function in (native.find_pair, native.insert_pair):
+        with pytest.raises(TypeError):
+            function(*arguments)
