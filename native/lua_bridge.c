@@ -541,6 +541,10 @@ Bridge_run(Bridge *self, PyObject *const *args, Py_ssize_t nargs)
     visit.is_function = args[4] == Py_True;
     if (PyErr_Occurred())
         return NULL;
+    if (PyList_GET_SIZE(visit.keys) + PyList_GET_SIZE(visit.argv) > 0 && is_exhausted(L, self)) {
+        PyErr_SetString(self->memory_error, "no room for the arguments");
+        return NULL;
+    }
     before = lua_gettop(L);
     lua_rawgeti(L, LUA_REGISTRYINDEX, self->enter);
     lua_pushlightuserdata(L, &visit);

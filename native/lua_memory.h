@@ -43,6 +43,7 @@ allocate_kept(void *context, void *old, size_t old_size, size_t size)
         return NULL;
     if (old == NULL && size < KEPT_SIZES && (block = kept->by_size[size]) != NULL) {
         kept->by_size[size] = block->next;
+        __builtin_prefetch(block->next, 1);
         kept->bytes -= size;
         return block;
     }

@@ -11,6 +11,7 @@ from itertools import islice
 from random import Random
 from typing import Final
 
+from mypy_extensions import i64
 from twisted.internet.defer import Deferred
 
 from miniredis.commands.context import NOT_READY, Context, RetryAfter, Serve
@@ -50,7 +51,9 @@ class Delivery(ServerState):
         #: The sinks that receive a script's commands, as redis.set_repl chose them: FOR_ bits.
         self.audience: int = FOR_ALL
         self._block: list[Replay] | None = None
-        self._block_marks: list[int] = []  # start times of the open blocks
+        self._open_blocks: i64 = 0
+        self._block_mark_ns: i64 = 0  # start time of the innermost open block
+        self._outer_marks: list[int] = []  # those of the blocks around it
 
     def _note_slow(self, session: Session, command: Command, argv: list[bytes], spent_ns: int, reply: object) -> None:
         if 0 <= self.log_slower_ns <= spent_ns and not session.is_console:
@@ -153,13 +156,16 @@ class Delivery(ServerState):
     def begin_block(self) -> None:
         """Start a block: the following commands are logged together, as EXEC, a script or a module's command needs."""
         self._nesting += 1
-        self._block_marks.append(self.timer.mark_ns)
+        if self._open_blocks > 0:
+            self._outer_marks.append(self._block_mark_ns)
+        self._open_blocks += 1
+        self._block_mark_ns = self.timer.mark_ns
         if self._nesting == 1 and self.effects.replaying:
             self._block = []
 
     def block_started_ns(self) -> int:
         """When the innermost open block started."""
-        return self._block_marks[-1]
+        return self._block_mark_ns
 
     def forget_block(self) -> None:
         """Drop what the open block would log, because the server stops without saving."""
@@ -168,7 +174,9 @@ class Delivery(ServerState):
 
     def end_block(self) -> None:
         """End a block: log it and serve the clients that its commands unblocked."""
-        self._block_marks.pop()
+        self._open_blocks -= 1
+        if self._open_blocks > 0:
+            self._block_mark_ns = self._outer_marks.pop()
         self._nesting -= 1
         if self._nesting == 0:
             self._close_block()

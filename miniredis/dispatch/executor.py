@@ -81,6 +81,7 @@ class Engine(Delivery):
         # The result of the last look-up, by the name exactly as the client sent it.
         self._found_name: bytes = b""
         self._found: Command | None = None
+        commands.on_removal.append(self._forget_found)
         self.acl = AccessControl(self)
         self.on_reset.append(self.acl.begin)
         self.pause = Pause(self, self.execute_delayed, self.begin_turn)
@@ -346,8 +347,6 @@ class Engine(Delivery):
             timer.argv = argv
         else:
             timer.after_other(session, command, argv, started_ns, reply)
-            self._found_name = b""  # the command may have changed the command table
-            self._found = None  # a request with an empty command name must not find the last command
         if effects.active:
             self._deliver(session, argv, effects.dirty != dirty)
             if session.gates & GATE_TRACKING:
@@ -387,6 +386,10 @@ class Engine(Delivery):
         for listener in self.on_call:
             listener(session, command, argv)
 
+    def _forget_found(self) -> None:
+        self._found_name = b""
+        self._found = None  # a request with an empty command name must not find the last command
+
     def _find(self, session: Session, argv: list[bytes]) -> Command | None:
         """Look up a command that is not in the cache; None if the client is a browser and was disconnected."""
         if argv[0].lower() in CROSS_PROTOCOL:
@@ -395,8 +398,7 @@ class Engine(Delivery):
             session.closing = True
             session.port.close(True)
             return None
-        self._found_name = b""  # find() may change the command table
-        self._found = None
+        self._forget_found()  # find() may change the command table
         return self.commands.find(argv)
 
     def _reject(self, session: Session, command: Command | None, refusal: ReplyError) -> ReplyError:

@@ -24,6 +24,8 @@ class CommandTable:
         self.import_commands: Callable[[bytes], None] | None = None
         #: Returns the commands of built-in modules that are not imported yet, for display only.
         self.list_unused: Callable[[], list[Command]] | None = None
+        #: Called before a name stops referring to its command, for those who remember look-ups.
+        self.on_removal: list[Callable[[], None]] = []
         #: Larger than the `id` of every command.
         self.next_id = 0
         #: The commands still shared with the original table, by their names after rename-command.
@@ -119,8 +121,13 @@ class CommandTable:
         """Remove a module's commands."""
         for command in [command for command in self.commands.values() if command.module == module]:
             del self.commands[command.name]
-            for spelling in [each for each, known in self.by_name.items() if known is command]:
-                del self.by_name[spelling]
+            self._remove_names(command)
+
+    def _remove_names(self, command: Command) -> None:
+        for listener in self.on_removal:
+            listener()
+        for spelling in [each for each, known in self.by_name.items() if known is command]:
+            del self.by_name[spelling]
 
     def rename(self, old: bytes, new: bytes) -> bool:
         """Rename a command as rename-command does; an empty new name removes it.  False if `old` does not exist."""
@@ -130,8 +137,7 @@ class CommandTable:
         if self._uncalled.pop(old.lower(), None) is not None and new:
             self._uncalled[new.lower()] = command
             return True
-        for spelling in [each for each, known in self.by_name.items() if known is command]:
-            del self.by_name[spelling]
+        self._remove_names(command)
         if new:
             self.by_name[new.lower()] = command
             self.by_name[new.upper()] = command

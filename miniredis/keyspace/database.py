@@ -124,7 +124,9 @@ class Database:
             second = requests[1]
             if len(first) > 2 and len(second) > 2 and first[1] == second[1]:
                 value = self.table.get(first[1])
-                if not isinstance(value, bytes) and isinstance(value, Value):
+                if value is None:
+                    self.table.fetch(requests, 3)  # probably a script or a function: this word is its first key
+                elif not isinstance(value, bytes) and isinstance(value, Value):
                     value.fetch(requests)
                 return
         self.table.fetch(requests, 1)

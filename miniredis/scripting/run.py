@@ -82,9 +82,8 @@ class Run:
                 b"OOM allow-oom flag is not set on the script, can not run it when used memory > 'maxmemory'"
             )
 
-    def admit(self, engine: Engine, session: Session, argv: list[bytes]) -> Command:
-        """Return the command if the script may run it now; otherwise raise ReplyError."""
-        command = find_command(engine, argv)
+    def admit(self, engine: Engine, session: Session, command: Command | None, argv: list[bytes]) -> Command:
+        """Return the command, a result of `find_command`, if the script may run it now; otherwise raise ReplyError."""
         if command is None:
             raise error(b"Unknown Redis command called from script")
         if not command.min_arguments <= len(argv) <= command.max_arguments:

@@ -80,6 +80,10 @@ class ScriptRunner(ScriptHost):
         self._sandbox: Sandbox | None = None
         self._next_id = 1
         self._load_deadline_ns = 0
+        #: The last command that a script called.
+        self._found_name = b""
+        self._found: Command | None = None
+        engine.commands.on_removal.append(self._forget_found)
         engine.rules[GATE_BUSY] = BusyRule(self)
         engine.end_script = self.abandon
 
@@ -322,7 +326,7 @@ class ScriptRunner(ScriptHost):
         engine = self.engine
         session = self.session
         try:
-            command = run.admit(engine, session, argv)
+            command = run.admit(engine, session, self._find_command(argv), argv)
         except ReplyError as refusal:
             engine.count_error(refusal.message)
             return refusal.message, FAILURE
@@ -331,9 +335,28 @@ class ScriptRunner(ScriptHost):
         else:
             reply = self._call_for(run.repl_flags, command, argv)
         # Frequent types first: isinstance() on Deferred takes longer than most commands.
-        if reply is None or isinstance(reply, (bytes, int, list, Preencoded)) or not isinstance(reply, Deferred):
+        if (
+            reply is None  # noqa: SIM101 (compiled code would build the tuple each time)
+            or isinstance(reply, bytes)
+            or isinstance(reply, int)
+            or isinstance(reply, Preencoded)
+            or isinstance(reply, list)
+            or not isinstance(reply, Deferred)
+        ):
             return to_lua(self.sandbox, reply, session.context.resp)
         return b"ERR This Redis command is not allowed from script", FAILURE
+
+    def _find_command(self, argv: list[bytes]) -> Command | None:
+        name = argv[0]
+        if name is self._found_name:  # the bridge passes the same object for the same name
+            return self._found
+        command = find_command(self.engine, argv)
+        if command is not None and command.subcommands is None and not command.container:
+            self._found_name, self._found = name, command
+        return command
+
+    def _forget_found(self) -> None:
+        self._found_name, self._found = b"", None
 
     def _call_for(self, audience: int, command: Command, argv: list[bytes]) -> object:
         self.engine.audience = audience

@@ -40,6 +40,8 @@ HOOK_INSTRUCTIONS: Final = 100_000
 MAX_MEMORY: Final = 256 << 20
 #: Reserve for memory that Lua itself needs around a value.
 MARGIN: Final = 256 << 10
+#: Arguments up to this size fit into the reserve, which the bridge checks by itself.
+SMALL_BYTES: Final = 4096
 #: Size of a table entry without its contents; includes the growth of the table.
 ITEM_BYTES: Final = 128
 #: More keys and arguments are passed as tables.
@@ -286,7 +288,8 @@ class Sandbox:
             size += len(text)
         for text in argv:
             size += len(text)
-        self._require(size)
+        if size > SMALL_BYTES or self._enter is None:
+            self._require(size)
 
     def _exhausted(self) -> bool:
         """Whether so little memory is left that the script must end, because even a short reply could fail.

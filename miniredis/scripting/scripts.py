@@ -44,12 +44,17 @@ class ScriptCache:
         self.bytes = 0
         self._evaluated = 0
         self._tick = 0
+        #: The script of the last look-up: comparing its source or its SHA1 is faster than hashing them.
+        self._last: Script | None = None
 
     def get(self, sha: bytes) -> Script | None:
         """Find a script by its SHA1 and record its use."""
-        script = self.scripts.get(sha)
-        if script is None and len(sha) == 40:
-            script = self.scripts.get(sha.lower())
+        script = self._last
+        if script is None or script.sha != sha:
+            script = self.scripts.get(sha)
+            if script is None and len(sha) == 40:
+                script = self.scripts.get(sha.lower())
+            self._last = script
         if script is not None:
             self._tick += 1
             script.used = self._tick
@@ -57,7 +62,9 @@ class ScriptCache:
 
     def find(self, source: bytes) -> Script | None:
         """Find a script by its source code and record its use."""
-        script = self._by_source.get(source)
+        script = self._last
+        if script is None or script.source != source:
+            script = self._last = self._by_source.get(source)
         if script is not None:
             self._tick += 1
             script.used = self._tick
@@ -67,6 +74,7 @@ class ScriptCache:
         """Add a script; return the scripts that were evicted."""
         self._tick += 1
         script.used = self._tick
+        self._last = None
         self.scripts[script.sha] = script
         self._by_source[script.source] = script
         self.bytes += script.size()
@@ -92,6 +100,7 @@ class ScriptCache:
         gone = list(self.scripts.values())
         self.scripts = {}
         self._by_source = {}
+        self._last = None
         self.bytes = 0
         self._evaluated = 0
         return gone
