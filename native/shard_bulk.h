@@ -272,3 +272,52 @@ failed:
         return NULL;
     Py_RETURN_NONE;
 }
+
+/* -- keys by their beginning */
+
+#define SHARDS_AHEAD 3
+
+/* Prefetch for a walk through a directory: a later shard, the pairs of the one before it, the keys of the next one. */
+static inline void
+fetch_ahead(PyObject *directory, Py_ssize_t place)
+{
+    const Shard *next;
+    Py_ssize_t at;
+    if (place + SHARDS_AHEAD >= PyList_GET_SIZE(directory))
+        return;
+    FETCH(PyList_GET_ITEM(directory, place + SHARDS_AHEAD));
+    next = (Shard *)PyList_GET_ITEM(directory, place + 2);
+    for (at = 0; IS_SHARD(next) && at < next->count; at += 4)
+        FETCH(next->pairs + at);
+    next = (Shard *)PyList_GET_ITEM(directory, place + 1);
+    for (at = 0; IS_SHARD(next) && at < next->count; at++)
+        FETCH((const char *)next->pairs[at].key);
+}
+
+/* shard_prefixed(directory, prefix) -> list of bytes */
+static PyObject *
+shard_prefixed(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
+{
+    PyObject *found;
+    Py_ssize_t place, at;
+    Text prefix;
+    if (nargs != 2 || !PyList_CheckExact(args[0]) || !PyBytes_Check(args[1])) {
+        PyErr_SetString(PyExc_TypeError, "shard_prefixed(directory, prefix)");
+        return NULL;
+    }
+    prefix = text_of_bytes(args[1]);
+    found = PyList_New(0);
+    for (place = 0; found != NULL && place < PyList_GET_SIZE(args[0]); place++) {
+        const Shard *shard = (Shard *)PyList_GET_ITEM(args[0], place);
+        fetch_ahead(args[0], place);
+        if (!IS_SHARD(shard) || (place > 0 && PyList_GET_ITEM(args[0], place - 1) == (PyObject *)shard))
+            continue;
+        for (at = 0; found != NULL && at < shard->count; at++) {
+            const Text key = text_of(shard->pairs[at].key);
+            if (key.size >= prefix.size && memcmp(key.text, prefix.text, (size_t)prefix.size) == 0
+                && list_pair(found, shard->pairs[at], 0) < 0)
+                Py_CLEAR(found);
+        }
+    }
+    return found;
+}

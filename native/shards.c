@@ -214,6 +214,8 @@ keys_of(Shard *shard)
 {
     Py_ssize_t at;
     PyObject *keys = PyList_New(shard->count);
+    for (at = 0; at < shard->count; at++)
+        __builtin_prefetch((const char *)shard->pairs[at].key);
     for (at = 0; keys != NULL && at < shard->count; at++) {
         PyObject *key = key_object(shard->pairs[at].key);
         if (key == NULL)
@@ -539,6 +541,7 @@ static PyMethodDef methods[] = {
     {"shard_divide", (PyCFunction)(void (*)(void))shard_divide, METH_FASTCALL, NULL},
     {"append_pairs", (PyCFunction)(void (*)(void))append_pairs, METH_FASTCALL, NULL},
     {"shard_collections", (PyCFunction)(void (*)(void))shard_collections, METH_FASTCALL, NULL},
+    {"shard_prefixed", (PyCFunction)(void (*)(void))shard_prefixed, METH_FASTCALL, NULL},
     {"shard_find", (PyCFunction)(void (*)(void))shard_find, METH_FASTCALL, NULL},
     {"shard_store", (PyCFunction)(void (*)(void))shard_store, METH_FASTCALL, NULL},
     {"shard_fetch", (PyCFunction)(void (*)(void))shard_fetch, METH_FASTCALL, NULL},

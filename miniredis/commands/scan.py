@@ -48,8 +48,11 @@ def scan(ctx: Context, argv: list[bytes]) -> object:
 def keys_(ctx: Context, argv: list[bytes]) -> object:
     db = ctx.db
     pattern = Glob(argv[1])
+    prefix = pattern.prefix()
     if pattern.matches_everything:
         names = db.table.keys()
+    elif prefix:
+        names = [key for key in db.table.keys_with_prefix(prefix) if pattern.matches(key)]
     else:
         names = []
         for shard in db.table.shards():

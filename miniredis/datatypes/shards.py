@@ -111,6 +111,13 @@ def append_pairs_in_python(directory: list[Shard], found: list[bytes], has_value
                     found.append(cast(bytes, value))
 
 
+def shard_prefixed_in_python(directory: list[Shard], prefix: bytes) -> list[bytes]:
+    """The keys of a directory that begin with `prefix`."""
+    keys: list[bytes] = []
+    append_pairs_in_python(directory, keys, False)
+    return [key for key in keys if key.startswith(prefix)]
+
+
 #: Access records of keys, for the RDB file: directory and shift of their table, whether they are counters (LFU), the
 #: present time, the time when recording began, and the minutes after which a counter decays; see keyspace/usage.py.
 UseOfKeys = tuple[list[Shard], int, bool, int, int, int]
@@ -263,6 +270,9 @@ shard_divide: Final[Callable[[Shard, int, Shard, Shard], None]] = getattr(
 )
 append_pairs: Final[Callable[[list[Shard], list[bytes], bool], None]] = getattr(
     _native, "append_pairs", append_pairs_in_python
+)
+shard_prefixed: Final[Callable[[list[Shard], bytes], list[bytes]]] = getattr(
+    _native, "shard_prefixed", shard_prefixed_in_python
 )
 ShardRecords = Callable[
     [list[Shard], int, list[Shard], int, bool, int, list[tuple[bytes, object]], int, UseOfKeys | None],

@@ -39,6 +39,7 @@ from miniredis.datatypes.shards import (
     shard_fetch,
     shard_find,
     shard_get,
+    shard_prefixed,
     shard_records,
     shard_replies,
     shard_sample,
@@ -249,6 +250,9 @@ class Table:
         found: list[bytes] = []
         append_pairs(self._directory, found, False)
         return found
+
+    def keys_with_prefix(self, prefix: bytes) -> list[bytes]:
+        return shard_prefixed(self._directory, prefix)
 
     def append_items(self, found: list[bytes]) -> None:
         """Append all keys and values, alternating; the values must be byte strings."""

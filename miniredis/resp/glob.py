@@ -38,6 +38,13 @@ class Glob:
     def matches_everything(self) -> bool:
         return self._shape == _EVERYTHING
 
+    def prefix(self) -> bytes:
+        """Bytes with which every matching text begins."""
+        length = 0
+        while not self.nocase and length < len(self._tokens) and self._tokens[length] >= 0:
+            length += 1
+        return bytes(self._tokens[:length])
+
     def matches(self, text: bytes) -> bool:
         shape = self._shape
         if shape == _EVERYTHING:

@@ -23,6 +23,7 @@ from miniredis.datatypes.shards import (
     shard_divide_in_python,
     shard_find_in_python,
     shard_get_in_python,
+    shard_prefixed_in_python,
     shard_replies_in_python,
     shard_sample_in_python,
     shard_set_in_python,
@@ -442,6 +443,9 @@ def test_values_of_a_large_table_may_change_their_length_and_type(
     listed: list[object] = []
     native.append_pairs(directory, listed, True)
     assert dict(zip(listed[::2], listed[1::2], strict=True)) == expected
+    for prefix in (b"", *[key[:2] for key in list(expected)[:3]], *[key + b"x" for key in list(expected)[:3]]):
+        wanted = [key for key in listed[::2] if key.startswith(prefix)]
+        assert native.shard_prefixed(directory, prefix) == shard_prefixed_in_python(directory, prefix) == wanted
     lower, upper = native.Shard(), native.Shard()
     native.shard_divide(shard, 1 << 47, lower, upper)
     assert dict(lower.pairs() + upper.pairs()) == expected

@@ -78,6 +78,14 @@ def test_patterns_that_do_not_match(pattern: bytes, text: bytes) -> None:
     assert not glob_match(pattern, text)
 
 
+@pytest.mark.parametrize(
+    ("pattern", "prefix"), [(b"", b""), (b"*a", b""), (b"ab", b"ab"), (b"a?c", b"a"), (b"a\\*b[cd]*", b"a*b")]
+)
+def test_a_glob_knows_how_its_matches_begin(pattern: bytes, prefix: bytes) -> None:
+    assert Glob(pattern).prefix() == prefix
+    assert Glob(pattern, nocase=True).prefix() == b""
+
+
 def test_nocase_ignores_the_letter_case() -> None:
     assert glob_match(b"HeL*", b"hello", nocase=True)
     assert glob_match(b"[A-C]x", b"BX", nocase=True)
