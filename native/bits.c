@@ -115,7 +115,7 @@ count_ones(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
     return PyLong_FromUnsignedLongLong(total);
 }
 
-/* combine(values, operation) -> bytes; 0: AND, 1: OR, 2: XOR */
+/* combine(values, operation) -> bytearray; 0: AND, 1: OR, 2: XOR */
 static PyObject *
 combine(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
 {
@@ -136,10 +136,10 @@ combine(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
         if (size > longest)
             longest = size;
     }
-    combined = PyBytes_FromStringAndSize(NULL, longest);
+    combined = PyByteArray_FromStringAndSize(NULL, longest);
     if (combined == NULL)
         return NULL;
-    out = (unsigned char *)PyBytes_AS_STRING(combined);
+    out = (unsigned char *)PyByteArray_AS_STRING(combined);
     for (index = 0; index < PyList_GET_SIZE(args[0]); index++) {
         const unsigned char *data = bytes_of(PyList_GET_ITEM(args[0], index), &size);
         if (index == 0) {

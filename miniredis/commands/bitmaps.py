@@ -210,7 +210,7 @@ def bitpos(ctx: Context, argv: list[bytes]) -> object:
 _OPERATIONS: Final = (b"AND", b"OR", b"XOR", b"NOT", b"DIFF", b"DIFF1", b"ANDOR", b"ONE")
 
 
-def _combined(operation: bytes, values: list[bytes | bytearray]) -> bytes:
+def _combined(operation: bytes, values: list[bytes | bytearray]) -> bytes | bytearray:
     if operation == b"NOT":
         return bits_not(values[0])
     if operation == b"AND":
@@ -259,7 +259,7 @@ def bitop(ctx: Context, argv: list[bytes]) -> object:
     result = _combined(operation, values)
     target = argv[2]
     if result:
-        ctx.db.set_key(target, bytearray(result))
+        ctx.db.set_key(target, result if isinstance(result, bytearray) else bytearray(result))
         ctx.changed(NOTIFY_STRING, b"set", target)
     elif ctx.db.lookup_write(target) is not None:
         ctx.db.remove(target)

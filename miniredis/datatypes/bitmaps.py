@@ -27,7 +27,7 @@ def count_ones_in_python(value: bytes | bytearray, start: int, end: int) -> int:
     return total
 
 
-def combine_in_python(values: list[bytes | bytearray], operation: int) -> bytes:
+def combine_in_python(values: list[bytes | bytearray], operation: int) -> bytearray:
     """Combine at least one value bit by bit; shorter ones are padded with zeros at the end.  O(total length).
 
     Operation 0 is AND, 1 is OR, 2 is XOR.
@@ -47,7 +47,7 @@ def combine_in_python(values: list[bytes | bytearray], operation: int) -> bytes:
             else:
                 result ^= piece
         pieces.append(result.to_bytes(end - at, "little"))
-    return b"".join(pieces)
+    return bytearray().join(pieces)
 
 
 def _load() -> object:
@@ -59,7 +59,7 @@ def _load() -> object:
 
 _native: Final = _load()
 _count_ones: Final[Callable[[bytes | bytearray, int, int], int]] = getattr(_native, "count_ones", count_ones_in_python)
-_combine: Final[Callable[[list[bytes | bytearray], int], bytes]] = getattr(_native, "combine", combine_in_python)
+_combine: Final[Callable[[list[bytes | bytearray], int], bytearray]] = getattr(_native, "combine", combine_in_python)
 
 
 def get_bit(value: bytes | bytearray, offset: int) -> int:
@@ -128,15 +128,15 @@ def bits_not(value: bytes | bytearray) -> bytes:
     return bytes(value.translate(_INVERTED))
 
 
-def bits_and(values: list[bytes | bytearray]) -> bytes:
+def bits_and(values: list[bytes | bytearray]) -> bytearray:
     return _combine(values, 0)
 
 
-def bits_or(values: list[bytes | bytearray]) -> bytes:
+def bits_or(values: list[bytes | bytearray]) -> bytearray:
     return _combine(values, 1)
 
 
-def bits_xor(values: list[bytes | bytearray]) -> bytes:
+def bits_xor(values: list[bytes | bytearray]) -> bytearray:
     return _combine(values, 2)
 
 
