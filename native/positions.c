@@ -48,7 +48,7 @@ bits_of(double score)
 static PyObject *
 within(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
 {
-    double longitude, latitude, most, cosine, reach, highest;
+    double longitude, latitude, most, cosine, reach, highest, widest;
     Py_ssize_t index, count;
     PyObject *found;
     if (nargs != 5 || !PyList_CheckExact(args[0]) || !PyList_CheckExact(args[1])
@@ -67,12 +67,14 @@ within(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
     reach = reach < 1.57 ? sin(reach) * sin(reach) * (1 + 1e-9) + 1e-18 : 2.0;
     /* The greatest difference in latitude, rounded up: most members beyond it need no sine either. */
     highest = reach < 1 ? 2 * asin(sqrt(reach)) * (1 + 1e-9) : 4.0;
+    /* The same for the longitude, unless the circle is close to a pole. */
+    widest = highest + fabs(latitude) < 1.5 ? asin(sin(highest) / cosine) * (1 + 1e-9) + 1e-12 : 7.0;
     count = PyList_GET_SIZE(args[0]);
     found = PyList_New(0);
     for (index = 0; found != NULL && index < count; index++) {
         PyObject *member = PyList_GET_ITEM(args[0], index), *score = PyList_GET_ITEM(args[1], index), *item,
                  *number;
-        double there, up, u, v, haversine, distance;
+        double there, across, up, u, v, haversine, distance;
         uint64_t bits;
         if (!PyFloat_Check(score)) {
             PyErr_SetString(PyExc_TypeError, "a score must be a float");
@@ -83,10 +85,13 @@ within(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
         up = middle(gather(bits), LATITUDE_LIMIT) * RADIANS_PER_DEGREE;
         if (fabs(up - latitude) > highest)
             continue;
+        there = middle(gather(bits >> 1), LONGITUDE_LIMIT) * RADIANS_PER_DEGREE;
+        across = fabs(there - longitude);
+        if (across > widest && 360 * RADIANS_PER_DEGREE - across > widest)
+            continue;
         u = sin((up - latitude) / 2);
         if (u * u > reach)
             continue;
-        there = middle(gather(bits >> 1), LONGITUDE_LIMIT) * RADIANS_PER_DEGREE;
         v = sin((there - longitude) / 2);
         if (v == 0.0)
             distance = EARTH_RADIUS_M * fabs(up - latitude);
