@@ -61,7 +61,7 @@ LEVELS = {
 }
 #: A garbage collection of a million objects takes 0.2 s: examine few new objects at once, and all objects rarely.
 #: The last number counts collections of new objects; long queries run hundreds of them a second.
-GC_THRESHOLDS = (10_000, 2, 1_000_000)
+GC_THRESHOLDS = (3_000, 2, 1_000_000)
 
 
 class ListenFailed(Exception):

@@ -15,7 +15,7 @@ from miniredis.search.sorted_runs import SortedRuns
 from miniredis.search.split_dict import SplitDict
 
 #: Rows that are sorted or converted in one step.
-ROWS_AT_ONCE: Final = 200
+ROWS_AT_ONCE: Final = 64
 #: Sort key, values of the sort columns, row (or its fields, from another shard).
 Entry: TypeAlias = "tuple[Any, list[object], Row | Record]"
 

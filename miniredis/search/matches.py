@@ -46,7 +46,7 @@ from miniredis.search.vectors import VectorSearch
 #: Documents to filter in one step before a KNN search.
 NUMBERS_AT_ONCE: Final = 1000
 #: Results of a KNN query to score in one step.
-SCORED_AT_ONCE: Final = 500
+SCORED_AT_ONCE: Final = 128
 #: Fewer possible matches than this are found one by one, and those that are fewer than one in so many documents.
 LEAST_FOR_BATCHES: Final = 500
 RAREST_FOR_BATCHES: Final = 128

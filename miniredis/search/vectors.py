@@ -37,7 +37,7 @@ MOST_AT_ONCE: Final = 2048
 #: The highest number of nodes of a graph that are visited in one step.
 MOST_NODES_AT_ONCE: Final = 500
 #: The vectors merged in one step if many are wanted.
-MERGED_AT_ONCE: Final = 1000
+MERGED_AT_ONCE: Final = 256
 #: The documents whose vectors are marked as allowed in one step.
 ALLOWED_AT_ONCE: Final = 1024
 
