@@ -21,6 +21,8 @@ from vectors import made_up_vectors
 Command = list[bytes]
 #: Requests that one server gets before it is the other's turn.
 BATCH = 100
+#: The single commands that a server gets before it is the other's turn; few, so that both meet the same machine.
+TURN = 20
 QUERIES = 200
 VECTOR_QUERIES = 1000
 WANTED = 10
@@ -83,7 +85,7 @@ class Comparison:
     def run(self, commands: list[Command], pipeline: int = 1) -> list[list[object]]:
         """The replies of each server."""
         replies: list[list[object]] = [[], []]
-        for batch in batches(commands, BATCH):
+        for batch in batches(commands, max(pipeline, TURN)):
             for client, received in zip(self._clients, replies, strict=True):
                 for some in batches(batch, pipeline):
                     received += client.pipeline(some)
