@@ -10,7 +10,7 @@ from typing import Final
 
 from miniredis.commands.declaration import DENYOOM, Command
 from miniredis.datatypes.value import Value
-from miniredis.dispatch.gates import GATE_MEMORY
+from miniredis.dispatch.gates import GATE_LOADING, GATE_MEMORY
 from miniredis.dispatch.rules import Rule
 from miniredis.dispatch.session import Session
 from miniredis.dispatch.sinks import EventSink
@@ -73,6 +73,8 @@ class MemoryLimit(Rule):
         counters = self.state.counters
         evicted = 0
         while memory.used > self.limit:
+            if self.state.gates & GATE_LOADING:
+                return True  # the rest of the append-only file may change any key
             if self.state.keyspace.is_frozen:
                 return True  # no evictions during a pause: replicas would have to receive them
             if self.state.keyspace.imports and not self.state.is_replica:

@@ -167,6 +167,19 @@ def test_leaving_an_lrm_policy_counts_reads_as_use_again() -> None:
     assert not server.engine.event_sinks
 
 
+def test_nothing_is_evicted_while_data_is_loaded() -> None:
+    """The rest of the append-only file may change any key, and deletes those that were evicted at that time."""
+    server = MemoryServer()
+    client = server.connect()
+    client.call(b"CONFIG", b"SET", b"maxmemory", b"1kb", b"maxmemory-policy", b"allkeys-lru")
+    server.engine.gates |= gates.GATE_LOADING
+    server.engine.keyspace.databases[0].put(b"k", b"x" * 5000)
+    assert client.call(b"SET", b"other", b"v").startswith(b"-LOADING ")
+    assert b"evicted_keys:0\r\n" in client.call(b"INFO", b"stats")
+    server.engine.gates &= ~gates.GATE_LOADING
+    assert b"evicted_keys:1\r\n" in client.call(b"INFO", b"stats")
+
+
 def test_noeviction_refuses_writes_and_allows_reads() -> None:
     server = MemoryServer()
     client = server.connect()
