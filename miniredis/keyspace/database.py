@@ -124,7 +124,7 @@ class Database:
             second = requests[1]
             if len(first) > 2 and len(second) > 2 and first[1] == second[1]:
                 value = self.table.get(first[1])
-                if value is None:
+                if value is None and len(first) > 3:
                     self.table.fetch(requests, 3)  # probably a script or a function: this word is its first key
                 elif not isinstance(value, bytes) and isinstance(value, Value):
                     value.fetch(requests)

@@ -43,13 +43,17 @@ def database() -> Database:
         (b"ZSCORE short x", b"ZSCORE short y", []),
         (b"LINDEX list 0", b"LINDEX list 1", []),
         (b"LINDEX missing 0", b"LINDEX missing 1", []),
+        (b"FCALL function 1 member:1", b"FCALL function 1 member:2", [3]),
     ],
 )
 @pytest.mark.interpreted
 def test_the_words_that_requests_look_up_are_prefetched(
     database: Database, monkeypatch: pytest.MonkeyPatch, first: bytes, second: bytes, words: list[int]
 ) -> None:
-    """The keys; or, if the requests have the same key, the members of its value, if that is a large table."""
+    """The keys; or, if the requests have the same key, the members of its value, if that is a large table.
+
+    Calls of the same script or function have their first key later.
+    """
     fetched: list[int] = []
     monkeypatch.setattr(module, "shard_fetch", lambda directory, shift, requests, word: fetched.append(word))
     database.fetch([first.split(), second.split()])
