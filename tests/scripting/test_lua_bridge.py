@@ -153,3 +153,13 @@ def test_freed_memory_of_lua_is_reused_and_little_of_it_is_kept(sandbox: Sandbox
     for _ in range(2):
         assert run(script) == sum(number % 300 + len(str(number)) for number in range(1, 100_001))
         assert sandbox.memory_used() < before + (2 << 20)
+
+
+def test_the_garbage_of_short_arguments_is_collected_before_memory_runs_out(lua_bridge: ModuleType) -> None:
+    """More than half of the memory stays in use, so that Lua would start its next collection too late."""
+    sandbox = Sandbox(EchoingHost(), b"7.2.4", max_memory=8 << 20, make_bridge=lua_bridge.Bridge)
+    for number in range(2, 62):
+        sandbox.prepare(number, sandbox.compile(b"return '%b'" % (b"%05d" % number * 16_000), False), False)
+    sandbox.prepare(1, sandbox.compile(b"return #ARGV[1]", False), False)
+    assert not sandbox.has_room(4 << 20)
+    assert {sandbox.run(1, 2, [], [b"%05d" % number * 600]) for number in range(5000)} == {3000}

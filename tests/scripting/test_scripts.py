@@ -474,3 +474,11 @@ def test_math_random_returns_the_same_series_as_redis(client: CommandClient) -> 
     script = b"return tostring(math.random())"
     assert client(b"EVAL", script, b"0") == bulk(b"0.39646477363839")
     assert client(b"EVAL", script, b"0") == bulk(b"0.84048536971234")
+
+
+def test_a_removed_command_is_not_remembered(server: CommandServer, client: CommandClient) -> None:
+    script = b"return redis.call('ECHO', 'x')"
+    assert client(b"EVAL", script, b"0") == client(b"ECHO", b"x") == bulk(b"x")
+    server.engine.commands.rename(b"echo", b"")
+    assert client(b"ECHO", b"x").startswith(b"-ERR unknown command")
+    assert client(b"EVAL", script, b"0").startswith(b"-ERR Unknown Redis command called from script")
