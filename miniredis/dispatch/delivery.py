@@ -175,8 +175,7 @@ class Delivery(ServerState):
     def end_block(self) -> None:
         """End a block: log it and serve the clients that its commands unblocked."""
         self._open_blocks -= 1
-        if self._open_blocks > 0:
-            self._block_mark_ns = self._outer_marks.pop()
+        self._block_mark_ns = self._outer_marks.pop() if self._open_blocks > 0 else 0
         self._nesting -= 1
         if self._nesting == 0:
             self._close_block()
