@@ -102,18 +102,39 @@ next_row(const Wanted *wanted, int *row, Py_UCS4 letter, Py_ssize_t depth)
     return lowest;
 }
 
-/* Whether a term is within the distance; -1 for an error.  Adds the number of computed rows to `*rows`.  `*far`: set if
- * so many bytes of the term are too far from any beginning of the text.
+/* Terms that need not be compared: they begin with the same `size` bytes as the last one, then a byte below `next`. */
+typedef struct {
+    Py_ssize_t size;
+    int next;
+} Skip;
+
+/* The lowest byte above `letter` that may come at `depth`, if `letter` is too far: only a letter of the text near that
+ * place can be nearer.  256 if there is none.
  */
 static int
-is_alike(const Wanted *wanted, PyObject *term, Py_ssize_t *rows, Py_ssize_t *far)
+next_possible(const Wanted *wanted, Py_UCS4 letter, Py_ssize_t depth)
+{
+    const Py_ssize_t end = Py_MIN(wanted->size, depth + wanted->distance + 1);
+    Py_ssize_t at;
+    int next = 256;
+    for (at = Py_MAX(0, depth - wanted->distance); at < end; at++)
+        if (wanted->letters[at] > letter)
+            next = Py_MIN(next, (int)Py_MIN(wanted->letters[at], 128));
+    return next;
+}
+
+/* Whether a term is within the distance; -1 for an error.  Adds the number of computed rows to `*rows`.  Sets `*skip` if
+ * a beginning of the term is too far from any beginning of the text.
+ */
+static int
+is_alike(const Wanted *wanted, PyObject *term, Py_ssize_t *rows, Skip *skip)
 {
     const unsigned char *bytes = (const unsigned char *)PyBytes_AS_STRING(term);
     Py_ssize_t size = PyBytes_GET_SIZE(term);
     PyObject *text = NULL;
     Py_ssize_t depth, column;
     int row[ROW];
-    int result = 1;
+    int is_near, result = 1;
     for (depth = 0; depth < size; depth++)
         if (bytes[depth] > 127)
             break;
@@ -124,7 +145,9 @@ is_alike(const Wanted *wanted, PyObject *term, Py_ssize_t *rows, Py_ssize_t *far
         size = PyUnicode_GET_LENGTH(text);
     }
     column = wanted->size - size + wanted->distance;
-    if (column < 0 || column > 2 * wanted->distance || (size && bytes[0] == '~'))
+    is_near = column >= 0 && column <= 2 * wanted->distance;
+    /* An ASCII term is compared whatever its length: its beginning may exclude the next terms. */
+    if ((!is_near && text != NULL) || (size && bytes[0] == '~'))
         result = 0;
     for (depth = 0; depth <= 2 * wanted->distance; depth++)
         row[depth] = abs((int)depth - wanted->distance);
@@ -133,22 +156,33 @@ is_alike(const Wanted *wanted, PyObject *term, Py_ssize_t *rows, Py_ssize_t *far
         result = next_row(wanted, row, letter, depth + 1) <= wanted->distance;
     }
     *rows += depth + 1;
-    if (!result && text == NULL)
-        *far = depth;
+    if (!result && text == NULL && depth > 0)
+        *skip = (Skip){depth - 1, next_possible(wanted, bytes[depth - 1], depth - 1)};
     Py_XDECREF(text);
-    return result && row[column] <= wanted->distance;
+    return result && is_near && row[column] <= wanted->distance;
 }
 
-/* The place of the last term that begins with the same `size` bytes as the term at `at`; the terms are sorted. */
+static inline int
+is_skipped(PyObject *term, const char *beginning, Skip skip)
+{
+    Py_ssize_t at;
+    if (!PyBytes_Check(term) || PyBytes_GET_SIZE(term) <= skip.size)
+        return 0;
+    for (at = 0; at < skip.size; at++)
+        if (PyBytes_AS_STRING(term)[at] != beginning[at])
+            return 0;
+    return (unsigned char)PyBytes_AS_STRING(term)[at] < skip.next;
+}
+
+/* The place of the last term that is skipped after the one at `at`; the terms are sorted. */
 static Py_ssize_t
-last_with_beginning(PyObject *terms, Py_ssize_t at, Py_ssize_t size)
+last_skipped(PyObject *terms, Py_ssize_t at, Skip skip)
 {
     const char *beginning = PyBytes_AS_STRING(PyList_GET_ITEM(terms, at));
     Py_ssize_t end = PyList_GET_SIZE(terms), step = FIRST_STEP;
     while (end - at > 1) {
         const Py_ssize_t next = at + Py_MIN(step, (end - at) / 2);
-        PyObject *term = PyList_GET_ITEM(terms, next);
-        if (PyBytes_Check(term) && PyBytes_GET_SIZE(term) >= size && !memcmp(PyBytes_AS_STRING(term), beginning, (size_t)size)) {
+        if (is_skipped(PyList_GET_ITEM(terms, next), beginning, skip)) {
             step = 4 * (next - at);
             at = next;
         } else {
@@ -192,12 +226,13 @@ alike(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
         if (!PyBytes_Check(term)) {
             PyErr_SetString(PyExc_TypeError, "terms must be bytes");
         } else {
-            Py_ssize_t far = 0, next;
+            Skip skip = {0, 0};
+            Py_ssize_t next;
             for (next = at + 1; next <= at + FIRST_STEP && next < PyList_GET_SIZE(args[0]); next++)
                 __builtin_prefetch(PyList_GET_ITEM(args[0], next));
-            matches = is_alike(&wanted, term, &computed, &far);
-            if (far)
-                at = last_with_beginning(args[0], at, far);
+            matches = is_alike(&wanted, term, &computed, &skip);
+            if (skip.next)
+                at = last_skipped(args[0], at, skip);
         }
         most -= matches > 0;
         failed = matches < 0 || (matches && PyList_Append(args[5], term) < 0);

@@ -9,7 +9,7 @@ import pytest
 
 from miniredis.search import fuzzy
 from miniredis.search.fuzzy import alike
-from miniredis.search.vocabulary import Vocabulary, containing_in_python
+from miniredis.search.vocabulary import Vocabulary, containing_in_python, is_alike
 from native_build import build_native
 
 
@@ -45,6 +45,18 @@ def test_similar_terms_are_the_same(native: ModuleType, monkeypatch: pytest.Monk
                     monkeypatch.setattr(fuzzy, "alike_in_c", function)
                     found.append(alike(vocabulary, text, distance, most))
                 assert found[0] == found[1]
+
+
+@pytest.mark.parametrize("letters", ["abcdefgh", "az+~é", "ab\x7fя"])
+def test_no_similar_term_is_skipped(native: ModuleType, letters: str) -> None:
+    random = Random(3)
+    terms = made_up(random, letters, 1000)
+    for _ in range(40):
+        text, distance = "".join(random.choices(letters, k=random.randrange(7))), random.randint(1, 3)
+        found: list[bytes] = []
+        assert native.alike(terms, text, distance, len(terms), 1 << 30, found) == len(terms)
+        near = [term for term in terms if is_alike(term.decode("utf-8", "surrogateescape"), text, distance)]
+        assert found == [term for term in near if not term.startswith(b"~")]
 
 
 def test_many_long_terms_are_compared_in_several_steps(native: ModuleType) -> None:
