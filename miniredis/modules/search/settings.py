@@ -31,17 +31,6 @@ def _chosen(name: bytes) -> list[Directive]:
     return [each for each in DIRECTIVES if name == b"*" or _name_of(each) == name.upper()]
 
 
-settings.container("FT.CONFIG", summary="Settings of search.", acl="search")
-
-
-@settings.command(
-    "FT.CONFIG GET",
-    arity=-3,
-    flags="readonly",
-    summary="Retrieves runtime configuration options.",
-    syntax="option",
-    acl="search admin",
-)
 def ft_config_get(ctx: Context, argv: list[bytes]) -> object:
     found = [(Status(_name_of(each)), ctx.server.config.render(each.name)) for each in _chosen(argv[2])]
     if ctx.resp == 3:
@@ -49,14 +38,6 @@ def ft_config_get(ctx: Context, argv: list[bytes]) -> object:
     return [list(pair) for pair in found]
 
 
-@settings.command(
-    "FT.CONFIG HELP",
-    arity=-3,
-    flags="readonly",
-    summary="Help description of runtime configuration options.",
-    syntax="option",
-    acl="search admin",
-)
 def ft_config_help(ctx: Context, argv: list[bytes]) -> object:
     flat: list[object] = []
     for each in _chosen(argv[2]):
@@ -67,17 +48,9 @@ def ft_config_help(ctx: Context, argv: list[bytes]) -> object:
     return [[flat[at], *flat[at + 1]] for at in range(0, len(flat), 2)]  # type: ignore[misc]  # a list
 
 
-@settings.command(
-    "FT.CONFIG SET",
-    arity=-3,
-    flags="admin",
-    summary="Sets runtime configuration options.",
-    syntax="option value",
-    acl="search",
-)
 def ft_config_set(ctx: Context, argv: list[bytes]) -> object:
     if len(argv) < 4:
-        raise wrong_number_of_arguments(b"ft.config|set")
+        raise wrong_number_of_arguments(argv[0].lower() + b"|set")
     found = _chosen(argv[2])
     if len(found) != 1:
         raise ReplyError(b"Invalid option")
@@ -86,3 +59,35 @@ def ft_config_set(ctx: Context, argv: list[bytes]) -> object:
     except SetFailed as failed:
         raise ReplyError(b"Could not convert argument to expected type") from failed
     return OK
+
+
+def _declare(name: str) -> None:
+    settings.container(name, summary="Settings of search.", acl="search")
+    settings.command(
+        f"{name} GET",
+        arity=-3,
+        flags="readonly",
+        summary="Retrieves runtime configuration options.",
+        syntax="option",
+        acl="search admin",
+    )(ft_config_get)
+    settings.command(
+        f"{name} HELP",
+        arity=-3,
+        flags="readonly",
+        summary="Help description of runtime configuration options.",
+        syntax="option",
+        acl="search admin",
+    )(ft_config_help)
+    settings.command(
+        f"{name} SET",
+        arity=-3,
+        flags="admin",
+        summary="Sets runtime configuration options.",
+        syntax="option value",
+        acl="search",
+    )(ft_config_set)
+
+
+_declare("FT.CONFIG")
+_declare("_FT.CONFIG")  # the name that the nodes of a Redis cluster give it
