@@ -16,8 +16,10 @@ from miniredis.resp.errors import ReplyError, internal_error
 from miniredis.resp.replies import EncodedItems, MapReply, Preencoded
 from miniredis.search.leftovers import Leftovers
 
-#: The longest time that a slice may block other clients.
-SLICE_NS: Final = 2_000_000
+#: A slice ends with the first step after this time.
+SLICE_NS: Final = 1_000_000
+#: The first slice is so many times as long: most queries end within it, and need not be scheduled.
+FIRST_SLICE: Final = 2
 
 
 @mypyc_attr(allow_interpreted_subclasses=True)
@@ -63,6 +65,7 @@ class RunningQuery:
         #: 0: there is no timeout, or it was reached already.
         self.deadline_ns = 0
         self.begin_timeout()
+        self.slice_ns = FIRST_SLICE * SLICE_NS
         self._resp = resp
         self._deferred: Deferred[object]
 
@@ -72,6 +75,7 @@ class RunningQuery:
 
     def run_in_background(self) -> Deferred[object]:
         """Run the rest of the query between the commands of other clients."""
+        self.slice_ns = SLICE_NS
         self._deferred = Deferred()
         self._schedule_next()
         return self._deferred
@@ -135,7 +139,7 @@ def run_slice(running: RunningQuery) -> bool:
     """Run the query for one time slice; returns whether it is finished."""
     query = running.query
     monotonic_ns = running.engine.time.monotonic_ns
-    end_ns = monotonic_ns() + SLICE_NS
+    end_ns = monotonic_ns() + running.slice_ns
     while query.step():
         now_ns = monotonic_ns()
         if query.is_waiting:
