@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from itertools import islice, zip_longest
 from operator import itemgetter
-from typing import Any, Final
+from typing import Any, Final, cast
 
 from mypy_extensions import mypyc_attr
 
@@ -251,16 +251,22 @@ class Group(Step):
         groups: list[int] = []
         numbers: dict[object, int] = self._numbers.first
         if len(keys) == 1:
-            for value in keys[0]:
-                found = numbers.get(value, -1)
-                groups.append(found if found >= 0 else self._open(value, [value]))
-            return groups
+            return self._groups_of_values(keys[0])
         if not keys:
             return [self._open((), [])] * count if count else groups
         for key in zip(*keys):  # noqa: B905  # all have the same length
             found = numbers.get(key, -1)
             groups.append(found if found >= 0 else self._open(key, list(key)))
         return groups
+
+    def _groups_of_values(self, values: list[object]) -> list[int]:
+        """The groups by one property.  Their numbers are typed as objects, which compiled code need not make anew."""
+        numbers: dict[object, object] = self._numbers.first
+        groups = [numbers.get(value) for value in values]
+        for at, group in enumerate(groups):
+            if group is None:
+                groups[at] = self._open(values[at], [values[at]])
+        return cast("list[int]", groups)
 
     def _open(self, given: object, values: list[object]) -> int:
         """The group of a key that is not among the first ones in this spelling; adds the group if it is new."""
