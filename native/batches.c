@@ -15,6 +15,7 @@ enum { TFIDF = 0, TFIDF_DOCNORM = 1, BM25_STANDARD = 3 };
 /* How a child joins its parent; a positive number is the child's place in an intersection, from 1. */
 enum { FIRST = -1, EACH = 0 };
 
+#define CACHE_LINE 64
 #define B 0.75
 #define K1 1.2000000476837158
 
@@ -484,6 +485,38 @@ no_alive:
     return NULL;
 }
 
+/* The place of a document in its page; NULL if there is none. */
+static inline PyObject **
+slot_of(PyObject *pages, Py_ssize_t page_size, uint32_t number)
+{
+    PyObject *page = number / page_size < PyList_GET_SIZE(pages) ? PyList_GET_ITEM(pages, number / page_size) : Py_None;
+    if (!PyList_CheckExact(page) || PyList_GET_SIZE(page) != page_size)
+        return NULL;
+    return PySequence_Fast_ITEMS(page) + number % page_size;
+}
+
+/* prefetch(pages, page_size, numbers) */
+static PyObject *
+prefetch(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
+{
+    Py_buffer numbers;
+    Py_ssize_t at, page_size;
+    PyObject **slot;
+    if (nargs != 3 || !PyList_CheckExact(args[0]) || !PyLong_Check(args[1]) || (page_size = PyLong_AsSsize_t(args[1])) <= 0) {
+        PyErr_SetString(PyExc_TypeError, "prefetch(pages, page_size, numbers)");
+        return NULL;
+    }
+    if (PyObject_GetBuffer(args[2], &numbers, PyBUF_SIMPLE) < 0)
+        return NULL;
+    for (at = 0; at < numbers.len / 4; at++)
+        if ((slot = slot_of(args[0], page_size, ((const uint32_t *)numbers.buf)[at])) != NULL) {
+            __builtin_prefetch(*slot, 1);
+            __builtin_prefetch((const char *)*slot + CACHE_LINE);
+        }
+    PyBuffer_Release(&numbers);
+    Py_RETURN_NONE;
+}
+
 #define FAST(name, function) {name, (PyCFunction)(void (*)(void))function, METH_FASTCALL, NULL}
 
 static PyMethodDef methods[] = {
@@ -492,6 +525,7 @@ static PyMethodDef methods[] = {
     FAST("keep_phrases", keep_phrases),
     FAST("clear", clear),
     FAST("select", select_best),
+    FAST("prefetch", prefetch),
     {NULL, NULL, 0, NULL},
 };
 

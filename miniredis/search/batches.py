@@ -46,6 +46,8 @@ MOST_CHILDREN: Final = 250
 MOST_WORDS: Final = 32
 #: Masks with more fields do not fit in a number of 64 bits.
 MOST_FIELDS: Final = 63
+#: More documents than this would push each other out of the processor's cache.
+MOST_PREFETCHED: Final = 1000
 
 Scores: TypeAlias = "array[float] | None"
 _ONES: Final = array("d", [1.0]) * PAGE
@@ -69,6 +71,7 @@ class Functions:
         self.keep_phrases: Callable[..., None] = getattr(module, "keep_phrases", _missing)
         self.clear: Callable[..., None] = getattr(module, "clear", _missing)
         self.select: Callable[..., tuple[int, int]] = getattr(module, "select", _missing)
+        self.prefetch: Callable[..., None] = getattr(module, "prefetch", _missing)
 
 
 def _missing(*_: object) -> Any:
@@ -351,6 +354,19 @@ class Batches:
         )
         self.next_number = start + at
         return found
+
+
+def prefetch_matches(cursor: Cursor, documents: Documents) -> None:
+    """Load the documents of a word or a small union of words into the processor's cache, all at the same time.
+
+    A cursor would wait for the memory of each one in turn.
+    """
+    if not native.are_there or cursor.estimate() > MOST_PREFETCHED:
+        return
+    for word in cursor.children[:MOST_WORDS] if isinstance(cursor, AnyCursor) else [cursor]:
+        if isinstance(word, WordCursor):
+            for each in word.lists():
+                native.prefetch(documents.pages(), PAGE, each.numbers)
 
 
 def batches_of(cursor: Cursor, scorer: int, measure: Measure, documents: Documents) -> Batches | None:

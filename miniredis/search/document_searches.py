@@ -139,8 +139,7 @@ class KeySearch(DocumentSearch):
         self._at: int = 0
 
     def step(self) -> bool:
-        by_key = self._documents.by_key
-        known = [by_key.get(key) for key in self._keys[self._at : self._at + KEYS_AT_ONCE]]
+        known = [self._documents.find(key) for key in self._keys[self._at : self._at + KEYS_AT_ONCE]]
         self.found.add([document.number for document in known if document is not None])
         self._at += KEYS_AT_ONCE
         return self._at < len(self._keys)

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import math
 from array import array
-from typing import Final
+from typing import Final, cast
+
+from miniredis.datatypes.table import Table
 
 #: The value of a SORTABLE field: a number, a text, or None.
 SortValue = float | bytes | None
@@ -50,7 +52,8 @@ class Documents:
     """All documents of an index, by key and by number."""
 
     def __init__(self) -> None:
-        self.by_key: dict[bytes, Document] = {}
+        #: Not a dict, which would pause a write whenever it is full.
+        self._by_key = Table()
         #: Those of each page.
         self.measures: list[Measures] = []
         #: The numbers of the SORTABLE fields that have had numbers as values.
@@ -65,11 +68,20 @@ class Documents:
         self.total_length: int = 0
 
     def size(self) -> int:
-        return len(self.by_key)
+        return self._by_key.size()
+
+    def find(self, key: bytes) -> Document | None:
+        """The document of a key; None if it is not indexed."""
+        return cast("Document | None", self._by_key.get(key))
+
+    def keys(self) -> list[bytes]:
+        """The keys of all documents, in the order of their numbers."""
+        pages = [page for page in self._pages if page is not _EMPTY_PAGE]
+        return [document.key for page in pages for document in page if document is not None]
 
     def pages(self) -> list[list[Document | None]]:
-        """Lists that together contain all documents."""
-        return list(self._pages)
+        """Lists that together contain all documents, by number; do not change them."""
+        return self._pages
 
     def new(self, key: bytes, score: float) -> Document:
         """Add a document under the next number; `key` must not be indexed already."""
@@ -93,7 +105,7 @@ class Documents:
     def show(self, document: Document) -> None:
         """Add a reserved document; its key must not be indexed already."""
         number = document.number
-        self.by_key[document.key] = document
+        self._by_key.set(document.key, document)
         self._pages[number // PAGE][number % PAGE] = document
         self._living[number // PAGE] += 1
         self.alive[number] = 1
@@ -125,15 +137,19 @@ class Documents:
         while number <= last and len(found) < most:
             start = number % PAGE
             end = min(PAGE, start + most - len(found), start + last + 1 - number)
-            for document in self._pages[number // PAGE][start:end]:
-                if document is not None:
-                    found.append(document)
+            page = number // PAGE
+            some = self._pages[page][start:end]
+            if self._living[page] == PAGE:
+                whole = cast("list[Document]", some)
+                found = found + whole if found else whole
+            else:
+                found += [document for document in some if document is not None]
             number += end - start
         return found
 
     def remove(self, key: bytes) -> Document | None:
         """Remove the document of a key and return it, or None if there is none."""
-        document = self.by_key.pop(key, None)
+        document = cast("Document | None", self._by_key.pop(key))
         if document is None:
             return None
         number = document.number
@@ -149,9 +165,9 @@ class Documents:
 
     def rename(self, old: bytes, new: bytes) -> None:
         """Change the key of a document; its number stays the same."""
-        document = self.by_key.pop(old)
+        document = cast(Document, self._by_key.pop(old))
         document.key = new
-        self.by_key[new] = document
+        self._by_key.set(new, document)
 
 
 _EMPTY_PAGE: Final[list[Document | None]] = [None] * PAGE

@@ -29,7 +29,6 @@ from miniredis.search.document_searches import (
 from miniredis.search.index import SearchIndex
 from miniredis.search.marking import Numbers
 from miniredis.search.options import Options
-from miniredis.search.postings import Postings
 from miniredis.search.query_tree import (
     ALL_FIELDS,
     Affix,
@@ -53,6 +52,7 @@ from miniredis.search.query_tree import (
 from miniredis.search.schema import GEO, GEOSHAPE, NUMERIC, TAG, VECTOR, Field
 from miniredis.search.split_dict import SplitDict
 from miniredis.search.term_scans import expansions, in_small_letters, tag_node, tag_text
+from miniredis.search.terms import Terms
 
 #: A union of more words than this collects its documents first (ManyCursor).
 FEW_WORDS: Final = 4
@@ -121,7 +121,7 @@ class Evaluation:
         if isinstance(node, (Affix, Pattern, Fuzzy)):
             terms = self.known.get(id(node))
             if terms is None:
-                terms = expansions(index.vocabulary, False, in_small_letters(node), self.options)
+                terms = expansions(index.terms.vocabulary, False, in_small_letters(node), self.options)
             return self._first_of([self._word(term, node.mask, 1.0) for term in terms], node.weight)
         if isinstance(node, Tags):
             return self._tags(node)
@@ -243,11 +243,11 @@ class Evaluation:
             return self._one_tag(tags, tag_text(field, b" ".join(words)), weight)
         names = self.known.get(id(node))
         if names is None:
-            names = expansions(self.index.tag_vocabularies[field.number], True, tag_node(field, node), self.options)
+            names = expansions(tags.vocabulary, True, tag_node(field, node), self.options)
         cursors = [self._one_tag(tags, name, 1.0) for name in names]
         return cursors[0] if len(cursors) == 1 else self._first_of(cursors, weight)
 
-    def _one_tag(self, tags: dict[bytes, Postings], tag: bytes, weight: float) -> WordCursor | None:
+    def _one_tag(self, tags: Terms, tag: bytes, weight: float) -> WordCursor | None:
         postings = tags.get(tag)
         if postings is None:
             return None

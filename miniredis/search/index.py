@@ -17,8 +17,8 @@ from miniredis.search.numeric_index import MOST_PAIRS, NumericIndex
 from miniredis.search.postings import BLOCK, PostingCleaning, Postings, make_detail
 from miniredis.search.schema import GEO, GEOSHAPE, NUMERIC, TAG, TEXT, VECTOR, Definition, Field
 from miniredis.search.shapes import NoShape, Shapes
+from miniredis.search.terms import Terms
 from miniredis.search.vectors import VectorField
-from miniredis.search.vocabulary import Vocabulary
 from miniredis.search.words import STOPWORDS, Stemmer, folded, small_letters, split_words, stemmer_for
 
 Value = bytes | float | list[bytes] | list[float] | None
@@ -48,11 +48,8 @@ class SearchIndex:
     def __init__(self, definition: Definition) -> None:
         self.definition = definition
         self.documents = Documents()
-        self.terms: dict[bytes, Postings] = {}
-        self.vocabulary = Vocabulary()
-        self.tags: dict[int, dict[bytes, Postings]] = {}
-        #: The sorted tags of each field.
-        self.tag_vocabularies: dict[int, Vocabulary] = {}
+        self.terms = Terms()
+        self.tags: dict[int, Terms] = {}
         self.numbers: dict[int, NumericIndex] = {}
         self.vectors: dict[int, VectorField] = {}
         self.shapes: dict[int, Shapes] = {}
@@ -70,9 +67,9 @@ class SearchIndex:
     def __del__(self) -> None:
         if self.documents.size() >= LARGE:
             # Freeing a large index takes long: it is done in steps.
-            parts: list[Any] = self.documents.pages()
+            parts: list[Any] = list(self.documents.pages())
             for terms in [self.terms, *self.tags.values()]:
-                parts += terms.values()
+                parts += terms.parts()
             DISCARDED.add(parts, len(parts))
 
     def open_fields(self) -> None:
@@ -82,8 +79,7 @@ class SearchIndex:
             if field.index_missing and number not in self.missing:
                 self.missing[number] = Postings()
             if field.kind == TAG and number not in self.tags:
-                self.tags[number] = {}
-                self.tag_vocabularies[number] = Vocabulary()
+                self.tags[number] = Terms()
             elif field.kind in (NUMERIC, GEO) and number not in self.numbers:
                 self.numbers[number] = NumericIndex()
             elif field.kind == GEOSHAPE and number not in self.shapes:
@@ -241,12 +237,7 @@ class SearchIndex:
                 detail = single_detail(frequency if counts else 1, occurrence)
             if frequency > most:
                 most = frequency
-            postings = terms.get(term)
-            if postings is None:
-                postings = Postings()
-                terms[term] = postings
-                self.vocabulary.add(term)
-            postings.add(number, detail)
+            terms.open(term).add(number, detail)
         self.records += len(once)
         document.max_frequency = most
 
@@ -255,12 +246,7 @@ class SearchIndex:
         tags = self.tags[field.number]
         self.records += len(found)
         for tag in found:
-            postings = tags.get(tag)
-            if postings is None:
-                postings = Postings()
-                tags[tag] = postings
-                self.tag_vocabularies[field.number].add(tag)
-            postings.add(number, TAG_DETAIL)
+            tags.open(tag).add(number, TAG_DETAIL)
 
     def _add_shapes(self, field: Field, value: Value, document: Document) -> None:
         """Index the shapes of a value.  An invalid one is counted as a failure; the document stays in the index."""
@@ -273,13 +259,6 @@ class SearchIndex:
                 self.note_failure(CannotIndex(field, reason), document.key)
 
     # -- cleaning
-
-    def vocabulary_of(self, terms: dict[bytes, Postings]) -> Vocabulary:
-        """The sorted terms of a dictionary of postings."""
-        for number, tags in self.tags.items():
-            if tags is terms:
-                return self.tag_vocabularies[number]
-        return self.vocabulary
 
     def needs_cleaning(self) -> bool:
         """Whether enough postings belong to deleted documents to make cleaning worthwhile."""
@@ -299,7 +278,7 @@ class Cleaning:
         self._index = index
         index.garbage = 0
         #: The dictionaries of postings that are not cleaned yet, and the last term done in the last one.
-        self._dictionaries: list[dict[bytes, Postings]] = [index.terms, *index.tags.values()]
+        self._dictionaries: list[Terms] = [index.terms, *index.tags.values()]
         self._last: bytes | None = None
         #: The next terms, the last one first.
         self._terms: list[bytes] = []
@@ -342,23 +321,20 @@ class Cleaning:
         while self._dictionaries:
             terms = self._dictionaries[-1]
             if not self._terms:
-                self._terms = self._index.vocabulary_of(terms).after(self._last, TERMS_AT_ONCE)
+                self._terms = terms.vocabulary.after(self._last, TERMS_AT_ONCE)
                 self._terms.reverse()
                 if not self._terms:
                     self._dictionaries.pop()
                     self._last = None
                     continue
             self._last = self._terms.pop()
-            return PostingCleaning(terms[self._last])
+            return PostingCleaning(terms.open(self._last))
         return PostingCleaning(self._missing.pop()) if self._missing else None
 
     def _drop_empty(self) -> None:
         """Delete the last cleaned term if no document has it."""
         if self._dictionaries and self._last is not None:
-            terms = self._dictionaries[-1]
-            if terms[self._last].count == 0:
-                del terms[self._last]
-                self._index.vocabulary_of(terms).remove(self._last)
+            self._dictionaries[-1].drop_if_empty(self._last)
 
 
 _shared: Final[dict[bytes, bytes]] = {}

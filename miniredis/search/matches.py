@@ -16,7 +16,7 @@ from itertools import islice
 from operator import itemgetter
 from typing import Final
 
-from miniredis.search.batches import UNSCORED, Batches, batches_of
+from miniredis.search.batches import UNSCORED, Batches, batches_of, prefetch_matches
 from miniredis.search.combined_cursors import AllCursor
 from miniredis.search.cursors import WORK_AT_ONCE, Cursor, EveryCursor, Measure
 from miniredis.search.document_searches import searches_of
@@ -242,6 +242,8 @@ class Matches:
             least = max(LEAST_FOR_BATCHES, self._last // rarest)
             if is_fit and self._cursor.estimate() >= least:
                 self._batches = batches_of(self._cursor, scorer, self._measure, self._documents)
+            elif is_fit:
+                prefetch_matches(self._cursor, self._documents)
         return self._batches
 
     def has_batches(self) -> bool:

@@ -18,11 +18,11 @@ class IndexSizes:
 
     def __init__(self, index: SearchIndex) -> None:
         documents = index.documents.size()
-        tags = sum([len(tags) for tags in index.tags.values()])
+        tags = sum([tags.size() for tags in index.tags.values()])
         self.inverted: int = index.records * POSTING_BYTES
         self.positions: int = index.records if index.definition.text_fields else 0
-        self.blocks: int = len(index.terms) + tags + len(index.numbers)
-        self.terms: int = len(index.terms) * TERM_BYTES
+        self.blocks: int = index.terms.size() + tags + len(index.numbers)
+        self.terms: int = index.terms.size() * TERM_BYTES
         self.tags: int = tags * TERM_BYTES
         self.documents: int = documents * DOCUMENT_BYTES
         self.keys: int = documents * DOCUMENT_BYTES

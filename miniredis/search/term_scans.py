@@ -76,10 +76,10 @@ def scans_of(nodes: list[Node], index: SearchIndex, options: Options) -> list[Sc
             if field is not None and field.kind == TAG:
                 for child in node.children:
                     if _looks_at_all(child):
-                        vocabulary = index.tag_vocabularies[field.number]
+                        vocabulary = index.tags[field.number].vocabulary
                         found.append(Scan(vocabulary, True, child, tag_node(field, child), options))
         elif _looks_at_all(node):
-            found.append(Scan(index.vocabulary, False, node, in_small_letters(node), options))
+            found.append(Scan(index.terms.vocabulary, False, node, in_small_letters(node), options))
     return found
 
 

@@ -61,6 +61,10 @@ class Vocabulary:
             del self._blocks[at]
             del self._lasts[at]
 
+    def blocks(self) -> list[list[bytes]]:
+        """Lists that together contain all terms; do not change them."""
+        return list(self._blocks)
+
     def terms(self) -> list[bytes]:
         return [term for block in self._blocks for term in block]
 

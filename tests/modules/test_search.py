@@ -211,11 +211,23 @@ def test_writes_are_not_reported_without_an_index(served: tuple[MemoryServer, Me
         ("FT.SEARCH i hello LIMIT 0 x", b"-LIMIT needs two numeric arguments\r\n"),
         ("FT.SEARCH i hello SORTBY x", b"-Property `x` not loaded nor in schema\r\n"),
         ("FT.CONFIG GET TIMEOUT", b"*1\r\n*2\r\n+TIMEOUT\r\n$3\r\n500\r\n"),
+        ("_FT.CONFIG GET TIMEOUT", b"*1\r\n*2\r\n+TIMEOUT\r\n$3\r\n500\r\n"),
         ("FT.CONFIG SET NOBODY 1", b"-Invalid option\r\n"),
     ],
 )
 def test_ft_commands_reply_as_redisearch(client: MemoryClient, command: str, reply: bytes) -> None:
     assert call(client, command) == reply
+
+
+def test_an_index_with_an_empty_page_is_deleted_with_its_documents(client: MemoryClient) -> None:
+    call(client, "FT.CREATE ids PREFIX 1 id: SCHEMA id TAG")
+    for number in range(3 * LARGE):
+        call(client, f"HSET id:{number} id {number}")
+    call(client, "DEL " + " ".join(f"id:{number}" for number in range(2 * LARGE + 1)))
+    call(client, f"RENAME id:{3 * LARGE - 1} id:last")
+    assert call(client, f"FT.SEARCH ids @id:{{7|{3 * LARGE - 1}}} NOCONTENT") == b"*2\r\n:1\r\n$7\r\nid:last\r\n"
+    call(client, "FT.DROPINDEX ids DD")
+    assert call(client, "KEYS id:*") == b"*0\r\n"
 
 
 # -- queries

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from array import array
 from collections.abc import Iterator
 from random import Random
 from types import ModuleType
@@ -40,7 +41,7 @@ def native(tmp_path_factory: pytest.TempPathFactory) -> ModuleType:
 def in_c(native: ModuleType) -> Iterator[None]:
     """Use the C functions, also if the package was not compiled."""
     functions = batches.native
-    names = ["add_postings", "add_marked", "keep_phrases", "clear", "select"]
+    names = ["add_postings", "add_marked", "keep_phrases", "clear", "select", "prefetch"]
     before = [(name, getattr(functions, name)) for name in ["are_there", *names]]
     functions.are_there = True
     for name in names:
@@ -170,3 +171,11 @@ def test_the_time_for_a_phrase_grows_linearly_with_the_occurrences_of_its_words(
         return compare
 
     assert_at_most(30, comparing(20_000), comparing(2_000))
+
+
+def test_prefetching_ignores_numbers_outside_the_pages(native: ModuleType) -> None:
+    pages = [[None, b"a"], [], b"no page"]
+    native.prefetch(pages, 2, array("I", [1, 2, 5, 6, 2**32 - 1]))
+    assert pages == [[None, b"a"], [], b"no page"]
+    with pytest.raises(TypeError, match="page_size"):
+        native.prefetch(pages, 0, array("I", [1]))

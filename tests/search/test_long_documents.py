@@ -10,7 +10,7 @@ from miniredis.search import long_documents
 from miniredis.search.definition import parse_definition
 from miniredis.search.index import SearchIndex, Value
 from miniredis.search.long_documents import LongDocument, end_of_part, is_long
-from miniredis.search.postings import Postings
+from miniredis.search.terms import Terms
 from miniredis.search.words import split_words
 
 SCHEMA = (
@@ -48,15 +48,16 @@ def any_text(random: Random) -> bytes:
     return "".join(random.choices(PIECES, k=random.randrange(400))).encode()
 
 
-def postings_of(terms: dict[bytes, Postings]) -> dict[bytes, tuple[list[int], list[bytes]]]:
-    return {term: (postings.numbers, postings.details) for term, postings in terms.items()}
+def postings_of(terms: Terms) -> list[tuple[bytes, list[int], list[bytes]]]:
+    assert terms.size() == len(terms.vocabulary.terms())
+    return [(term, terms.get(term).numbers, terms.get(term).details) for term in terms.vocabulary.terms()]
 
 
 def content(index: SearchIndex) -> list[object]:
     """All that queries use."""
     documents = [
         (each.key, each.number, each.score, each.length, each.max_frequency, each.payload, each.sort_values)
-        for each in index.documents.by_key.values()
+        for each in map(index.documents.find, index.documents.keys())
     ]
     measures = [
         (each.scores, each.lengths, each.max_frequencies, sorted(each.sort_values)) for each in index.documents.measures
@@ -65,7 +66,6 @@ def content(index: SearchIndex) -> list[object]:
         measures,
         documents,
         postings_of(index.terms),
-        index.vocabulary.terms(),
         {number: postings_of(tags) for number, tags in index.tags.items()},
         {number: (missing.numbers, missing.details) for number, missing in index.missing.items()},
         {number: sorted(index.vectors[number].search(b"abcd", 9, 0, None, 0).found) for number in index.vectors},
@@ -102,16 +102,16 @@ def test_steps_give_the_same_index(seed: int) -> None:
 def test_the_old_version_stays_until_the_last_step() -> None:
     index = SearchIndex(parse_definition(b"i", b"SCHEMA t TEXT".split()))
     index.put(b"a", [b"old"], 1.0, b"english", None)
-    old = index.documents.by_key[b"a"]
+    old = index.documents.find(b"a")
     document = LongDocument(index, b"a", [b"many new words " * 20], 1.0, b"english", None)
     steps = 0
     while document.step():
         steps += 1
-        assert index.documents.by_key[b"a"] is old
+        assert index.documents.find(b"a") is old
         assert index.documents.get(old.number) is old
         assert index.documents.following(1, index.documents.last_number, 9) == [old]
     assert steps > 5
-    assert index.documents.by_key[b"a"].length == 60
+    assert index.documents.find(b"a").length == 60
     assert index.documents.get(old.number) is None
 
 

@@ -257,7 +257,7 @@ class Catalog(IndexedKeys):
                         self._index_later(entry, key)
                 continue
             index = entry.current_index
-            if old != new and old in index.documents.by_key and entry.definition.covers(new):
+            if old != new and index.documents.find(old) is not None and entry.definition.covers(new):
                 index.remove(new)
                 index.documents.rename(old, new)
             else:
@@ -430,7 +430,7 @@ class Catalog(IndexedKeys):
         monotonic_ns = self.engine.time.monotonic_ns
         began_ns = monotonic_ns()
         table = self.engine.keyspace.databases[0].table
-        known = entry.current_index.documents.by_key
+        documents = entry.current_index.documents
         while entry.scan_cursor >= 0 and not entry.is_behind():
             if not entry.waiting:
                 cursor, entry.waiting = table.scan(entry.scan_cursor, KEYS_AT_ONCE)
@@ -440,7 +440,7 @@ class Catalog(IndexedKeys):
             while entry.waiting:
                 key = entry.waiting.pop()
                 if entry.definition.covers(key):
-                    document = known.get(key)
+                    document = documents.find(key)
                     if document is None or document.number <= entry.stale_number:
                         self._index_or_log(entry, key)
                         break  # look at the clock: a key with a vector can take a millisecond

@@ -176,7 +176,7 @@ def _watch(server: ModuleServer, entry: Entry) -> None:
 
 def _drop(ctx: Context, entry: Entry, deletes: bool) -> object:
     catalog = catalog_of(ctx)
-    keys = list(entry.index.documents.by_key) if deletes else []
+    keys = entry.index.documents.keys() if deletes else []
     name = entry.definition.name
     catalog.drop(entry)
     ctx.dirty(1)

@@ -44,7 +44,7 @@ def info_reply(entry: Entry, open_cursors: ReadingCursors, resp: int) -> MapRepl
     fields.add(b"attributes", [_attribute(field, definition.on_json, resp) for field in definition.fields])
     fields.add(b"num_docs", documents)
     fields.add(b"max_doc_id", index.documents.last_number)
-    fields.add(b"num_terms", len(index.terms))
+    fields.add(b"num_terms", index.terms.size())
     fields.add(b"num_records", index.records)
     fields.add(b"inverted_sz_mb", sizes.inverted / MEGABYTE)
     fields.add(b"vector_index_sz_mb", sizes.vectors / MEGABYTE)

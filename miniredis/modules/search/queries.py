@@ -151,4 +151,4 @@ def ft_tagvals(ctx: Context, argv: list[bytes]) -> object:
         raise ReplyError(b"No such field")
     if field.kind != TAG:
         raise ReplyError(b"Not a tag field")
-    return SetReply(list[object](entry.index.tag_vocabularies[field.number].terms()))
+    return SetReply(list[object](entry.index.tags[field.number].vocabulary.terms()))

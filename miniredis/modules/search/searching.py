@@ -172,6 +172,8 @@ class Search(SlicedQuery):
         shown = list(islice(hits, SHOWN_AT_ONCE))
         if self._request.shaping is not None and not self._is_bare:
             self._terms = self.matches.terms_of([hit.document.number for hit in shown])
+        if not self._is_bare:
+            self._catalog.engine.keyspace.databases[0].table.fetch([[hit.document.key] for hit in shown], 0)
         for hit in shown:
             self._show(self._as_shown(hit))
         return len(shown) == SHOWN_AT_ONCE

@@ -114,14 +114,15 @@ class SpellCheck(SlicedQuery):
                 yield from self._correct(node.text)
 
     def _is_misspelled(self, word: bytes) -> bool:
-        return word not in self._index.terms and not any(word in excluded for excluded in self._options.excluded)
+        is_known = self._index.terms.get(word) is not None
+        return not is_known and not any(word in excluded for excluded in self._options.excluded)
 
     def _correct(self, word: bytes) -> Iterator[None]:
         """Find the corrections of a word, the most frequent first."""
         options = self._options
         terms = self._index.terms
         found: dict[bytes, float] = {}
-        search = FuzzySearch(self._index.vocabulary, word, options.distance, len(terms))
+        search = FuzzySearch(terms.vocabulary, word, options.distance, terms.size())
         while search.step():
             yield
         for term in search.found:
