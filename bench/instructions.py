@@ -1,7 +1,8 @@
-"""Measures the engine without sockets, with batches of 16 requests of one command: `instructions.py COMMAND [COUNT]`.
+"""Measures the engine without sockets, with batches of 16 requests of one command.
 
-Prints the least CPU time per command of several rounds.  Under callgrind it counts instructions, which do not depend on
-other load on the machine:
+`instructions.py COMMAND [COUNT [SETUP ...]]` prints the least CPU time per command of several rounds.  Each SETUP is a
+command that runs before, such as "FT.CREATE i PREFIX 1 doc: SCHEMA t TEXT".  Under callgrind it counts instructions,
+which do not depend on other load on the machine:
 
     PYTHONHASHSEED=1 valgrind --tool=callgrind --toggle-collect='CPyDef_executor___Engine___proceed*' \\
         python -P bench/instructions.py get 4000
@@ -14,27 +15,30 @@ import sys
 import time
 from random import Random
 
+from twisted.internet.task import Clock
+
 from miniredis.app.assembly import build_engine
 from miniredis.benchmark.workloads import named
 from miniredis.config.config import Config
-from miniredis.dispatch.port import DelayedCall, Port, TimeSource
+from miniredis.dispatch.port import Port, TimeSource
+from miniredis.resp.errors import ReplyError
 
 KEYS = 10_000
 BATCH = 16
 
 
-def never(delay: float, call: object) -> DelayedCall:
-    raise AssertionError("nothing waits here")
-
-
 def main() -> None:
     name, count = sys.argv[1], int(sys.argv[2]) if len(sys.argv) > 2 else 200_000
-    time_source = TimeSource(lambda: time.time_ns() // 1000, time.monotonic_ns, never, time.sleep)
+    time_source = TimeSource(lambda: time.time_ns() // 1000, time.monotonic_ns, Clock().callLater, time.sleep)
     engine = build_engine(Config(), time_source, Random(1), lambda level, text: print(text))
     session = engine.connect(Port())
     database = engine.keyspace.databases[0]
     for number in range(KEYS):
         database.put(b"key:%012d" % number, b"xxx")
+    for setup in sys.argv[3:]:
+        reply = engine.execute(session, setup.encode().split())
+        if isinstance(reply, ReplyError):
+            raise reply
     workload = named(name, KEYS, 3)
     random = Random(2)
     batches = [*workload.preparation(), *(workload.requests(BATCH, random) for _ in range(count // BATCH))]

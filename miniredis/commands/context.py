@@ -109,7 +109,7 @@ class Context:
 
     def notify(self, kind: int, name: bytes, key: bytes) -> None:
         """Record a keyspace event that does not come from a modification of `key`."""
-        if self.effects.listening:
+        if self.effects.records_all:
             self.effects.notify(self.db.index, kind, name, key)
 
     def touch(self, key: bytes) -> None:
@@ -124,13 +124,11 @@ class Context:
     def flushed(self, db_index: int, keys: int) -> None:
         """Record that a database was flushed and had `keys` keys; replayed even if it was empty already."""
         self.effects.dirty += max(keys, 1)
-        if self.effects.listening:
-            self.effects.flushed.append(db_index)
+        self.effects.note_flush(db_index)
 
     def swapped(self, first: int, second: int) -> None:
         """Record that two databases were swapped."""
-        if self.effects.listening:
-            self.effects.swapped.append((first, second))
+        self.effects.note_swap(first, second)
 
     def remove_empty(self, key: bytes) -> None:
         """Delete a collection that has lost its last element; call it after the event for that element."""

@@ -111,6 +111,8 @@ class Delivery(ServerState):
         if effects.listening and (effects.events or effects.flushed or effects.swapped):
             if not self.watching.is_empty():
                 self.watching.on_effects(effects)
+            if effects.concerns_follower and self.follower is not None:
+                self.follower.on_effects(effects, session.id)
             for sink in self.event_sinks:
                 sink.on_effects(effects, session.id)
             if not self.waiting.is_empty():

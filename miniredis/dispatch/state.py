@@ -22,6 +22,7 @@ from miniredis.dispatch.session import Session
 from miniredis.dispatch.sinks import EventSink, LogSink
 from miniredis.dispatch.watching import WatchedKeys
 from miniredis.keyspace.expiry import ActiveExpiry
+from miniredis.keyspace.key_prefixes import KeyPrefixes
 from miniredis.keyspace.keyspace import Keyspace
 from miniredis.keyspace.slots import SLOTS
 from miniredis.resp.replies import MapReply
@@ -147,6 +148,8 @@ class ServerState(Server):
         self.waiting = WaitingClients()
         self.watching = WatchedKeys(keyspace)
         self.event_sinks: list[EventSink] = []
+        #: Receives only the effects that concern `effects.followed`: the search indexes.
+        self.follower: EventSink | None = None
         self.log_sinks: list[LogSink] = []
         #: The one of them, if no other sink or client needs the effects of commands.
         self.only_sink: LogSink | None = None
@@ -345,12 +348,18 @@ class ServerState(Server):
 
     def refresh_listening(self) -> None:
         """Collect effects only while they are needed; call this when sinks, blocked clients or watched keys change."""
-        self.effects.listening = (
-            len(self.event_sinks) > 0 or not self.waiting.is_empty() or not self.watching.is_empty()
-        )
-        self.effects.replaying = len(self.log_sinks) > 0
-        self.only_sink = self.log_sinks[0] if len(self.log_sinks) == 1 and not self.effects.listening else None
-        self.effects.active = self.effects.listening or self.effects.replaying
+        records_all = len(self.event_sinks) > 0 or not self.waiting.is_empty() or not self.watching.is_empty()
+        self.effects.choose_records(records_all, len(self.log_sinks) > 0)
+        self.only_sink = self.log_sinks[0] if len(self.log_sinks) == 1 and not records_all else None
+
+    def set_follower(self, follower: EventSink | None, keys: KeyPrefixes | None) -> None:
+        """Report flushes, swaps and changes of these keys of database 0 to `follower`; None for both ends that.
+
+        `keys` may change later.  The follower may also see other events of the same command.
+        """
+        self.follower = follower
+        self.effects.followed = keys
+        self.refresh_listening()
 
 
 def _no_secret() -> bytes:

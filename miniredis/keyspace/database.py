@@ -189,12 +189,12 @@ class Database:
                 self.access.created(key)
             if self.slots is not None:
                 self.slots.add(key)
-            if self.effects.listening:
+            if self.effects.records_all:
                 self.effects.notify(self.index, NOTIFY_NEW, b"new", key)
 
     def takes_keys_unseen(self) -> bool:
         """Whether new keys may be put directly into the table, because none has to be recorded or reported."""
-        if self.memory.active or self.notifies_overwriting or self.effects.listening:
+        if self.memory.active or self.notifies_overwriting or self.effects.records_all:
             return False
         return self.access is None and self.slots is None
 

@@ -1,12 +1,15 @@
 """The effects of a command: what the log, replicas, WATCH, tracking and notifications need to know.
 
 Commands and the keyspace fill one record; the engine passes it to its listeners and clears it.  Events and touched keys
-are recorded only while something listens, so that otherwise a write costs one addition and one comparison.
+are recorded only while something listens, so that otherwise a write costs one addition and one comparison.  If search
+indexes are the only listener, only changes of their keys are recorded.
 """
 
 from __future__ import annotations
 
 from typing import Final
+
+from miniredis.keyspace.key_prefixes import KeyPrefixes
 
 # Classes of keyspace events; the letters are those of notify-keyspace-events.
 NOTIFY_KEYSPACE: Final = 1  # K
@@ -69,13 +72,19 @@ class Effects:
     def __init__(self) -> None:
         #: Number of changes so far; never reset, so that differences give those of a nested command.
         self.dirty: int = 0
-        #: Whether events and touched keys are recorded; the engine sets it when its listeners change.
+        #: Whether any events and touched keys are recorded.
         self.listening = False
+        #: Whether all of them are, and not only changes of `followed` keys.
+        self.records_all = False
+        #: The keys of database 0 whose changes the engine's follower needs; None without a follower.
+        self.followed: KeyPrefixes | None = None
+        #: Whether such a change, a flush or a swap was recorded since `clear`.
+        self.concerns_follower = False
         #: Whether commands to replay are recorded (for the AOF and the backlog).
         self.replaying = False
-        #: Whether the changed fields of hashes are recorded; implies `listening`.
+        #: Whether the changed fields of hashes are recorded; implies `records_all`.
         self.names_fields = False
-        #: `listening` or `replaying`: the engine must deliver the effects.
+        #: `records_all`, `replaying` or `concerns_follower`: the engine must deliver the effects.
         self.active = False
         self.events: list[Event] = []
         #: Deletions to replay before the command.
@@ -88,9 +97,26 @@ class Effects:
         self.flushed: list[int] = []
         self.swapped: list[tuple[int, int]] = []
 
+    def choose_records(self, records_all: bool, replaying: bool) -> None:
+        """Set what is recorded from now on, beside the changes of `followed` keys."""
+        self.records_all = records_all
+        self.listening = records_all or self.followed is not None
+        self.replaying = replaying
+        self.active = records_all or replaying or self.concerns_follower
+
     def changed_event(self, db_index: int, kind: int, name: bytes, key: bytes) -> None:
         """Record an event for a modified key; call only while `listening`."""
+        followed = self.followed
+        if followed is not None:
+            if db_index == 0 and (len(key) == 0 or followed.initials[key[0]] != 0) and followed.covers(key):
+                self._alert_follower()
+            elif not self.records_all:
+                return
         self.events.append(Event(db_index, kind, name, key, True))
+
+    def _alert_follower(self) -> None:
+        self.concerns_follower = True
+        self.active = True
 
     def name_fields(self, fields: list[bytes]) -> None:
         """Add the changed fields to the last event; call only while `names_fields`."""
@@ -98,18 +124,30 @@ class Effects:
 
     def notify(self, db_index: int, kind: int, name: bytes, key: bytes) -> None:
         """Record an event for a key that did not change."""
-        if self.listening:
+        if self.records_all:
             self.events.append(Event(db_index, kind, name, key, False))
 
     def touch(self, db_index: int, key: bytes) -> None:
         """Record a modified key for which there is no event."""
         if self.listening:
-            self.events.append(Event(db_index, 0, b"", key, True))
+            self.changed_event(db_index, 0, b"", key)
+
+    def note_flush(self, db_index: int) -> None:
+        """Record that all keys of a database were deleted or replaced."""
+        if self.listening:
+            self.flushed.append(db_index)
+            self._alert_follower()
+
+    def note_swap(self, first: int, second: int) -> None:
+        """Record that two databases were swapped."""
+        if self.listening:
+            self.swapped.append((first, second))
+            self._alert_follower()
 
     def note_removal(self, db_index: int, kind: int, name: bytes, key: bytes, verb: bytes) -> None:
         """Record an expired or evicted key: replicas delete it before they run the command."""
         if self.listening:
-            self.events.append(Event(db_index, kind, name, key, True))
+            self.changed_event(db_index, kind, name, key)
         if self.replaying:
             self.removals.append(Removal(db_index, [verb, key]))
 
@@ -151,3 +189,6 @@ class Effects:
             self.flushed = []
         if self.swapped:
             self.swapped = []
+        if self.concerns_follower:
+            self.concerns_follower = False
+            self.active = self.records_all or self.replaying

@@ -175,8 +175,8 @@ def debug_loadaof(ctx: Context, argv: list[bytes]) -> object:
 
 def _note_flushed(ctx: Context) -> None:
     """Mark watched keys as changed, and client-side caches as outdated."""
-    if engine_of(ctx).effects.listening:
-        engine_of(ctx).effects.flushed.extend([database.index for database in ctx.keyspace.databases])
+    for database in ctx.keyspace.databases:
+        ctx.effects.note_flush(database.index)
 
 
 add_subcommand("LOADAOF", "Flush all data and load the append-only files.", 2, 2, debug_loadaof)

@@ -167,7 +167,8 @@ class ServerReplication(Replication):
         self._marks = []
         engine.effects.clear()
         if engine.effects.listening:
-            engine.effects.flushed.extend(range(len(engine.keyspace.databases)))
+            for database in engine.keyspace.databases:
+                engine.effects.note_flush(database.index)
             engine.deliver_background(engine.own_session(self.primary.no_port))
         engine.effects.dirty += engine.keyspace.total_keys()
         for listener in engine.on_data_replaced:

@@ -126,15 +126,15 @@ def test_deprecated_document_commands_use_hashes(client: MemoryClient) -> None:
 def test_flushall_deletes_dictionaries(served: tuple[MemoryServer, MemoryClient]) -> None:
     server, client = served
     assert call(client, "FT.DICTADD d hello") == b":1\r\n"
-    assert len(server.engine.event_sinks) == 1
+    assert server.engine.follower is not None
     call(client, "FLUSHALL")
     assert call(client, "FT.DICTDUMP d") == b"-could not open dict key\r\n"
     assert call(client, "FT.SPELLCHECK d hello") == b"-Unknown Index name\r\n"
     # Without dictionaries and indexes, writes are no longer reported to the module.
-    assert server.engine.event_sinks == []
+    assert server.engine.follower is None and not server.engine.effects.listening
     call(client, "FT.DICTADD d hello")
     assert call(client, "FT.DICTDEL d hello") == b":1\r\n"
-    assert server.engine.event_sinks == []
+    assert server.engine.follower is None and not server.engine.effects.listening
 
 
 def test_dictionaries_received_from_a_primary_survive_the_flush_of_old_data(

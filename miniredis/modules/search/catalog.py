@@ -9,6 +9,7 @@ from typing import Final
 from miniredis.datatypes.hashes import HashValue
 from miniredis.dispatch.executor import Engine
 from miniredis.keyspace.field_expiry import settle_fields
+from miniredis.keyspace.key_prefixes import KeyPrefixes
 from miniredis.modules.search.following import Following, IndexedKeys
 from miniredis.modules.search.reading_cursors import ReadingCursors
 from miniredis.modules.search.sources import JsonSource, Source
@@ -116,6 +117,8 @@ class Catalog(IndexedKeys):
         self.answers_node = False
         self.cursors = ReadingCursors(engine)
         self._following = Following(self)
+        #: The prefixes of all indexes.
+        self._prefixes = KeyPrefixes()
         self._is_filling = False
         #: The time that all requests had taken when the last slice was scheduled.
         self._request_ns: int = -1
@@ -147,6 +150,8 @@ class Catalog(IndexedKeys):
         self.had_any = True
         entry = Entry(definition, self)
         self.entries[definition.name] = entry
+        for prefix in definition.prefixes:
+            self._prefixes.add(prefix)
         self._follow()
         self._note_use(entry)
         if definition.temporary_seconds and self.watch is not None:
@@ -158,6 +163,8 @@ class Catalog(IndexedKeys):
     def drop(self, entry: Entry) -> None:
         """Delete an index and its aliases."""
         del self.entries[entry.definition.name]
+        for prefix in entry.definition.prefixes:
+            self._prefixes.remove(prefix)
         for alias in entry.aliases:
             del self.aliases[alias]
         entry.scan_cursor = -1
@@ -183,15 +190,12 @@ class Catalog(IndexedKeys):
         self._restored_dictionaries = {}
 
     def _follow(self) -> None:
-        if self._following not in self.engine.event_sinks:
-            self.engine.event_sinks.append(self._following)
-            self.engine.refresh_listening()
+        self.engine.set_follower(self._following, self._prefixes)
 
     def stop_following(self) -> None:
-        """Stop listening to writes if there is neither an index nor a dictionary: writes then cost nothing extra."""
-        if not self.entries and not self.dictionaries and self._following in self.engine.event_sinks:
-            self.engine.event_sinks.remove(self._following)
-            self.engine.refresh_listening()
+        """Stop listening to writes if there is neither an index nor a dictionary."""
+        if not self.entries and not self.dictionaries:
+            self.engine.set_follower(None, None)
 
     # -- following writes
 
@@ -251,6 +255,9 @@ class Catalog(IndexedKeys):
 
     def key_renamed(self, old: bytes, new: bytes) -> None:
         for entry in self.entries.values():
+            if not entry.definition.covers(old) and not entry.definition.covers(new):
+                continue
+            self._note_use(entry)
             if entry.is_behind():
                 for key in (old, new):
                     if entry.definition.covers(key):

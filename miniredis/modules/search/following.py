@@ -32,7 +32,7 @@ class IndexedKeys:
 
 
 class Following(EventSink):
-    """The engine's event listener for search; registered only while there is an index or a dictionary."""
+    """The engine's follower; registered only while there is an index or a dictionary."""
 
     def __init__(self, indexed: IndexedKeys) -> None:
         self._indexed = indexed
@@ -53,9 +53,10 @@ class Following(EventSink):
         seen: set[bytes] = set()
         for index in range(len(events)):
             event = events[index]
-            # RENAME records three events: rename_from, one for the new key, and rename_to.
-            if event.name == b"rename_from" and event.db_index == 0 and index + 2 < len(events):
-                renamed = events[index + 2].key
+            # The event for the new name comes next.  Events of keys that no index covers may be missing: then the
+            # other key counts as deleted or as new.
+            if event.name == b"rename_from" and event.db_index == 0 and index + 1 < len(events):
+                renamed = events[index + 1].key
                 seen.add(renamed)
                 self._indexed.key_renamed(event.key, renamed)
             elif event.modified and event.db_index == 0 and event.key not in seen and event.name not in UNSEEN:
