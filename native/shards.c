@@ -432,6 +432,8 @@ shard_get(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
     return at < 0 ? Py_NewRef(Py_None) : value_object(shard->pairs[at]);
 }
 
+enum { REPLACED_BYTES = -1, REPLACED_OBJECT = -2 };
+
 /* shard_set(directory, shift, key, value) -> int */
 static PyObject *
 shard_set(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
@@ -439,7 +441,8 @@ shard_set(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
     Shard *shard;
     Py_hash_t hash;
     Py_ssize_t before;
-    int is_new;
+    Py_ssize_t at;
+    int outcome;
     if (nargs != 4) {
         PyErr_SetString(PyExc_TypeError, "shard_set(directory, shift, key, value)");
         return NULL;
@@ -448,8 +451,11 @@ shard_set(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
     if (shard == NULL)
         return NULL;
     before = shard->count;
-    is_new = store(shard, args[2], hash, args[3], joins_values(args[0]));
-    return is_new < 0 ? NULL : PyLong_FromSsize_t(is_new ? before : -1);
+    at = find(shard, text_of_bytes(args[2]), TAG_OF(hash));
+    if (at < 0)
+        return insert(shard, args[2], hash, args[3], joins_values(args[0])) < 0 ? NULL : PyLong_FromSsize_t(before);
+    outcome = has_bytes(shard->pairs[at]) ? REPLACED_BYTES : REPLACED_OBJECT;
+    return replace(shard, at, args[3], joins_values(args[0])) < 0 ? NULL : PyLong_FromLong(outcome);
 }
 
 static unsigned long long

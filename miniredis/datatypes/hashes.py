@@ -66,6 +66,9 @@ class HashValue(Value):
     def type_name(self) -> bytes:
         return b"hash"
 
+    def is_document(self) -> bool:
+        return True
+
     def encoding(self) -> bytes:
         if self._converted:
             return b"hashtable"

@@ -21,6 +21,9 @@ RANKS: Final = 63
 #: The number of keys that the C version draws, or prefetches, at once.
 FETCHED: Final = 64
 WORD: Final = (1 << 64) - 1
+#: What `shard_set` returns for a key that had a value: whether that was `bytes` or anything else.
+REPLACED_BYTES: Final = -1
+REPLACED_OBJECT: Final = -2
 
 
 class Shard(Protocol):
@@ -78,12 +81,14 @@ def shard_get_in_python(directory: list[Shard], shift: int, key: bytes) -> objec
 
 
 def shard_set_in_python(directory: list[Shard], shift: int, key: bytes, value: object) -> int:
-    """Store a value; return the previous number of keys in the shard if the key is new, else -1."""
+    """Store a value; return the previous number of keys in the shard if the key is new, else a REPLACED_ number."""
     shard = directory[(hash(key) & POSITION_MASK) >> shift]
     assert isinstance(shard, dict)
-    before = len(shard)
+    old = shard.get(key)
     shard[key] = value
-    return -1 if len(shard) == before else before
+    if old is None:
+        return len(shard) - 1
+    return REPLACED_BYTES if type(old) is bytes else REPLACED_OBJECT
 
 
 def shard_divide_in_python(shard: Shard, border: int, lower: Shard, upper: Shard) -> None:

@@ -179,13 +179,16 @@ class Table:
 
     def set(self, key: bytes, value: object) -> bool:
         """Store a value, which must not be None; True if the key is new."""
-        before = shard_set(self._directory, self._shift, key, value)
-        if before < 0:
-            return False
-        self._size += 1
-        if before >= SHARD_LIMIT:
-            self._split(key)
-        return True
+        return self.store(key, value) >= 0
+
+    def store(self, key: bytes, value: object) -> i64:
+        """Like `set`; returns REPLACED_BYTES or REPLACED_OBJECT, which are negative, if the key had a value."""
+        before: i64 = shard_set(self._directory, self._shift, key, value)
+        if before >= 0:
+            self._size += 1
+            if before >= SHARD_LIMIT:
+                self._split(key)
+        return before
 
     def set_all(self, keys: list[bytes], values: list[object]) -> None:
         """Store a value for each key; faster than `set` for each."""

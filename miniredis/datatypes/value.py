@@ -31,6 +31,10 @@ class Value:
         """The number of elements; the key is deleted when it reaches 0."""
         raise AssertionError("a value type has a size")
 
+    def is_document(self) -> bool:
+        """Whether a search index can contain this value."""
+        return False
+
     def has_expiries(self) -> bool:
         """Whether any field of a hash or member of a set has an expiry, even one that has passed."""
         return False

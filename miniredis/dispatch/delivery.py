@@ -108,11 +108,11 @@ class Delivery(ServerState):
             elif is_dirty:
                 raw = session.decoder.raw() if self._nesting == 0 else None
                 self._log(session.context.db.index, argv, raw, self.audience)
-        if effects.listening and (effects.events or effects.flushed or effects.swapped):
+        if effects.concerns_follower and self.follower is not None:
+            self.follower.on_effects(effects, session.id)
+        if effects.records_all and (effects.events or effects.flushed or effects.swapped):
             if not self.watching.is_empty():
                 self.watching.on_effects(effects)
-            if effects.concerns_follower and self.follower is not None:
-                self.follower.on_effects(effects, session.id)
             for sink in self.event_sinks:
                 sink.on_effects(effects, session.id)
             if not self.waiting.is_empty():

@@ -353,7 +353,7 @@ class ServerState(Server):
         self.only_sink = self.log_sinks[0] if len(self.log_sinks) == 1 and not records_all else None
 
     def set_follower(self, follower: EventSink | None, keys: KeyPrefixes | None) -> None:
-        """Report flushes, swaps and changes of these keys of database 0 to `follower`; None for both ends that.
+        """Report flushes, swaps and changes of documents at these keys of database 0; None for both ends that.
 
         `keys` may change later.  The follower may also see other events of the same command.
         """

@@ -9,7 +9,7 @@ from __future__ import annotations
 from random import Random
 from typing import Final
 
-from miniredis.datatypes.shards import value_records
+from miniredis.datatypes.shards import REPLACED_OBJECT, value_records
 from miniredis.datatypes.table import Table
 from miniredis.datatypes.value import Value
 from miniredis.keyspace.clock import KeyspaceClock, MemoryCount, Statistics
@@ -42,6 +42,10 @@ def value_memory(value: object) -> int:
         return len(value) + STRING_OVERHEAD
     assert isinstance(value, Value)
     return value.memory()
+
+
+def _is_document(value: object) -> bool:
+    return not isinstance(value, bytes) and isinstance(value, Value) and value.is_document()
 
 
 class Database:
@@ -184,13 +188,16 @@ class Database:
         # Most values are bytes, and testing for that is faster than testing for a class with subclasses.
         if not isinstance(value, bytes) and isinstance(value, Value) and value.has_expiries():
             self.volatile_keys.set(key, True)
-        if self.table.set(key, value):
+        outcome = self.table.store(key, value)
+        if outcome >= 0:
             if self.access is not None:
                 self.access.created(key)
             if self.slots is not None:
                 self.slots.add(key)
             if self.effects.records_all:
                 self.effects.notify(self.index, NOTIFY_NEW, b"new", key)
+        elif outcome == REPLACED_OBJECT and self.effects.followed is not None:
+            self.effects.note_dropped(self.index, key)
 
     def takes_keys_unseen(self) -> bool:
         """Whether new keys may be put directly into the table, because none has to be recorded or reported."""
@@ -221,6 +228,8 @@ class Database:
         value = self.table.pop(key)
         if value is None:
             return False
+        if self.effects.followed is not None and _is_document(value):
+            self.effects.note_dropped(self.index, key)
         if self.expires.size() > 0:
             self.expires.pop(key)
         if self.volatile_keys.size() > 0:

@@ -2,7 +2,7 @@
 
 Commands and the keyspace fill one record; the engine passes it to its listeners and clears it.  Events and touched keys
 are recorded only while something listens, so that otherwise a write costs one addition and one comparison.  If search
-indexes are the only listener, only changes of their keys are recorded.
+indexes are the only listener, only changes of their documents are recorded.
 """
 
 from __future__ import annotations
@@ -35,7 +35,8 @@ NOTIFY_FIELDS_OF_EVENT: Final = 1 << 20  # T
 NOTIFY_FIELD: Final = 1 << 21  # I
 NOTIFY_FIELDS_OF_BOTH: Final = 1 << 22  # V
 NOTIFY_FIELDS: Final = 15 << 19  # any of these four
-
+#: The classes of values that no search index contains.
+NOT_DOCUMENTS: Final = NOTIFY_STRING | NOTIFY_LIST | NOTIFY_SET | NOTIFY_ZSET | NOTIFY_STREAM | NOTIFY_ARRAY
 
 #: This event wakes the consumers that are blocked on the group, although the key does not count as modified.
 GROUP_DESTROYED: Final = b"xgroup-destroy"
@@ -66,6 +67,13 @@ class Removal:
         self.argv = argv
 
 
+def _may_write_document(kind: int, name: bytes) -> bool:
+    """Whether the follower needs such an event.  It gets deletions through `dropped`."""
+    if kind == NOTIFY_GENERIC:
+        return name not in (b"del", b"expire", b"persist")
+    return kind & NOT_DOCUMENTS == 0
+
+
 class Effects:
     """The effects of one command, transaction, script or module command."""
 
@@ -74,12 +82,14 @@ class Effects:
         self.dirty: int = 0
         #: Whether any events and touched keys are recorded.
         self.listening = False
-        #: Whether all of them are, and not only changes of `followed` keys.
+        #: Whether all of them are, and not only changes of `followed` documents.
         self.records_all = False
-        #: The keys of database 0 whose changes the engine's follower needs; None without a follower.
+        #: The keys of database 0 whose documents (hashes and JSON) the engine's follower needs; None without one.
         self.followed: KeyPrefixes | None = None
         #: Whether such a change, a flush or a swap was recorded since `clear`.
         self.concerns_follower = False
+        #: `followed` keys whose document may have been deleted or overwritten; their events may be missing.
+        self.dropped: list[bytes] = []
         #: Whether commands to replay are recorded (for the AOF and the backlog).
         self.replaying = False
         #: Whether the changed fields of hashes are recorded; implies `records_all`.
@@ -98,7 +108,7 @@ class Effects:
         self.swapped: list[tuple[int, int]] = []
 
     def choose_records(self, records_all: bool, replaying: bool) -> None:
-        """Set what is recorded from now on, beside the changes of `followed` keys."""
+        """Set what is recorded from now on, beside the changes of `followed` documents."""
         self.records_all = records_all
         self.listening = records_all or self.followed is not None
         self.replaying = replaying
@@ -106,13 +116,24 @@ class Effects:
 
     def changed_event(self, db_index: int, kind: int, name: bytes, key: bytes) -> None:
         """Record an event for a modified key; call only while `listening`."""
-        followed = self.followed
-        if followed is not None:
-            if db_index == 0 and (len(key) == 0 or followed.initials[key[0]] != 0) and followed.covers(key):
+        if self.followed is not None:
+            if _may_write_document(kind, name) and self._follows(db_index, key):
                 self._alert_follower()
             elif not self.records_all:
                 return
         self.events.append(Event(db_index, kind, name, key, True))
+
+    def note_dropped(self, db_index: int, key: bytes) -> None:
+        """Record that a value which may be a document was deleted or overwritten."""
+        if self._follows(db_index, key):
+            self.dropped.append(key)
+            self._alert_follower()
+
+    def _follows(self, db_index: int, key: bytes) -> bool:
+        followed = self.followed
+        if followed is None or db_index != 0:
+            return False
+        return (len(key) == 0 or followed.initials[key[0]] != 0) and followed.covers(key)
 
     def _alert_follower(self) -> None:
         self.concerns_follower = True
@@ -146,8 +167,8 @@ class Effects:
 
     def note_removal(self, db_index: int, kind: int, name: bytes, key: bytes, verb: bytes) -> None:
         """Record an expired or evicted key: replicas delete it before they run the command."""
-        if self.listening:
-            self.changed_event(db_index, kind, name, key)
+        if self.records_all:
+            self.events.append(Event(db_index, kind, name, key, True))
         if self.replaying:
             self.removals.append(Removal(db_index, [verb, key]))
 
@@ -176,7 +197,7 @@ class Effects:
 
     def is_empty(self) -> bool:
         """Whether nothing was recorded since `clear`."""
-        return self.replay is None and not self.removals and not self.events and not self.flushed and not self.swapped
+        return self.replay is None and not self.removals and not self.events and not self.concerns_follower
 
     def clear(self) -> None:
         """Prepare for the next command."""
@@ -185,10 +206,9 @@ class Effects:
             self.events = []
         if self.removals:
             self.removals = []
-        if self.flushed:
-            self.flushed = []
-        if self.swapped:
-            self.swapped = []
         if self.concerns_follower:
+            self.dropped.clear()
+            self.flushed.clear()
+            self.swapped.clear()
             self.concerns_follower = False
             self.active = self.records_all or self.replaying

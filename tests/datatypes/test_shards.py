@@ -15,6 +15,8 @@ from hypothesis import strategies as st
 from budget import examples
 from miniredis.datatypes.collector import untrack_in_python
 from miniredis.datatypes.shards import (
+    REPLACED_BYTES,
+    REPLACED_OBJECT,
     Shard,
     ShardInPython,
     shard_choose_in_python,
@@ -152,6 +154,12 @@ def test_key_at_refuses_a_rank_out_of_range(native: ModuleType) -> None:
         for rank in (-1, 1):
             with pytest.raises(IndexError):
                 shard.key_at(rank)
+
+
+def test_a_shard_tells_what_kind_of_value_it_replaced(native: ModuleType) -> None:
+    for shard, put in ((ShardInPython(), shard_set_in_python), (native.Shard(), native.shard_set)):
+        outcomes = [put([shard], 48, b"k", value) for value in (b"v", b"v" * 999, Kept(), b"v", b"w")]
+        assert outcomes == [0, REPLACED_BYTES, REPLACED_BYTES, REPLACED_OBJECT, REPLACED_BYTES]
 
 
 def test_a_shard_releases_replaced_values(native: ModuleType) -> None:

@@ -30,6 +30,8 @@ LISTENERS: dict[str, Callable[[MemoryServer], object]] = {
     "a blocked client": lambda server: server.connect().send(b"BLPOP other 0\r\n"),
 }
 WRITES = ["SET app:x 1", "SET app:x 1 EX 9", "HSET app:new t a", "DEL app:old", "RENAME app:old app:x", "GET app:x"]
+#: Where a deleted value is asked whether it is a document.
+ASKED = {"database.py", "hashes.py"}
 
 
 def executed(client: MemoryClient, command: str) -> list[tuple[str, int]]:
@@ -65,18 +67,64 @@ def lines_beside(indexes: int, listener: str, command: str) -> list[tuple[str, i
 @pytest.mark.parametrize("indexes", [1, 50])
 def test_a_key_outside_of_all_indexes_is_only_compared_with_prefixes(indexes: int, listener: str, command: str) -> None:
     without, beside = lines_beside(0, listener, command), lines_beside(indexes, listener, command)
-    assert {file for file, _ in set(beside) - set(without)} <= {"context.py", "effects.py", "key_prefixes.py"}
+    assert {file for file, _ in set(beside) - set(without)} <= {"context.py", "effects.py", "key_prefixes.py"} | ASKED
     keys = 2 if command.startswith("RENAME") else 1
-    assert len(beside) - len(without) <= 16 * keys
+    assert len(beside) - len(without) <= 25 * keys
 
 
 def test_a_dropped_index_no_longer_makes_its_keys_expensive() -> None:
     _, client = serving()
     call(client, "FT.CREATE kept PREFIX 1 a: SCHEMA t TEXT")
     call(client, "FT.CREATE dropped SCHEMA t TEXT")
-    assert "catalog.py" in dict(executed(client, "SET b:1 1"))
+    assert "catalog.py" in dict(executed(client, "HSET b:1 t a"))
     call(client, "FT.DROPINDEX dropped")
-    assert "delivery.py" not in dict(executed(client, "SET b:1 1"))
+    assert "delivery.py" not in dict(executed(client, "HSET b:1 t a"))
+
+
+def test_an_index_without_a_prefix_is_not_told_of_other_types() -> None:
+    server, client = serving()
+    call(client, "FT.CREATE i SCHEMA t TEXT")
+    strings = ["SET s 1", "SET s 2", "INCR s", "PEXPIRE s 9", "PERSIST s", "DEL s", "SET s 1 PX 1", "GET s"]
+    for command in [*strings, "RPUSH l a", "LPOP l", "SADD e a", "ZADD z 1 a", "XADD x * a b", "UNLINK e z x"]:
+        server.advance(0.002)
+        assert "delivery.py" not in dict(executed(client, command)), command
+
+
+#: Commands that put something else in the place of the document d:1.
+REPLACEMENTS = """
+DEL d:1
+UNLINK d:1
+PEXPIREAT d:1 1
+SET d:1 a
+SET d:1 a KEEPTTL
+SET d:1 a PXAT 1
+SETEX d:1 9 a
+MSET a 1 d:1 a
+BITOP NOT d:1 string
+BITOP NOT d:1 missing
+SUNIONSTORE d:1 set
+SINTERSTORE d:1 missing
+ZUNIONSTORE d:1 1 zset
+ZRANGESTORE d:1 zset 0 -1
+GEOSEARCHSTORE d:1 zset FROMMEMBER a BYRADIUS 1 km
+SORT set ALPHA STORE d:1
+RENAME string d:1
+COPY set d:1 REPLACE
+"""
+
+
+@pytest.mark.parametrize("command", REPLACEMENTS.strip().splitlines())
+@pytest.mark.parametrize("listener", ["nothing", "a log", "maxmemory"])
+@pytest.mark.parametrize("write", ["HSET d:1 t hello", 'JSON.SET d:1 $ {"t":"hello"}'])
+def test_a_replaced_document_leaves_its_index(write: str, listener: str, command: str) -> None:
+    server, client = serving()
+    LISTENERS[listener](server)
+    call(client, "FT.CREATE i PREFIX 1 d: " + ("ON JSON SCHEMA $.t TEXT" if "JSON" in write else "SCHEMA t TEXT"))
+    for setup in (write, "SET string a", "SADD set a", "GEOADD zset 1 1 a"):
+        call(client, setup)
+    assert call(client, "FT.SEARCH i hello LIMIT 0 0") == b"*1\r\n:1\r\n"
+    assert not call(client, command).startswith(b"-")
+    assert call(client, "FT.SEARCH i hello LIMIT 0 0") == b"*1\r\n:0\r\n"
 
 
 def test_keys_of_other_databases_are_not_reported() -> None:

@@ -215,6 +215,9 @@ class JsonValue(ModuleValue):
         self._bytes = 0
         self._edits = 0
 
+    def is_document(self) -> bool:
+        return True
+
     def memory(self) -> int:
         self._edits += 1
         if self._nodes <= SMALL or self._edits >= MEASURE_EVERY:

@@ -45,7 +45,7 @@ class Following(EventSink):
                 if first != second and 0 in (first, second):
                     self._indexed.replaced()
         events = effects.events
-        if len(events) == 1:
+        if len(events) == 1 and not effects.dropped:
             event = events[0]
             if event.modified and event.db_index == 0 and event.name not in UNSEEN:
                 self._indexed.key_changed(event.key)
@@ -62,3 +62,6 @@ class Following(EventSink):
             elif event.modified and event.db_index == 0 and event.key not in seen and event.name not in UNSEEN:
                 seen.add(event.key)
                 self._indexed.key_changed(event.key)
+        for key in effects.dropped:
+            if key not in seen:
+                self._indexed.key_changed(key)
