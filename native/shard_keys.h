@@ -201,18 +201,19 @@ shard_store(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
         PyObject *key = PyList_GET_ITEM(args[2], at);
         Py_hash_t hash;
         Shard *shard;
-        int is_new;
+        int outcome;
         if (at % FETCHED == 0 && fetch_keys(args[0], args[1], args[2], at) < 0)
             return NULL;
         shard = shard_of(args[0], args[1], key, &hash);
         if (shard == NULL)
             return NULL;
         before = shard->count;
-        is_new = store(shard, key, hash, PyList_GET_ITEM(args[3], at), joins_values(args[0]));
-        if (is_new < 0)
+        outcome = store(shard, key, hash, PyList_GET_ITEM(args[3], at), joins_values(args[0]));
+        if (outcome == NOT_STORED)
             return NULL;
-        added += is_new;
-        if (!is_new)
+        if (outcome == ADDED)
+            added++;
+        else
             before = 0;
     }
     return Py_BuildValue("nnO", at, added, before >= most ? Py_True : Py_False);

@@ -152,14 +152,18 @@ replace(Shard *shard, Py_ssize_t at, PyObject *value, int may_join)
     return 0;
 }
 
-/* Store a value: 1 if the key is new, 0 if it existed, -1 with an exception. */
+/* What `store` did; shards.py has the same numbers for replaced values.  NOT_STORED comes with an exception. */
+enum { ADDED = 0, REPLACED_BYTES = -1, REPLACED_OBJECT = -2, NOT_STORED = -3 };
+
 static int
 store(Shard *shard, PyObject *key, Py_hash_t hash, PyObject *value, int may_join)
 {
     const Py_ssize_t at = find(shard, text_of_bytes(key), TAG_OF(hash));
+    int outcome;
     if (at < 0)
-        return insert(shard, key, hash, value, may_join) < 0 ? -1 : 1;
-    return replace(shard, at, value, may_join);
+        return insert(shard, key, hash, value, may_join) < 0 ? NOT_STORED : ADDED;
+    outcome = has_bytes(shard->pairs[at]) ? REPLACED_BYTES : REPLACED_OBJECT;
+    return replace(shard, at, value, may_join) < 0 ? NOT_STORED : outcome;
 }
 
 /* -- the Shard class */
@@ -432,8 +436,6 @@ shard_get(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
     return at < 0 ? Py_NewRef(Py_None) : value_object(shard->pairs[at]);
 }
 
-enum { REPLACED_BYTES = -1, REPLACED_OBJECT = -2 };
-
 /* shard_set(directory, shift, key, value) -> int */
 static PyObject *
 shard_set(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
@@ -441,7 +443,6 @@ shard_set(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
     Shard *shard;
     Py_hash_t hash;
     Py_ssize_t before;
-    Py_ssize_t at;
     int outcome;
     if (nargs != 4) {
         PyErr_SetString(PyExc_TypeError, "shard_set(directory, shift, key, value)");
@@ -451,11 +452,8 @@ shard_set(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
     if (shard == NULL)
         return NULL;
     before = shard->count;
-    at = find(shard, text_of_bytes(args[2]), TAG_OF(hash));
-    if (at < 0)
-        return insert(shard, args[2], hash, args[3], joins_values(args[0])) < 0 ? NULL : PyLong_FromSsize_t(before);
-    outcome = has_bytes(shard->pairs[at]) ? REPLACED_BYTES : REPLACED_OBJECT;
-    return replace(shard, at, args[3], joins_values(args[0])) < 0 ? NULL : PyLong_FromLong(outcome);
+    outcome = store(shard, args[2], hash, args[3], joins_values(args[0]));
+    return outcome == NOT_STORED ? NULL : PyLong_FromSsize_t(outcome == ADDED ? before : outcome);
 }
 
 static unsigned long long

@@ -1,7 +1,7 @@
 """A set of prefixes that tells quickly whether a key begins with one of them.
 
-Every write asks while there is a search index, so the prefixes are not tried in turn.  They are kept in a PATRICIA
-tree: a look-up reads one byte of the key at each fork, and compares only the prefix at which it ends.
+Every write of a hash asks while there is a search index, so the prefixes are not tried in turn.  They are kept in a
+PATRICIA tree: a look-up reads one byte of the key at each fork, and compares only the prefix at which it ends.
 """
 
 from __future__ import annotations
