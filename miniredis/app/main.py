@@ -20,6 +20,18 @@ if TYPE_CHECKING:
     from miniredis.app.options import Start
 
 
+def main(words: Sequence[str] | None = None) -> None:
+    """Run `miniredis`, which starts a server with the arguments of miniredis-server.
+
+    It has an entry point of its own so that it can have subcommands: miniredis-server must take any first word as the
+    name of a file, as redis-server does.
+    """
+    prepare_process()
+    from miniredis.app.options import start_or_exit
+
+    run(start_or_exit(sys.argv[1:] if words is None else words, "miniredis"))
+
+
 def server(words: Sequence[str] | None = None) -> None:
     """Run miniredis-server."""
     prepare_process()

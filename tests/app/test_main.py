@@ -56,6 +56,20 @@ def test_the_server_runs_in_the_foreground_until_sigterm(running: list[ServerPro
     assert any("Received SIGTERM scheduling shutdown" in line for line in lines)
 
 
+def test_python_runs_the_package_as_a_server(running: list[ServerProcess]) -> None:
+    server = ServerProcess([sys.executable, "-m", "miniredis", *WORDS, "--maxmemory", "1mb"], env=ENVIRONMENT)
+    running.append(server)
+    server.wait_ready()
+    assert server.connect()(b"CONFIG", b"GET", b"maxmemory").endswith(b"\r\n1048576\r\n")
+    assert server.stop() == 0
+
+
+def test_the_help_of_the_package_names_the_short_command() -> None:
+    command = [sys.executable, "-m", "miniredis", "--help"]
+    shown = subprocess.run(command, env=ENVIRONMENT, capture_output=True, text=True, check=True).stdout
+    assert shown.startswith("Usage: miniredis [/path/to/redis.conf] [--directive word ...]")
+
+
 def test_sigusr1_reopens_a_rotated_log(running: list[ServerProcess]) -> None:
     server = ServerProcess([*SCRIPT, *WORDS, "--logfile", "log", "--pidfile", "no/such/folder"], env=ENVIRONMENT)
     running.append(server)

@@ -35,6 +35,7 @@ from oracle.servers import die_with_parent
 DOCUMENTED_PORTS = re.compile(r"\b(6379|638\d|70[01]\d|8081|9121|26379|2638\d)\b")
 #: How to run each of our programs from the source tree.
 PROGRAMS = {
+    "miniredis": "miniredis.app.main:main",
     "miniredis-server": "miniredis.app.main:server",
     "miniredis-sentinel": "miniredis.app.main:sentinel",
     "miniredis-cluster": "miniredis.app.main:cluster",
@@ -46,6 +47,7 @@ PROGRAMS = {
 }
 #: The output that shows that a long-running program is ready.
 READY = {
+    "miniredis": "Ready to accept connections",
     "miniredis-server": "Ready to accept connections",
     "redis-server": "Ready to accept connections",
     "valkey-server": "Ready to accept connections",
