@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 from pathlib import Path
 
+from miniredis import operating_system
 from miniredis.config.reader import ConfigError
 from miniredis.config.saved_text import NotText, plain_text
 from miniredis.dispatch.acl import AccessControl, AclError
@@ -24,7 +25,7 @@ def write_users(path: str, text: bytes) -> None:
         with open(descriptor, "wb") as file:
             file.write(text)
             file.flush()
-            os.fsync(file.fileno())
+            operating_system.sync_file(file.fileno())
         os.replace(beside, path)
     except OSError:
         Path(beside).unlink(missing_ok=True)

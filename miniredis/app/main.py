@@ -136,10 +136,9 @@ def run(start: Start) -> None:
 
 def run_node() -> None:
     """Run a node of a local cluster: it stops when its parent process exits."""
-    if sys.platform == "linux":
-        import ctypes
+    from miniredis import operating_system
 
-        ctypes.CDLL(None).prctl(1, signal.SIGTERM)  # PR_SET_PDEATHSIG
+    operating_system.signal_at_end_of_parent(signal.SIGTERM)
     server()
 
 

@@ -53,13 +53,23 @@ class FileLimit:
             return _reason(problem)
         if _holds(soft, wanted):
             return ""
-        if _holds(hard, wanted):
-            return self._set(wanted, hard)
-        # Only a privileged process can raise the hard limit; other processes get the hard limit itself.
-        refusal = self._set(wanted, wanted)
-        if refusal and soft < hard:
-            self._set(hard, hard)
+        # Only a privileged process can raise the hard limit.
+        refusal = self._set(wanted, hard if _holds(hard, wanted) else wanted)
+        if refusal:
+            self._raise_below(wanted, soft, hard)
         return refusal
+
+    def _raise_below(self, refused: int, allowed: int, hard: int) -> None:
+        """Set the highest limit that the system allows, by bisection.
+
+        That need not be the hard limit: macOS reports an infinite one, but refuses more than kern.maxfilesperproc.
+        """
+        while refused - allowed > 1:
+            middle = (allowed + refused) // 2
+            if self._set(middle, hard):
+                refused = middle
+            else:
+                allowed = middle
 
     def _set(self, soft: int, hard: int) -> str:
         try:

@@ -12,6 +12,7 @@ from twisted.python import usage
 
 from miniredis import REDIS_VERSION
 from miniredis.app.help import help_for, hint_for, version_for
+from miniredis.app.reactor import install_reactor
 from miniredis.config.arguments import Invocation, UsageError, parse_arguments
 from miniredis.config.config import Config
 from miniredis.config.reader import ConfigError
@@ -148,6 +149,7 @@ class Options(usage.Options):
         self.start = start
         if self.parent is not None:
             self._apply_twistd_options(start, self.parent, began)
+            install_reactor()  # twistd has handled its --reactor by now, and has not yet installed the default
 
     def _apply_twistd_options(self, start: Start, twistd: usage.Options, began: str) -> None:
         """Use twistd's own options where both have one, and add a warning for each directive that has no effect.

@@ -9,6 +9,7 @@ import sys
 from collections.abc import Callable
 from contextlib import suppress
 
+from miniredis import operating_system
 from miniredis.dispatch import executor
 from miniredis.dispatch.port import Platform
 
@@ -33,18 +34,7 @@ def last_known(read: Callable[[], int]) -> Callable[[], int]:
 
 def rss_reader() -> Callable[[], int]:
     """A function that returns the resident memory of this process in bytes."""
-    page = os.sysconf("SC_PAGE_SIZE")
-
-    def from_proc() -> int:
-        with open("/proc/self/statm", "rb") as file:
-            return int(file.read().split()[1]) * page
-
-    def from_usage() -> int:
-        # Without /proc only the peak is available, not the present value; it is in bytes on macOS and in KB elsewhere.
-        peak = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
-        return peak if sys.platform == "darwin" else peak * 1024
-
-    return last_known(from_proc) if os.path.exists("/proc/self/statm") else from_usage
+    return last_known(operating_system.resident_bytes)
 
 
 def cpu_seconds() -> tuple[float, float, float, float]:

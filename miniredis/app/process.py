@@ -23,6 +23,7 @@ from twisted.internet.defer import Deferred
 from twisted.logger import ILogObserver
 from twisted.python.components import Componentized
 
+from miniredis import operating_system
 from miniredis.app.activation import handed_over, inherited_sockets
 from miniredis.app.log import LogFile, ServerLog
 from miniredis.app.memory import WORTH_BYTES, Allocator, growth_switch, release_code_pages
@@ -327,7 +328,7 @@ def write_file(path: str, data: bytes) -> None:
                 os.fchmod(file.fileno(), stat.S_IMODE(os.stat(path).st_mode))
             file.write(data)
             file.flush()
-            os.fsync(file.fileno())
+            operating_system.sync_file(file.fileno())
         os.replace(temporary, path)
     except OSError:
         with suppress(OSError):

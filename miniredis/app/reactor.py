@@ -1,4 +1,6 @@
-"""Imports the reactor without pyOpenSSL, which saves 12 MB and a tenth of the start time.
+"""Chooses the reactor, and imports it without pyOpenSSL, which saves 12 MB and a tenth of the start time.
+
+On macOS, Twisted's default reactor uses select, which fails for descriptors from 1,024 on; we use kqueue there.
 
 Twisted's TCP transports import pyOpenSSL for startTLS() if it is installed, but the server never calls startTLS().  If
 TLS is configured, `twisted.protocols.tls` wraps a listening port and imports pyOpenSSL then.  So pyOpenSSL is hidden
@@ -10,11 +12,14 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Iterator
-from contextlib import contextmanager, nullcontext
+from contextlib import contextmanager, nullcontext, suppress
+from importlib import import_module
 from importlib.machinery import ModuleSpec
 from typing import Any
 
 HIDDEN = "OpenSSL"
+#: Modules and classes of Twisted's reactors, the best first.  A module fails to import without its system call.
+REACTORS = (("epollreactor", "EPollReactor"), ("kqreactor", "KQueueReactor"), ("pollreactor", "PollReactor"))
 
 
 class _Hiding:
@@ -37,8 +42,25 @@ def hidden_openssl() -> Iterator[None]:
         sys.meta_path.remove(finder)
 
 
+def new_reactor() -> Any:
+    """The best reactor for this system, without installing it as the global one."""
+    for module, name in REACTORS:
+        with suppress(ImportError):
+            return getattr(import_module(f"twisted.internet.{module}"), name)()
+    return import_module("twisted.internet.selectreactor").SelectReactor()
+
+
+def install_reactor() -> None:
+    """Install the best reactor for this system, unless one is installed."""
+    if "twisted.internet.reactor" not in sys.modules:
+        from twisted.internet.main import installReactor
+
+        installReactor(new_reactor())
+
+
 def import_reactor(with_tls: bool = False) -> Any:
-    """Install and return the default reactor; `with_tls` gives it listenSSL()."""
+    """Return the global reactor, which is installed if needed; `with_tls` gives it listenSSL()."""
     with nullcontext() if with_tls else hidden_openssl():
+        install_reactor()
         from twisted.internet import reactor
     return reactor

@@ -6,6 +6,7 @@ import fcntl
 import os
 from contextlib import suppress
 
+from miniredis import operating_system
 from miniredis.config.saved_text import plain_text
 
 
@@ -59,7 +60,7 @@ class NodesFile:
                 file.write(text)
                 file.flush()
                 if sync:
-                    os.fsync(file.fileno())
+                    operating_system.sync_file(file.fileno())
             os.replace(temporary, self.path)
         except OSError:
             with suppress(OSError):
@@ -71,6 +72,6 @@ class NodesFile:
     def _sync_folder(self) -> None:
         folder = os.open(os.path.dirname(os.path.abspath(self.path)), os.O_RDONLY | os.O_CLOEXEC)
         try:
-            os.fsync(folder)
+            operating_system.sync_file(folder)
         finally:
             os.close(folder)

@@ -12,17 +12,15 @@ server, and is killed when the server ends, because nobody would use its result.
 
 from __future__ import annotations
 
-import ctypes
 import gc
 import mmap
 import os
 import signal
-import sys
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from typing import Final, NoReturn
 
-from miniredis import real_time
+from miniredis import operating_system, real_time
 from miniredis.datatypes.shards import value_records
 from miniredis.persistence.free_memory import available_bytes
 
@@ -34,9 +32,6 @@ REPORT_LIMIT: Final = 4096
 CHILD_NICENESS: Final = 5
 #: Signals that the server handles and a child does not.
 SIGNALS: Final = (signal.SIGTERM, signal.SIGINT, signal.SIGHUP, signal.SIGUSR1, signal.SIGCHLD)
-PR_SET_PDEATHSIG: Final = 1
-# Loaded before any fork: a child of a process with threads must not load libraries.
-_C_LIBRARY: Final = ctypes.CDLL(None) if sys.platform == "linux" else None
 
 
 class Progress:
@@ -171,8 +166,7 @@ def _run_in_child(
 
 def _end_with(parent: int) -> None:
     """Ask the kernel to kill this process when its parent ends."""
-    if _C_LIBRARY is not None:
-        _C_LIBRARY.prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
+    operating_system.signal_at_end_of_parent(signal.SIGKILL)
     if os.getppid() != parent:
         os._exit(1)
 
@@ -200,10 +194,7 @@ def _close_all_but(*kept: int) -> None:
 
     Otherwise a connection that the server closes would stay open until the child ends.
     """
-    try:
-        limit = max(int(name) for name in os.listdir("/proc/self/fd")) + 1
-    except OSError:
-        limit = 4096
+    limit = operating_system.descriptor_bound()
     first = 3
     for descriptor in sorted(kept):
         if descriptor >= first:  # closerange(first, -1) would close everything

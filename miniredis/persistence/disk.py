@@ -9,6 +9,8 @@ import os
 from collections.abc import Callable
 from contextlib import suppress
 
+from miniredis import operating_system
+
 #: Runs a function in a thread, then calls back in the server's thread with the OSError that it raised, or None.
 InThread = Callable[[Callable[[], None], Callable[[OSError | None], None]], None]
 
@@ -36,7 +38,7 @@ class Disk:
 
     def sync(self, descriptor: int) -> None:
         """Wait until the data and size of a file are on disk."""
-        os.fdatasync(descriptor)
+        operating_system.sync_data(descriptor)
 
     def close(self, descriptor: int) -> None:
         os.close(descriptor)
@@ -82,7 +84,7 @@ class Disk:
         """Wait until the names in a directory are on disk."""
         descriptor = os.open(path, os.O_RDONLY | os.O_CLOEXEC)
         try:
-            os.fsync(descriptor)
+            operating_system.sync_file(descriptor)
         finally:
             os.close(descriptor)
 

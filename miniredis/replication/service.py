@@ -7,14 +7,13 @@ sending when they are complete.  So no file remains, unless a child is killed to
 from __future__ import annotations
 
 import errno
-import fcntl
 import itertools
 import os
 from collections.abc import Callable
 from contextlib import suppress
 from typing import Any, Final, Protocol
 
-from miniredis import REDIS_VERSION
+from miniredis import REDIS_VERSION, operating_system
 from miniredis.dispatch.executor import Engine
 from miniredis.keyspace.keyspace import Keyspace
 from miniredis.keyspace.snapshot import SnapshotWriter
@@ -96,8 +95,7 @@ class StreamedSnapshot(Snapshot):
     def __init__(self, source: ForkedSource, request: SnapshotRequest) -> None:
         reading, writing = os.pipe()
         try:
-            with suppress(OSError):
-                fcntl.fcntl(reading, fcntl.F_SETPIPE_SZ, PIPE_BYTES)
+            operating_system.enlarge_pipe(reading, PIPE_BYTES)
             os.set_blocking(reading, False)
             now_s = source.engine.keyspace.now_ms // 1000
             self.child: Child | None = source.start_child(lambda: source.write_to(writing, request), now_s, writing)

@@ -7,13 +7,14 @@ timers and threads.
 
 from __future__ import annotations
 
-import select
 from collections.abc import Callable
 from functools import partial
+from selectors import EVENT_READ, EVENT_WRITE
 from typing import Any
 
 from twisted.protocols.policies import ProtocolWrapper
 
+from miniredis import operating_system
 from miniredis.dispatch.executor import Engine
 from miniredis.server.protocol import SessionFactory
 
@@ -86,11 +87,11 @@ class BusyTurns:
             for factory in self.factories:
                 factory.is_busy = True
             try:
-                self._serve(self._readable(), select.POLLIN)
+                self._serve(self._readable(), EVENT_READ)
                 for factory in self.factories:
                     factory.run_scheduled()
                 self._run_soon()
-                self._serve(self._writable(), select.POLLOUT)
+                self._serve(self._writable(), EVENT_WRITE)
             finally:
                 for factory in self.factories:
                     factory.is_busy = False
@@ -116,18 +117,16 @@ class BusyTurns:
         return [transport for transport in self._transports() if transport in watched]
 
     def _serve(self, candidates: list[Any], interest: int) -> None:
-        poll = select.poll()
         by_fd = {}
         for each in candidates:
             fd = each.fileno()
             if fd >= 0 and each not in self._ended:
                 by_fd[fd] = each
-                poll.register(fd, interest)
         if not by_fd:
             return
-        for fd, _ in poll.poll(0):
+        for fd in operating_system.ready_now(by_fd, interest):
             ready = by_fd[fd]
-            reason = ready.doRead() if interest == select.POLLIN else ready.doWrite()
+            reason = ready.doRead() if interest == EVENT_READ else ready.doWrite()
             if reason is not None:
                 self._ended.add(ready)
                 self.engine.time.call_later(0, self._ended.clear)

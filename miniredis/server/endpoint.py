@@ -6,7 +6,6 @@ reactors, Twisted's own TCP endpoint is used instead.
 
 from __future__ import annotations
 
-import select
 from typing import Any
 
 from twisted.internet.defer import Deferred, fail, succeed
@@ -15,6 +14,7 @@ from twisted.internet.interfaces import IListeningPort, IProtocolFactory, IReact
 from twisted.internet.tcp import Port
 from zope.interface import implementer
 
+from miniredis import operating_system
 from miniredis.server.hub import HubReader, as_reactor, hub_of
 from miniredis.server.interfaces import IDirectSessions
 from miniredis.server.listener import SessionPort
@@ -24,7 +24,7 @@ DEFAULT_BACKLOG = 511
 
 def has_hub(reactor: Any) -> bool:
     """Whether the hub can run with this reactor on this system."""
-    return hasattr(select, "epoll") and bool(IReactorFDSet.providedBy(reactor))
+    return operating_system.has_epoll() and bool(IReactorFDSet.providedBy(reactor))
 
 
 def ordinary_endpoint(reactor: Any, port: int, interface: str, backlog: int) -> Any:

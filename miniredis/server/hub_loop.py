@@ -8,13 +8,13 @@ work.
 
 from __future__ import annotations
 
-import select
 from collections import deque
 from collections.abc import Callable
 from typing import Final
 
 from mypy_extensions import i64, mypyc_attr
 
+from miniredis import operating_system
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.port import Port
 from miniredis.dispatch.session import Session
@@ -35,9 +35,10 @@ BATCHES_NS: Final = 1_000_000
 REST_NS: Final = 1_000_000_000
 REST_WAIT_S: Final = 0.005
 
-READABLE: Final = select.EPOLLIN
-WRITABLE: Final = select.EPOLLOUT
-BROKEN: Final = select.EPOLLHUP | select.EPOLLERR
+#: EPOLLIN, EPOLLOUT and EPOLLERR | EPOLLHUP, as numbers because this module is also imported where there is no epoll.
+READABLE: Final = 0x01
+WRITABLE: Final = 0x04
+BROKEN: Final = 0x18
 
 
 class Hub:
@@ -49,7 +50,7 @@ class Hub:
     def __init__(self, engine: Engine | None, schedule: Callable[[], None]) -> None:
         self.engine = engine
         self.schedule = schedule
-        self.poll = select.epoll()
+        self.poll = operating_system.new_epoll()
         self.connections: dict[int, HubConnection] = {}
         self.in_turn = False
         #: Connections that have output from other sessions, or requests left from their last turn.

@@ -13,6 +13,7 @@ from twisted.internet.interfaces import IListeningPort, IReadDescriptor
 from twisted.python.failure import Failure
 from zope.interface import implementer
 
+from miniredis import operating_system
 from miniredis.server.hub import HubReader
 from miniredis.server.session_loop import add_client
 
@@ -106,13 +107,7 @@ class SessionPort:
     def _take(self, accepted: socket.socket, address: Any) -> None:
         accepted.setblocking(False)
         try:
-            accepted.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            keepalive_s = self.factory.keepalive_s()
-            if keepalive_s > 0:
-                accepted.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
-                accepted.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPIDLE, keepalive_s)
-                accepted.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPINTVL, max(keepalive_s // 3, 1))
-                accepted.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPCNT, 3)
+            operating_system.tune_client_socket(accepted, self.factory.keepalive_s())
             refusal = self.factory.admit(address[0])
             if refusal:
                 self._refuse(accepted, refusal)

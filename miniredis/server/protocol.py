@@ -8,15 +8,18 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable
+from contextlib import suppress
 from typing import Any, Final, cast
 from typing import Protocol as Shape
 
 from twisted.internet.address import IPv4Address, IPv6Address, UNIXAddress
 from twisted.internet.interfaces import IAddress, IPushProducer, ITCPTransport
 from twisted.internet.protocol import Factory, Protocol
+from twisted.protocols.policies import ProtocolWrapper
 from twisted.python.failure import Failure
 from zope.interface import implementer
 
+from miniredis import operating_system
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.port import Port
 from miniredis.dispatch.session import Session
@@ -116,11 +119,22 @@ class SessionProtocol(Protocol):
             transport.write(refusal)
             transport.loseConnection()
             return
+        self._tune_socket()
         transport.registerProducer(self.port, True)
         engine = self.factory.engine
         engine.begin_turn()
         self.session = engine.connect(self.port)
         self.factory.protocols.add(self)
+
+    def _tune_socket(self) -> None:
+        """Give a TCP socket the options that the hub gives its clients."""
+        below: Any = self.transport
+        while isinstance(below, ProtocolWrapper):  # TLS
+            below = below.transport
+        client = getattr(below, "socket", None)
+        if client is not None and not self.port.is_unix:
+            with suppress(OSError):  # the peer has already disconnected
+                operating_system.tune_client_socket(client, self.factory.keepalive_s())
 
     def dataReceived(self, data: bytes) -> None:
         session = self.session

@@ -9,13 +9,13 @@ from __future__ import annotations
 import os
 import threading
 from collections.abc import Callable
-from importlib import import_module
 from typing import Any, Final
 
 from twisted.internet.defer import maybeDeferred
 from twisted.python.failure import Failure
 
 from miniredis import real_time
+from miniredis.app.reactor import new_reactor
 from miniredis.testing.real_threads import real_module, real_threads
 
 #: No call to the reactor takes longer, unless something hangs.
@@ -69,13 +69,6 @@ class Background:
             assert result.value is not None
             raise result.value
         return result
-
-
-def new_reactor() -> Any:
-    """The best reactor for this system, without installing it as the global one."""
-    kind = "epoll" if hasattr(real_module("select"), "epoll") else "select"
-    module = import_module(f"twisted.internet.{kind}reactor")
-    return getattr(module, f"{'EPoll' if kind == 'epoll' else 'Select'}Reactor")()
 
 
 def background() -> Background:

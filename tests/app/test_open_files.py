@@ -15,6 +15,7 @@ class System:
 
     def __init__(self, soft: int, hard: int) -> None:
         self.soft, self.hard = soft, hard
+        self.kernel_limit = 1 << 20
 
     def read(self, which: int) -> tuple[int, int]:
         assert which == resource.RLIMIT_NOFILE
@@ -23,6 +24,8 @@ class System:
     def write(self, which: int, limits: tuple[int, int]) -> None:
         if self.hard != resource.RLIM_INFINITY and not 0 <= limits[1] <= self.hard:
             raise ValueError("not allowed to raise maximum limit")
+        if limits[0] > self.kernel_limit or 0 <= limits[1] < limits[0]:
+            raise ValueError("current limit exceeds maximum limit")
         self.soft, self.hard = limits
 
 
@@ -63,6 +66,14 @@ def test_maxclients_is_lowered_if_the_limit_cannot_be_raised_enough() -> None:
         "warning: Current maximum open files is 500. maxclients has been reduced to 468 to compensate for low ulimit. "
         "If you need higher maxclients increase 'ulimit -n'.",
     ]
+
+
+def test_a_limit_of_the_kernel_below_an_infinite_hard_limit_is_found() -> None:
+    server = Server(256, resource.RLIM_INFINITY, clients=50_000)
+    server.system.kernel_limit = 10_240
+    server.capacity.begin()
+    assert (server.system.soft, server.system.hard) == (10_240, resource.RLIM_INFINITY)
+    assert server.config.int("maxclients") == 10_240 - RESERVED
 
 
 def test_a_limit_without_room_for_a_client_stops_the_start() -> None:

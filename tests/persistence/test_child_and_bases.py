@@ -42,7 +42,7 @@ def as_child(monkeypatch: pytest.MonkeyPatch) -> Run:
     monkeypatch.setattr(signal, "signal", lambda number, action: None)
     monkeypatch.setattr(signal, "set_wakeup_fd", lambda descriptor: -1)
     monkeypatch.setattr(os, "nice", lambda more: more)
-    monkeypatch.setattr(child_module, "_C_LIBRARY", None)
+    monkeypatch.setattr("miniredis.operating_system._prctl", None)
     monkeypatch.setattr(child_module, "_offer_itself", lambda: None)
 
     def run(work: child_module.Work, parent: int = os.getppid()) -> tuple[int, bytes]:

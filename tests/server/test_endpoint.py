@@ -550,7 +550,8 @@ def test_gather_packets_disables_tcp_nodelay(edge: Edge, by_hub: bool) -> None:
     edge.turn()
     (session,) = memory.engine.sessions.values()
     with socket.socket(fileno=os.dup(session.port.fd if session.port.fd >= 0 else fd_of(session.port))) as ours:
-        assert ours.getsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY) == by_hub
+        assert ours.getsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY) != 0
+        assert ours.getsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE) != 0
         session.port.gather_packets()
         assert ours.getsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY) == 0
     assert client.fileno() >= 0
