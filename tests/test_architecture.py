@@ -97,6 +97,8 @@ class Source:
         self.tree = ast.parse(self.text)
         self.parts = path.relative_to(PACKAGE).parts
         self.package = self.parts[0] if len(self.parts) > 1 else ""
+        if self.parts == ("__main__.py",):
+            self.package = "app"  # a program like those of app, but `python -m` looks for it at the top
         dotted = ["miniredis", *self.parts[:-1], path.stem]
         self.name = ".".join(dotted[:-1] if path.stem == "__init__" else dotted)
         self.imports = list(self._imports(self.tree, False, False))
