@@ -7,7 +7,8 @@
     def get(ctx: Context, argv: list[bytes]) -> object: ...
 
 COMMAND, ACL, cluster routing, client tracking and the docs use the result.  ACL categories follow from the
-flags and the group; `acl` adds other ones ("dangerous") or removes one ("-keyspace").
+flags and the group; `acl` adds other ones ("dangerous") or removes one ("-keyspace").  If `acl` begins with "only", it
+lists them all: the modules of Redis 8 choose their categories regardless of their flags.
 """
 
 from __future__ import annotations
@@ -247,7 +248,23 @@ class Command:
         if self.has_one_key and "variable_flags" not in self.key_specs[0].flags:
             self.key_access = access_of(self.key_specs[0].flags)
 
+    def is_denied_with(self, category: str) -> bool:
+        """Whether the ACL rule -@category removes the command.
+
+        A command that lists its categories counts as in those that its flags imply, too: a user with -@write must not
+        create indexes, although +@write does not allow that.
+        """
+        if category in self.categories:
+            return True
+        if not self.acl.startswith("only ") or self.subcommands is not None:
+            return False
+        if category == "slow":
+            return "fast" not in self.categories
+        return category in ("read", "write") and self.flags & (READONLY if category == "read" else WRITE) != 0
+
     def _derive_categories(self) -> list[str]:
+        if self.acl.startswith("only "):
+            return [category for category in CATEGORIES if category in self.acl.split()]
         found: set[str] = set()
         is_container = self.subcommands is not None
         if self.group in GROUP_CATEGORIES and not is_container:

@@ -22,6 +22,7 @@ from miniredis.dispatch.acl_users import (
     DENIED_KEY,
     REASON_BITS,
     REASON_MASK,
+    Selector,
     User,
     hash_password,
 )
@@ -176,6 +177,43 @@ class AccessControl(Rule):
     def allows(self, session: Session, command: Command, argv: list[bytes], database: int) -> bool:
         """Whether the command is allowed; does not log a denial."""
         return self.check(session, command, argv, database) == ALLOWED
+
+    # Some commands find their keys only while they run: those of an index, or series with a label.  As for declared
+    # keys, one selector must allow both the running command and all of the keys.
+
+    def allows_keys(self, session: Session, argv: list[bytes], keys: list[bytes], access: int) -> bool:
+        """Whether the running command may have this access (READ and WRITE bits) to keys; does not log a denial."""
+        return not session.gates & GATE_ACL or any(
+            selector.all_keys or all(selector.allows_key(key, access) for key in keys)
+            for selector in self._selectors_for(session, argv)
+        )
+
+    def admit_keys(self, session: Session, argv: list[bytes], keys: list[bytes], access: int) -> bool:
+        """The same, but a denial is logged."""
+        if self.allows_keys(session, argv, keys, access):
+            return True
+        denied = next((key for key in keys if not self.allows_keys(session, argv, [key], access)), b"".join(keys[:1]))
+        self._note(session, b"key", self._context(session), denied, session.user_name)
+        return False
+
+    def admit_prefixes(self, session: Session, argv: list[bytes], prefixes: list[bytes], access: int) -> bool:
+        """Whether the running command may access all keys of database 0 with these prefixes.  A denial is logged."""
+        for selector in self._selectors_for(session, argv):
+            if (selector.all_databases or 0 in selector.databases) and (
+                selector.all_keys or all(selector.allows_prefix(prefix, access) for prefix in prefixes)
+            ):
+                return True
+        shown = b" ".join([prefix + b"*" for prefix in prefixes])
+        self._note(session, b"key", self._context(session), shown, session.user_name)
+        return False
+
+    def _selectors_for(self, session: Session, argv: list[bytes]) -> list[Selector]:
+        """The selectors of a restricted user that allow the running command."""
+        user, command = session.user, session.last_command
+        assert user is not None
+        assert command is not None
+        database, count = session.context.db.index, len(self.state.keyspace.databases)
+        return [selector for selector in user.selectors if selector.check(command, argv, database, count) == ALLOWED]
 
     def refuse(self, session: Session, command: Command, argv: list[bytes], denial: int) -> ReplyError:
         """Log a denial and return the error to reply."""

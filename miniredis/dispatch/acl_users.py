@@ -101,10 +101,13 @@ class Selector:
     def add_rule(self, allow: bool, name: bytes) -> None:
         """Add a rule for an existing `name` in lower case: get, config|get, select|0 or @read."""
         inside = name + b"|"
+        known = len(self.rules)
         self.rules = [rule for rule in self.rules if rule[1] != name and not rule[1].startswith(inside)]
+        # +@write does not undo all of -@write (see Command.is_denied_with), so the dropped rule must leave no trace.
+        replaces_category = len(self.rules) < known and name.startswith(b"@")
         self.rules.append((allow, name))
         self.all_commands = self.begins_with_all and all(rule[0] for rule in self.rules)
-        if len(self._allowed) < self.table.next_id:
+        if replaces_category or len(self._allowed) < self.table.next_id:
             self.rebuild()  # looking up the command may have imported a module with new commands
         else:
             self._put(allow, name)
@@ -121,7 +124,7 @@ class Selector:
         if name.startswith(b"@"):
             category = name[1:].decode("latin-1")
             for command in self.table:
-                if category in command.categories:
+                if category in command.categories if allow else command.is_denied_with(category):
                     self._put_command(allow, command)
             return
         found = self.table.find_present(name)
@@ -211,6 +214,10 @@ class Selector:
 
     def allows_key(self, key: bytes, access: int) -> bool:
         return any(pattern.access & access == access and pattern.glob.matches(key) for pattern in self.key_patterns)
+
+    def allows_prefix(self, prefix: bytes, access: int) -> bool:
+        """Whether every key with this prefix is allowed."""
+        return any(each.access & access == access and each.glob.covers(prefix) for each in self.key_patterns)
 
     def allows_channel(self, channel: bytes, is_pattern: bool) -> bool:
         """Whether the channel is allowed.  A PSUBSCRIBE pattern must be equal to an allowed pattern."""

@@ -19,6 +19,7 @@ from twisted.python.failure import Failure
 
 from miniredis.commands.context import NOT_READY, Context
 from miniredis.commands.declaration import NOSCRIPT, CommandGroup
+from miniredis.commands.key_specs import READ
 from miniredis.config.directive import Directive
 from miniredis.dispatch.contexts import engine_of, session_of
 from miniredis.dispatch.executor import Engine
@@ -67,6 +68,7 @@ __all__ = [
     "ModuleServer",
     "ModuleValue",
     "call_commands",
+    "demand_read_access",
     "read_value",
     "server_of",
     "write_value",
@@ -259,6 +261,12 @@ def write_value(ctx: Context, key: bytes, value_class: type[V]) -> V | None:
     if value is None or isinstance(value, value_class):
         return value
     raise wrong_type()
+
+
+def demand_read_access(ctx: Context, argv: list[bytes], keys: list[bytes]) -> None:
+    """Raise NOPERM unless the user may read `keys`.  The server checks only the keys that a command declares."""
+    if not engine_of(ctx).acl.admit_keys(session_of(ctx), argv, keys, READ):
+        raise ReplyError(b"NOPERM No permissions to access a key")
 
 
 def call_commands(ctx: Context, commands: list[list[bytes]]) -> list[object]:

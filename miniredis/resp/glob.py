@@ -45,6 +45,10 @@ class Glob:
             length += 1
         return bytes(self._tokens[:length])
 
+    def covers(self, prefix: bytes) -> bool:
+        """Whether every text with this prefix matches: the prefix does, and a final * takes whatever follows."""
+        return len(self._tokens) > 0 and self._tokens[-1] == _STAR and self.matches(prefix)
+
     def matches(self, text: bytes) -> bool:
         shape = self._shape
         if shape == _EVERYTHING:

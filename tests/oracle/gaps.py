@@ -99,6 +99,9 @@ DIFFERENT: Final[dict[str, str]] = {
     "A replica whose primary cannot be reached may have the last copy of the data.  It saves them to a separate"
     " file before it deletes them, if persistence is on.": "cluster|reset",
     "Strings are compared byte by byte, whatever the locale.": "sort sort_ro",
+    "The ACL rules -@read, -@write and -@slow also remove the module commands that read, write or are not in @fast, so"
+    " that a user with -@write cannot create an index.  The commands of vector sets are in the categories that their"
+    " flags imply; in Redis they are in none.": "acl|setuser acl|cat",
     "loglevel and other options of newer versions are missing.": "sentinel|config",
 }
 

@@ -55,7 +55,7 @@ class _FilterSettings:
     keys=CHANGE_KEY,
     summary="Creates an empty Bloom filter.",
     syntax="key error_rate capacity [EXPANSION expansion] [NONSCALING]",
-    acl="bloom",
+    acl="only bloom write fast",
 )
 def bf_reserve(ctx: Context, argv: list[bytes]) -> object:
     if len(argv) > 7:
@@ -126,7 +126,7 @@ def _add(ctx: Context, key: bytes, items: list[bytes], settings: _FilterSettings
     complexity="O(K) where K is the number of hash functions",
     summary="Adds an item to a Bloom filter.",
     syntax="key item",
-    acl="bloom",
+    acl="only bloom write",
 )
 def bf_add(ctx: Context, argv: list[bytes]) -> object:
     reply = _add(ctx, argv[1], argv[2:], _FilterSettings(ctx))[0]
@@ -142,7 +142,7 @@ def bf_add(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(K*N) where K is the number of hash functions and N the number of items",
     summary="Adds items to a Bloom filter.",
     syntax="key item [item ...]",
-    acl="bloom",
+    acl="only bloom write",
 )
 def bf_madd(ctx: Context, argv: list[bytes]) -> object:
     return _add(ctx, argv[1], argv[2:], _FilterSettings(ctx))
@@ -190,7 +190,7 @@ def _take_number(settings: _FilterSettings, word: bytes, text: bytes) -> None:
     complexity="O(K*N) where K is the number of hash functions and N the number of items",
     summary="Adds items to a Bloom filter; creates the filter if it does not exist.",
     syntax="key [CAPACITY capacity] [ERROR error] [EXPANSION expansion] [NOCREATE] [NONSCALING] ITEMS item [item ...]",
-    acl="bloom",
+    acl="only bloom write",
 )
 def bf_insert(ctx: Context, argv: list[bytes]) -> object:
     settings = _FilterSettings(ctx)
@@ -209,7 +209,7 @@ def bf_insert(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(K) where K is the number of hash functions",
     summary="Returns whether an item may be in a Bloom filter.",
     syntax="key item",
-    acl="bloom",
+    acl="only bloom read",
 )
 def bf_exists(ctx: Context, argv: list[bytes]) -> object:
     found = ctx.db.lookup(argv[1])
@@ -223,7 +223,7 @@ def bf_exists(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(K*N) where K is the number of hash functions and N the number of items",
     summary="Returns which items may be in a Bloom filter.",
     syntax="key item [item ...]",
-    acl="bloom",
+    acl="only bloom read",
 )
 def bf_mexists(ctx: Context, argv: list[bytes]) -> object:
     found = ctx.db.lookup(argv[1])
@@ -236,7 +236,7 @@ def bf_mexists(ctx: Context, argv: list[bytes]) -> object:
     keys=READ_KEY,
     summary="Returns the number of distinct items added to a Bloom filter.",
     syntax="key",
-    acl="bloom",
+    acl="only bloom read fast",
 )
 def bf_card(ctx: Context, argv: list[bytes]) -> object:
     found = read_value(ctx, argv[1], BloomFilter)
@@ -256,7 +256,7 @@ def _existing(ctx: Context, key: bytes) -> BloomFilter:
     keys=READ_KEY,
     summary="Describes a Bloom filter.",
     syntax="key [CAPACITY | SIZE | FILTERS | ITEMS | EXPANSION]",
-    acl="bloom",
+    acl="only bloom read fast",
 )
 def bf_info(ctx: Context, argv: list[bytes]) -> object:
     if len(argv) > 3:
@@ -279,7 +279,7 @@ def bf_info(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the number of links",
     summary="Describes each sub-filter of a Bloom filter.",
     syntax="key",
-    acl="bloom",
+    acl="only bloom read",
 )
 def bf_debug(ctx: Context, argv: list[bytes]) -> object:
     return list(_existing(ctx, argv[1]).describe())
@@ -292,7 +292,7 @@ def bf_debug(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the size of a chunk",
     summary="Returns a Bloom filter chunk by chunk.",
     syntax="key iterator",
-    acl="bloom",
+    acl="only bloom read",
 )
 def bf_scandump(ctx: Context, argv: list[bytes]) -> object:
     found = _existing(ctx, argv[1])
@@ -311,7 +311,7 @@ def bf_scandump(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the size of the chunk",
     summary="Restores a Bloom filter from the chunks that BF.SCANDUMP returned.",
     syntax="key iterator data",
-    acl="bloom",
+    acl="only bloom write",
 )
 def bf_loadchunk(ctx: Context, argv: list[bytes]) -> object:
     # The iterator was returned together with the chunk, so it is the position after it.

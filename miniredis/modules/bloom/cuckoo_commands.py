@@ -80,7 +80,7 @@ def _option(words: list[bytes], argv: list[bytes], name: bytes, least: int, most
     keys=CHANGE_KEY,
     summary="Creates an empty cuckoo filter.",
     syntax="key capacity [BUCKETSIZE bucketsize] [MAXITERATIONS maxiterations] [EXPANSION expansion]",
-    acl="cuckoo",
+    acl="only cuckoo write fast",
 )
 def cf_reserve(ctx: Context, argv: list[bytes]) -> object:
     if len(argv) % 2 == 0:
@@ -139,7 +139,7 @@ def _one(replies: list[int]) -> bool:
     complexity="O(K) where K is the number of layers",
     summary="Adds an item to a cuckoo filter, even if the filter has it already.",
     syntax="key item",
-    acl="cuckoo",
+    acl="only cuckoo write",
 )
 def cf_add(ctx: Context, argv: list[bytes]) -> object:
     return _one(_insert(ctx, argv[1], argv[2:], False, _FilterSettings(ctx)))
@@ -152,7 +152,7 @@ def cf_add(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(K) where K is the number of layers",
     summary="Adds an item to a cuckoo filter unless the filter may have it already.",
     syntax="key item",
-    acl="cuckoo",
+    acl="only cuckoo write",
 )
 def cf_addnx(ctx: Context, argv: list[bytes]) -> object:
     return _one(_insert(ctx, argv[1], argv[2:], True, _FilterSettings(ctx)))
@@ -193,7 +193,7 @@ def _insert_with_options(ctx: Context, argv: list[bytes], only_new: bool) -> obj
     complexity="O(N * K) where N is the number of items and K the number of layers",
     summary="Adds items to a cuckoo filter; creates the filter if it does not exist.",
     syntax="key [CAPACITY capacity] [NOCREATE] ITEMS item [item ...]",
-    acl="cuckoo",
+    acl="only cuckoo write",
 )
 def cf_insert(ctx: Context, argv: list[bytes]) -> object:
     return _insert_with_options(ctx, argv, False)
@@ -207,7 +207,7 @@ def cf_insert(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N * K) where N is the number of items and K the number of layers",
     summary="Adds items that a cuckoo filter does not have yet; creates the filter if it does not exist.",
     syntax="key [CAPACITY capacity] [NOCREATE] ITEMS item [item ...]",
-    acl="cuckoo",
+    acl="only cuckoo write",
 )
 def cf_insertnx(ctx: Context, argv: list[bytes]) -> object:
     return _insert_with_options(ctx, argv, True)
@@ -220,7 +220,7 @@ def cf_insertnx(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(K) where K is the number of layers",
     summary="Returns whether an item may be in a cuckoo filter.",
     syntax="key item",
-    acl="cuckoo",
+    acl="only cuckoo read",
 )
 def cf_exists(ctx: Context, argv: list[bytes]) -> object:
     found = ctx.db.lookup(argv[1])
@@ -234,7 +234,7 @@ def cf_exists(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N * K) where N is the number of items and K the number of layers",
     summary="Returns which items may be in a cuckoo filter.",
     syntax="key item [item ...]",
-    acl="cuckoo",
+    acl="only cuckoo read",
 )
 def cf_mexists(ctx: Context, argv: list[bytes]) -> object:
     found = ctx.db.lookup(argv[1])
@@ -248,7 +248,7 @@ def cf_mexists(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(K) where K is the number of layers",
     summary="Estimates how many times an item is in a cuckoo filter.",
     syntax="key item",
-    acl="cuckoo",
+    acl="only cuckoo read",
 )
 def cf_count(ctx: Context, argv: list[bytes]) -> object:
     found = ctx.db.lookup(argv[1])
@@ -262,7 +262,7 @@ def cf_count(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(K) where K is the number of layers",
     summary="Removes one copy of an item from a cuckoo filter.",
     syntax="key item",
-    acl="cuckoo",
+    acl="only cuckoo write",
 )
 def cf_del(ctx: Context, argv: list[bytes]) -> object:
     found = ctx.db.lookup_write(argv[1])
@@ -283,7 +283,7 @@ def cf_del(ctx: Context, argv: list[bytes]) -> object:
     keys=CHANGE_KEY,
     complexity="O(N) where N is the size of the filter",
     summary="Moves the items of a cuckoo filter into its first sub-filters and deletes the empty ones.",
-    acl="cuckoo",
+    acl="only cuckoo read",
 )
 def cf_compact(ctx: Context, argv: list[bytes]) -> object:
     if len(argv) != 2:
@@ -308,7 +308,7 @@ def _existing(ctx: Context, key: bytes) -> CuckooFilter:
     keys=READ_KEY,
     summary="Describes a cuckoo filter.",
     syntax="key",
-    acl="cuckoo",
+    acl="only cuckoo read fast",
 )
 def cf_info(ctx: Context, argv: list[bytes]) -> object:
     found = _existing(ctx, argv[1])
@@ -331,7 +331,7 @@ def cf_info(ctx: Context, argv: list[bytes]) -> object:
     keys=READ_KEY,
     summary="Describes a cuckoo filter in one line.",
     syntax="key",
-    acl="cuckoo",
+    acl="only cuckoo read",
 )
 def cf_debug(ctx: Context, argv: list[bytes]) -> object:
     return _existing(ctx, argv[1]).describe()
@@ -344,7 +344,7 @@ def cf_debug(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the size of a chunk",
     summary="Returns a cuckoo filter chunk by chunk.",
     syntax="key iterator",
-    acl="cuckoo",
+    acl="only cuckoo read",
 )
 def cf_scandump(ctx: Context, argv: list[bytes]) -> object:
     iterator = parse_int64(argv[2])
@@ -366,7 +366,7 @@ def cf_scandump(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the size of the chunk",
     summary="Restores a cuckoo filter from the chunks that CF.SCANDUMP returned.",
     syntax="key iterator data",
-    acl="cuckoo",
+    acl="only cuckoo write",
 )
 def cf_loadchunk(ctx: Context, argv: list[bytes]) -> object:
     iterator = parse_int64(argv[2])

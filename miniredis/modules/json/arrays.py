@@ -50,7 +50,7 @@ def _demand_depth(place: Place, nodes: list[Json]) -> None:
     complexity="O(N) where N is the size of the values",
     summary="Appends JSON values to the arrays at a path.",
     syntax="key path json [json ...]",
-    acl="json",
+    acl="only json write",
 )
 def json_arrappend(ctx: Context, argv: list[bytes]) -> object:
     path = Path(argv[2])
@@ -80,7 +80,7 @@ def json_arrappend(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the size of the array",
     summary="Inserts JSON values into the arrays at a path, before an index.",
     syntax="key path index json [json ...]",
-    acl="json",
+    acl="only json write",
 )
 def json_arrinsert(ctx: Context, argv: list[bytes]) -> object:
     path = Path(argv[2])
@@ -109,7 +109,7 @@ def json_arrinsert(ctx: Context, argv: list[bytes]) -> object:
     keys=READ_KEY,
     summary="Returns the lengths of the arrays at a path.",
     syntax="key [path]",
-    acl="json",
+    acl="only json read",
 )
 def json_arrlen(ctx: Context, argv: list[bytes]) -> object:
     path = Path(argv[2] if len(argv) > 2 else b".")
@@ -148,7 +148,7 @@ def _index_in(node: Json, wanted: Json, start: int, stop: int) -> int:
     complexity="O(N) where N is the size of the array",
     summary="Returns the index of a JSON value in the arrays at a path.",
     syntax="key path json-value [start [stop]]",
-    acl="json",
+    acl="only json read",
 )
 def json_arrindex(ctx: Context, argv: list[bytes]) -> object:
     path = Path(argv[2])
@@ -177,7 +177,7 @@ def json_arrindex(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the size of the array, O(1) for its last element",
     summary="Removes and returns an element of the arrays at a path.",
     syntax="key [FORMAT <STRINGS | EXPAND1 | EXPAND>] [path [index]]",
-    acl="json",
+    acl="only json write",
 )
 def json_arrpop(ctx: Context, argv: list[bytes]) -> object:
     words = argv[2:]
@@ -215,7 +215,7 @@ def json_arrpop(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the size of the array",
     summary="Trims the arrays at a path to a range of indexes.",
     syntax="key path start stop",
-    acl="json",
+    acl="only json write",
 )
 def json_arrtrim(ctx: Context, argv: list[bytes]) -> object:
     path = Path(argv[2])

@@ -168,7 +168,7 @@ def merged(target: Json, patch: Json) -> Json:
     complexity="O(M+N) where M is the size of what was there and N that of the new value",
     summary="Sets the JSON value at a path.",
     syntax="key path json [NX | XX] [FPHA <BF16 | FP16 | FP32 | FP64>] [FORMAT <STRING | JSON | BSON>]",
-    acl="json",
+    acl="only json write",
 )
 def json_set(ctx: Context, argv: list[bytes]) -> object:
     key = argv[1]
@@ -199,7 +199,7 @@ def json_set(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(K*(M+N)) where K is the number of keys",
     summary="Sets JSON values in several keys.",
     syntax="key path json [key path json ...]",
-    acl="json",
+    acl="only json write",
 )
 def json_mset(ctx: Context, argv: list[bytes]) -> object:
     if creates_paths(ctx):
@@ -259,7 +259,7 @@ def _mset_creating_paths(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(M+N) where M is the size of what was there and N that of the new value",
     summary="Merges a JSON value into the values at a path (RFC 7396).",
     syntax="key path json [FORMAT <STRING | JSON | BSON>]",
-    acl="json",
+    acl="only json write",
 )
 def json_merge(ctx: Context, argv: list[bytes]) -> object:
     key = argv[1]
@@ -319,7 +319,7 @@ for _name in ("JSON.DEL", "JSON.FORGET"):
         complexity="O(N) where N is the size of what is deleted",
         summary="Deletes the JSON values at a path.",
         syntax="key [path]",
-        acl="json",
+        acl="only json write",
     )(_delete)
 
 
@@ -336,7 +336,7 @@ def _is_full(node: Json) -> bool:
     complexity="O(N) where N is the size of what is cleared",
     summary="Empties the arrays and objects at a path and sets its numbers to 0.",
     syntax="key [path]",
-    acl="json",
+    acl="only json write",
 )
 def json_clear(ctx: Context, argv: list[bytes]) -> object:
     path = Path(argv[2] if len(argv) > 2 else b".")

@@ -89,7 +89,7 @@ class _GetOptions:
     syntax=(
         "key [INDENT indent] [NEWLINE newline] [SPACE space] [FORMAT <STRING | EXPAND1 | EXPAND>] [path [path ...]]"
     ),
-    acl="json",
+    acl="only json read",
 )
 def json_get(ctx: Context, argv: list[bytes]) -> object:
     options = _GetOptions(argv[2:], ctx.resp)
@@ -114,7 +114,7 @@ def json_get(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(M*N) where M is the number of keys and N the size of a value",
     summary="Returns the JSON values at a path in several keys.",
     syntax="key [key ...] path",
-    acl="json",
+    acl="only json read",
 )
 def json_mget(ctx: Context, argv: list[bytes]) -> object:
     return [_one_of_several(ctx, key, argv[-1]) for key in argv[1:-1]]
@@ -141,7 +141,7 @@ def _one_of_several(ctx: Context, key: bytes, text: bytes) -> object:
     keys=READ_KEY,
     summary="Returns the types of the JSON values at a path.",
     syntax="key [path]",
-    acl="json",
+    acl="only json read",
 )
 def json_type(ctx: Context, argv: list[bytes]) -> object:
     text = argv[2] if len(argv) > 2 else b"."
@@ -163,7 +163,7 @@ def json_type(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the size of the value",
     summary="Returns the JSON values at a path in the types of the Redis protocol.",
     syntax="key [path]",
-    acl="json",
+    acl="only json read",
 )
 def json_resp(ctx: Context, argv: list[bytes]) -> object:
     document = read_document(ctx, argv[1])
@@ -184,7 +184,7 @@ def json_resp(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the size of the value",
     summary="Estimates the memory used by the JSON values at a path, in bytes.",
     syntax="<MEMORY | HELP> [key] [path]",
-    acl="json",
+    acl="only json read",
 )
 def json_debug(ctx: Context, argv: list[bytes]) -> object:
     word = argv[1].upper()

@@ -88,7 +88,7 @@ def _calculate(
     keys=CHANGE_KEY,
     summary="Adds a number to the numbers at a path.",
     syntax="key path number",
-    acl="json",
+    acl="only json write",
 )
 def json_numincrby(ctx: Context, argv: list[bytes]) -> object:
     return _calculate(ctx, argv, lambda one, other: one + other, b"json.numincrby", int)
@@ -100,7 +100,7 @@ def json_numincrby(ctx: Context, argv: list[bytes]) -> object:
     keys=CHANGE_KEY,
     summary="Multiplies the numbers at a path by a number.",
     syntax="key path number",
-    acl="json",
+    acl="only json write",
 )
 def json_nummultby(ctx: Context, argv: list[bytes]) -> object:
     return _calculate(ctx, argv, lambda one, other: one * other, b"json.nummultby")
@@ -112,7 +112,7 @@ def json_nummultby(ctx: Context, argv: list[bytes]) -> object:
     keys=CHANGE_KEY,
     summary="Raises the numbers at a path to a power.",
     syntax="key path number",
-    acl="json",
+    acl="only json write",
 )
 def json_numpowby(ctx: Context, argv: list[bytes]) -> object:
     return _calculate(ctx, argv, _power, b"json.numpowby")
@@ -125,7 +125,7 @@ def json_numpowby(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the length of the text",
     summary="Appends a string to the strings at a path.",
     syntax="key [path] json-string",
-    acl="json",
+    acl="only json write",
 )
 def json_strappend(ctx: Context, argv: list[bytes]) -> object:
     path = Path(argv[2] if len(argv) > 3 else b".")
@@ -157,7 +157,7 @@ def json_strappend(ctx: Context, argv: list[bytes]) -> object:
     keys=READ_KEY,
     summary="Returns the lengths of the strings at a path, in bytes.",
     syntax="key [path]",
-    acl="json",
+    acl="only json read",
 )
 def json_strlen(ctx: Context, argv: list[bytes]) -> object:
     path = Path(argv[2] if len(argv) > 2 else b".")
@@ -176,7 +176,7 @@ def _names(node: Json) -> object:
     complexity="O(N) where N is the number of names",
     summary="Returns the keys of the objects at a path.",
     syntax="key [path]",
-    acl="json",
+    acl="only json read",
 )
 def json_objkeys(ctx: Context, argv: list[bytes]) -> object:
     path = Path(argv[2] if len(argv) > 2 else b".")
@@ -197,7 +197,7 @@ def json_objkeys(ctx: Context, argv: list[bytes]) -> object:
     keys=READ_KEY,
     summary="Returns the number of keys in the objects at a path.",
     syntax="key [path]",
-    acl="json",
+    acl="only json read",
 )
 def json_objlen(ctx: Context, argv: list[bytes]) -> object:
     path = Path(argv[2] if len(argv) > 2 else b".")
@@ -219,7 +219,7 @@ def json_objlen(ctx: Context, argv: list[bytes]) -> object:
     keys=CHANGE_KEY,
     summary="Inverts the booleans at a path.",
     syntax="key path",
-    acl="json",
+    acl="only json write",
 )
 def json_toggle(ctx: Context, argv: list[bytes]) -> object:
     path = Path(argv[2])

@@ -7,8 +7,8 @@ from typing import Final
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.modules.search.aggregate_merging import merged_aggregation
-from miniredis.modules.search.aggregating import aggregate_reply, cursor_number, read_cursor
-from miniredis.modules.search.index_access import catalog_of, readable_index
+from miniredis.modules.search.aggregating import aggregate_reply, read_cursor
+from miniredis.modules.search.index_access import catalog_of, readable_cursor, readable_index
 from miniredis.modules.search.shards import demand_waiting, shards_of
 from miniredis.modules.search.slices import reply_in_slices
 from miniredis.resp.errors import ReplyError
@@ -35,7 +35,7 @@ AGGREGATE_SYNTAX: Final = (
     complexity="O(1)",
     summary="Run a search query on an index and perform aggregate transformations on the results.",
     syntax=AGGREGATE_SYNTAX,
-    acl="search",
+    acl="only search read",
 )
 def ft_aggregate(ctx: Context, argv: list[bytes]) -> object:
     shards = shards_of(ctx)
@@ -45,7 +45,9 @@ def ft_aggregate(ctx: Context, argv: list[bytes]) -> object:
     return aggregate_reply(catalog_of(ctx), readable_index(ctx, argv), ctx, argv)
 
 
-aggregations.container("FT.CURSOR", summary="Reads and deletes the cursors of FT.AGGREGATE.", acl="search")
+aggregations.container(
+    "FT.CURSOR", flags="readonly", summary="Reads and deletes the cursors of FT.AGGREGATE.", acl="only search read"
+)
 
 
 @aggregations.command(
@@ -55,7 +57,7 @@ aggregations.container("FT.CURSOR", summary="Reads and deletes the cursors of FT
     complexity="O(1)",
     summary="Reads from a cursor.",
     syntax="index cursor_id [COUNT read_size]",
-    acl="search",
+    acl="only search read",
 )
 def ft_cursor_read(ctx: Context, argv: list[bytes]) -> object:
     return read_cursor(catalog_of(ctx), ctx, argv)
@@ -68,10 +70,10 @@ def ft_cursor_read(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(1)",
     summary="Deletes a cursor.",
     syntax="index cursor_id",
-    acl="search",
+    acl="only search read",
 )
 def ft_cursor_del(ctx: Context, argv: list[bytes]) -> object:
-    if not catalog_of(ctx).cursors.drop(cursor_number(argv)):
+    if not catalog_of(ctx).cursors.drop(readable_cursor(ctx, argv)):
         raise ReplyError(b"Cursor does not exist")
     return OK
 
@@ -82,7 +84,7 @@ def ft_cursor_del(ctx: Context, argv: list[bytes]) -> object:
     flags="readonly",
     summary="Deletes the cursors that were not read for too long.",
     syntax="index",
-    acl="search",
+    acl="only search read",
 )
 def ft_cursor_gc(ctx: Context, argv: list[bytes]) -> object:
     return catalog_of(ctx).cursors.drop_due() or -1

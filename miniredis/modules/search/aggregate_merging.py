@@ -7,10 +7,10 @@ from typing import Final
 from miniredis.commands.context import Context
 from miniredis.modules.search.aggregate_division import Division
 from miniredis.modules.search.aggregate_request import AggregateRequest, parse_aggregation
-from miniredis.modules.search.aggregating import CursorPart, cursor_number, make_aggregation, open_plan
+from miniredis.modules.search.aggregating import CursorPart, make_aggregation, open_plan
 from miniredis.modules.search.catalog import Entry
 from miniredis.modules.search.gathering import PART_ROWS, GatheredRows, Gathering, Reader
-from miniredis.modules.search.index_access import catalog_of, readable_index
+from miniredis.modules.search.index_access import catalog_of, cursor_number, readable_cursor, readable_index
 from miniredis.modules.search.opening import opened
 from miniredis.modules.search.reading_cursors import OpenCursor
 from miniredis.modules.search.request import demand_expandable
@@ -46,9 +46,11 @@ def aggregate_part(ctx: Context, argv: list[bytes]) -> object:
     catalog = catalog_of(ctx)
     resp = ctx.resp
     if argv[0].upper() == b"FT.CURSOR":
+        # This node reads its own part for a query that was checked already.
+        number = readable_cursor(ctx, argv) if catalog.answers_node else cursor_number(argv)
         if argv[1].upper() == b"DEL":
-            return catalog.cursors.drop(cursor_number(argv))
-        known = catalog.cursors.take(cursor_number(argv))
+            return catalog.cursors.drop(number)
+        known = catalog.cursors.take(number)
         return reply_in_slices(catalog.engine, RowsPart(catalog.cursors, known, PART_ROWS, resp), known.timeout_ms, ctx)
     entry = readable_index(ctx, argv)
     request = parse_aggregation(argv, ctx.server.config)

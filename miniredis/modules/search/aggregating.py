@@ -9,6 +9,7 @@ from miniredis.commands.context import Context
 from miniredis.modules.search.aggregate_plan import Plan
 from miniredis.modules.search.aggregate_request import AggregateRequest, parse_aggregation
 from miniredis.modules.search.catalog import Catalog, Entry
+from miniredis.modules.search.index_access import readable_cursor
 from miniredis.modules.search.opening import opened, query_tree
 from miniredis.modules.search.reading_cursors import OpenCursor, ReadingCursors, RemoteRows
 from miniredis.modules.search.request import demand_expandable
@@ -197,7 +198,7 @@ def aggregate_reply(catalog: Catalog, entry: Entry, ctx: Context, argv: list[byt
 
 def read_cursor(catalog: Catalog, ctx: Context, argv: list[bytes]) -> object:
     """FT.CURSOR READ index id [COUNT rows]"""
-    number = cursor_number(argv)
+    number = readable_cursor(ctx, argv)
     rows = 0
     if len(argv) > 5 and argv[4].upper() == b"COUNT":
         if not argv[5].isdigit():
@@ -206,10 +207,3 @@ def read_cursor(catalog: Catalog, ctx: Context, argv: list[bytes]) -> object:
     cursor = catalog.cursors.take(number)
     query = CursorPart(catalog.cursors, cursor, rows or cursor.rows, ctx.resp)
     return reply_in_slices(catalog.engine, query, cursor.timeout_ms, ctx)
-
-
-def cursor_number(argv: list[bytes]) -> int:
-    try:
-        return int(argv[3])
-    except ValueError:
-        raise ReplyError(b"Bad cursor ID") from None

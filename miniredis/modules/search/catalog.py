@@ -13,7 +13,6 @@ from miniredis.keyspace.key_prefixes import KeyPrefixes
 from miniredis.modules.search.following import Following, IndexedKeys
 from miniredis.modules.search.reading_cursors import ReadingCursors
 from miniredis.modules.search.sources import JsonSource, Source
-from miniredis.resp.errors import ReplyError
 from miniredis.search.definition import LANGUAGES
 from miniredis.search.document_filter import DocumentFilter
 from miniredis.search.index import CannotIndex, Cleaning, SearchIndex
@@ -128,17 +127,13 @@ class Catalog(IndexedKeys):
     # -- names
 
     def find(self, name: bytes) -> Entry | None:
-        """The index with a name or an alias, or None."""
+        """The index with a name or an alias, or None.  Commands use index_access.py, which checks their user."""
         return self.entries.get(name) or self.aliases.get(name)
 
-    def demand(self, name: bytes, text: bytes = b"") -> Entry:
-        """The index with a name or an alias.  Raises an error reply if there is none."""
-        entry = self.find(name)
-        if entry is None:
-            raise ReplyError(text or name + b": no such index")
+    def count_use(self, entry: Entry) -> None:
+        """Record that a command has named an index."""
         entry.uses += 1
         self._note_use(entry)
-        return entry
 
     def _note_use(self, entry: Entry) -> None:
         if entry.definition.temporary_seconds:

@@ -9,6 +9,7 @@ from typing import Final
 
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
+from miniredis.commands.key_specs import READ, WRITE
 from miniredis.keyspace.database import EXPIRE_DELETE
 from miniredis.keyspace.effects import NOTIFY_GENERIC
 from miniredis.modules.api import Module, ModuleServer
@@ -17,7 +18,7 @@ from miniredis.modules.search.aggregate_commands import aggregations
 from miniredis.modules.search.catalog import Catalog, Entry
 from miniredis.modules.search.formatting import short_text
 from miniredis.modules.search.hybrid import hybrids
-from miniredis.modules.search.index_access import catalog_of
+from miniredis.modules.search.index_access import catalog_of, demand_access, find_alias, find_index, readable_index
 from miniredis.modules.search.info import info_reply
 from miniredis.modules.search.info_merging import merged_info
 from miniredis.modules.search.joining import watch_joining_nodes
@@ -62,6 +63,9 @@ def _create(ctx: Context, argv: list[bytes]) -> object:
     if argv[1] in catalog.entries:
         raise ReplyError(b"Index already exists")
     definition = parse_definition(argv[1], argv[2:])
+    # A TEMPORARY index deletes its documents when it ends.
+    demand_access(ctx, argv, definition, READ | WRITE if definition.temporary_seconds else READ)
+    find_alias(ctx, argv, argv[1])  # the new name would hide an alias, and so take its queries
     catalog.add(definition)
     ctx.dirty(1)
     return OK
@@ -74,7 +78,7 @@ def _create(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(K) at creation where K is the number of fields, O(N) for the documents that are there",
     summary="Creates an index with the given spec.",
     syntax=CREATE_SYNTAX,
-    acl="search",
+    acl="only search",
 )
 @on_all_primaries
 def ft_create(ctx: Context, argv: list[bytes]) -> object:
@@ -87,7 +91,7 @@ def ft_create(ctx: Context, argv: list[bytes]) -> object:
     flags="write denyoom",
     summary="Creates an index unless there is one of this name.",
     syntax=CREATE_SYNTAX,
-    acl="search",
+    acl="only search",
 )
 @on_all_primaries
 def ft_create_if_new(ctx: Context, argv: list[bytes]) -> object:
@@ -96,7 +100,7 @@ def ft_create_if_new(ctx: Context, argv: list[bytes]) -> object:
 
 def _alter(ctx: Context, argv: list[bytes], if_new: bool) -> object:
     catalog = catalog_of(ctx)
-    entry = catalog.demand(argv[1], b"Unknown index name")
+    entry = readable_index(ctx, argv, b"Unknown index name")
     words = Words(argv, 2)
     skips_scan = words.take(b"SKIPINITIALSCAN")
     if not words.take(b"SCHEMA"):
@@ -135,7 +139,7 @@ def _alter(ctx: Context, argv: list[bytes], if_new: bool) -> object:
     complexity="O(N) where N is the number of documents",
     summary="Adds a new field to the index.",
     syntax="index [SKIPINITIALSCAN] SCHEMA ADD field options [field options ...]",
-    acl="search",
+    acl="only search",
 )
 @on_all_primaries
 def ft_alter(ctx: Context, argv: list[bytes]) -> object:
@@ -148,7 +152,7 @@ def ft_alter(ctx: Context, argv: list[bytes]) -> object:
     flags="write denyoom",
     summary="Adds a new field to the index unless it has it.",
     syntax="index [SKIPINITIALSCAN] SCHEMA ADD field options [field options ...]",
-    acl="search",
+    acl="only search",
 )
 @on_all_primaries
 def ft_alter_if_new(ctx: Context, argv: list[bytes]) -> object:
@@ -183,11 +187,24 @@ def _drop(ctx: Context, entry: Entry, deletes: bool) -> object:
     # Replicate the deletion by key names: the replica's index may have other documents by now.
     ctx.replay_as([b"FT.DROPINDEX", name])
     if keys:
+        _delete_documents(ctx, keys)
+    return OK
+
+
+def _delete_documents(ctx: Context, keys: list[bytes]) -> None:
+    """Delete keys of database 0, whichever database the client has selected."""
+    selected = ctx.db
+    if selected.index == 0:
         ctx.replay_as([b"DEL", *keys])
+    else:
+        ctx.effects.replay_before(0, [b"DEL", *keys])
+    ctx.db = ctx.keyspace.databases[0]
+    try:
         for key in keys:
             if ctx.db.remove(key):
                 ctx.changed(NOTIFY_GENERIC, b"del", key)
-    return OK
+    finally:
+        ctx.db = selected
 
 
 def _declare_drop(name: str, by_default: bool, if_there: bool) -> None:
@@ -200,13 +217,16 @@ def _declare_drop(name: str, by_default: bool, if_there: bool) -> None:
     def drop(ctx: Context, argv: list[bytes]) -> object:
         if len(argv) > 3:
             raise wrong_number_of_arguments(name.lower().encode())
-        entry = catalog_of(ctx).find(argv[1])
+        entry = find_index(ctx, argv, argv[1])
         if entry is None:
             if if_there:
                 return OK
             raise ReplyError(b"Unknown Index name")
         given = len(argv) > 2 and argv[2].upper() == option
-        return _drop(ctx, entry, given != by_default)
+        deletes = given != by_default
+        if deletes:
+            demand_access(ctx, argv, entry.definition, READ | WRITE)
+        return _drop(ctx, entry, deletes)
 
     indexes.command(
         name,
@@ -215,7 +235,7 @@ def _declare_drop(name: str, by_default: bool, if_there: bool) -> None:
         complexity="O(1), or O(N) where documents are deleted",
         summary="Deletes the index.",
         syntax="index [KEEPDOCS]" if by_default else "index [DD]",
-        acl="search dangerous",
+        acl="only search write slow dangerous",
     )(on_all_primaries(drop))
 
 
@@ -231,10 +251,10 @@ _declare_drop("FT._DROPIFX", True, True)
 def _add_alias(ctx: Context, argv: list[bytes], replaces: bool, if_new: bool) -> object:
     catalog = catalog_of(ctx)
     alias = argv[1]
-    entry = catalog.entries.get(argv[2])
-    if entry is None:
+    entry = find_index(ctx, argv, argv[2])
+    if entry is None or entry.definition.name != argv[2]:
         raise ReplyError(b"Unknown index name (or name is an alias itself)")
-    known = catalog.aliases.get(alias)
+    known = find_alias(ctx, argv, alias)
     if known is not None:
         if if_new:
             return OK
@@ -252,7 +272,7 @@ def _add_alias(ctx: Context, argv: list[bytes], replaces: bool, if_new: bool) ->
     flags="write denyoom",
     summary="Adds an alias to the index.",
     syntax="alias index",
-    acl="search",
+    acl="only search",
 )
 @on_all_primaries
 def ft_alias_add(ctx: Context, argv: list[bytes]) -> object:
@@ -264,7 +284,7 @@ def ft_alias_add(ctx: Context, argv: list[bytes]) -> object:
     flags="write denyoom",
     summary="Adds an alias to the index unless there is one.",
     syntax="alias index",
-    acl="search",
+    acl="only search",
 )
 @on_all_primaries
 def ft_alias_add_if_new(ctx: Context, argv: list[bytes]) -> object:
@@ -276,7 +296,7 @@ def ft_alias_add_if_new(ctx: Context, argv: list[bytes]) -> object:
     flags="write denyoom",
     summary="Adds or updates an alias to the index.",
     syntax="alias index",
-    acl="search",
+    acl="only search",
 )
 @on_all_primaries
 def ft_alias_update(ctx: Context, argv: list[bytes]) -> object:
@@ -284,25 +304,25 @@ def ft_alias_update(ctx: Context, argv: list[bytes]) -> object:
 
 
 def _delete_alias(ctx: Context, argv: list[bytes], if_there: bool) -> object:
-    catalog = catalog_of(ctx)
-    entry = catalog.aliases.pop(argv[1], None)
+    entry = find_alias(ctx, argv, argv[1])
     if entry is None:
         if if_there:
             return OK
         raise ReplyError(b"Alias does not exist")
+    del catalog_of(ctx).aliases[argv[1]]
     entry.aliases.remove(argv[1])
     ctx.dirty(1)
     return OK
 
 
-@indexes.command("FT.ALIASDEL", flags="write", summary="Deletes an alias.", syntax="alias", acl="search")
+@indexes.command("FT.ALIASDEL", flags="write", summary="Deletes an alias.", syntax="alias", acl="only search")
 @on_all_primaries
 def ft_alias_del(ctx: Context, argv: list[bytes]) -> object:
     return _delete_alias(ctx, argv, False)
 
 
 @indexes.command(
-    "FT._ALIASDELIFX", flags="write", summary="Deletes an alias if it exists.", syntax="alias", acl="search"
+    "FT._ALIASDELIFX", flags="write", summary="Deletes an alias if it exists.", syntax="alias", acl="only search"
 )
 @on_all_primaries
 def ft_alias_del_if_there(ctx: Context, argv: list[bytes]) -> object:
@@ -316,10 +336,10 @@ def ft_alias_del_if_there(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the number of aliases",
     summary="Returns the aliases of an index.",
     syntax="index",
-    acl="search",
+    acl="only search",
 )
 def ft_alias_list(ctx: Context, argv: list[bytes]) -> object:
-    return SetReply(list[object](catalog_of(ctx).demand(argv[1], b"Unknown index name").aliases))
+    return SetReply(list[object](readable_index(ctx, argv, b"Unknown index name").aliases))
 
 
 # -- about indexes
@@ -330,12 +350,12 @@ def ft_alias_list(ctx: Context, argv: list[bytes]) -> object:
     flags="readonly",
     summary="Returns information and statistics on the index.",
     syntax="index",
-    acl="search",
+    acl="only search",
 )
 @of_all_shards(merged_info)
 def ft_info(ctx: Context, argv: list[bytes]) -> object:
     catalog = catalog_of(ctx)
-    entry = catalog.demand(argv[1], b"Unknown index name")
+    entry = readable_index(ctx, argv, b"Unknown index name")
     resp = ctx.resp
     if shards_of(ctx):
         return info_reply(entry, catalog.cursors, resp)  # the merge of all shards needs the reply now
@@ -348,7 +368,7 @@ def ft_info(ctx: Context, argv: list[bytes]) -> object:
     flags="readonly",
     since="2.0.0",
     summary="Returns a list of all existing indexes.",
-    acl="search admin slow",
+    acl="only search admin slow",
 )
 def ft_list(ctx: Context, argv: list[bytes]) -> object:
     return SetReply([short_text(name) for name in catalog_of(ctx).entries])

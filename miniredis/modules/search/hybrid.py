@@ -246,7 +246,7 @@ def merged_hybrid(ctx: Context, shards: list[Shard], argv: list[bytes], request:
     complexity="O(N+M) where N is the complexity of the text search and M is the complexity of the vector search",
     summary="Performs hybrid search combining text search and vector similarity search.",
     syntax=HYBRID_SYNTAX,
-    acl="search",
+    acl="only search read",
 )
 def ft_hybrid(ctx: Context, argv: list[bytes]) -> object:
     catalog = catalog_of(ctx)

@@ -1,14 +1,19 @@
-"""Find the index that a command names, and check that its user may query it."""
+"""Find the index that a command names, and check that its user may access the keys that the index covers.
+
+Commands get their indexes and cursors only from here.  An index reveals the content of its documents, so every use
+needs read access to all keys with its prefixes; deleting the documents needs write access too.
+"""
 
 from __future__ import annotations
 
 from miniredis.commands.context import Context
 from miniredis.commands.key_specs import READ
-from miniredis.dispatch.acl_users import KeyPattern
-from miniredis.dispatch.contexts import session_of
+from miniredis.dispatch.contexts import engine_of, session_of
+from miniredis.dispatch.gates import GATE_ACL
 from miniredis.modules.api import server_of
 from miniredis.modules.search.catalog import Catalog, Entry
 from miniredis.resp.errors import ReplyError
+from miniredis.search.schema import Definition
 
 
 def catalog_of(ctx: Context) -> Catalog:
@@ -18,19 +23,57 @@ def catalog_of(ctx: Context) -> Catalog:
     return catalog
 
 
-def readable_index(ctx: Context, argv: list[bytes]) -> Entry:
-    """The index that a query names.  Raises an error reply if the user may not read all keys that it covers."""
-    entry = catalog_of(ctx).demand(argv[1])
-    if not ctx.server.may_read_all_keys(ctx, argv):
-        user = session_of(ctx).user
-        patterns = [] if user is None else [pattern for selector in user.selectors for pattern in selector.key_patterns]
-        if not all(any(_reads_all(pattern, prefix) for pattern in patterns) for prefix in entry.definition.prefixes):
-            raise ReplyError(b"NOPERM User does not have the required permissions to query the index")
+def demand_access(ctx: Context, argv: list[bytes], definition: Definition, access: int = READ) -> None:
+    """Raise an error reply unless the user has this access (READ and WRITE bits) to all keys that an index covers."""
+    session = session_of(ctx)
+    if session.gates & GATE_ACL and not engine_of(ctx).acl.admit_prefixes(session, argv, definition.prefixes, access):
+        raise ReplyError(b"NOPERM User does not have the required permissions to query the index")
+
+
+def find_index(ctx: Context, argv: list[bytes], name: bytes) -> Entry | None:
+    """The index with a name or an alias, or None.  Raises an error reply if the user may not read its keys."""
+    entry = catalog_of(ctx).find(name)
+    if entry is not None:
+        demand_access(ctx, argv, entry.definition)
     return entry
 
 
-def _reads_all(pattern: KeyPattern, prefix: bytes) -> bool:
-    """Whether a key pattern of the ACL allows reading every key with a prefix."""
-    beginning = pattern.pattern[:-1]
-    is_plain = not any(sign in beginning for sign in b"*?[\\")
-    return pattern.access & READ != 0 and pattern.pattern.endswith(b"*") and is_plain and prefix.startswith(beginning)
+def find_alias(ctx: Context, argv: list[bytes], alias: bytes) -> Entry | None:
+    """The same for an alias only, even if an index has that name."""
+    entry = catalog_of(ctx).aliases.get(alias)
+    if entry is not None:
+        demand_access(ctx, argv, entry.definition)
+    return entry
+
+
+def readable_index(ctx: Context, argv: list[bytes], missing: bytes = b"") -> Entry:
+    """Use the index that the first argument names.
+
+    Raises an error reply if the user may not read its keys, or with the text `missing` if there is none.
+    """
+    catalog = catalog_of(ctx)
+    entry = catalog.find(argv[1])
+    if entry is None:
+        raise ReplyError(missing or argv[1] + b": no such index")
+    demand_access(ctx, argv, entry.definition)
+    catalog.count_use(entry)
+    return entry
+
+
+def readable_cursor(ctx: Context, argv: list[bytes]) -> int:
+    """The number of the cursor that FT.CURSOR names.
+
+    Access depends on the index that the cursor reads: as in Redis, the index name in the command is ignored.
+    """
+    number = cursor_number(argv)
+    cursor = catalog_of(ctx).cursors.find(number)
+    if cursor is not None:
+        demand_access(ctx, argv, cursor.definition)
+    return number
+
+
+def cursor_number(argv: list[bytes]) -> int:
+    try:
+        return int(argv[3])
+    except ValueError:
+        raise ReplyError(b"Bad cursor ID") from None

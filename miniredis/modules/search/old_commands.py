@@ -5,8 +5,8 @@ from __future__ import annotations
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.datatypes.hashes import HashValue
-from miniredis.modules.api import call_commands
-from miniredis.modules.search.index_access import catalog_of
+from miniredis.modules.api import call_commands, demand_read_access
+from miniredis.modules.search.index_access import readable_index
 from miniredis.modules.search.spreading import of_all_shards
 from miniredis.resp.errors import ReplyError, wrong_number_of_arguments
 from miniredis.resp.replies import OK, Status
@@ -44,7 +44,7 @@ def _may_replace(ctx: Context, key: bytes, condition: bytes) -> bool:
 def _add(ctx: Context, argv: list[bytes]) -> object:
     if len(argv) < 6:
         raise wrong_number_of_arguments(argv[0].lower())
-    catalog_of(ctx).demand(argv[1], b"Unknown index name")
+    readable_index(ctx, argv, b"Unknown index name")
     key = argv[2]
     try:
         score = float(argv[3])
@@ -96,7 +96,7 @@ def _declare_add(name: str) -> None:
         summary="Sets the fields of a hash; HSET does the same.",
         syntax="index key score [REPLACE [PARTIAL]] [LANGUAGE language] [PAYLOAD payload] [IF expression] "
         "FIELDS field value [field value ...]",
-        acl="search",
+        acl="only search write",
     )(_add)
 
 
@@ -111,12 +111,12 @@ _declare_add("FT.SAFEADD")
     keys=DOCUMENT_KEY,
     summary="Deletes a document; DEL does the same.",
     syntax="index key [DD]",
-    acl="search",
+    acl="only search write",
 )
 def ft_del(ctx: Context, argv: list[bytes]) -> object:
     if not 3 <= len(argv) <= 4:
         raise wrong_number_of_arguments(b"ft.del")
-    catalog_of(ctx).demand(argv[1], b"Unknown Index name")
+    readable_index(ctx, argv, b"Unknown Index name")
     reply = call_commands(ctx, [[b"DEL", argv[2]]])[0]
     if isinstance(reply, ReplyError):
         raise reply
@@ -137,12 +137,12 @@ def _document(ctx: Context, key: bytes) -> object:
     keys=DOCUMENT_KEY,
     summary="Returns the fields of a document; HGETALL does the same.",
     syntax="index key",
-    acl="search",
+    acl="only search read",
 )
 def ft_get(ctx: Context, argv: list[bytes]) -> object:
     if len(argv) != 3:
         raise wrong_number_of_arguments(b"ft.get")
-    catalog_of(ctx).demand(argv[1], b"Unknown Index name")
+    readable_index(ctx, argv, b"Unknown Index name")
     return _document(ctx, argv[2])
 
 
@@ -158,11 +158,13 @@ def _first_found(ctx: Context, argv: list[bytes], own: object, replies: list[obj
     flags="readonly",
     summary="Returns the fields of several documents.",
     syntax="index key [key ...]",
-    acl="search",
+    acl="only search read",
 )
 @of_all_shards(_first_found)
 def ft_mget(ctx: Context, argv: list[bytes]) -> object:
     if len(argv) < 3:
         raise wrong_number_of_arguments(b"ft.mget")
-    catalog_of(ctx).demand(argv[1], b"Unknown Index name")
+    readable_index(ctx, argv, b"Unknown Index name")
+    # The keys are not declared, as they may belong to any shard, and they need not have a prefix of the index.
+    demand_read_access(ctx, argv, argv[2:])
     return [_document(ctx, key) for key in argv[2:]]

@@ -234,7 +234,7 @@ def _milliseconds(time_ns: int) -> Double:
     complexity="O(N)",
     summary="Performs a `FT.SEARCH`, `FT.AGGREGATE` or `FT.HYBRID` command and collects performance information.",
     syntax="index <SEARCH | AGGREGATE | HYBRID> [LIMITED] QUERY query",
-    acl="search",
+    acl="only search read",
 )
 def ft_profile(ctx: Context, argv: list[bytes]) -> object:
     kind = argv[2].upper()

@@ -43,7 +43,7 @@ SEARCH_SYNTAX: Final = (
     complexity="O(N) where N is the number of results",
     summary="Searches the index with a textual query, returning either documents or just ids.",
     syntax=SEARCH_SYNTAX,
-    acl="search",
+    acl="only search read",
 )
 def ft_search(ctx: Context, argv: list[bytes]) -> object:
     shards = shards_of(ctx)
@@ -57,7 +57,7 @@ class Explaining(SlicedQuery):
     """Parses a query and writes its tree as text, or as a list of lines."""
 
     def __init__(self, ctx: Context, argv: list[bytes], in_lines: bool) -> None:
-        entry = catalog_of(ctx).demand(argv[1])
+        entry = readable_index(ctx, argv)
         definition = entry.definition
         request = parse_request(argv, ctx.server.config)
         self._definition = definition
@@ -96,7 +96,7 @@ class Explaining(SlicedQuery):
     flags="readonly",
     summary="Returns the execution plan for a complex query.",
     syntax="index query [DIALECT dialect]",
-    acl="search",
+    acl="only search",
 )
 def ft_explain(ctx: Context, argv: list[bytes]) -> object:
     return reply_in_slices(catalog_of(ctx).engine, Explaining(ctx, argv, False), 0, ctx)
@@ -108,7 +108,7 @@ def ft_explain(ctx: Context, argv: list[bytes]) -> object:
     flags="readonly",
     summary="Returns the execution plan for a complex query, line by line.",
     syntax="index query [DIALECT dialect]",
-    acl="search",
+    acl="only search",
 )
 def ft_explain_cli(ctx: Context, argv: list[bytes]) -> object:
     return reply_in_slices(catalog_of(ctx).engine, Explaining(ctx, argv, True), 0, ctx)
@@ -140,12 +140,12 @@ def _all_tags(ctx: Context, argv: list[bytes], own: object, replies: list[object
     complexity="O(N) where N is the number of distinct tags",
     summary="Returns the distinct tags indexed in a Tag field.",
     syntax="index field_name",
-    acl="search dangerous",
+    acl="only search read slow dangerous",
 )
 @in_parts
 @of_all_shards(_all_tags)
 def ft_tagvals(ctx: Context, argv: list[bytes]) -> object:
-    entry = catalog_of(ctx).demand(argv[1], b"Unknown Index name")
+    entry = readable_index(ctx, argv, b"Unknown Index name")
     field = entry.definition.field(argv[2])
     if field is None:
         raise ReplyError(b"No such field")

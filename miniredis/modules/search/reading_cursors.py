@@ -89,6 +89,10 @@ class ReadingCursors:
             self._schedule_check(cursor.due_ns)
         return cursor.number
 
+    def find(self, number: int) -> OpenCursor | None:
+        """The cursor with this number, or None."""
+        return self._waiting.get(number)
+
     def take(self, number: int) -> OpenCursor:
         """Remove a cursor for reading and return it.  Raises an error reply if there is none with this number."""
         self.drop_due()

@@ -62,14 +62,14 @@ def ft_config_set(ctx: Context, argv: list[bytes]) -> object:
 
 
 def _declare(name: str) -> None:
-    settings.container(name, summary="Settings of search.", acl="search")
+    settings.container(name, flags="readonly", summary="Settings of search.", acl="only search admin")
     settings.command(
         f"{name} GET",
         arity=-3,
         flags="readonly",
         summary="Retrieves runtime configuration options.",
         syntax="option",
-        acl="search admin",
+        acl="only search admin",
     )(ft_config_get)
     settings.command(
         f"{name} HELP",
@@ -77,7 +77,7 @@ def _declare(name: str) -> None:
         flags="readonly",
         summary="Help description of runtime configuration options.",
         syntax="option",
-        acl="search admin",
+        acl="only search admin",
     )(ft_config_help)
     settings.command(
         f"{name} SET",
@@ -85,7 +85,7 @@ def _declare(name: str) -> None:
         flags="admin",
         summary="Sets runtime configuration options.",
         syntax="option value",
-        acl="search",
+        acl="only search admin dangerous",
     )(ft_config_set)
 
 

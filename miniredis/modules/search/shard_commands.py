@@ -8,7 +8,7 @@ from typing import Final
 from twisted.internet.defer import Deferred
 
 from miniredis.commands.context import Context
-from miniredis.commands.declaration import WRITE, Command, CommandGroup
+from miniredis.commands.declaration import WRITE, Command, CommandCode, CommandGroup
 from miniredis.dispatch.contexts import engine_of, session_of
 from miniredis.modules.search.aggregate_merging import aggregate_part
 from miniredis.modules.search.hybrid import hybrid_part
@@ -45,6 +45,19 @@ def _parse_request(ctx: Context, argv: list[bytes], writes: bool) -> Command:
     return command
 
 
+def _run_for_node(ctx: Context, command: Command, code: CommandCode, argv: list[bytes]) -> object:
+    """Run a command on this node only.  Access to its index is checked as if the client had sent it directly."""
+    catalog = catalog_of(ctx)
+    session = session_of(ctx)
+    own, session.last_command = session.last_command, command
+    catalog.answers_node = True
+    try:
+        return code(ctx, argv)
+    finally:
+        catalog.answers_node = False
+        session.last_command = own
+
+
 @for_nodes.command(
     READ.decode(),
     arity=-2,
@@ -60,12 +73,10 @@ def ft_shard(ctx: Context, argv: list[bytes]) -> object:
     if not catalog.had_any and not catalog.dictionaries:
         raise ReplyError(NO_DEFINITIONS + b" This node has joined after the indexes were made")
     resp = ctx.resp
-    catalog.answers_node = True
     ctx.resp = 3
     try:
-        reply = PARTS.get(command.full_name, command.run)(ctx, argv)
+        reply = _run_for_node(ctx, command, PARTS.get(command.full_name, command.run), argv)
     finally:
-        catalog.answers_node = False
         ctx.resp = resp
     return reply.addCallback(_written) if isinstance(reply, Deferred) else _written(reply)
 
@@ -90,12 +101,7 @@ def _written(reply: object) -> object:
 def ft_change(ctx: Context, argv: list[bytes]) -> object:
     argv = argv[1:]
     command = _parse_request(ctx, argv, True)
-    catalog = catalog_of(ctx)
-    catalog.answers_node = True
-    try:
-        reply = command.run(ctx, argv)
-    finally:
-        catalog.answers_node = False
+    reply = _run_for_node(ctx, command, command.run, argv)
     if ctx.effects.replay is None:
         ctx.replay_as(argv)
     return reply

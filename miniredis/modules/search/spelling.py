@@ -9,7 +9,7 @@ from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.modules.search.catalog import Entry
 from miniredis.modules.search.formatting import format_score
-from miniredis.modules.search.index_access import catalog_of
+from miniredis.modules.search.index_access import catalog_of, readable_index
 from miniredis.modules.search.request import parse_request
 from miniredis.modules.search.slices import SlicedQuery, reply_in_slices
 from miniredis.modules.search.spreading import of_all_shards
@@ -210,11 +210,11 @@ def _merged_corrections(ctx: Context, argv: list[bytes], own: object, replies: l
     summary="Performs spelling correction on a query, returning suggestions for misspelled terms.",
     syntax="index query [DISTANCE distance] [TERMS <INCLUDE | EXCLUDE> dictionary [terms [terms ...]]] "
     "[DIALECT dialect]",
-    acl="search",
+    acl="only search",
 )
 @of_all_shards(_merged_corrections, (b"FULLSCOREINFO",))
 def ft_spellcheck(ctx: Context, argv: list[bytes]) -> object:
-    entry = catalog_of(ctx).demand(argv[1], b"Unknown Index name")
+    entry = readable_index(ctx, argv, b"Unknown Index name")
     options, rest = _parse_correction(ctx, argv)
     dialect = parse_request(rest, ctx.server.config).dialect
     return reply_in_slices(catalog_of(ctx).engine, SpellCheck(entry, options, argv[2], dialect, ctx.resp), 0, ctx)

@@ -10,7 +10,8 @@ from miniredis.cluster.moving import NotConnected, NotSent
 from miniredis.cluster.node import FAIL
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandCode
-from miniredis.dispatch.contexts import engine_of
+from miniredis.dispatch.contexts import engine_of, session_of
+from miniredis.dispatch.gates import GATE_ACL
 from miniredis.modules.search.shards import (
     ANSWER_S,
     CHANGE,
@@ -40,7 +41,11 @@ def on_all_primaries(code: CommandCode) -> CommandCode:
         for node in others:
             if node.flags & FAIL:
                 raise ReplyError(b"CLUSTERDOWN %s:%d does not answer: nothing was changed" % (node.ip, node.port))
+        dirty = ctx.effects.dirty
         reply = code(ctx, argv)
+        if ctx.effects.dirty == dirty and session_of(ctx).gates & GATE_ACL:
+            # Nothing was found here to check the user against, and other nodes would act with the rights of this node.
+            return reply
         engine = engine_of(ctx)
         asked = [Deferred.fromCoroutine(ask_node(engine, node, [CHANGE, *argv], ANSWER_S)) for node in others]
 

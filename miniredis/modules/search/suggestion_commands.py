@@ -81,7 +81,7 @@ def _score_text(score: float) -> bytes:
     complexity="O(1)",
     summary="Adds a suggestion string to an auto-complete suggestion dictionary.",
     syntax="key string score [INCR] [PAYLOAD payload]",
-    acl="search",
+    acl="only search write",
 )
 def ft_sugadd(ctx: Context, argv: list[bytes]) -> object:
     score = _score(argv[3])
@@ -115,7 +115,7 @@ def ft_sugadd(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(1)",
     summary="Deletes a string from a suggestion index.",
     syntax="key string",
-    acl="search",
+    acl="only search write",
 )
 def ft_sugdel(ctx: Context, argv: list[bytes]) -> object:
     value = write_value(ctx, argv[1], SuggestionValue)
@@ -133,7 +133,7 @@ def ft_sugdel(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(1)",
     summary="Gets the size of an auto-complete suggestion dictionary.",
     syntax="key",
-    acl="search",
+    acl="only search read",
 )
 def ft_suglen(ctx: Context, argv: list[bytes]) -> object:
     value = read_value(ctx, argv[1], SuggestionValue)
@@ -193,7 +193,7 @@ class _SuggestionQuery(SlicedQuery):
     complexity="O(1)",
     summary="Gets completion suggestions for a prefix.",
     syntax="key prefix [FUZZY] [WITHSCORES] [WITHPAYLOADS] [MAX max]",
-    acl="search",
+    acl="only search read",
 )
 def ft_sugget(ctx: Context, argv: list[bytes]) -> object:
     if len(argv[2]) >= TOO_MANY_BYTES:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
-from miniredis.modules.search.index_access import catalog_of
+from miniredis.modules.search.index_access import catalog_of, readable_index
 from miniredis.modules.search.spreading import on_all_primaries
 from miniredis.resp.errors import ReplyError
 from miniredis.resp.replies import OK, MapReply
@@ -20,12 +20,12 @@ words = CommandGroup("module")
     complexity="O(1)",
     summary="Creates or updates a synonym group with additional terms.",
     syntax="index synonym_group_id [SKIPINITIALSCAN] term [term ...]",
-    acl="search",
+    acl="only search",
 )
 @on_all_primaries
 def ft_synupdate(ctx: Context, argv: list[bytes]) -> object:
     catalog = catalog_of(ctx)
-    entry = catalog.demand(argv[1], b"Unknown index name")
+    entry = readable_index(ctx, argv, b"Unknown index name")
     skips_scan = argv[3].upper() == b"SKIPINITIALSCAN"
     entry.finish()
     entry.definition.add_synonyms(argv[2], [small_letters(term) for term in argv[4 if skips_scan else 3 :]])
@@ -40,16 +40,16 @@ def ft_synupdate(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(1)",
     summary="Dumps the contents of a synonym group.",
     syntax="index",
-    acl="search",
+    acl="only search",
 )
 def ft_syndump(ctx: Context, argv: list[bytes]) -> object:
     flat: list[object] = []
-    for term, groups in catalog_of(ctx).demand(argv[1], b"Unknown index name").definition.synonyms.items():
+    for term, groups in readable_index(ctx, argv, b"Unknown index name").definition.synonyms.items():
         flat += [term, list(groups)]
     return MapReply(flat)
 
 
-@words.command("FT.SYNADD", arity=-1, flags="write denyoom", summary="Replaced by FT.SYNUPDATE.", acl="search")
+@words.command("FT.SYNADD", arity=-1, flags="write denyoom", summary="Replaced by FT.SYNUPDATE.", acl="only search")
 def ft_synadd(ctx: Context, argv: list[bytes]) -> object:
     raise ReplyError(b"No longer suppoted, use FT.SYNUPDATE")
 
@@ -64,7 +64,7 @@ def ft_synadd(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(1)",
     summary="Adds terms to a dictionary.",
     syntax="dict term [term ...]",
-    acl="search",
+    acl="only search",
 )
 @on_all_primaries
 def ft_dictadd(ctx: Context, argv: list[bytes]) -> object:
@@ -82,7 +82,7 @@ def ft_dictadd(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(1)",
     summary="Deletes terms from a dictionary.",
     syntax="dict term [term ...]",
-    acl="search",
+    acl="only search",
 )
 @on_all_primaries
 def ft_dictdel(ctx: Context, argv: list[bytes]) -> object:
@@ -106,7 +106,7 @@ def ft_dictdel(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N), where N is the size of the dictionary",
     summary="Dumps all terms in the given dictionary.",
     syntax="dict",
-    acl="search",
+    acl="only search",
 )
 def ft_dictdump(ctx: Context, argv: list[bytes]) -> object:
     dictionary = catalog_of(ctx).dictionaries.get(argv[1])

@@ -7,7 +7,7 @@ from struct import pack, unpack
 from typing import Final
 
 from miniredis.commands.key_specs import CHANGE_KEY, READ_KEY
-from miniredis.modules.api import NOTIFY_MODULE, CommandGroup, Context
+from miniredis.modules.api import NOTIFY_MODULE, CommandGroup, Context, demand_read_access
 from miniredis.modules.sketches.count_min import COUNTER_BYTES, MOST_BYTES, TYPE_CODES, CountMinSketch, SizedSketch
 from miniredis.modules.sketches.keys import positive, sketch_to_change, sketch_to_read
 from miniredis.resp.errors import ReplyError, wrong_number_of_arguments
@@ -52,7 +52,7 @@ def _demand_new(ctx: Context, argv: list[bytes]) -> None:
     complexity="O(N) where N is the number of counters",
     summary="Creates a count-min sketch with a given width and depth.",
     syntax="key width depth [CELL_SIZE cell_size]",
-    acl="cms",
+    acl="only cms write fast",
 )
 def cms_initbydim(ctx: Context, argv: list[bytes]) -> object:
     _demand_new(ctx, argv)
@@ -80,7 +80,7 @@ def _share(text: bytes, refusal: bytes) -> float:
     complexity="O(N) where N is the number of counters",
     summary="Creates a count-min sketch for a given error rate and probability.",
     syntax="key error probability [CELL_SIZE cell_size]",
-    acl="cms",
+    acl="only cms write fast",
 )
 def cms_initbyprob(ctx: Context, argv: list[bytes]) -> object:
     _demand_new(ctx, argv)
@@ -107,7 +107,7 @@ def _increment(text: bytes) -> int:
     complexity="O(N) where N is the number of items",
     summary="Increases or decreases the counts of items in a count-min sketch.",
     syntax="key item increment [item increment ...]",
-    acl="cms",
+    acl="only cms write",
 )
 def cms_incrby(ctx: Context, argv: list[bytes]) -> object:
     if len(argv) % 2:
@@ -131,7 +131,7 @@ def cms_incrby(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the number of items",
     summary="Returns the estimated counts of items in a count-min sketch.",
     syntax="key item [item ...]",
-    acl="cms",
+    acl="only cms read",
 )
 def cms_query(ctx: Context, argv: list[bytes]) -> object:
     sketch = sketch_to_read(ctx, argv[1], CountMinSketch, MISSING)
@@ -166,7 +166,7 @@ def _weights(words: list[bytes], count: int) -> list[int]:
     complexity="O(N) where N is the number of counters of all sketches",
     summary="Sets a count-min sketch to the weighted sum of others.",
     syntax="key numKeys source [source ...] [WEIGHTS weight [weight ...]]",
-    acl="cms",
+    acl="only cms write",
 )
 def cms_merge(ctx: Context, argv: list[bytes]) -> object:
     target = sketch_to_change(ctx, argv[1], CountMinSketch, MISSING)
@@ -174,6 +174,8 @@ def cms_merge(ctx: Context, argv: list[bytes]) -> object:
     if count is None:
         raise ReplyError(b"CMS: invalid numkeys")
     weights = _weights(argv[3:], count)
+    # As in Redis, only the destination is declared as a key, so the sources may be in other slots.
+    demand_read_access(ctx, argv, argv[3 : 3 + count])
     sources: list[CountMinSketch] = []
     for key in argv[3 : 3 + count]:
         source = sketch_to_read(ctx, key, CountMinSketch, MISSING)
@@ -195,7 +197,7 @@ def cms_merge(ctx: Context, argv: list[bytes]) -> object:
     keys=READ_KEY,
     summary="Describes a count-min sketch.",
     syntax="key",
-    acl="cms",
+    acl="only cms read fast",
 )
 def cms_info(ctx: Context, argv: list[bytes]) -> object:
     sketch = sketch_to_read(ctx, argv[1], CountMinSketch, MISSING)

@@ -53,7 +53,7 @@ def _numbers(words: list[bytes], name: bytes) -> list[float]:
     keys=CHANGE_KEY,
     summary="Creates an empty t-digest.",
     syntax="key [COMPRESSION compression]",
-    acl="tdigest",
+    acl="only tdigest write fast",
 )
 def tdigest_create(ctx: Context, argv: list[bytes]) -> object:
     if len(argv) not in (2, 4):
@@ -77,7 +77,7 @@ def tdigest_create(ctx: Context, argv: list[bytes]) -> object:
     keys=CHANGE_KEY,
     summary="Removes all values from a t-digest.",
     syntax="key",
-    acl="tdigest",
+    acl="only tdigest write fast",
 )
 def tdigest_reset(ctx: Context, argv: list[bytes]) -> object:
     sketch_to_change(ctx, argv[1], Digest, MISSING).reset()
@@ -93,7 +93,7 @@ def tdigest_reset(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the number of values",
     summary="Adds values to a t-digest.",
     syntax="key value [value ...]",
-    acl="tdigest",
+    acl="only tdigest write",
 )
 def tdigest_add(ctx: Context, argv: list[bytes]) -> object:
     digest = sketch_to_change(ctx, argv[1], Digest, MISSING)
@@ -135,7 +135,7 @@ class _Merge:
     complexity="O(N*K) where N is the number of centroids and K that of the sources",
     summary="Merges t-digests into another one; creates it if it does not exist.",
     syntax="destination-key numkeys source-key [source-key ...] [COMPRESSION compression] [OVERRIDE]",
-    acl="tdigest",
+    acl="only tdigest write",
 )
 def tdigest_merge(ctx: Context, argv: list[bytes]) -> object:
     known = read_value(ctx, argv[1], Digest)
@@ -174,7 +174,7 @@ def _read(ctx: Context, key: bytes) -> Digest:
     keys=READ_KEY,
     summary="Returns the smallest value of a t-digest.",
     syntax="key",
-    acl="tdigest",
+    acl="only tdigest read fast",
 )
 def tdigest_min(ctx: Context, argv: list[bytes]) -> object:
     digest = _read(ctx, argv[1])
@@ -188,7 +188,7 @@ def tdigest_min(ctx: Context, argv: list[bytes]) -> object:
     keys=READ_KEY,
     summary="Returns the largest value of a t-digest.",
     syntax="key",
-    acl="tdigest",
+    acl="only tdigest read fast",
 )
 def tdigest_max(ctx: Context, argv: list[bytes]) -> object:
     digest = _read(ctx, argv[1])
@@ -203,7 +203,7 @@ def tdigest_max(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the number of centroids",
     summary="Estimates the values at given quantiles.",
     syntax="key quantile [quantile ...]",
-    acl="tdigest",
+    acl="only tdigest read fast",
 )
 def tdigest_quantile(ctx: Context, argv: list[bytes]) -> object:
     digest = _read(ctx, argv[1])
@@ -228,7 +228,7 @@ def tdigest_quantile(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the number of centroids",
     summary="Estimates the fraction of values below each given value, counting half of the equal ones.",
     syntax="key value [value ...]",
-    acl="tdigest",
+    acl="only tdigest read fast",
 )
 def tdigest_cdf(ctx: Context, argv: list[bytes]) -> object:
     digest = _read(ctx, argv[1])
@@ -270,7 +270,7 @@ def _ranks(ctx: Context, argv: list[bytes], is_reverse: bool) -> object:
     complexity="O(N) where N is the number of centroids",
     summary="Estimates how many values are less than each given value.",
     syntax="key value [value ...]",
-    acl="tdigest",
+    acl="only tdigest read fast",
 )
 def tdigest_rank(ctx: Context, argv: list[bytes]) -> object:
     return _ranks(ctx, argv, False)
@@ -284,7 +284,7 @@ def tdigest_rank(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the number of centroids",
     summary="Estimates how many values are greater than each given value.",
     syntax="key value [value ...]",
-    acl="tdigest",
+    acl="only tdigest read fast",
 )
 def tdigest_revrank(ctx: Context, argv: list[bytes]) -> object:
     return _ranks(ctx, argv, True)
@@ -325,7 +325,7 @@ def _value_from_above(digest: Digest, rank: int) -> float:
     complexity="O(N) where N is the number of centroids",
     summary="Estimates the values at given ranks, counted from the smallest value.",
     syntax="key rank [rank ...]",
-    acl="tdigest",
+    acl="only tdigest read fast",
 )
 def tdigest_byrank(ctx: Context, argv: list[bytes]) -> object:
     return _by_rank(ctx, argv, _value_from_below)
@@ -339,7 +339,7 @@ def tdigest_byrank(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the number of centroids",
     summary="Estimates the values at given ranks, counted from the largest value.",
     syntax="key reverse_rank [reverse_rank ...]",
-    acl="tdigest",
+    acl="only tdigest read fast",
 )
 def tdigest_byrevrank(ctx: Context, argv: list[bytes]) -> object:
     return _by_rank(ctx, argv, _value_from_above)
@@ -353,7 +353,7 @@ def tdigest_byrevrank(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the number of centroids",
     summary="Estimates the mean of the values between two quantiles.",
     syntax="key low_cut_quantile high_cut_quantile",
-    acl="tdigest",
+    acl="only tdigest read",
 )
 def tdigest_trimmed_mean(ctx: Context, argv: list[bytes]) -> object:
     digest = _read(ctx, argv[1])
@@ -372,7 +372,7 @@ def tdigest_trimmed_mean(ctx: Context, argv: list[bytes]) -> object:
     keys=READ_KEY,
     summary="Describes a t-digest.",
     syntax="key",
-    acl="tdigest",
+    acl="only tdigest read fast",
 )
 def tdigest_info(ctx: Context, argv: list[bytes]) -> object:
     digest = _read(ctx, argv[1])

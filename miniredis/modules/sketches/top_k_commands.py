@@ -36,7 +36,7 @@ BAD_INCREMENT: Final = (
     keys=CHANGE_KEY,
     summary="Creates an empty top-k sketch.",
     syntax="key topk [width depth decay]",
-    acl="topk",
+    acl="only topk write fast",
 )
 def topk_reserve(ctx: Context, argv: list[bytes]) -> object:
     if len(argv) not in (3, 6):
@@ -97,7 +97,7 @@ def _pairs(words: list[bytes], name: bytes) -> list[tuple[bytes, bytes]]:
     complexity="O(N*K) where N is the number of items and K that of the items that are kept",
     summary="Counts items and returns those they displaced from the most frequent ones.",
     syntax="key item [item ...]",
-    acl="topk",
+    acl="only topk write",
 )
 def topk_add(ctx: Context, argv: list[bytes]) -> object:
     return _add(ctx, b"TOPK.ADD", argv[1], [(item, b"1") for item in argv[2:]], ctx.server.random.getrandbits(63))
@@ -111,7 +111,7 @@ def topk_add(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N*K*C) where N is the number of items, K that of the items that are kept and C the largest increment",
     summary="Increases the counts of items and returns those they displaced from the most frequent ones.",
     syntax="key item increment [item increment ...]",
-    acl="topk",
+    acl="only topk write",
 )
 def topk_incrby(ctx: Context, argv: list[bytes]) -> object:
     pairs = _pairs(argv[2:], b"topk.incrby")
@@ -133,7 +133,7 @@ def _seed(text: bytes) -> int:
     complexity="O(N*K) where N is the number of items and K that of the items that are kept",
     summary="Replicates TOPK.ADD with its random seed, so that replicas get the same result.",
     syntax="key seed item [item ...]",
-    acl="topk",
+    acl="only topk write",
 )
 def topk_add_seeded(ctx: Context, argv: list[bytes]) -> object:
     return _add(ctx, b"TOPK.ADD", argv[1], [(item, b"1") for item in argv[3:]], _seed(argv[2]))
@@ -147,7 +147,7 @@ def topk_add_seeded(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N*K*C) where N is the number of items, K that of the items that are kept and C the largest increment",
     summary="Replicates TOPK.INCRBY with its random seed, so that replicas get the same result.",
     syntax="key seed item increment [item increment ...]",
-    acl="topk",
+    acl="only topk write",
 )
 def topk_incrby_seeded(ctx: Context, argv: list[bytes]) -> object:
     return _add(ctx, b"TOPK.INCRBY", argv[1], _pairs(argv[3:], b"topk._incrby_seeded"), _seed(argv[2]))
@@ -161,7 +161,7 @@ def topk_incrby_seeded(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N*K) where N is the number of items and K that of the items that are kept",
     summary="Returns whether items are among the most frequent ones.",
     syntax="key item [item ...]",
-    acl="topk",
+    acl="only topk read",
 )
 def topk_query(ctx: Context, argv: list[bytes]) -> object:
     sketch = sketch_to_read(ctx, argv[1], TopK, MISSING)
@@ -176,7 +176,7 @@ def topk_query(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the number of items",
     summary="Returns the estimated counts of items in a top-k sketch.",
     syntax="key item [item ...]",
-    acl="topk",
+    acl="only topk read",
     deprecated="2.4.0",
 )
 def topk_count(ctx: Context, argv: list[bytes]) -> object:
@@ -192,7 +192,7 @@ def topk_count(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(K*log(K)) where K is the number of items that are kept",
     summary="Returns the most frequent items.",
     syntax="key [WITHCOUNT]",
-    acl="topk",
+    acl="only topk read",
 )
 def topk_list(ctx: Context, argv: list[bytes]) -> object:
     if len(argv) > 3:
@@ -214,7 +214,7 @@ def topk_list(ctx: Context, argv: list[bytes]) -> object:
     keys=READ_KEY,
     summary="Describes a top-k sketch.",
     syntax="key",
-    acl="topk",
+    acl="only topk read fast",
 )
 def topk_info(ctx: Context, argv: list[bytes]) -> object:
     sketch = sketch_to_read(ctx, argv[1], TopK, MISSING)

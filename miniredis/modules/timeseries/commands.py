@@ -49,7 +49,7 @@ OPTIONS: Final = (
     keys=CHANGE_KEY,
     summary="Creates a time series.",
     syntax="key " + OPTIONS,
-    acl="timeseries",
+    acl="only timeseries write fast",
 )
 def ts_create(ctx: Context, argv: list[bytes]) -> object:
     options = SeriesOptions(argv)
@@ -71,7 +71,7 @@ def ts_create(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the number of labels",
     summary="Changes the options and labels of a time series.",
     syntax="key " + OPTIONS.replace("[ENCODING <COMPRESSED | UNCOMPRESSED>] ", ""),
-    acl="timeseries",
+    acl="only timeseries write",
 )
 def ts_alter(ctx: Context, argv: list[bytes]) -> object:
     options = SeriesOptions(argv)
@@ -130,7 +130,7 @@ def _made(ctx: Context, argv: list[bytes]) -> Series:
     complexity="O(M) where M is the number of rules, O(N) for a sample that is not the last",
     summary="Adds a sample to a time series; creates the series if it does not exist.",
     syntax=f"key timestamp value [ON_DUPLICATE {POLICY_SYNTAX}] " + OPTIONS,
-    acl="timeseries",
+    acl="only timeseries write",
 )
 def ts_add(ctx: Context, argv: list[bytes]) -> object:
     key = argv[1]
@@ -156,7 +156,7 @@ def ts_add(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N*M) where N is the number of samples and M that of the rules",
     summary="Adds samples to one or more time series.",
     syntax="key timestamp value [key timestamp value ...]",
-    acl="timeseries",
+    acl="only timeseries write",
 )
 def ts_madd(ctx: Context, argv: list[bytes]) -> object:
     if len(argv) % 3 != 1:
@@ -211,7 +211,7 @@ def _increase(ctx: Context, argv: list[bytes], sign: int) -> object:
     complexity="O(M) where M is the number of rules",
     summary="Adds a sample whose value is the latest value plus a given number.",
     syntax="key addend [TIMESTAMP timestamp] " + OPTIONS,
-    acl="timeseries",
+    acl="only timeseries write",
 )
 def ts_incrby(ctx: Context, argv: list[bytes]) -> object:
     return _increase(ctx, argv, 1)
@@ -225,7 +225,7 @@ def ts_incrby(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(M) where M is the number of rules",
     summary="Adds a sample whose value is the latest value minus a given number.",
     syntax="key subtrahend [TIMESTAMP timestamp] " + OPTIONS,
-    acl="timeseries",
+    acl="only timeseries write",
 )
 def ts_decrby(ctx: Context, argv: list[bytes]) -> object:
     return _increase(ctx, argv, -1)
@@ -240,7 +240,7 @@ def ts_decrby(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the number of samples",
     summary="Deletes the samples in a time range.",
     syntax="key fromTimestamp toTimestamp",
-    acl="timeseries",
+    acl="only timeseries write",
 )
 def ts_del(ctx: Context, argv: list[bytes]) -> object:
     first_ms, last_ms = from_time(argv[2]), to_time(argv[3])

@@ -65,7 +65,7 @@ RANGE_SYNTAX: Final = (
     complexity="O(N) where N is the number of samples in the range",
     summary="Returns the samples in a time range.",
     syntax="key " + RANGE_SYNTAX,
-    acl="timeseries",
+    acl="only timeseries read",
 )
 def ts_range(ctx: Context, argv: list[bytes]) -> object:
     return _range(ctx, argv, False)
@@ -80,7 +80,7 @@ def ts_range(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the number of samples in the range",
     summary="Returns the samples in a time range, newest first.",
     syntax="key " + RANGE_SYNTAX,
-    acl="timeseries",
+    acl="only timeseries read",
 )
 def ts_revrange(ctx: Context, argv: list[bytes]) -> object:
     return _range(ctx, argv, True)
@@ -143,7 +143,7 @@ SEVERAL_SYNTAX: Final = "numkeys key [key ...] " + RANGE_SYNTAX
     complexity="O(K*N) where K is the number of keys and N that of the samples in the range",
     summary="Returns the samples of several series in a time range, as one row for each timestamp.",
     syntax=SEVERAL_SYNTAX,
-    acl="timeseries",
+    acl="only timeseries read",
 )
 def ts_nrange(ctx: Context, argv: list[bytes]) -> object:
     return _side_by_side(ctx, argv, False)
@@ -158,7 +158,7 @@ def ts_nrange(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(K*N) where K is the number of keys and N that of the samples in the range",
     summary="Returns the samples of several series in a time range, as one row for each timestamp, newest first.",
     syntax=SEVERAL_SYNTAX,
-    acl="timeseries",
+    acl="only timeseries read",
 )
 def ts_nrevrange(ctx: Context, argv: list[bytes]) -> object:
     return _side_by_side(ctx, argv, True)
@@ -173,7 +173,7 @@ def ts_nrevrange(ctx: Context, argv: list[bytes]) -> object:
     keys=READ_KEY,
     summary="Returns the latest sample of a time series.",
     syntax="key [LATEST]",
-    acl="timeseries",
+    acl="only timeseries read fast",
 )
 def ts_get(ctx: Context, argv: list[bytes]) -> object:
     if len(argv) > 3:
@@ -275,7 +275,7 @@ class _TimedOut:
     complexity="O(N) where N is the number of samples that are returned",
     summary="Returns the samples from a given time on; with BLOCK it waits for new ones.",
     syntax="key timestamp [BLOCK milliseconds min_count] [MAX_COUNT max_count]",
-    acl="timeseries",
+    acl="only timeseries read",
 )
 def ts_read(ctx: Context, argv: list[bytes]) -> object:
     request = _ReadRequest(ctx, argv)
@@ -298,7 +298,7 @@ def ts_read(ctx: Context, argv: list[bytes]) -> object:
     keys=READ_KEY,
     summary="Describes a time series.",
     syntax="key [DEBUG]",
-    acl="timeseries",
+    acl="only timeseries read fast",
 )
 def ts_info(ctx: Context, argv: list[bytes]) -> object:
     if len(argv) > 3:

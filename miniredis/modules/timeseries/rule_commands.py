@@ -18,16 +18,18 @@ rule_commands = CommandGroup("module")
 
 MOST_RULES: Final = 128
 RULE_KEYS: Final = "index:1>range:last0/step1/limit0[RW+update]; index:2>range:last0/step1/limit0[RW+update]"
+#: A rule copies values of its source, so creating one needs read access too.
+NEW_RULE_KEYS: Final = RULE_KEYS.replace("[RW+update]", "[RW+access+update]", 1)
 
 
 @rule_commands.command(
     "TS.CREATERULE",
     arity=-5,
     flags="write fast",
-    keys=RULE_KEYS,
+    keys=NEW_RULE_KEYS,
     summary="Creates a compaction rule: aggregates of one time series are added to another.",
     syntax="sourceKey destKey AGGREGATION aggregator bucketDuration [alignTimestamp]",
-    acl="timeseries",
+    acl="only timeseries write",
 )
 def ts_createrule(ctx: Context, argv: list[bytes]) -> object:
     place = Words(argv).place(b"AGGREGATION")
@@ -73,7 +75,7 @@ def ts_createrule(ctx: Context, argv: list[bytes]) -> object:
     keys=RULE_KEYS,
     summary="Deletes a compaction rule.",
     syntax="sourceKey destKey",
-    acl="timeseries",
+    acl="only timeseries write fast",
 )
 def ts_deleterule(ctx: Context, argv: list[bytes]) -> object:
     source = changing(ctx, argv[1])

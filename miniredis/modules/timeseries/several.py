@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Final
 
+from miniredis.commands.key_specs import READ
 from miniredis.dispatch.contexts import engine_of, session_of
-from miniredis.dispatch.gates import GATE_ACL
 from miniredis.modules.api import CommandGroup, Context
 from miniredis.modules.timeseries.aggregates import reduced
 from miniredis.modules.timeseries.options import Words
@@ -36,20 +36,10 @@ def _chosen(ctx: Context, filters: list[LabelFilter]) -> list[tuple[bytes, Serie
     return found
 
 
-def _may_read(ctx: Context, key: bytes) -> bool:
-    """Whether the user may read the key, checked as for TS.GET."""
-    session = session_of(ctx)
-    if not session.gates & GATE_ACL or session.user is None:
-        return True
-    command = engine_of(ctx).commands.find_original(b"ts.get")
-    assert command is not None
-    return not session.user.check(command, [b"TS.GET", key], ctx.db.index, len(ctx.keyspace.databases))
-
-
-def _readable(ctx: Context, filters: list[LabelFilter]) -> list[tuple[bytes, Series]]:
+def _readable(ctx: Context, argv: list[bytes], filters: list[LabelFilter]) -> list[tuple[bytes, Series]]:
     """The series that match the filters; raises an error reply if the user may not read one of them."""
     found = _chosen(ctx, filters)
-    if not all(_may_read(ctx, key) for key, _ in found):
+    if not engine_of(ctx).acl.admit_keys(session_of(ctx), argv, [key for key, _ in found], READ):
         raise ReplyError(NOT_READABLE)
     return found
 
@@ -68,7 +58,7 @@ def _ranges(ctx: Context, argv: list[bytes], is_reverse: bool) -> object:
     label_options = LabelOptions(argv, True)
     if label_options.group_by and len(span.aggregates) > 1:
         raise problem(b"GROUPBY is not allowed when multiple aggregators are specified")
-    chosen = _readable(ctx, label_options.filters)
+    chosen = _readable(ctx, argv, label_options.filters)
     if label_options.group_by:
         return _grouped(ctx, chosen, span, label_options, is_reverse)
     replies: list[object] = []
@@ -139,7 +129,7 @@ SEVERAL_SYNTAX: Final = (
     complexity="O(K+N) where K is the number of keys and N that of the samples in the range",
     summary="Returns the samples in a time range of all series that match a label filter.",
     syntax=SEVERAL_SYNTAX,
-    acl="timeseries",
+    acl="only timeseries read",
 )
 def ts_mrange(ctx: Context, argv: list[bytes]) -> object:
     return _ranges(ctx, argv, False)
@@ -153,7 +143,7 @@ def ts_mrange(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(K+N) where K is the number of keys and N that of the samples in the range",
     summary="Returns the samples in a time range of all series that match a label filter, newest first.",
     syntax=SEVERAL_SYNTAX,
-    acl="timeseries",
+    acl="only timeseries read",
 )
 def ts_mrevrange(ctx: Context, argv: list[bytes]) -> object:
     return _ranges(ctx, argv, True)
@@ -166,13 +156,13 @@ def ts_mrevrange(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(K) where K is the number of keys",
     summary="Returns the latest sample of each series that matches a label filter.",
     syntax="[LATEST] [WITHLABELS | SELECTED_LABELS label [label ...]] FILTER filterExpr [filterExpr ...]",
-    acl="timeseries",
+    acl="only timeseries read",
 )
 def ts_mget(ctx: Context, argv: list[bytes]) -> object:
     label_options = LabelOptions(argv, False)
     latest = Words(argv).place(b"LATEST") > 0
     replies: list[object] = []
-    for key, series in _readable(ctx, label_options.filters):
+    for key, series in _readable(ctx, argv, label_options.filters):
         labels = pairs_reply(_shown_labels(series.labels, label_options), ctx.resp)
         sample = last_reply(ctx, key, series, latest)
         if ctx.resp == 3:
@@ -193,10 +183,10 @@ def _set_reply(ctx: Context, members: list[bytes]) -> object:
     complexity="O(K) where K is the number of keys",
     summary="Returns the keys of all series that match a label filter.",
     syntax="filterExpr [filterExpr ...]",
-    acl="timeseries",
+    acl="only timeseries read",
 )
 def ts_queryindex(ctx: Context, argv: list[bytes]) -> object:
-    return _set_reply(ctx, [key for key, _ in _readable(ctx, filters_of(argv[1:]))])
+    return _set_reply(ctx, [key for key, _ in _readable(ctx, argv, filters_of(argv[1:]))])
 
 
 @several.command(
@@ -207,7 +197,7 @@ def ts_queryindex(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(K) where K is the number of keys",
     summary="Returns the label names, or the values of one label, of all series that match a label filter.",
     syntax="<LABELS | VALUES label> [FILTER filterExpr [filterExpr ...]]",
-    acl="timeseries",
+    acl="only timeseries read",
 )
 def ts_querylabels(ctx: Context, argv: list[bytes]) -> object:
     word = argv[1].upper()
@@ -220,7 +210,8 @@ def ts_querylabels(ctx: Context, argv: list[bytes]) -> object:
         raise problem(b"FILTER given with no filter expressions")
     filters = filters_of(rest[1:]) if rest else []
     # Series that the user may not read are skipped.
-    labels = [series.labels for key, series in _chosen(ctx, filters) if _may_read(ctx, key)]
+    acl, session = engine_of(ctx).acl, session_of(ctx)
+    labels = [series.labels for key, series in _chosen(ctx, filters) if acl.allows_keys(session, argv, [key], READ)]
     if word == b"LABELS":
         return _set_reply(ctx, sorted({name for each in labels for name in each}))
     return _set_reply(ctx, sorted({each[argv[2]] for each in labels if argv[2] in each}))
