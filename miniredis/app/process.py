@@ -54,6 +54,7 @@ class ServerProcess(Service):
         #: Called at SIGHUP, to read files such as certificates again.
         self.on_reload: list[Callable[[], None]] = []
         self._stopping = False
+        self._is_saving = False
         self._was_signalled = False
         #: The last signal did not stop the server because its data could not be saved; the next one stops it without
         #: saving.
@@ -125,13 +126,23 @@ class ServerProcess(Service):
         return was_waiting
 
     def _stop_now(self, request: ShutdownRequest) -> None:
-        if not self.server.prepare_stop(request.save) and not request.force:
+        if not self._save_for_stop(request.save, request.force) and not request.force:
             raise error(b"Errors trying to SHUTDOWN. Check logs.")
         self._end_commands()
         if self.server.engine.gates & GATE_BUSY:
             # Called within a script that may never end: the reactor would not get to stop.
             self._die("", 0)
         self.reactor.callLater(0, self.reactor.stop)
+
+    def _save_for_stop(self, save: bool | None, is_forced: bool) -> bool:
+        """Write all data to disk; False if that failed."""
+        if is_forced:
+            self.server.persistence.persistence.abandon_first_base()
+        self._is_saving = True
+        try:
+            return self.server.prepare_stop(save)
+        finally:
+            self._is_saving = False
 
     def _end_commands(self) -> None:
         """Block all commands after the data was saved: later changes would be lost although the client gets a reply."""
@@ -249,6 +260,12 @@ class ServerProcess(Service):
         """Pass the signal to the reactor and wake it: Python calls this between two instructions of any function."""
         if number in STOP_SIGNALS and self._stopping:
             os._exit(1)
+        if number == signal.SIGINT and self._is_saving:
+            # The old RDB file stays.  What the log has acknowledged is written.
+            with suppress(OSError):
+                os.unlink(self.server.persistence.persistence.snapshots.temporary_path(os.getpid()))
+            self.server.log("warning", "You insist... exiting now, without the final snapshot.")
+            self._die("")
         self.reactor.callFromThread(self.handle_signal, number)
 
     def handle_signal(self, number: int) -> None:
@@ -281,13 +298,15 @@ class ServerProcess(Service):
 
     def _stop_by_signal(self, save: bool | None, is_forced: bool) -> None:
         self.server.answer_rest()
-        if not self.server.prepare_stop(save) and not is_forced and not self._could_not_stop:
-            self.server.log(
-                "warning",
-                "Errors trying to shut down the server, check the logs. Another signal ends it without saving.",
-            )
+        persistence = self.server.persistence.persistence
+        # A first log that is being written is no failure: it needs only time, however many signals come.
+        needs_time = persistence.is_writing_first_base() and persistence.rewrite_ok
+        is_forced = is_forced or (self._could_not_stop and not needs_time)
+        if not self._save_for_stop(save, is_forced) and not is_forced:
+            advice = "Try again when the AOF is written." if needs_time else "Another signal ends it without saving."
+            self.server.log("warning", f"Errors trying to shut down the server, check the logs. {advice}")
             self._was_signalled = False
-            self._could_not_stop = True
+            self._could_not_stop = not needs_time
             self._cancel_shutdown()
             return
         self._end_commands()

@@ -455,7 +455,9 @@ class MiniRedisService(Service):
         self.upkeep.shrinking.stop()
         if self.sentinel is not None:
             self.sentinel.stop()
+        self.persistence.persistence.finish_first_base()
         self.prepare_stop(None)
+        self.persistence.persistence.files.release()
         self._is_listening = False
         if self._sessions.hub is not None:
             self._sessions.hub.stop()

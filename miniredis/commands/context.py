@@ -66,6 +66,9 @@ class Server:
         """Whether the client may read keys that its command does not name, such as those of SORT's patterns."""
         return True
 
+    def flushed_all(self, ctx: Context) -> None:
+        """FLUSHALL has emptied all databases: the files must not bring the keys back."""
+
     def wait_until_freed(self, ctx: Context, reply: object) -> object:
         """`reply`, delayed until the memory of deleted data is freed; without delay where commands must not block."""
         raise AssertionError("only a running server frees memory bit by bit")

@@ -71,6 +71,7 @@ def flushall(ctx: Context, argv: list[bytes]) -> object:
         keys = ctx.keyspace.flush(database.index)
         ctx.flushed(database.index, keys)
         most = max(most, keys)
+    ctx.server.flushed_all(ctx)
     return OK if later or most < LARGE else ctx.server.wait_until_freed(ctx, OK)
 
 

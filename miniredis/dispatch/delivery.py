@@ -165,6 +165,17 @@ class Delivery(ServerState):
         if self._nesting == 1 and self.effects.replaying:
             self._block = []
 
+    def is_in_block(self) -> bool:
+        """Whether a transaction, a script or a module's command is running other commands."""
+        return self._open_blocks > 0
+
+    def flushed_all(self, ctx: Context) -> None:
+        if self.effects.concerns_follower and self.follower is not None and self.on_flush_all:
+            # Indexes are deleted with the keys, and must not be in the snapshot that follows.
+            self.follower.on_effects(self.effects, ctx.client.id)
+        for listener in self.on_flush_all:
+            listener()
+
     def block_started_ns(self) -> int:
         """When the innermost open block started."""
         return self._block_mark_ns

@@ -28,7 +28,7 @@ from miniredis.keyspace.usage import KeyUsage
 EXPIRE_DELETE: Final = 0
 EXPIRE_HIDE: Final = 1  # on a replica: report it as missing, keep it
 EXPIRE_IGNORE: Final = 2  # for commands from the primary or the log: treat it as alive
-EXPIRE_WAIT: Final = 3  # during an import: hide it, and delete it when a command writes the key
+EXPIRE_WAIT: Final = 3  # during an import, on a writable replica: hide it, and delete it when a command writes the key
 
 #: Rough cost of a key in bytes beside its name and value: the table entry, and in Python the header of an object.
 KEY_OVERHEAD: Final = 90 if value_records is None else 40

@@ -9,7 +9,7 @@ from miniredis.datatypes.limits import EncodingLimits
 from miniredis.formats.lzf import LzfCompressor
 from miniredis.formats.rdb_values import build_registry
 from miniredis.keyspace.clock import KeyspaceClock, MemoryCount, Statistics
-from miniredis.keyspace.database import EXPIRE_DELETE, EXPIRE_IGNORE, EXPIRE_WAIT, Database
+from miniredis.keyspace.database import EXPIRE_DELETE, EXPIRE_HIDE, EXPIRE_IGNORE, EXPIRE_WAIT, Database
 from miniredis.keyspace.effects import Effects
 from miniredis.keyspace.usage import KeyUsage
 
@@ -34,6 +34,8 @@ class Keyspace:
         self.imports: bool = False
         #: Set during CLIENT PAUSE, with the same effect.
         self.is_frozen: bool = False
+        #: Set on a replica that accepts writes: a write must not land in a hidden key.
+        self.is_writable_replica: bool = False
         self._expire_policy: int = EXPIRE_DELETE
 
     def _new_database(self, index: int) -> Database:
@@ -66,7 +68,13 @@ class Keyspace:
         """Set one of the EXPIRE_ policies; during an import or a pause, EXPIRE_DELETE becomes EXPIRE_WAIT."""
         self._expire_policy = policy
         waits = (self.imports or self.is_frozen) and policy == EXPIRE_DELETE
+        waits = waits or (self.is_writable_replica and policy == EXPIRE_HIDE)
         self._apply_expire_policy(EXPIRE_WAIT if waits else policy)
+
+    def set_writable_replica(self, is_writable: bool) -> None:
+        if is_writable != self.is_writable_replica:
+            self.is_writable_replica = is_writable
+            self.set_expire_policy(self._expire_policy)
 
     def set_imports(self, imports: bool) -> None:
         self.imports = imports

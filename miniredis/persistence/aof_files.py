@@ -4,6 +4,7 @@ appendonlydir/
   appendonly.aof.manifest        the list of files, in order
   appendonly.aof.1.base.rdb      all keys at one moment (.aof: as commands)
   appendonly.aof.1.incr.aof      later writes; the last such file is the one being written
+  appendonly.aof.lock            names the server that writes these files; see log_lock.py
 """
 
 from __future__ import annotations
@@ -19,6 +20,11 @@ from miniredis.formats.errors import FormatError
 from miniredis.formats.manifest import BASE, HISTORY, INCREMENT, Manifest, ManifestEntry, parse_manifest
 from miniredis.persistence.disk import Disk
 from miniredis.persistence.loading import LoadedFile, LoadError
+from miniredis.persistence.log_lock import LOCK_SUFFIX, LogInUse, LogLock, is_locked
+
+
+class FilesInUse(LoadError):
+    """Another server writes the append-only files; the message names it."""
 
 
 class AofFiles:
@@ -33,6 +39,64 @@ class AofFiles:
         self._base_sequence: int = 0
         #: The directory whose data has been loaded, or was written by this server.
         self._known_folder: str = ""
+        #: None if no other server can use the directory, as in simulations.
+        self.lock: LogLock | None = None
+
+    # -- other servers
+
+    def lock_path(self) -> str:
+        return self.path(self.prefix()) + LOCK_SUFFIX
+
+    def claim(self) -> str:
+        """Lock the files before they are changed; return the reason if the file system cannot lock them.
+
+        Raises FilesInUse if another server uses them, OSError if the directory cannot be created.
+        """
+        if self.lock is None:
+            return ""
+        self.disk.make_folder(self.folder())
+        try:
+            self.lock.acquire(self.lock_path())
+        except LogInUse as problem:
+            raise FilesInUse(f"{problem}. Give each server its own dir, appenddirname or appendfilename") from None
+        except OSError as problem:
+            return problem.strerror or str(problem)
+        return ""
+
+    def release(self) -> None:
+        if self.lock is not None:
+            self.lock.release()
+
+    def is_used_by_another(self) -> bool:
+        """Whether another server is writing these files."""
+        return self.lock is not None and self.lock.path != self.lock_path() and is_locked(self.lock_path())
+
+    def _of_other_logs(self, suffix: str) -> list[str]:
+        """Paths of the manifests or locks of logs with other names in the same directory."""
+        own = os.fsdecode(self.prefix()) + suffix
+        return [os.path.join(self.folder(), name) for name in self._names() if name.endswith(suffix) and name != own]
+
+    def has_files(self) -> bool:
+        return any(not name.endswith(LOCK_SUFFIX) for name in self._names())
+
+    def set_aside(self) -> str:
+        """Move the files of this log to a new directory, and return its name.  Raises OSError."""
+        disk, folder = self.disk, self.folder()
+        if self._of_other_logs(".manifest") or self._of_other_logs(LOCK_SUFFIX):
+            kept = disk.free_name(folder)
+            disk.make_folder(kept)
+            self.manifest = Manifest()
+            names = [os.fsdecode(self.prefix() + suffix) for suffix in (b".manifest", b"")]
+            for name in [*names, *self._strays()]:
+                if disk.exists(os.path.join(folder, name)):
+                    disk.rename(os.path.join(folder, name), os.path.join(kept, name))
+            return kept
+        kept = disk.set_aside(folder)
+        self.manifest = Manifest()
+        if self.lock is not None and self.lock.path:
+            disk.make_folder(folder)
+            disk.rename(os.path.join(kept, os.path.basename(self.lock.path)), self.lock.path)
+        return kept
 
     # -- loaded data
 
@@ -49,7 +113,6 @@ class AofFiles:
         Returns the new name of a renamed directory, or an empty string.  Raises LoadError or OSError if neither is
         possible.
         """
-        self.choose_folder()
         self.manifest = Manifest()
         if self.disk.exists(self.manifest_path()):
             self.open()
@@ -57,8 +120,7 @@ class AofFiles:
                 return ""
         elif all(_is_temporary(name) or self._is_empty(name) for name in self._strays()):
             return ""
-        self.manifest = Manifest()
-        return self.disk.set_aside(self.folder())
+        return self.set_aside()
 
     def state(self) -> bytes:
         """A text that changes with every byte written to the log; empty if there is no log."""
@@ -147,13 +209,17 @@ class AofFiles:
         disk = self.disk
         entries = self.manifest.files()
         last = len(entries) - 1
+        is_shared = self.is_used_by_another()
         # If the first step of a rewrite failed, there is an empty file after the one that was still written.
         while last > 0 and disk.size(self.path(entries[last].name)) == 0:
             last -= 1
-        return [
+        files = [
             LoadedFile(self.path(entry.name), os.fsdecode(entry.name), True, place >= last)
             for place, entry in enumerate(entries)
         ]
+        for file in files:
+            file.is_shared = is_shared
+        return files
 
     def _check_file(self, entry: ManifestEntry, is_last: bool) -> None:
         path = self.path(entry.name)
@@ -262,16 +328,21 @@ class AofFiles:
     def _strays(self) -> list[str]:
         """Files with names of this log that are not in the manifest."""
         prefix = re.escape(os.fsdecode(self.prefix()))
+        # The name of a temporary file does not say to which log it belongs.
+        is_shared = any(is_locked(path) for path in self._of_other_logs(LOCK_SUFFIX))
+        process = str(os.getpid()) if is_shared else "[0-9]+"
         pattern = re.compile(
             rf"{prefix}\.[0-9]+\.(base\.rdb|base\.aof|incr\.aof)"
-            rf"|temp-rewriteaof-bg-[0-9]+\.aof|{prefix}\.manifest\.tmp"
+            rf"|temp-rewriteaof-bg-{process}\.aof|{prefix}\.manifest\.tmp"
         )
         known = {os.fsdecode(entry.name) for entry in (*self.manifest.files(), *self.manifest.history)}
+        return sorted(name for name in self._names() if pattern.fullmatch(name) and name not in known)
+
+    def _names(self) -> list[str]:
         try:
-            names = self.disk.list(self.folder())
+            return self.disk.list(self.folder())
         except OSError:
             return []
-        return sorted(name for name in names if pattern.fullmatch(name) and name not in known)
 
 
 def _is_temporary(name: str) -> bool:

@@ -54,6 +54,8 @@ class AofLog(LogBuffer):
         self.spares_disk: Callable[[], bool] = _never
         self.unix_s: Callable[[], int] = _zero
         self.delayed_syncs: int = 0
+        #: False until the first base is written: a start would not load this file, even if it is synced.
+        self.has_base: bool = True
         self._crc: int = 0
         self._uncovered: int = 0
         self._checksum_bytes: int = 0  # approximate bytes of checksums in the file
@@ -312,7 +314,7 @@ class AofLog(LogBuffer):
         self.on_trouble()
 
     def durable(self) -> int:
-        return self._synced
+        return self._synced if self.has_base else -1
 
     def is_syncing(self) -> bool:
         return self._is_syncing

@@ -1,14 +1,17 @@
 """miniredis-check-aof: reads the files of an append-only log and reports whether they can be loaded.
 
 --fix truncates an incomplete last file after its last complete record; with --force also if a record or a checksum is
-damaged, which loses everything after it.  --truncate-to-timestamp <unix seconds> restores the log to an earlier time;
-this needs timestamps in the log (aof-timestamp-enabled).
+damaged, and then keeps the rest in a file of its own.  --truncate-to-timestamp <unix seconds> restores the log to an
+earlier time; this needs timestamps in the log (aof-timestamp-enabled).  Files that a server is writing are not changed.
 """
 
 from __future__ import annotations
 
 import os
+import re
+import shutil
 from collections.abc import Sequence
+from contextlib import suppress
 
 from miniredis.formats import aof
 from miniredis.formats.aof import AofReader
@@ -17,6 +20,7 @@ from miniredis.formats.manifest import parse_manifest
 from miniredis.persistence.check_rdb import CHUNK, Say, check_rdb, run_program
 from miniredis.persistence.disk import Disk
 from miniredis.persistence.loading import MAGICS
+from miniredis.persistence.log_lock import LOCK_SUFFIX, LogInUse, LogLock
 
 USAGE = "Usage: miniredis-check-aof [--fix [--force] | --truncate-to-timestamp <timestamp>] <file.manifest | file.aof>"
 HELP = f"""{USAGE}
@@ -25,11 +29,13 @@ Reads the files of an append-only log, and says whether they can be loaded. The 
 mended. Name the manifest (appendonlydir/appendonly.aof.manifest) to check all files in their order.
 
   --fix          cut the last file at the end of its last whole record, where that record is torn
-  --fix --force  also where a record is damaged: what follows it is lost
+  --fix --force  also where a record is damaged: what follows it is moved to FILE.unread-1
   --truncate-to-timestamp <unix seconds>
                  bring the log back to a moment, if it notes the time (aof-timestamp-enabled)
   -h, --help     show this text
   -v, --version  show the version"""
+
+NOTHING_LEFT = "If only a checksum is wrong, a server with aof-checksum no loads the commands as they are."
 
 
 class AofReport:
@@ -51,6 +57,7 @@ def check_aof(path: str, until_s: int = -1, disk: Disk | None = None) -> AofRepo
     disk = disk or Disk()
     report = AofReport(path, disk.size(path))
     base = 0
+    reader: AofReader | None = None
     descriptor = disk.open_read(path)
     try:
         first = disk.read(descriptor, CHUNK)
@@ -68,6 +75,9 @@ def check_aof(path: str, until_s: int = -1, disk: Disk | None = None) -> AofRepo
     except FormatError as problem:
         report.problem = str(problem)
         report.good_up_to = report.verified_up_to
+        if reader is not None:
+            # A start accepts whole records after the last checksum, but none that a wrong checksum covers.
+            report.good_up_to = reader.valid_offset if reader.is_damaged else max(report.verified_up_to, base)
     finally:
         disk.close(descriptor)
     return report
@@ -89,7 +99,7 @@ def _read(reader: AofReader, report: AofReport, until_s: int, disk: Disk, descri
             if report.stamp_offset < 0 and 0 <= until_s < reader.timestamp_s:
                 report.stamp_offset = before
         elif event == aof.COVERED:
-            report.verified_up_to = reader.offset()
+            report.verified_up_to = reader.valid_offset
         elif event in (aof.END, aof.TORN):
             report.good_up_to = reader.valid_offset
             if event == aof.TORN:
@@ -126,11 +136,36 @@ def run(words: Sequence[str], say: Say) -> int:
         say(USAGE)
         return 1
     disk = Disk()
+    lock = LogLock(lambda: f"miniredis-check-aof with PID {os.getpid()}")
     try:
+        if fix or until_s >= 0:
+            with suppress(OSError):  # no server can have a lock there either
+                lock.acquire(_lock_path(rest[0]))
         return _check_all(_files_of(rest[0], disk), fix, force, until_s, say, disk)
+    except LogInUse as problem:
+        say(f"{problem}. Nothing was changed: stop that server first.")
+        return 1
     except (FormatError, OSError) as problem:
         say(f"{rest[0]}: {problem}")
         return 1
+    finally:
+        lock.release()
+
+
+def _lock_path(path: str) -> str:
+    """The lock of the log to which a manifest or another file belongs."""
+    return re.sub(r"\.(manifest|[0-9]+\.(base\.rdb|base\.aof|incr\.aof))\Z", "", os.path.realpath(path)) + LOCK_SUFFIX
+
+
+def _keep_rest(report: AofReport, disk: Disk) -> str:
+    """Copy what follows the damage to a new file, and return its path."""
+    kept = disk.free_name(report.path)
+    with open(report.path, "rb") as source, open(kept, "xb") as copy:
+        source.seek(report.good_up_to)
+        shutil.copyfileobj(source, copy)
+        copy.flush()
+        disk.sync(copy.fileno())
+    return kept
 
 
 def _check_all(files: list[tuple[str, int]], fix: bool, force: bool, until_s: int, say: Say, disk: Disk) -> int:
@@ -149,6 +184,11 @@ def _check_all(files: list[tuple[str, int]], fix: bool, force: bool, until_s: in
         if not may_cut:
             say("Only the last file can be mended, a torn record with --fix, other damage with --fix --force.")
             return 1
+        if not report.is_only_torn:
+            if report.good_up_to == 0:
+                say(f"{path}: not cut, since nothing would be left. {NOTHING_LEFT}")
+                return 1
+            say(f"{path}: the rest is kept in {_keep_rest(report, disk)}")
         disk.truncate(path, report.good_up_to)
         say(f"{path}: cut at offset {report.good_up_to}, {report.size - report.good_up_to} bytes are gone")
     return 0

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from miniredis.formats.aof import checksum_record, encode_command
+from miniredis.formats.aof import checksum_record, encode_command, timestamp_line
 from miniredis.formats.crc64 import crc64
 from miniredis.formats.registry import CommandSink
 from miniredis.keyspace.keyspace import Keyspace
@@ -30,6 +30,10 @@ class CommandBase(CommandSink):
         self._size: int = 0
         self._sync_every: int = sync_every
         self._unsynced: int = 0
+
+    def stamp(self, now_s: int) -> None:
+        """Note the time of the data."""
+        self._parts.append(timestamp_line(now_s))
 
     def command(self, arguments: list[bytes]) -> None:
         record = encode_command(arguments)

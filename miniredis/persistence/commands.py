@@ -160,7 +160,7 @@ def debug_loadaof(ctx: Context, argv: list[bytes]) -> object:
     """Delete all data and load the append-only files."""
     engine = engine_of(ctx)
     persistence = persistence_of(ctx)
-    if persistence.log is None or not ctx.may_block:
+    if not ctx.may_block:
         raise error(b"Error trying to load the AOF files, check server logs.")
     try:
         persistence.load_again()

@@ -36,6 +36,8 @@ class LoadedFile:
         self.name: str = name
         self.is_log: bool = is_log
         self.may_be_torn: bool = may_be_torn
+        #: Another server is writing it: an incomplete end is a write in progress, and must stay.
+        self.is_shared: bool = False
         self.size: int = 0
         #: Path for a copy that is written while the file is read; it is synced after the whole file was valid.
         self.copy_path: str = ""
@@ -243,6 +245,8 @@ class Loading:
     def _cut_tail(self, file: LoadedFile, log: AofReader, reason: str) -> None:
         where = log.valid_offset
         self.engine.log("warning", f"AOF {file.name} loaded anyway because {reason}")
+        if file.is_shared:
+            return
         self.engine.log(
             "warning", f"Truncating the AOF {file.name} at offset {where}, {file.size - where} bytes are cut"
         )

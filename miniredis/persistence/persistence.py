@@ -18,8 +18,9 @@ from miniredis.config.values import Refused
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_LOADING
 from miniredis.dispatch.write_refusals import LOG, SNAPSHOTS, refuse_writes
-from miniredis.formats.manifest import Manifest, ManifestEntry
+from miniredis.formats.manifest import ManifestEntry
 from miniredis.keyspace.database import EXPIRE_DELETE, EXPIRE_HIDE, EXPIRE_IGNORE
+from miniredis.persistence.aof_files import FilesInUse
 from miniredis.persistence.aof_log import AofLog
 from miniredis.persistence.backup import Backup
 from miniredis.persistence.disk import Disk, InThread
@@ -49,6 +50,7 @@ class Persistence(Rewriting):
         self.loading: Loading | None = None
         self.on_fatal: Callable[[str], None] = _ignore
         self._loaded: Loading | None = None
+        self._is_reloading: bool = False
         #: The value of `dir` at the start, and the directory that it meant.
         self._first_dir: str = engine.config.string("dir")
         self._first_folder: str = os.path.abspath(self._first_dir)
@@ -59,12 +61,15 @@ class Persistence(Rewriting):
         engine.config.follow(["appendonly"], self._appendonly_changed)
         engine.config.follow(["stop-writes-on-bgsave-error", "save"], self._check_snapshots)
         engine.on_data_replaced.append(self._data_replaced)
+        engine.on_flush_all.append(self._flushed)
 
     # -- start
 
     def plan_load(self) -> Loading:
         """Decide which files to load.  Raises LoadError if that is impossible."""
         try:
+            if self.engine.config.flag("appendonly"):
+                self._claim_files()
             files = self._start_files.choose()
             loading = Loading(self.engine, self.disk, files)
         except OSError as problem:
@@ -109,10 +114,11 @@ class Persistence(Rewriting):
 
     def _open_log(self, loaded: list[LoadedFile]) -> None:
         files = self.files
+        self._claim_files()  # CONFIG SET may have turned the log on during the load
         if self._start_files.is_preloaded:
             loaded = []  # these files are not our log: start a new one with its own base
-            if self.disk.exists(files.folder()) and self.disk.list(files.folder()):
-                kept = self.disk.set_aside(files.folder())
+            if files.has_files():
+                kept = files.set_aside()
                 self.engine.log("warning", f"The append only files that were there are in {kept} now")
         if loaded and loaded[0].copy_path:
             base = self._base_from_snapshot(loaded[0].copy_path)
@@ -153,10 +159,9 @@ class Persistence(Rewriting):
         """Move the copy of the loaded RDB file to the log's directory, as its base."""
         files, disk = self.files, self.disk
         if self._start_files.has_unread_log:
-            kept = disk.set_aside(files.folder())
+            kept = files.set_aside()
             self.engine.log("warning", f"The older append only files are in {kept} now")
             disk.make_folder(files.folder())
-            files.manifest = Manifest()
             copy = os.path.join(kept, os.path.basename(copy))
         base = files.next_base(True)
         disk.rename(copy, files.path(base.name))
@@ -171,7 +176,7 @@ class Persistence(Rewriting):
         if not is_on:
             files.choose_folder()
         state = files.state()
-        if not state:
+        if not state or files.is_used_by_another():
             return b""
         if is_on and self._unsaved_increment is None:
             return b"on " + state
@@ -214,9 +219,18 @@ class Persistence(Rewriting):
         Raises LoadError or OSError if that fails; the old data is then restored.
         """
         engine, log = self.engine, self.log
-        assert log is not None
         self.settle_files()
-        log.write_out()
+        if self.is_writing_first_base():
+            raise LoadError("the first append only file is not complete yet")
+        if log is not None:
+            log.write_out()
+        elif not self.is_rewriting():
+            self.files.choose_folder()
+            if not self.disk.exists(self.files.manifest_path()):
+                raise LoadError(f"there is no {self.files.manifest_path()}")
+            self.files.open()
+        if self.files.manifest.is_empty():
+            raise LoadError(f"{self.files.manifest_path()} names no files")
         loading = Loading(engine, self.disk, self.files.to_load())
         loading.functions = self.snapshots.functions
         policy = EXPIRE_HIDE if engine.is_replica else EXPIRE_DELETE
@@ -225,6 +239,7 @@ class Persistence(Rewriting):
         sinks, engine.log_sinks = engine.log_sinks, []
         engine.refresh_listening()
         engine.keyspace.set_expire_policy(EXPIRE_IGNORE)
+        self._is_reloading = True
         try:
             while not loading.step():
                 pass
@@ -234,6 +249,7 @@ class Persistence(Rewriting):
         else:
             own.drop()
         finally:
+            self._is_reloading = False
             loading.close()
             engine.keyspace.set_expire_policy(policy)
             engine.log_sinks = sinks
@@ -259,6 +275,15 @@ class Persistence(Rewriting):
         self.backup.poll()
         if not self.has_child() and (self.is_rewrite_scheduled or self._is_rewrite_due()):
             self.begin_rewrite()
+        self._release_unused_files()
+
+    def _release_unused_files(self) -> None:
+        if self.log is None and not self.is_rewriting():
+            self.files.release()
+
+    def _flushed(self) -> None:
+        if self.loading is None and not self._is_reloading:  # not for a FLUSHALL in the log
+            self.snapshots.save_flushed()
 
     def _check_snapshots(self) -> None:
         config = self.engine.config
@@ -285,6 +310,7 @@ class Persistence(Rewriting):
             self._turn_on()
         else:
             self._turn_off()
+            self._release_unused_files()
 
     def _turn_on(self) -> None:
         # The base of a rewrite that started without a log would lack later writes.
@@ -297,11 +323,14 @@ class Persistence(Rewriting):
             log.open(self.files.path(entry.name), 0)
         except (OSError, LoadError) as problem:
             self.engine.log("warning", f"Can't turn the append only file on: {problem}")
-            raise Refused(b"Unable to turn on AOF. Check server logs.") from None
+            reason = os.fsencode(str(problem)) if isinstance(problem, FilesInUse) else b"Check server logs."
+            raise Refused(b"Unable to turn on AOF. " + reason) from None
         self._unsaved_increment = entry
         self._older_size = 0
+        log.has_base = False
         self._use_log(log)
-        if not self.has_child():
+        # The log may still get the earlier writes of a transaction, which a base of this moment would contain too.
+        if not self.has_child() and not self.engine.is_in_block():
             self.begin_rewrite()
         else:
             self.is_rewrite_scheduled = True
@@ -353,6 +382,9 @@ class Persistence(Rewriting):
 
     def stop(self, save: bool | None) -> bool:
         """Write everything to disk; False if that failed.  If `save` is None, a snapshot depends on the save points."""
+        if self.is_writing_first_base() and not self._end_first_base():
+            self.engine.log("warning", "Writing initial AOF, can't exit. SHUTDOWN FORCE stops without it.")
+            return False
         self.kill_rewrite()
         self.backup.stop()
         self.snapshots.cancel()
@@ -375,6 +407,31 @@ class Persistence(Rewriting):
         if self.log is not None:
             self.log.close()
         return True
+
+    def _end_first_base(self) -> bool:
+        """Put the first base in place if its child has ended, else schedule a child; True if the log is whole."""
+        self._poll_rewrite()
+        self.settle_files()
+        if self.is_writing_first_base() and not self.is_rewriting() and not self.engine.gates & GATE_LOADING:
+            self.is_rewrite_scheduled = True
+        return not self.is_writing_first_base()
+
+    def finish_first_base(self) -> None:
+        """Wait until the first base is written, for a server that cannot refuse to stop; give it up if that fails."""
+        if self.is_writing_first_base() and not self.is_rewriting() and not self.engine.gates & GATE_LOADING:
+            self.snapshots.cancel()
+            self.backup.stop()
+            self.begin_rewrite()
+        if self.is_writing_first_base():
+            self._poll_rewrite(waits=True)
+            self.settle_files()
+        self.abandon_first_base()
+
+    def abandon_first_base(self) -> None:
+        """Turn the log off if it has no base yet, so that the server can stop."""
+        if self.is_writing_first_base():
+            self.engine.log("warning", "Writing initial AOF. Exit anyway.")
+            self._turn_off()
 
     # -- INFO
 

@@ -94,6 +94,8 @@ class Rewriting:
             config = self.engine.config
             sync_every = SYNC_EVERY if config.flag("aof-rewrite-incremental-fsync") else 0
             base = CommandBase(disk, descriptor, config.flag("aof-checksum"), progress, sync_every)
+            if config.flag("aof-timestamp-enabled"):
+                base.stamp(self.now_s())
             base.write_all_keys(self.engine.keyspace, self.snapshots.functions.sources())
             disk.sync(descriptor)
         finally:
@@ -111,6 +113,8 @@ class Rewriting:
             if self.log is None:
                 self._adopt_folder()
             self.files.begin_folder()
+            if self.log is not None and self._unsaved_increment is not None:
+                self._restart_unsaved_increment(self.log, self._unsaved_increment)
         except (OSError, LoadError) as problem:
             self._cannot_rewrite(problem)
             return False
@@ -120,11 +124,33 @@ class Rewriting:
             self._fork()
         return self.is_rewriting()
 
+    def _restart_unsaved_increment(self, log: AofLog, old: ManifestEntry) -> None:
+        """Drop what was logged while the first base was waiting or failing: the base will contain these writes."""
+        log.write_out()
+        if log.size == 0:
+            return
+        entry = self.files.next_increment()
+        log.switch(self.files.path(entry.name))
+        self._unsaved_increment = entry
+        with suppress(OSError):
+            self.disk.unlink(self.files.path(old.name))
+
+    def is_writing_first_base(self) -> bool:
+        """Whether the log is on, but a start could not load it yet."""
+        return self._unsaved_increment is not None
+
     def _adopt_folder(self) -> None:
         """Prepare the directory for new files; older ones that were never loaded are renamed."""
+        self.files.choose_folder()
+        self._claim_files()
         kept = self.files.adopt()
         if kept:
             self.engine.log("warning", f"Append only files that nobody has read are in {kept} now")
+
+    def _claim_files(self) -> None:
+        """Lock the files of the log.  Raises LoadError if another server uses them."""
+        if reason := self.files.claim():
+            self.engine.log("warning", f"Can't lock {self.files.lock_path()} against a second server: {reason}")
 
     def _cannot_rewrite(self, problem: Exception) -> None:
         text = (problem.strerror if isinstance(problem, OSError) else None) or str(problem)
@@ -193,11 +219,11 @@ class Rewriting:
 
         self._begin_step(work, follow)
 
-    def _poll_rewrite(self) -> None:
+    def _poll_rewrite(self, waits: bool = False) -> None:
         child = self._child
         if child is None:
             return
-        done = child.poll()
+        done = child.wait() if waits else child.poll()
         if done is None:
             return
         self._child = None
@@ -251,6 +277,7 @@ class Rewriting:
         self.rewrite_ok = True
         self.rewrite_failures = 0
         if self.log is not None:
+            self.log.has_base = True
             self._older_size = self._size_of(manifest.files()[:-1])
             self.size_after_rewrite = self.current_size()
             self.log.forget_sync_errors({files.path(entry.name) for entry in manifest.files()})

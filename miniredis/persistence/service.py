@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import os
+import socket
 from collections.abc import Callable
 from typing import Any, Final
 
@@ -13,6 +15,7 @@ from miniredis.dispatch.load_delay import LoadDelay
 from miniredis.persistence.disk import Disk
 from miniredis.persistence.info import provide_info
 from miniredis.persistence.loading import LoadError, Loading
+from miniredis.persistence.log_lock import LogLock
 from miniredis.persistence.persistence import Persistence
 
 #: Duration of one loading step; between steps, clients get LOADING replies.
@@ -30,11 +33,17 @@ class PersistenceService:
         self._pool = ThreadPool(0, 1, "persistence")
         self._is_pool_running = False
         self.persistence = Persistence(engine, disk or Disk(), self._in_thread)
+        self.persistence.files.lock = LogLock(self._describe)
         provide_info(self.persistence)
         self._on_loaded: Callable[[], None] = _nothing
         self._on_failed: Callable[[str], None] = _ignore
         self._next_progress_ns = 0
         self.is_stopped = False
+
+    def _describe(self) -> str:
+        config = self.engine.config
+        port = config.int("port") or config.int("tls-port")
+        return f"the server with PID {os.getpid()} on {socket.gethostname()}" + (f", port {port}" if port else "")
 
     def _in_thread(self, work: Callable[[], None], done: Callable[[OSError | None], None]) -> None:
         if self.is_stopped or not self._is_pool_running:
@@ -104,6 +113,7 @@ class PersistenceService:
 
     def _failed(self, reason: str) -> None:
         self.engine.log("warning", f"Fatal error loading the DB: {reason}. Exiting.")
+        self.persistence.files.release()
         self._on_failed(reason)
 
     # -- stop
@@ -115,6 +125,7 @@ class PersistenceService:
         if not self.persistence.stop(save):
             return False
         self.is_stopped = True
+        self.persistence.files.release()
         if self._is_pool_running:
             self._is_pool_running = False
             self._pool.stop()

@@ -52,6 +52,8 @@ class Snapshots:
         #: Returns the state of the log for the next file; empty if there is no log.
         self.log_state: Callable[[], bytes] = _nothing_to_say
         self._log_state: bytes = b""
+        #: False while the data is not that of any replication offset, as within a transaction.
+        self._has_offset: bool = True
         #: Identities of files that were loaded or written here; others must not be overwritten without a copy.
         self._known: set[tuple[int, int, int, int]] = set()
         self._path_at_fork: str = ""
@@ -64,9 +66,12 @@ class Snapshots:
         config = self.engine.config
         return os.path.join(config.string("dir"), config.string("dbfilename"))
 
+    def temporary_path(self, process_id: int) -> str:
+        return os.path.join(os.path.dirname(self.path()), f"temp-{process_id}.rdb")
+
     def aux(self, is_log_base: bool) -> list[tuple[bytes, bytes]]:
         """Aux fields that describe the origin of the file."""
-        replication = self.engine.replication
+        replication = self.engine.replication if self._has_offset else None
         return [
             (b"redis-ver", REDIS_VERSION.encode()),
             (b"redis-bits", b"64"),
@@ -115,7 +120,7 @@ class Snapshots:
         """Replace the RDB file by a new one; if that fails, the old one stays."""
         path = self.path()
         folder = os.path.dirname(path)
-        temporary = os.path.join(folder, f"temp-{os.getpid()}.rdb")
+        temporary = self.temporary_path(os.getpid())
         self.write(temporary, False, progress)
         try:
             if self.disk.is_file(path) and self.disk.identity(path) not in self._known:
@@ -170,6 +175,22 @@ class Snapshots:
         self.engine.log("notice", "DB saved on disk")
         self._note_success(dirty, self.path())
         return True
+
+    def save_flushed(self) -> None:
+        """After FLUSHALL: keep an older snapshot, finished or not, from bringing the keys back at the next start."""
+        is_scheduled = self.is_scheduled
+        if self.child is not None:
+            self.engine.log("notice", "Background saving was stopped by FLUSHALL")
+            self.cancel()
+        self.is_scheduled = is_scheduled
+        if not self.engine.config.save_points():
+            return
+        self._has_offset = False
+        try:
+            if not self.save():
+                self._note_failure()
+        finally:
+            self._has_offset = True
 
     def begin(self) -> bool:
         """Start a child that writes the file; True on success."""
@@ -294,9 +315,8 @@ class Snapshots:
         self.on_outcome()
 
     def _remove_temporary(self, child: Child) -> None:
-        path = os.path.join(os.path.dirname(self.path()), f"temp-{child.pid}.rdb")
         with suppress(OSError):
-            self.disk.unlink(path)
+            self.disk.unlink(self.temporary_path(child.pid))
 
 
 def _nothing() -> None:

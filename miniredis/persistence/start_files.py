@@ -68,7 +68,8 @@ class StartFiles:
         files = self.log_files.open()
         if not has_snapshot:
             if files:
-                self.log_files.note_known()
+                if not files[0].is_shared:  # otherwise it will soon have more than we load
+                    self.log_files.note_known()
                 if not wants_log:
                     self.engine.log("notice", f"There is no {path}: the append only file is loaded")
             return files
@@ -117,7 +118,7 @@ class StartFiles:
         if not state:
             return
         kind, known = found
-        if kind in (b"on", b"after") and known == state:
+        if kind in (b"on", b"after") and known == state and not self.log_files.is_used_by_another():
             self.log_files.note_known()
         elif kind != b"beside" or known != state:
             self.engine.log(

@@ -329,6 +329,9 @@ def wait(ctx: Context, argv: list[bytes]) -> object:
     return replication.waits.begin(ctx, timeout_ms, look)
 
 
+NO_LOG = b"WAITAOF cannot be used when numlocal is set but appendonly is disabled."
+
+
 @group.command(
     "WAITAOF",
     flags="blocking",
@@ -356,13 +359,15 @@ def waitaof(ctx: Context, argv: list[bytes]) -> object:
         )
     log = engine.log_buffer
     if locals_wanted and log is None:
-        raise error(b"WAITAOF cannot be used when numlocal is set but appendonly is disabled.")
+        raise error(NO_LOG)
     primary = replication.primary
     offset = replication.offset()
     position = log.appended if log is not None else 0
 
     def look() -> tuple[object, bool]:
         current = engine.log_buffer
+        if locals_wanted and current is not log:
+            return error(NO_LOG), True
         local = int(log is not None and current is log and log.durable() >= position)
         found = primary.synced_by(offset)
         return [local, found], local >= locals_wanted and found >= count

@@ -64,6 +64,8 @@ class PrimaryConnection(ConnectionUser):
         #: Callbacks for the other parts of replication.
         self.on_link_changed: Callable[[], None] = _nothing
         self.on_new_history: Callable[[], None] = _nothing  # our replicas must synchronise again
+        #: Whether clients may have changed the data of this replica.
+        self.may_differ: Callable[[], bool] = lambda: False
         self.on_renamed: Callable[[], None] = _nothing
         self.on_replaced: Callable[[dict[bytes, bytes], list[bytes]], None] = _take_nothing
         self.durable_offset: Callable[[], int] = _unknown

@@ -132,6 +132,7 @@ class Following(PrimaryConnection):
         databases = self.engine.keyspace.databases
         session.context.db = databases[self.db_index if self.db_index < len(databases) else 0]
         self.stream = PrimaryStream(self.engine, session, self.history.offset(), self.history.write, self.acknowledge)
+        self.stream.may_differ = self.may_differ
         self.handshake = None
         self._enter(CONNECTED)
         self.acknowledge()

@@ -18,6 +18,7 @@ from miniredis.replication.failover import Failover
 from miniredis.replication.following import Following
 from miniredis.replication.history import History
 from miniredis.replication.interfaces import Network, SnapshotSource, Storage
+from miniredis.replication.local_writes import LocalWrites
 from miniredis.replication.primary import Primary
 from miniredis.replication.shutdown_wait import ShutdownWait
 from miniredis.replication.waiting import Waits
@@ -37,6 +38,7 @@ class ServerReplication(Replication):
         self.primary: Primary = Primary(engine, self.history, snapshots)
         self.following: Following = Following(engine, self.history, network, storage)
         self.failover: Failover = Failover(engine, self.history, self.primary, self._offer_primary_role, self.promote)
+        self.local_writes: LocalWrites = LocalWrites(engine)
         self.waits: Waits = Waits(engine)
         self.shutdown_wait: ShutdownWait = ShutdownWait(engine, self.history, self.primary)
         #: (position in our log, offset in the stream) pairs, to find out which offset is on disk.
@@ -50,6 +52,7 @@ class ServerReplication(Replication):
         following.on_replaced = self._replaced
         following.durable_offset = self.durable_offset
         following.failover_refused = self.failover.refused
+        following.may_differ = self._may_differ
         following.take_libraries = self._take_libraries
         engine.replication = self
         engine.parts.add(self)
@@ -64,6 +67,7 @@ class ServerReplication(Replication):
         self.primary.tick()
         self.failover.tick()
         self.shutdown_wait.tick()
+        self.local_writes.expire()
         self._mark()
         self.waits.check_all()
 
@@ -149,6 +153,10 @@ class ServerReplication(Replication):
             if not self.following.is_up() and not config.flag("replica-serve-stale-data"):
                 gates |= GATE_STALE
         engine.gates = gates
+        self.local_writes.configure()
+
+    def _may_differ(self) -> bool:
+        return self.local_writes.exist or self.engine.keyspace.is_writable_replica
 
     def _link_changed(self) -> None:
         self._choose_gates()
@@ -165,6 +173,7 @@ class ServerReplication(Replication):
     def _replaced(self, aux: dict[bytes, bytes], functions: list[bytes]) -> None:
         engine = self.engine
         self._marks = []
+        self.local_writes.forget()
         engine.effects.clear()
         if engine.effects.listening:
             for database in engine.keyspace.databases:

@@ -8,6 +8,7 @@ from typing import Final
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.pause import FOR_SHUTDOWN
 from miniredis.dispatch.roles import ONLINE
+from miniredis.replication.follower import Follower
 from miniredis.replication.history import History
 from miniredis.replication.primary import Primary
 
@@ -26,6 +27,15 @@ class ShutdownWait:
         self._has_paused: bool = False
         self._wanted: int = 0
         self._deadline_ms: int = 0
+        #: The replicas at the start of the wait; one that has left since is reported too.
+        self._awaited: list[Follower] = []
+        engine.info_sources.setdefault(b"server", []).append(self.fields)
+
+    def fields(self) -> list[tuple[str, object]]:
+        """The line of INFO server that exists only during the wait."""
+        if self._done is None:
+            return []
+        return [("shutdown_in_milliseconds", max(self._deadline_ms - self.primary.now_ms(), 0))]
 
     def lagging(self) -> int:
         """The number of replicas that have not acknowledged all data."""
@@ -38,6 +48,7 @@ class ShutdownWait:
             return False
         self.engine.log("notice", f"Waiting up to {timeout_ms // 1000} seconds for replicas before shutting down.")
         self._done = done
+        self._awaited = list(self.primary.followers)
         self._deadline_ms = self.primary.now_ms() + timeout_ms
         self._has_paused = True
         self.engine.pause.begin(PAUSE_MS, True, FOR_SHUTDOWN)
@@ -53,14 +64,26 @@ class ShutdownWait:
         if lagging > 0 and self.primary.now_ms() < self._deadline_ms:
             return
         self._done = None
-        count = len(self.primary.followers)
-        self.engine.log("notice", f"{count - lagging} of {count} replicas are in sync when shutting down.")
+        self._report()
         done()
+
+    def _report(self) -> None:
+        replicas, self._awaited = self._awaited, []
+        behind = [each for each in replicas if each.state != ONLINE or each.acked_offset < self._wanted]
+        for each in behind:
+            state = each.state.decode() if each in self.primary.followers else "disconnected"
+            missing = self._wanted - max(each.acked_offset, 0)
+            self.engine.log(
+                "notice", f"Lagging replica {each.name()} reported offset {missing} behind master, state={state}."
+            )
+        count = len(replicas)
+        self.engine.log("notice", f"{count - len(behind)} of {count} replicas are in sync when shutting down.")
 
     def end(self) -> bool:
         """End the wait and the pause, because the shutdown was aborted; return whether the wait was still going on."""
         was_waiting = self._done is not None
         self._done = None
+        self._awaited = []
         if self._has_paused:
             self._has_paused = False
             self.engine.pause.end(FOR_SHUTDOWN)

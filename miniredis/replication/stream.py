@@ -17,7 +17,7 @@ from miniredis.dispatch.port import Port
 from miniredis.dispatch.session import REPLY_OFF, Session
 from miniredis.dispatch.write_refusals import disk_refuses_writes
 from miniredis.keyspace.database import EXPIRE_HIDE, EXPIRE_IGNORE
-from miniredis.resp.errors import ReplyError
+from miniredis.resp.errors import ReplyError, internal_error
 
 
 class PrimaryPort(Port):
@@ -46,6 +46,8 @@ class PrimaryStream:
         self.pass_on: Callable[[bytes], None] = pass_on
         #: Called after REPLCONF GETACK, which then already counts as applied.
         self.ask: Callable[[], None] = ask
+        #: Whether clients may have changed our data, so that a command of the primary may fail.
+        self.may_differ: Callable[[], bool] = _never
         self.applied: int = offset
         self.received: int = offset
         self.failed_commands: int = 0
@@ -193,13 +195,22 @@ class PrimaryStream:
         self.failed_commands += 1
         self.last_failure = reply.message.decode("utf-8", "replace")
         name = argv[0][:LONGEST_NAME].decode("utf-8", "replace")
-        if not self.engine.config.flag("replica-ignore-command-errors") and argv[0].upper() not in MAY_FAIL:
+        if reply.message != internal_error().message:  # the engine has counted that
+            self.engine.counters.unexpected_errors += 1
+        if not self._may_fail(argv):
             self.failure = f"the primary's command {name!r} fails here: {self.last_failure}"
         elif self.failed_commands <= FAILURES_LOGGED:
             self.engine.log(
                 "warning",
                 f"== CRITICAL == This replica cannot execute what its primary sent: '{name}': {self.last_failure}",
             )
+
+    def _may_fail(self, argv: list[bytes]) -> bool:
+        """Whether the stream continues after this command has failed."""
+        if self.engine.config.flag("replica-ignore-command-errors") or argv[0].upper() in MAY_FAIL:
+            return True
+        # The writes of clients explain a wrong type or a missing key, but not an unknown command.
+        return self.may_differ() and self.engine.commands.look_up(argv) is not None
 
     def _forward(self) -> None:
         """Send the newly applied bytes to our replicas, in one piece."""
@@ -224,6 +235,10 @@ WARNING_MS: Final = 10_000
 NEVER_MS: Final = -WARNING_MS
 #: Further failures are only counted, since a primary may send thousands of commands that fail here.
 FAILURES_LOGGED: Final = 20
+
+
+def _never() -> bool:
+    return False
 
 
 def take_over(session: Session) -> None:

@@ -271,6 +271,36 @@ def test_shutdown_on_sigterm_selects_the_shutdown(
     assert process.reactor.stops == stops
 
 
+def test_no_signal_stops_a_server_that_writes_its_first_log(start: Start) -> None:
+    process = start("--port", "0", "--save", "")
+    process.startService()
+    persistence = process.server.persistence.persistence
+    persistence.snapshots.is_other_child_active = persistence.has_child = lambda: True  # type: ignore[method-assign]
+    process.config.set_many([(b"appendonly", b"yes")])
+    for _ in range(3):
+        process.handle_signal(signal.SIGTERM)
+    with pytest.raises(ReplyError):
+        process.server.engine.shutdown(ShutdownRequest(False, False, False))
+    assert process.reactor.stops == 0
+    process.server.engine.shutdown(ShutdownRequest(False, False, True))
+    process.reactor.advance(0)
+    assert process.reactor.stops == 1
+
+
+def test_sigint_ends_the_final_save(start: Start, monkeypatch: pytest.MonkeyPatch) -> None:
+    process = start("--port", "0")
+
+    def prepare_stop(save: bool | None) -> bool:
+        process._signalled(signal.SIGINT, None)
+        return True
+
+    monkeypatch.setattr(process.server, "prepare_stop", prepare_stop)
+    monkeypatch.setattr(os, "_exit", sys.exit)
+    with pytest.raises(SystemExit) as ended:
+        process.handle_signal(signal.SIGINT)
+    assert ended.value.code == 1
+
+
 def test_a_second_signal_stops_a_server_that_cannot_save(start: Start, monkeypatch: pytest.MonkeyPatch) -> None:
     process = start("--port", "0")
     monkeypatch.setattr(process.server, "prepare_stop", lambda save: False)

@@ -299,6 +299,30 @@ def test_the_wait_of_a_stopping_primary_has_a_timeout_and_can_be_cancelled(world
     assert primary.call("SET", "k", "v") == b"+OK\r\n"
 
 
+def test_the_wait_of_a_stopping_primary_shows_its_time_and_who_lags(world: World, pair: tuple[Node, Node]):
+    primary, replica = pair
+    replica.is_paused = True
+    primary.call("SET", "k", "v")
+    assert primary.replication.wait_for_replicas(5000, lambda: None)
+    world.run(1)
+    assert 3900 <= int(primary.info("shutdown_in_milliseconds", "server")) <= 4100
+    primary.call("CLIENT", "KILL", "TYPE", "replica")
+    world.run(0.2)
+    assert primary.said("0 of 1 replicas are in sync") and primary.said("state=disconnected")
+    assert b"shutdown_in_milliseconds" not in primary.call("INFO", "server")
+
+
+def test_a_waiting_waitaof_fails_when_the_log_is_turned_off(world: World, pair: tuple[Node, Node]):
+    primary, _ = pair
+    open_log(primary)
+    primary.call("SET", "k", "v")
+    client = primary.connect()
+    assert client.call(b"WAITAOF", b"1", b"0", b"0") == b""
+    primary.engine.log_buffer = None
+    world.run(0.2)
+    assert client.received().startswith(b"-ERR WAITAOF cannot be used when numlocal is set")
+
+
 # -- min-replicas-to-write
 
 

@@ -1,0 +1,125 @@
+"""Lets one server at a time write the append-only files of one name.
+
+The lock is flock(2) on `appendonlydir/appendonly.aof.lock`.  The system ends it with the process, so a file that a
+killed server left means nothing.  Unlike a lock of fcntl(2), it also separates two servers in one process.  The text
+of the file names the holder, for error messages only.
+"""
+
+from __future__ import annotations
+
+import os
+import sys
+from collections.abc import Callable
+from contextlib import suppress
+from typing import Final
+from weakref import WeakSet
+
+LOCK_SUFFIX: Final = ".lock"
+MAX_HOLDER_BYTES: Final = 200
+
+if sys.platform == "win32":
+
+    def _try_lock(descriptor: int, *, shared: bool) -> bool:
+        raise OSError(0, "this system has no flock")
+
+else:
+    import fcntl
+
+    def _try_lock(descriptor: int, *, shared: bool) -> bool:
+        """False if another one has the lock.  Raises OSError if the file system has no locks."""
+        try:
+            fcntl.flock(descriptor, (fcntl.LOCK_SH if shared else fcntl.LOCK_EX) | fcntl.LOCK_NB)
+        except BlockingIOError:
+            return False
+        return True
+
+
+class LogInUse(Exception):
+    """Another server has locked the files; the message names it."""
+
+    def __init__(self, path: str, holder: str) -> None:
+        super().__init__(f"The append only files {path.removesuffix(LOCK_SUFFIX)}.* are in use by {holder}")
+
+
+class LogLock:
+    """The lock of one server or program.  `describe` returns how others should name it."""
+
+    def __init__(self, describe: Callable[[], str]) -> None:
+        self._describe = describe
+        #: The locked file; empty if there is none.
+        self.path: str = ""
+        self._descriptor: int = -1
+        _LOCKS.add(self)
+
+    def acquire(self, path: str) -> None:
+        """Lock this file instead of the previous one.  Raises LogInUse, or OSError if it cannot be locked at all."""
+        if path == self.path and _is_at(self._descriptor, path):
+            return
+        self.release()
+        while not self.path:
+            descriptor = _open(path)
+            try:
+                if not _try_lock(descriptor, shared=False):
+                    raise LogInUse(path, _read_holder(descriptor))
+                # The last holder may have deleted the file since we opened it.
+                if _is_at(descriptor, path):
+                    self.path, self._descriptor = path, descriptor
+            finally:
+                if not self.path:
+                    os.close(descriptor)
+        with suppress(OSError):  # the lock holds on a full disk too
+            os.ftruncate(self._descriptor, 0)
+            os.write(self._descriptor, self._describe().encode() + b"\n")
+
+    def release(self) -> None:
+        """Unlock and delete the file."""
+        if self.path and _is_at(self._descriptor, self.path):
+            with suppress(OSError):
+                os.unlink(self.path)
+        self.close()
+
+    def close(self) -> None:
+        """Close this process's descriptor, and leave the file."""
+        if self.path:
+            with suppress(OSError):
+                os.close(self._descriptor)
+            self.path, self._descriptor = "", -1
+
+
+def is_locked(path: str) -> bool:
+    """Whether anybody has locked this file."""
+    try:
+        with open(path, "rb") as file:
+            return not _try_lock(file.fileno(), shared=True)
+    except OSError:
+        return False
+
+
+def _open(path: str) -> int:
+    try:
+        return os.open(path, os.O_RDWR | os.O_CREAT, 0o644)
+    except PermissionError:
+        return os.open(path, os.O_RDONLY)  # the file of another user can still be locked
+
+
+def _is_at(descriptor: int, path: str) -> bool:
+    try:
+        return os.path.samestat(os.fstat(descriptor), os.stat(path))
+    except OSError:
+        return False
+
+
+def _read_holder(descriptor: int) -> str:
+    text = os.read(descriptor, MAX_HOLDER_BYTES).decode("utf-8", "replace").strip()
+    return text if text and text.isprintable() else "another server"
+
+
+def _close_in_child() -> None:
+    """A forked process shares the lock, and would keep it after the server was killed."""
+    for lock in list(_LOCKS):
+        lock.close()
+
+
+_LOCKS: Final[WeakSet[LogLock]] = WeakSet()
+if sys.platform != "win32":
+    os.register_at_fork(after_in_child=_close_in_child)

@@ -1,0 +1,107 @@
+"""The writes of clients on a replica with `replica-read-only no`.
+
+The primary knows nothing of these keys and never sends their DEL, so the replica deletes them itself when they expire.
+"""
+
+from __future__ import annotations
+
+from collections import OrderedDict
+from typing import Final
+
+from miniredis.datatypes.value import Value
+from miniredis.dispatch.executor import Engine
+from miniredis.dispatch.gates import GATE_BUSY, GATE_LOADING
+from miniredis.dispatch.port import Port
+from miniredis.dispatch.sinks import EventSink
+from miniredis.keyspace.effects import Effects
+from miniredis.keyspace.expiry import FIELDS_AT_ONCE
+from miniredis.keyspace.field_expiry import delete_due_fields
+
+#: Keys checked at once; as in active expiry, another sample follows if at least a quarter had expired.
+SAMPLE: Final = 200
+MAX_TICK_NS: Final = 10_000_000
+
+
+class LocalWrites(EventSink):
+    """Records which keys with an expiry a client wrote last, and deletes them when they are due."""
+
+    def __init__(self, engine: Engine) -> None:
+        self._engine = engine
+        self._session = engine.own_session(Port())
+        #: Whether the data may differ from the primary's because of a client's write.
+        self.exist: bool = False
+        #: (database, key), in the order of the next checks.
+        self._expiring: OrderedDict[tuple[int, bytes], None] = OrderedDict()
+
+    def configure(self) -> None:
+        """Follow a change of the role or of `replica-read-only`."""
+        engine = self._engine
+        is_writable = engine.is_replica and not engine.config.flag("replica-read-only")
+        engine.keyspace.set_writable_replica(is_writable)
+        if not engine.is_replica:
+            self.exist = False
+            self._expiring.clear()
+        listens = is_writable or bool(self._expiring)
+        if listens and self not in engine.event_sinks:
+            engine.event_sinks.append(self)
+        elif not listens and self in engine.event_sinks:
+            engine.event_sinks.remove(self)
+        engine.refresh_listening()
+
+    def forget(self) -> None:
+        """The primary's data has replaced ours."""
+        self.exist = False
+        self._expiring.clear()
+
+    def on_effects(self, effects: Effects, client_id: int) -> None:
+        session = self._engine.sessions.get(client_id)
+        if session is None:
+            return  # the server's own work, such as loading or `expire`
+        expiring = self._expiring
+        for event in effects.events:
+            if not event.modified:
+                continue
+            if not session.is_primary and self._expires(event.db_index, event.key):
+                expiring[event.db_index, event.key] = None
+            elif expiring:
+                expiring.pop((event.db_index, event.key), None)
+        for first, second in effects.swapped:
+            other = {first: second, second: first}
+            self._expiring = OrderedDict.fromkeys((other.get(index, index), key) for index, key in self._expiring)
+        if not session.is_primary and not self.exist:
+            self.exist = bool(effects.flushed or effects.swapped) or any(event.modified for event in effects.events)
+
+    def _expires(self, db_index: int, key: bytes) -> bool:
+        database = self._engine.keyspace.databases[db_index]
+        value = database.table.get(key)
+        return database.expiry(key) >= 0 or (isinstance(value, Value) and value.has_expiries())
+
+    def expire(self) -> None:
+        """Delete expired keys, fields and members; called ten times a second."""
+        engine = self._engine
+        if not self._expiring or engine.keyspace.is_frozen or engine.gates & (GATE_BUSY | GATE_LOADING):
+            return
+        if not engine.active_expiry.enabled:
+            return
+        deadline_ns = engine.time.monotonic_ns() + MAX_TICK_NS
+        while self._expiring:
+            count = min(SAMPLE, len(self._expiring))
+            expired = sum([self._check_next() for _ in range(count)])
+            if expired * 4 < count or engine.time.monotonic_ns() >= deadline_ns:
+                break
+        engine.deliver_background(self._session)
+
+    def _check_next(self) -> bool:
+        """Check the key whose turn it is; return whether something had expired."""
+        (db_index, key), _ = self._expiring.popitem(last=False)
+        database = self._engine.keyspace.databases[db_index]
+        if database.is_expired(key):
+            database.expire_now(key)
+            return True
+        value = database.table.get(key)
+        deleted = 0
+        if isinstance(value, Value) and value.has_expiries():
+            deleted = delete_due_fields(database, key, value, FIELDS_AT_ONCE)
+        if self._expires(db_index, key):
+            self._expiring[db_index, key] = None
+        return deleted > 0

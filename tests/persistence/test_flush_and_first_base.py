@@ -1,0 +1,135 @@
+"""What a restart finds after FLUSHALL, and while the log that CONFIG SET turned on has no base yet."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+
+from miniredis.dispatch.log_buffer import LogBuffer
+from persistence.harness import DiskServer, FaultyDisk, fill
+
+Start = Callable[..., DiskServer]
+
+OK = b"+OK\r\n"
+
+
+def hold_children(server: DiskServer) -> None:
+    """Make each child wait for ever at its first key."""
+    server.engine.config.assign("rdb-key-save-delay", b"600000000")
+    server.engine.time.sleep = time.sleep
+
+
+@pytest.mark.parametrize("commands", [["FLUSHALL"], ["FLUSHALL ASYNC"], ["MULTI", "FLUSHALL", "EXEC"]])
+def test_flushed_keys_do_not_come_back_from_the_snapshot(start: Start, commands: list[str]) -> None:
+    server = start(save="3600 1")
+    fill(server)
+    client = server.client()
+    client.run("FT.CREATE index SCHEMA f TEXT")
+    client.run("SAVE")
+    client.run("BGSAVE")
+    for command in commands:
+        client.run(command)
+    assert not server.persistence.has_child()
+    restarted = start(save="3600 1")
+    assert restarted.engine.keyspace.total_keys() == 0
+    assert restarted.client().run("FT._LIST") == b"*0\r\n"
+
+
+def test_flushall_without_save_points_stops_the_snapshot_and_writes_none(start: Start, tmp_path: Path) -> None:
+    server = start()
+    fill(server)
+    hold_children(server)
+    server.client().run("BGSAVE")
+    server.client().run("FLUSHALL")
+    assert not server.persistence.has_child()
+    assert list(tmp_path.iterdir()) == []
+
+
+def test_a_snapshot_that_flushall_cannot_write_counts_as_failed(start: Start) -> None:
+    disk = FaultyDisk()
+    client = start(disk, save="3600 1").client()
+    disk.fails = lambda number, name: True
+    assert client.run("FLUSHALL") == OK
+    assert client.run("SET a 1").startswith(b"-MISCONF")
+
+
+def test_a_flushall_in_the_log_does_not_replace_the_snapshot(start: Start, tmp_path: Path) -> None:
+    client = start(appendonly="yes", save="3600 1").client()
+    for command in ("FLUSHALL", "SET a 1", "SAVE"):
+        client.run(command)
+    saved = (tmp_path / "dump.rdb").read_bytes()
+    assert start(appendonly="yes", save="3600 1").client().run("DEBUG LOADAOF") == OK
+    assert (tmp_path / "dump.rdb").read_bytes() == saved
+
+
+def test_the_server_does_not_stop_before_its_first_log_is_written(start: Start) -> None:
+    server = start()
+    fill(server)
+    hold_children(server)
+    server.client().run("CONFIG SET appendonly yes")
+    assert not server.persistence.stop(False)
+    assert server.said("Writing initial AOF, can't exit") and server.persistence.is_rewriting()
+    assert server.persistence.log.durable() < 0
+    assert server.client().run("DEBUG LOADAOF").startswith(b"-ERR")
+    server.persistence.abandon_first_base()
+    assert server.persistence.stop(False)
+
+
+@pytest.mark.parametrize("before", ["PING", "BGSAVE"])
+def test_a_server_that_cannot_refuse_to_stop_finishes_its_first_log(start: Start, before: str) -> None:
+    server = start()
+    fill(server)
+    for command in (before, "CONFIG SET appendonly yes", "INCR number"):
+        server.client().run(command)
+    server.persistence.finish_first_base()
+    assert server.persistence.stop(False)
+    assert start(appendonly="yes").digest() == server.digest()
+
+
+def test_writes_before_a_delayed_first_base_are_not_applied_twice(start: Start) -> None:
+    server = start()
+    client = server.client()
+    for command in ("BGSAVE", "CONFIG SET appendonly yes", "RPUSH list once"):
+        client.run(command)
+    server.wait_for_child()
+    client.run("RPUSH list later")
+    assert start(appendonly="yes").digest() == server.digest()
+
+
+def test_writes_of_the_transaction_that_turns_the_log_on_are_not_applied_twice(start: Start) -> None:
+    server = start()
+    server.engine.log_sinks.append(LogBuffer())  # as the backlog of a primary
+    server.engine.refresh_listening()
+    client = server.client()
+    for command in ("MULTI", "RPUSH list once", "CONFIG SET appendonly yes", "EXEC"):
+        client.run(command)
+    server.poll()
+    server.wait_for_child()
+    assert start(appendonly="yes").digest() == server.digest()
+
+
+def test_debug_loadaof_loads_a_rewritten_file_while_the_log_is_off(start: Start) -> None:
+    server = start()
+    client = server.client()
+    client.run("SET note kept")
+    assert client.run("DEBUG LOADAOF").startswith(b"-ERR")
+    client.run("BGREWRITEAOF")
+    server.wait_for_child()
+    client.run("SET note later")
+    assert client.run("DEBUG LOADAOF") == OK
+    assert client.run("GET note") == b"$4\r\nkept\r\n"
+
+
+def test_a_base_of_commands_starts_with_its_time(start: Start) -> None:
+    server = start(appendonly="yes", aof_use_rdb_preamble="no", aof_timestamp_enabled="yes")
+    fill(server)
+    server.client().run("BGREWRITEAOF")
+    server.wait_for_child()
+    files = server.persistence.files
+    assert (
+        Path(files.path(files.manifest.base.name)).read_bytes().startswith(b"#TS:%d\r\n" % server.persistence.now_s())
+    )
+    assert start(appendonly="yes").digest() == server.digest()
