@@ -69,13 +69,13 @@ class Shrinking:
     def _is_over_memory(self) -> bool:
         engine = self.engine
         limit = engine.memory_limit.limit
-        return 0 < limit < engine.keyspace.memory.used and not engine.gates & GATE_LOADING
+        return 0 < limit < engine.counted_memory() and not engine.gates & GATE_LOADING
 
     def _step(self) -> bool:
         """Remove a few keys; returns whether that had an effect."""
         if self.engine.tracking.is_too_large():
             self.engine.tracking.forget(TRACKED_AT_ONCE)
             return True
-        before = self.engine.keyspace.memory.used
+        before = self.engine.keyspace.statistics.evicted
         self.engine.memory_limit.make_room()
-        return self.engine.keyspace.memory.used < before
+        return self.engine.keyspace.statistics.evicted > before

@@ -10,7 +10,9 @@ from typing import Final
 
 from miniredis.commands.declaration import DENYOOM, Command
 from miniredis.datatypes.value import Value
-from miniredis.dispatch.gates import GATE_LOADING, GATE_MEMORY
+from miniredis.dispatch.delivery import Delivery
+from miniredis.dispatch.gates import GATE_BUSY, GATE_LOADING, GATE_MEMORY
+from miniredis.dispatch.port import Port
 from miniredis.dispatch.rules import Rule
 from miniredis.dispatch.session import Session
 from miniredis.dispatch.sinks import EventSink
@@ -26,8 +28,10 @@ EVICTIONS_A_COMMAND: Final = 128
 class MemoryLimit(Rule):
     """The memory limit of one server; while it is 0, memory is not counted and GATE_MEMORY is not set."""
 
-    def __init__(self, state: ServerState) -> None:
+    def __init__(self, state: Delivery) -> None:
         self.state = state
+        #: Evictions are delivered as this session's work, so that no client takes them for its own changes.
+        self._session = Session(0, state, Port(), 0)
         self.eviction = Eviction(state.keyspace)
         self.limit: int = 0
         self._recount = RecountedValues(state)
@@ -69,10 +73,11 @@ class MemoryLimit(Rule):
 
     def make_room(self) -> bool:
         """Evict keys as the policy allows; return whether commands that need memory may run."""
-        memory = self.state.keyspace.memory
         counters = self.state.counters
         evicted = 0
-        while memory.used > self.limit:
+        while self.state.counted_memory() > self.limit:
+            if self.state.gates & GATE_BUSY:
+                return True  # a script is running, and its keys must not vanish
             if self.state.gates & GATE_LOADING:
                 return True  # the rest of the append-only file may change any key
             if self.state.keyspace.is_frozen:
@@ -82,6 +87,8 @@ class MemoryLimit(Rule):
             if self.state.is_replica and self.state.config.flag("replica-ignore-maxmemory"):
                 return True  # the primary decides which keys its replicas evict
             has_evicted = self.eviction.evict_one()
+            # Indexes shrink only when they hear of it, and caching clients must hear of it before their next reply.
+            self.state.deliver_background(self._session)
             evicted += 1
             if not has_evicted or evicted >= EVICTIONS_A_COMMAND:
                 if counters.exceeded_since_ms == 0:

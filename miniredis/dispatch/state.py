@@ -288,10 +288,14 @@ class ServerState(Server):
         self.rates.turns.sample(self.counters.turns, now_ms)
         self.rates.turn_ns.sample(self.counters.turn_ns, now_ms)
 
+    def counted_memory(self) -> int:
+        """The bytes that count toward maxmemory, while it is set."""
+        memory = self.keyspace.memory
+        return memory.used + memory.reported()
+
     def used_memory(self) -> int:
         """Memory of the data in bytes: our own estimate while maxmemory is set, otherwise the memory of the process."""
-        memory = self.keyspace.memory
-        used = memory.used if memory.active else self.platform.rss_bytes()
+        used = self.counted_memory() if self.keyspace.memory.active else self.platform.rss_bytes()
         if used > self.counters.peak_memory:
             self.counters.peak_memory = used
             self.counters.peak_memory_ms = self.keyspace.clock.now_ms

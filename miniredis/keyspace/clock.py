@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 
 class KeyspaceClock:
     """The time for all databases: set once per turn of the event loop, or by a test."""
@@ -31,8 +33,21 @@ class Statistics:
 
 
 class MemoryCount:
-    """The estimated size of all keys and values, counted only while maxmemory is set."""
+    """The estimated bytes that maxmemory limits."""
 
     def __init__(self) -> None:
+        #: Whether `used` is kept up to date, which is only while maxmemory is set.
         self.active = False
+        #: The size of all keys and values.
         self.used: int = 0
+        #: Each returns the bytes that a part of the server holds outside of keys, such as search indexes.  While
+        #: maxmemory is set, it is called before every command and after every eviction, so it must take constant time.
+        #: If it depends on keys, it must fall as soon as their deletion is delivered, or more keys are evicted.
+        self.reporters: list[Callable[[], int]] = []
+
+    def reported(self) -> int:
+        """The bytes that all reporters hold."""
+        total = 0
+        for reporter in self.reporters:
+            total += reporter()
+        return total

@@ -177,6 +177,7 @@ class ModuleServer:
         self.state: object = None
         self.timers: set[ModuleTimer] = set()
         self._events = ModuleEvents(self)
+        self._measure: Callable[[], int] | None = None
         self._session = engine.own_session(Port())
         self._session.context.may_block = False
 
@@ -205,6 +206,29 @@ class ModuleServer:
         self._events.listeners.append(listener)
         self.engine.refresh_listening()
 
+    def report_memory(self, measure: Callable[[], int]) -> None:
+        """Count the bytes that `measure` returns toward used_memory and maxmemory: what the module holds outside keys.
+
+        While maxmemory is set it runs before every command, so it should return a running total.  It replaces an
+        earlier function.  If it raises an exception, that is logged and it is not called again.
+        """
+        self._stop_reporting()
+        self._measure = measure
+        self.engine.keyspace.memory.reporters.append(self._measured)
+
+    def _measured(self) -> int:
+        try:
+            return 0 if self._measure is None else max(int(self._measure()), 0)
+        except (Exception, SystemExit) as defect:
+            self._measure = None
+            self.engine.log_failure(f"defect in module {self.module.name}", defect)
+            return 0
+
+    def _stop_reporting(self) -> None:
+        reporters = self.engine.keyspace.memory.reporters
+        if self._measured in reporters:
+            reporters.remove(self._measured)
+
     def run_unasked(self, call: Callable[[Context], None]) -> None:
         """Run code that no client requested, then replicate its changes and send its events."""
         engine = self.engine
@@ -222,7 +246,8 @@ class ModuleServer:
             self.engine.log_failure(f"defect in module {self.module.name}", defect)
 
     def end(self) -> None:
-        """Cancel all timers and remove the event listeners."""
+        """Cancel all timers, and remove the event listeners and the report of memory."""
+        self._stop_reporting()
         for timer in list(self.timers):
             timer.cancel()
         if self._events in self.engine.event_sinks:

@@ -12,6 +12,7 @@ from miniredis.formats.rdb_primitives import RdbSink, RdbSource
 from miniredis.formats.rdb_values import build_registry
 from miniredis.formats.registry import TYPE_MODULE_2, CommandSink, SkippedValue
 from miniredis.keyspace.snapshot import LOADED, SnapshotLoader, SnapshotWriter
+from miniredis.modules.api import server_of
 from miniredis.modules.items import ItemReader, ItemWriter, read_item
 from miniredis.modules.values import ModuleCodec, ModuleValue, module_type_id
 from miniredis.persistence.check_rdb import check_rdb
@@ -240,3 +241,35 @@ def test_a_module_value_can_be_skipped_in_pieces():
         except IncompleteError:
             continue
     assert done and isinstance(loader.value, SkippedValue) and loader.value.type_name == "tally-val"
+
+
+def test_memory_that_a_module_reports_counts_toward_maxmemory_until_it_is_unloaded():
+    _, client = serving(SAMPLE)
+    module = server_of(client.session.context, "sample")
+    call(client, "CONFIG SET maxmemory 1mb")
+    module.report_memory(lambda: 600_000)
+    module.report_memory(lambda: 700_000)
+    assert call(client, "SET k v") == b"+OK\r\n"
+    module.report_memory(lambda: 2_000_000)
+    assert call(client, "SET k v").startswith(b"-OOM ")
+    module.end()
+    assert call(client, "SET k v") == b"+OK\r\n"
+
+
+def test_eviction_stops_as_soon_as_the_reported_memory_has_fallen():
+    _, client = serving(SAMPLE)
+    module = server_of(client.session.context, "sample")
+    call(client, "DEBUG POPULATE 20")
+    evicted: list[bytes] = []
+    module.on_event(lambda db, kind, event, key: evicted.append(key))
+    module.report_memory(lambda: 100_000 * (20 - len(evicted)))
+    call(client, "CONFIG SET maxmemory 1050000 maxmemory-policy allkeys-random")
+    assert call(client, "DBSIZE") == b":10\r\n"
+
+
+def test_a_report_of_memory_that_fails_is_logged_once():
+    server, client = serving(SAMPLE)
+    server_of(client.session.context, "sample").report_memory(lambda: 1 // 0)
+    call(client, "CONFIG SET maxmemory 1mb")
+    assert call(client, "SET k v") == call(client, "SET k w") == b"+OK\r\n"
+    assert sum("ZeroDivisionError" in text for _, text in server.logged) == 1
