@@ -116,10 +116,11 @@ def differences_page() -> str:
         "- The memory of large values is freed in steps, whichever command removed them.  ``FLUSHALL SYNC`` replies"
         " when all of it is free, and does not block other clients meanwhile.",
         "",
-        "- The idle time of keys counts from the last write until an LRU policy is set or ``OBJECT IDLETIME`` is used.",
+        "- The use of each key is recorded only after an LRU policy is set or ``OBJECT IDLETIME`` is used.  Until a"
+        " key has a record, its idle time counts from the last use of any key before that.",
         "",
-        "- While ``maxmemory`` is set, ``used_memory`` is the size of keys and values as the server counts them;"
-        " otherwise it is the memory of the process.",
+        "- ``used_memory`` is the server's estimate for data, indexes, scripts and clients, without the program itself"
+        " and the buffers of replication.  Without ``maxmemory`` it comes from a sample of the keys.",
         "",
     ]
     return "\n".join(lines).rstrip() + "\n"

@@ -103,6 +103,8 @@ class MiniRedisService(Service):
         self.upkeep.rounds.append(self.persistence.persistence.poll)
         self.replication = ReplicationService(self.engine, reactor, self._start_child, may_fork, available_bytes)
         self.upkeep.rounds.append(self.replication.tick)
+        full_syncs = self.replication.replication.primary.full_syncs
+        self.upkeep.has_child = lambda: self.persistence.persistence.has_child() or full_syncs.is_making()
         stalls = StallWatch(
             figures.stalls, real_time.clock.monotonic_ns, lambda: 1_000_000_000 // config.int("hz"), queued_reader()
         )

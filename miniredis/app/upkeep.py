@@ -17,6 +17,13 @@ from miniredis.dispatch.session import Session
 EXPIRY_SHARE: Final = 25
 #: Percentage points that each further step of effort adds.
 EXPIRY_SHARE_A_STEP: Final = 2
+#: A task that estimates memory pauses this many times as long as it took.
+ESTIMATE_PAUSE: Final = 400
+#: Without maxmemory, the peak of memory is updated at most this often.
+PEAK_INTERVAL_NS: Final = 1_000_000_000
+#: The search for large values runs this long at a time, and for at most so many shards of keys.
+WALK_NS: Final = 200_000
+WALK_SHARDS: Final = 100
 
 
 class Upkeep:
@@ -32,10 +39,16 @@ class Upkeep:
             self.free,
             engine.sample_rates,
             self.note_memory,
+            self.find_large_values,
+            self.note_use_of_keys,
             self.shrinking.begin,
             engine.client_limits.check_clients,
         ]
+        #: Whether a forked child shares the memory: reading a value then copies its page.
+        self.has_child: Callable[[], bool] = lambda: False
         self._deadline_ns: int = 0
+        self._next_peak_ns: int = 0
+        self._next_walk_ns: int = 0
 
     def run(self) -> None:
         """Run one round."""
@@ -67,7 +80,26 @@ class Upkeep:
 
     def note_memory(self) -> None:
         """Update the peak memory that INFO shows, even if no client asks for it while it lasts."""
-        self.engine.used_memory()
+        now_ns = self.engine.time.monotonic_ns
+        began_ns = now_ns()
+        if self.engine.keyspace.memory.active or began_ns >= self._next_peak_ns:
+            self.engine.used_memory()
+            self._next_peak_ns = began_ns + max((now_ns() - began_ns) * ESTIMATE_PAUSE, PEAK_INTERVAL_NS)
+
+    def find_large_values(self) -> None:
+        """Continue the search for values that the sample behind used_memory would miss."""
+        now_ns = self.engine.time.monotonic_ns
+        began_ns = now_ns()
+        if self.engine.keyspace.memory.active or began_ns < self._next_walk_ns or self.has_child():
+            return
+        for _ in range(WALK_SHARDS):
+            if not self.engine.memory_estimate.walk() or now_ns() - began_ns >= WALK_NS:
+                break
+        self._next_walk_ns = began_ns + (now_ns() - began_ns) * ESTIMATE_PAUSE
+
+    def note_use_of_keys(self) -> None:
+        """Note whether any key was used since the last round, for the first OBJECT IDLETIME."""
+        self.engine.keyspace.unused_since_ms()
 
     def free(self) -> None:
         """Start freeing discarded values; this continues in slices between the rounds."""

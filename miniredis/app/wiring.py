@@ -90,13 +90,12 @@ def follow_config(engine: Engine) -> None:
 
     def apply_client_limits() -> None:
         limits = engine.client_limits
-        limits.output = config.output_limits()
+        limits.set_output(config.output_limits())
         limits.query_bytes = config.int("client-query-buffer-limit")
         limits.timeout_s = config.int("timeout")
-        limits.total_bytes = config.bytes_of("maxmemory-clients", config.int("maxmemory"))
 
     config.follow(
-        ["client-output-buffer-limit", "client-query-buffer-limit", "timeout", "maxmemory-clients", "maxmemory"],
+        ["client-output-buffer-limit", "client-query-buffer-limit", "timeout"],
         apply_client_limits,
     )
     config.follow(["proto-max-bulk-len"], apply_limits)
@@ -119,7 +118,8 @@ def follow_config(engine: Engine) -> None:
     def apply_memory_limit() -> None:
         engine.memory_limit.eviction.policy = config.text("maxmemory-policy")
         engine.memory_limit.eviction.samples = config.int("maxmemory-samples")
+        engine.client_memory.limit = config.bytes_of("maxmemory-clients", config.int("maxmemory"))
         engine.memory_limit.set_limit(config.bytes_of("maxmemory", engine.platform.total_memory_bytes))
 
-    config.follow(["maxmemory", "maxmemory-policy", "maxmemory-samples"], apply_memory_limit)
+    config.follow(["maxmemory", "maxmemory-policy", "maxmemory-samples", "maxmemory-clients"], apply_memory_limit)
     config.follow(["maxmemory-policy", "lfu-log-factor", "lfu-decay-time"], apply_access_policy)

@@ -86,13 +86,13 @@ def _is_counting(ctx: Context) -> bool:
 )
 def object_idletime(ctx: Context, argv: list[bytes]) -> object:
     key = argv[2]
+    if ctx.db.access is None and ctx.db.exists(key):
+        # Recording starts with the first OBJECT IDLETIME, before its own look-up counts as a use of some key.
+        ctx.keyspace.track_access(False)
     if _examine(ctx, key) is None:
         return None
     if _is_counting(ctx):
         raise error(b"An LFU maxmemory policy is selected, idle time not tracked." + _TAKES_TIME)
-    if ctx.db.access is None:
-        # Recording starts with the first OBJECT IDLETIME.
-        ctx.keyspace.track_access(False)
     access = ctx.db.access
     assert access is not None
     return access.idle_ms(key) // 1000

@@ -20,6 +20,8 @@ def read_stream(ctx: Context, key: bytes) -> StreamValue | None:
     """The stream at `key` for a command that only reads."""
     value = ctx.db.lookup(key)
     if value is None or isinstance(value, StreamValue):
+        if ctx.db.memory.active and value is not None and value.groups:
+            ctx.db.recount_later(key)  # consumers and pending entries change without an event
         return value
     raise wrong_type()
 
@@ -28,6 +30,8 @@ def write_stream(ctx: Context, key: bytes) -> StreamValue | None:
     """The stream at `key` for a command that changes it."""
     value = ctx.db.lookup_write(key)
     if value is None or isinstance(value, StreamValue):
+        if ctx.db.memory.active and value is not None and value.groups:
+            ctx.db.recount_later(key)  # consumers and pending entries change without an event
         return value
     raise wrong_type()
 

@@ -20,10 +20,11 @@ MAX_INDEX: Final = (1 << 64) - 2
 DIRECTORY_SLICES: Final = 2048
 #: Value of the cursor before the first ARINSERT, and after ARSEEK 0.
 NO_CURSOR: Final = -1
-#: Memory in bytes: an element's object without its text, its entry in a dict, and an empty slice.
+#: Memory in bytes: an element's object without its text, its entry in a dict, an empty slice, an empty array.
 OBJECT_BYTES: Final = 33
 SPARSE_BYTES: Final = 60
-SLICE_BYTES: Final = 160
+SLICE_BYTES: Final = 320
+ARRAY_BYTES: Final = 350
 
 
 class Slice:
@@ -133,7 +134,7 @@ class ArrayValue(Value):
         return (number << SLICE_BITS) + offset + 1
 
     def memory(self) -> int:
-        return self._bytes + SLICE_BYTES * len(self._order)
+        return ARRAY_BYTES + self._bytes + SLICE_BYTES * len(self._order)
 
     def copy(self) -> Value:
         twin = ArrayValue()

@@ -44,7 +44,6 @@ from miniredis.datatypes.value import Value
 
 _OBJECT_BYTES: Final = 96  # the object itself and the header of the garbage collector
 _BYTES_HEADER: Final = 48  # of a bytes object without its text, rounded up
-_SAMPLE: Final = 8
 
 
 @mypyc_attr(acyclic=True)
@@ -103,18 +102,15 @@ class HashValue(Value):
             other._expiry = self._expiry.copy()
         return other
 
+    def keep_measuring(self) -> None:
+        if self._table is not None:
+            self._table.keep_text_bytes()
+
     def memory(self) -> int:
         total = _OBJECT_BYTES + _BYTES_HEADER + len(self._blob)
         table = self._table
         if table is not None:
-            sampled = 0
-            seen = 0
-            for field, value in table.items():
-                sampled += 2 * _BYTES_HEADER + len(field) + len(cast(bytes, value))
-                seen += 1
-                if seen == _SAMPLE:
-                    break
-            total += table.memory() + sampled * table.size() // max(seen, 1)
+            total += table.memory() + table.text_bytes() + 2 * _BYTES_HEADER * table.size()
         if self._expiry is not None:
             total += 200 * self._expiry.size()
         return total

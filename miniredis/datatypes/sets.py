@@ -41,7 +41,6 @@ HASHTABLE: Final = 2
 _ENCODINGS: Final[list[bytes]] = [b"intset", b"listpack", b"hashtable"]
 _OBJECT_BYTES: Final = 96
 _BYTES_HEADER: Final = 48
-_SAMPLE: Final = 8
 
 
 def width_code(value: int) -> str:
@@ -103,20 +102,17 @@ class SetValue(Value):
         other._table = None if self._table is None else self._table.copy()
         return other
 
+    def keep_measuring(self) -> None:
+        if self._table is not None:
+            self._table.keep_text_bytes()
+
     def memory(self) -> int:
         total = _OBJECT_BYTES + _BYTES_HEADER + len(self._blob)
         if self._integers is not None:
             total += 64 + len(self._integers) * self._integers.itemsize
         table = self._table
         if table is not None:
-            sampled = 0
-            seen = 0
-            for member, _ in table.items():
-                sampled += _BYTES_HEADER + len(member)
-                seen += 1
-                if seen == _SAMPLE:
-                    break
-            total += table.memory() + sampled * table.size() // max(seen, 1)
+            total += table.memory() + table.text_bytes() + _BYTES_HEADER * table.size()
         return total
 
     def integers(self) -> array[int] | None:

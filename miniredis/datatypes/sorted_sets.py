@@ -32,7 +32,6 @@ CHANGED: Final = 2
 # Bytes per pair in the indexed form: table entry, two entries in blocks, float object, header of the member.
 PAIR_OVERHEAD: Final = 37 + 17 + 32 + 33
 PACKED_OVERHEAD: Final = 48 + 40 + 33 + 64  # bytes for the objects of an empty packed set
-MEMORY_SAMPLE: Final = 8
 
 
 @mypyc_attr(acyclic=True)
@@ -269,16 +268,16 @@ class SortedSet(Value):
         twin._table = table
         return twin
 
+    def keep_measuring(self) -> None:
+        if self._table is not None:
+            self._table.keep_text_bytes()
+
     def memory(self) -> int:
         packed = self._packed
         if packed is not None:
             return PACKED_OVERHEAD + len(packed.names) + 8 * len(packed.scores)
-        size = self._ordered().size()
-        sample = self._ordered().members(0, min(size, MEMORY_SAMPLE))
-        sampled = 0
-        for member in sample:
-            sampled += len(member)
-        return PACKED_OVERHEAD + size * PAIR_OVERHEAD + (sampled * size // len(sample) if sample else 0)
+        table = self._scores()
+        return PACKED_OVERHEAD + table.size() * PAIR_OVERHEAD + table.text_bytes()
 
     def _scores(self) -> Table:
         table = self._table

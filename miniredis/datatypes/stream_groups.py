@@ -166,6 +166,7 @@ class Group:
         self.entries_read: int = entries_read
         self.pending: Final[PendingMap] = PendingMap()
         self.consumers: dict[bytes, Consumer] = {}
+        self._name_bytes: int = 0  # length of the names of all consumers
         #: Pending entries without a consumer, by ID, in the order in which they were released.
         self.released: Final[OrderedDict[int, Pending]] = OrderedDict()
         self._by_age: PendingMap | None = None
@@ -177,6 +178,7 @@ class Group:
         if consumer is None:
             consumer = Consumer(name, now_ms)
             self.consumers[name] = consumer
+            self._name_bytes += len(name)
         return consumer
 
     def consumer_names(self) -> list[bytes]:
@@ -188,6 +190,7 @@ class Group:
         consumer = self.consumers.pop(name, None)
         if consumer is None:
             return -1
+        self._name_bytes -= len(name)
         for pending in consumer.pending.all():
             self.pending.remove(pending.id)
             self._forget_age(pending)
@@ -298,7 +301,7 @@ class Group:
         return twin
 
     def memory(self) -> int:
-        return 500 + len(self.consumers) * CONSUMER_BYTES + self.pending.size() * PENDING_BYTES
+        return 500 + self._name_bytes + len(self.consumers) * CONSUMER_BYTES + self.pending.size() * PENDING_BYTES
 
     def _check(self) -> None:
         self.pending._check()

@@ -30,6 +30,7 @@ class Producers:
         self.duplicates: int = 0
         # In the order of the last messages: the longest idle producer is first.
         self._messages: OrderedDict[bytes, OrderedDict[bytes, int]] = OrderedDict()
+        self._bytes: int = 0  # memory of all producers and their messages
 
     def find(self, producer: bytes, message: bytes, now_ms: int) -> int:
         """The ID of the entry created for this message; 0 if the message is unknown or expired."""
@@ -52,11 +53,14 @@ class Producers:
         if messages is None:
             messages = OrderedDict()
             self._messages[producer] = messages
+            self._bytes += PRODUCER_BYTES + len(producer)
         else:
             self._messages.move_to_end(producer)
+        if message not in messages:
+            self._bytes += MESSAGE_BYTES + len(message)
         messages[message] = entry_id
         while len(messages) > self.most:
-            messages.popitem(last=False)
+            self._bytes -= MESSAGE_BYTES + len(messages.popitem(last=False)[0])
 
     def _drop_longest_idle(self, now_ms: int) -> None:
         """Forget the longest idle producer if all its messages have expired."""
@@ -64,6 +68,7 @@ class Producers:
             self._drop_expired(messages, now_ms)
             if not messages:
                 del self._messages[producer]
+                self._bytes -= PRODUCER_BYTES + len(producer)
             return
 
     def _drop_expired(self, messages: OrderedDict[bytes, int], now_ms: int) -> None:
@@ -73,6 +78,7 @@ class Producers:
             if messages[message] >> SEQ_BITS > oldest_ms:
                 return
             del messages[message]
+            self._bytes -= MESSAGE_BYTES + len(message)
 
     def drop_all_expired(self, now_ms: int) -> None:
         """Forget all expired messages, and producers without any left.  O(n)."""
@@ -80,9 +86,11 @@ class Producers:
             self._drop_expired(self._messages[producer], now_ms)
             if not self._messages[producer]:
                 del self._messages[producer]
+                self._bytes -= PRODUCER_BYTES + len(producer)
 
     def clear(self) -> None:
         self._messages.clear()
+        self._bytes = 0
 
     def names(self) -> list[bytes]:
         return list(self._messages)
@@ -97,6 +105,7 @@ class Producers:
 
     def copy(self) -> Producers:
         twin = Producers(self.seconds, self.most)
+        twin._bytes = self._bytes
         twin.added = self.added
         twin.duplicates = self.duplicates
         for producer, messages in self._messages.items():
@@ -104,8 +113,11 @@ class Producers:
         return twin
 
     def memory(self) -> int:
-        return 200 + len(self._messages) * PRODUCER_BYTES + self.count() * MESSAGE_BYTES
+        return 200 + self._bytes
 
     def _check(self) -> None:
         for messages in self._messages.values():
             assert 0 <= len(messages) <= self.most
+        names = sum([PRODUCER_BYTES + len(producer) for producer in self._messages])
+        texts = sum([len(message) for messages in self._messages.values() for message in messages])
+        assert self._bytes == names + texts + self.count() * MESSAGE_BYTES

@@ -83,7 +83,7 @@ class StreamValue(Value):
         total = 250 + len(blocks) * BLOCK_OVERHEAD + (stored * len(blocks) // len(sampled) if sampled else 0)
         if self.producers is not None:
             total += self.producers.memory()
-        return total + sum(group.memory() for group in self.groups.values())
+        return total + sum(len(name) + group.memory() for name, group in self.groups.items())
 
     def producers_or_default(self) -> Producers:
         """The producers of this stream, or new ones with the configured limits, which are not stored."""

@@ -58,6 +58,13 @@ def position_of(key: bytes) -> i64:
     return position & POSITION_MASK
 
 
+def _text_length(key: bytes, value: object) -> int:
+    """What an entry adds to `Table.text_bytes`; a value of None stands for no entry."""
+    if value is None:
+        return 0
+    return len(key) + len(value) if isinstance(value, bytes) else len(key)
+
+
 class Table:
     """Maps byte strings to objects.  The directory has 2**depth places; neighbouring places may share a shard."""
 
@@ -66,6 +73,7 @@ class Table:
         self._shift: i64 = POSITION_BITS
         self._size: i64 = 0
         self._narrow: i64 = 0  # number of shards with a single place; at 0 the directory can be halved
+        self._text_bytes: i64 = -1  # length of all keys and of values that are `bytes`; -1 while it is not kept
 
     def __del__(self) -> None:
         if self._size >= LARGE:
@@ -112,6 +120,7 @@ class Table:
     ) -> tuple[int, int]:
         """Load keys of an RDB file as far as `load_records` supports them; return the next position and the number."""
         total = 0
+        self._text_bytes = -1
         while load_records is not None:
             position, keys, crowded = load_records(
                 data,
@@ -183,6 +192,8 @@ class Table:
 
     def store(self, key: bytes, value: object) -> i64:
         """Like `set`; returns REPLACED_BYTES or REPLACED_OBJECT, which are negative, if the key had a value."""
+        if self._text_bytes >= 0:
+            self._text_bytes += _text_length(key, value) - _text_length(key, self.get(key))
         before: i64 = shard_set(self._directory, self._shift, key, value)
         if before >= 0:
             self._size += 1
@@ -193,6 +204,10 @@ class Table:
     def set_all(self, keys: list[bytes], values: list[object]) -> None:
         """Store a value for each key; faster than `set` for each."""
         at = 0
+        if self._text_bytes >= 0:
+            for index, key in enumerate(keys):
+                self.store(key, values[index])
+            return
         while at < len(keys):
             at, added, is_crowded = shard_store(self._directory, int(self._shift), keys, values, at, SHARD_LIMIT)
             self._size += added
@@ -205,6 +220,8 @@ class Table:
         value = shard.take(key)
         if value is not None:
             self._size -= 1
+            if self._text_bytes >= 0:
+                self._text_bytes -= _text_length(key, value)
             # Merging costs more than removing, so it is only tried at a few sizes.
             if len(shard) <= SHARD_LIMIT // 4 and len(shard) & 3 == 0 and self._shift < POSITION_BITS:
                 self._merge(position_of(key) >> self._shift)
@@ -217,6 +234,7 @@ class Table:
         self._shift = POSITION_BITS
         self._size = 0
         self._narrow = 0
+        self._text_bytes = -1
 
     def copy(self) -> Table:
         """An independent table with the same values."""
@@ -233,11 +251,31 @@ class Table:
         other._shift = self._shift
         other._size = self._size
         other._narrow = self._narrow
+        other._text_bytes = self._text_bytes
         return other
 
     def memory(self) -> int:
         """The approximate size of the table in bytes, without keys and values."""
         return 160 + 8 * len(self._directory) + self._size * 22
+
+    def text_bytes(self) -> int:
+        """The length of all keys, and of the values that are `bytes`; from the first shard unless it is kept."""
+        if self._text_bytes >= 0:
+            return self._text_bytes
+        place = 0
+        while place + 1 < len(self._directory) and len(self._directory[place]) == 0:
+            place += 1
+        sample = self._directory[place].pairs()
+        return sum([_text_length(key, value) for key, value in sample]) * int(self._size) // max(len(sample), 1)
+
+    def keep_text_bytes(self) -> None:
+        """Measure `text_bytes` exactly, once, and update it with each change from now on."""
+        if self._text_bytes < 0:
+            total = 0
+            for shard in self.shards():
+                for key, value in shard.pairs():
+                    total += _text_length(key, value)
+            self._text_bytes = total
 
     def shards(self) -> list[Shard]:
         """Each shard once, in the order of positions."""

@@ -64,6 +64,9 @@ class Value:
         """Whether Redis's COPY supports this type; if not, replicas and the log get the contents of the copy."""
         return True
 
+    def keep_measuring(self) -> None:
+        """Prepare for a call of `memory` after each change, as under maxmemory: make it exact and fast from now on."""
+
     def memory(self) -> int:
         """The approximate size in bytes; may be extrapolated from a sample."""
         raise AssertionError("a value type knows its memory")

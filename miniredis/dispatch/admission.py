@@ -130,6 +130,8 @@ def admit(state: ServerState, session: Session, command: Command, argv: list[byt
             state.rules[GATE_LOG_REQUESTS].apply(session, command, argv)
         session.last_command = command
         session.queued.append(QueuedCommand(command, argv))
+        if gates & GATE_MEMORY:  # without a limit, that can wait until somebody asks
+            session.count_queued()
         return QUEUED
     if gates & GATE_PAUSED:
         waiting = state.rules[GATE_PAUSED].apply(session, command, argv)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Container
 from typing import Final
 
+from miniredis.dispatch.client_memory import REGISTRATION_BYTES, words_bytes
 from miniredis.dispatch.gates import GATE_IMPORT, GATE_MULTI
 from miniredis.dispatch.session import Session
 from miniredis.dispatch.state import ServerState
@@ -14,8 +15,6 @@ from miniredis.resp.numbers import parse_int64
 #: Whether a client matches one filter.
 Filter = Callable[[Session], bool]
 
-#: Memory of a connection besides its buffers, as counted in tot-mem.
-SESSION_BYTES: Final = 2048
 #: Options of CLIENT LIST and KILL that have no NOT- form.
 NEVER_NEGATED: Final = (b"maxage", b"idle", b"skipme")
 #: Capabilities that clients can declare with CLIENT CAPA, as CLIENT LIST shows them.
@@ -83,9 +82,21 @@ def bytes_queued(session: Session) -> int:
     return sum(len(argument) for each in session.queued for argument in each.argv)
 
 
-def memory_of(session: Session) -> int:
-    """Bytes of memory that a client uses."""
-    return SESSION_BYTES + session.decoder.pending_bytes() + output_bytes(session) + bytes_queued(session)
+def memory_of(session: Session, state: ServerState) -> int:
+    """Count the parts of a client's memory that are not counted at each change, and return all of its bytes."""
+    size = 0
+    # As in Redis, the stream to and from replicas does not count: evictions would only make it longer.
+    if not (session.is_replica or session.is_primary):
+        size = session.decoder.pending_bytes() + output_bytes(session)
+    waiter = state.waiting.waiters.get(session.id)
+    if waiter is not None:
+        size += words_bytes(waiter.argv) + REGISTRATION_BYTES * len(waiter.keys)
+    fieldsets = session.context.fieldsets
+    if fieldsets is not None:
+        size += sum([len(name) + words_bytes(fields) for name, fields in fieldsets.items()])
+    session.count_buffers(size)
+    session.count_queued()
+    return session.counted_bytes
 
 
 def describe(session: Session, state: ServerState) -> bytes:
@@ -96,6 +107,7 @@ def describe(session: Session, state: ServerState) -> bytes:
     out_bytes = output_bytes(session)
     command = session.last_command
     queued_bytes = bytes_queued(session)
+    is_link = session.is_replica or session.is_primary
     fields: list[tuple[str, object]] = [
         ("id", session.id),
         ("addr", port.peer),
@@ -123,7 +135,7 @@ def describe(session: Session, state: ServerState) -> bytes:
         ("omem", out_bytes),
         ("omem-shared", 0),
         ("omem-unshared", out_bytes),
-        ("tot-mem", SESSION_BYTES + pending + out_bytes + queued_bytes),
+        ("tot-mem", memory_of(session, state) + (pending + out_bytes if is_link else 0)),
         ("events", "rw" if port.unsent_bytes() else "r"),
         ("cmd", command.full_name if command is not None else b"NULL"),
         ("user", session.user_name),

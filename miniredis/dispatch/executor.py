@@ -127,6 +127,7 @@ class Engine(Delivery):
         """Create the session of a new connection."""
         session = Session(self.next_client_id(), self, port, self.max_bulk)
         self.sessions[session.id] = session
+        session.join_memory(self.client_memory)
         self.counters.connections += 1
         self.acl.begin(session)
         return session
@@ -142,6 +143,7 @@ class Engine(Delivery):
         session.closed = True
         session.closing = True
         session.out.clear()
+        session.join_memory(None)
         if self.sessions.pop(session.id, None) is not None:
             self.counters.reads += session.reads
             self.counters.bytes_in += session.bytes_in
@@ -239,8 +241,8 @@ class Engine(Delivery):
             if decoder.has_upcoming:
                 session.context.db.fetch(decoder.upcoming())
             session.commands_run += 1
-            if not decoder.whole:
-                self._note_large_request(session, argv)
+            if not decoder.whole and not self._admit_pieces(session, argv):
+                break
             reply = self.execute(session, argv)
             if session.gates & AFTER_REPLY:
                 self._append_by_gates(session, argv, reply)
@@ -283,6 +285,13 @@ class Engine(Delivery):
         chunks = len(out) - before
         if chunks > 1 or (chunks == 1 and len(out[before]) >= self.large_reply_bytes):
             self.command_log.note_large_reply(session, argv, before, self.large_reply_bytes)
+
+    def _admit_pieces(self, session: Session, argv: list[bytes]) -> bool:
+        """Check the size of a request that arrived in pieces; False if the client was disconnected for it."""
+        self._note_large_request(session, argv)
+        if len(argv) > 2:
+            self.memory_estimate.suspect(session.context.db, argv[1])
+        return self.client_limits.admit(session, command_size(argv))
 
     def _note_large_request(self, session: Session, argv: list[bytes]) -> None:
         """Log a request if it is large; called for requests that arrived in pieces, or if the threshold is low."""

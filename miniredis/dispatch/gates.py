@@ -25,7 +25,7 @@ AFTER_REPLY: Final = GATE_REPLY | GATE_TRACKING | GATE_NO_TOUCH | GATE_IMPORT | 
 
 # Gates of the server.
 GATE_LOADING: Final = 1 << 16
-GATE_MEMORY: Final = 1 << 17  # a memory limit is set
+GATE_MEMORY: Final = 1 << 17  # maxmemory or maxmemory-clients is set
 GATE_PAUSED: Final = 1 << 18  # CLIENT PAUSE
 GATE_BUSY: Final = 1 << 19  # a script has exceeded its time limit
 GATE_REPLICA: Final = 1 << 20  # this server is a replica and refuses writes

@@ -1,7 +1,7 @@
 """maxmemory: evicts keys before commands that need memory, or refuses these commands.
 
-The limit applies to our own estimate of the memory of keys and values (keyspace/database.py), not to the memory of the
-process: the estimate does not change while a command runs, and is always the same for the same data.
+The limit applies to used_memory, our own estimate (`ServerState.counted_memory`), not to the memory of the process: the
+estimate falls as soon as a key is deleted, and is always the same for the same data and clients.
 """
 
 from __future__ import annotations
@@ -10,6 +10,7 @@ from typing import Final
 
 from miniredis.commands.declaration import DENYOOM, Command
 from miniredis.datatypes.value import Value
+from miniredis.dispatch.clients import memory_of
 from miniredis.dispatch.delivery import Delivery
 from miniredis.dispatch.gates import GATE_BUSY, GATE_LOADING, GATE_MEMORY
 from miniredis.dispatch.port import Port
@@ -26,7 +27,7 @@ EVICTIONS_A_COMMAND: Final = 128
 
 
 class MemoryLimit(Rule):
-    """The memory limit of one server; while it is 0, memory is not counted and GATE_MEMORY is not set."""
+    """The memory limit of one server; while it is 0, the memory of keys is not counted."""
 
     def __init__(self, state: Delivery) -> None:
         self.state = state
@@ -43,7 +44,7 @@ class MemoryLimit(Rule):
         self.limit = limit
         state = self.state
         state.keyspace.count_memory(limit > 0)
-        if limit > 0:
+        if limit > 0 or state.client_memory.limit > 0:
             state.gates |= GATE_MEMORY
         else:
             state.gates &= ~GATE_MEMORY
@@ -63,6 +64,8 @@ class MemoryLimit(Rule):
 
     def apply(self, session: Session, command: Command, argv: list[bytes]) -> object:
         """Evict keys until memory is below the limit; if that fails, refuse commands that need memory."""
+        if session.buffer_bytes > 0:
+            memory_of(session, self.state)  # what waited in its buffers may be gone
         if self.make_room():
             return None
         if command.flags & DENYOOM:
@@ -75,7 +78,7 @@ class MemoryLimit(Rule):
         """Evict keys as the policy allows; return whether commands that need memory may run."""
         counters = self.state.counters
         evicted = 0
-        while self.state.counted_memory() > self.limit:
+        while 0 < self.limit < self.state.counted_memory():
             if self.state.gates & GATE_BUSY:
                 return True  # a script is running, and its keys must not vanish
             if self.state.gates & GATE_LOADING:
@@ -108,11 +111,12 @@ class RecountedValues(EventSink):
 
     def on_effects(self, effects: Effects, client_id: int) -> None:
         for event in effects.events:
-            if event.modified:
-                database = self.state.keyspace.databases[event.db_index]
-                value = database.table.get(event.key)
-                if isinstance(value, Value):
-                    database.recount(value)
+            # Also events that are no modification: a new consumer group is one.
+            database = self.state.keyspace.databases[event.db_index]
+            value = database.table.get(event.key)
+            if isinstance(value, Value):
+                database.recount(value)
+            database.recount_tables()
 
 
 class ModifiedKeys(EventSink):

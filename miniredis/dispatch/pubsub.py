@@ -10,6 +10,7 @@ from collections.abc import Callable
 from typing import Final
 
 from miniredis.commands.declaration import Command
+from miniredis.dispatch.client_memory import REGISTRATION_BYTES
 from miniredis.dispatch.gates import GATE_SUBSCRIBED
 from miniredis.dispatch.rules import Rule
 from miniredis.dispatch.session import Session
@@ -55,6 +56,15 @@ def subscription_confirmations(reply: object) -> list[object]:
     return [each for each in reply if isinstance(each, (Push, Several))] if isinstance(reply, list) else []
 
 
+def _channel_bytes(channel: bytes) -> int:
+    return REGISTRATION_BYTES + len(channel)
+
+
+def _pattern_bytes(pattern: bytes) -> int:
+    """The memory of a subscription to a pattern, which is also stored in parsed form."""
+    return 2 * (REGISTRATION_BYTES + len(pattern))
+
+
 class PubSub(Rule):
     """All subscriptions of one server."""
 
@@ -82,12 +92,15 @@ class PubSub(Rule):
 
     def subscribe(self, session: Session, channel: bytes) -> None:
         self.channels.setdefault(channel, {})[session] = None
-        session.channels[channel] = None
+        if channel not in session.channels:
+            session.channels[channel] = None
+            session.count(_channel_bytes(channel))
         self._mark(session)
 
     def unsubscribe(self, session: Session, channel: bytes) -> None:
         if channel in session.channels:
             del session.channels[channel]
+            session.count(-_channel_bytes(channel))
             drop(self.channels, channel, session)
             self._mark(session)
 
@@ -95,12 +108,15 @@ class PubSub(Rule):
         if pattern not in self.patterns:
             self._globs[pattern] = Glob(pattern)
         self.patterns.setdefault(pattern, {})[session] = None
-        session.patterns[pattern] = None
+        if pattern not in session.patterns:
+            session.patterns[pattern] = None
+            session.count(_pattern_bytes(pattern))
         self._mark(session)
 
     def unsubscribe_pattern(self, session: Session, pattern: bytes) -> None:
         if pattern in session.patterns:
             del session.patterns[pattern]
+            session.count(-_pattern_bytes(pattern))
             drop(self.patterns, pattern, session)
             if pattern not in self.patterns:
                 del self._globs[pattern]
@@ -108,12 +124,15 @@ class PubSub(Rule):
 
     def subscribe_shard(self, session: Session, channel: bytes) -> None:
         self.shard_channels.setdefault(channel, {})[session] = None
-        session.shard_channels[channel] = None
+        if channel not in session.shard_channels:
+            session.shard_channels[channel] = None
+            session.count(_channel_bytes(channel))
         self._mark(session)
 
     def unsubscribe_shard(self, session: Session, channel: bytes) -> None:
         if channel in session.shard_channels:
             del session.shard_channels[channel]
+            session.count(-_channel_bytes(channel))
             drop(self.shard_channels, channel, session)
             self._mark(session)
 

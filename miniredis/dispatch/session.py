@@ -13,6 +13,7 @@ from twisted.internet.defer import Deferred
 from miniredis.commands.context import Client, Context, Server
 from miniredis.commands.declaration import Command
 from miniredis.dispatch.acl_users import User
+from miniredis.dispatch.client_memory import SESSION_BYTES, ClientMemory, words_bytes
 from miniredis.dispatch.gates import (
     GATE_ACL,
     GATE_MULTI,
@@ -120,6 +121,43 @@ class Session(Client):
         self.queue_is_bad = False
         self.watched: dict[tuple[int, bytes], int] = {}  # (database, key) -> its state at WATCH, see watching.py
         self.watch_is_broken = False
+        # Memory.
+        #: The total of all clients, while this one is among them.
+        self.all_memory: ClientMemory | None = None
+        #: All that this client is counted with, and the parts of it for its buffers and for its transaction.
+        self.counted_bytes: int = SESSION_BYTES
+        self.buffer_bytes: int = 0
+        self.queued_bytes: int = 0
+        self._queued_counted: int = 0  # number of commands in `queued_bytes`
+
+    def count(self, size: int) -> None:
+        """Count `size` bytes more of this client's memory, or fewer if it is negative."""
+        self.counted_bytes += size
+        if self.all_memory is not None:
+            self.all_memory.add(size)
+
+    def count_buffers(self, size: int) -> None:
+        """Count `size` bytes for the buffers, instead of their earlier size."""
+        change = size - self.buffer_bytes
+        self.buffer_bytes = size
+        self.count(change)
+
+    def count_queued(self) -> None:
+        """Count the commands that were queued since the last call."""
+        size = 0
+        while self._queued_counted < len(self.queued):
+            size += words_bytes(self.queued[self._queued_counted].argv)
+            self._queued_counted += 1
+        self.queued_bytes += size
+        self.count(size)
+
+    def join_memory(self, all_memory: ClientMemory | None) -> None:
+        """Count toward this total from now on, or toward none."""
+        if self.all_memory is not None:
+            self.all_memory.add(-self.counted_bytes)
+        self.all_memory = all_memory
+        if all_memory is not None:
+            all_memory.add(self.counted_bytes)
 
     def act_for(self, caller: Session) -> None:
         """Run commands on behalf of a client, as a script does: with its identity and permissions."""
@@ -238,3 +276,7 @@ class Session(Client):
         self.gates &= ~GATE_MULTI
         self.queued = []
         self.queue_is_bad = False
+        if self._queued_counted > 0:
+            self.count(-self.queued_bytes)
+            self.queued_bytes = 0
+            self._queued_counted = 0

@@ -11,6 +11,7 @@ from miniredis.commands.context import Server
 from miniredis.commands.declaration import Command
 from miniredis.config.config import Config
 from miniredis.dispatch.blocking import WaitingClients
+from miniredis.dispatch.client_memory import ClientMemory
 from miniredis.dispatch.function_libraries import FunctionLibraries
 from miniredis.dispatch.log_buffer import LogBuffer
 from miniredis.dispatch.parts import Parts
@@ -24,6 +25,7 @@ from miniredis.dispatch.watching import WatchedKeys
 from miniredis.keyspace.expiry import ActiveExpiry
 from miniredis.keyspace.key_prefixes import KeyPrefixes
 from miniredis.keyspace.keyspace import Keyspace
+from miniredis.keyspace.memory_estimate import MemoryEstimate
 from miniredis.keyspace.slots import SLOTS
 from miniredis.resp.replies import MapReply
 
@@ -80,6 +82,10 @@ class ServerCounters:
 
 #: Returns fields of an INFO section: (name, value).
 InfoSource = Callable[[], list[tuple[str, object]]]
+
+#: What a server without data and clients counts as used_memory.  The program itself is left out, so that a limit of
+#: some megabytes has room for data.
+EMPTY_BYTES: Final = 1024
 
 #: Number of samples over which a rate is averaged.
 RATE_SAMPLES: Final = 16
@@ -143,6 +149,8 @@ class ServerState(Server):
         self.counters = ServerCounters()
         self.error_counts: dict[bytes, int] = {}
         self.sessions: dict[int, Session] = {}
+        self.client_memory = ClientMemory()
+        self.memory_estimate = MemoryEstimate(keyspace)
         #: The client whose requests are running, or ran last.
         self.running: Session | None = None
         self.waiting = WaitingClients()
@@ -289,13 +297,21 @@ class ServerState(Server):
         self.rates.turn_ns.sample(self.counters.turn_ns, now_ms)
 
     def counted_memory(self) -> int:
-        """The bytes that count toward maxmemory, while it is set."""
+        """`used_memory` in constant time, for use while maxmemory is set."""
         memory = self.keyspace.memory
-        return memory.used + memory.reported()
+        if len(memory.unsettled) > 0:
+            self.keyspace.settle_memory()
+        return EMPTY_BYTES + memory.used + memory.tables + self.client_memory.total + memory.reported()
 
     def used_memory(self) -> int:
-        """Memory of the data in bytes: our own estimate while maxmemory is set, otherwise the memory of the process."""
-        used = self.counted_memory() if self.keyspace.memory.active else self.platform.rss_bytes()
+        """The bytes that maxmemory limits: keys, values, clients, and what scripts, indexes and modules report.
+
+        Without a limit, commands do not count keys and values, and their part is estimated from a sample.
+        """
+        memory = self.keyspace.memory
+        for database in self.keyspace.databases:
+            database.recount_tables()
+        used = self.counted_memory() + (0 if memory.active else self.memory_estimate.total())
         if used > self.counters.peak_memory:
             self.counters.peak_memory = used
             self.counters.peak_memory_ms = self.keyspace.clock.now_ms

@@ -10,10 +10,12 @@ If a client changes a key itself, its notification follows the reply to the comm
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import Final
 
 from miniredis.commands.declaration import PUBSUB, READONLY, Command
 from miniredis.datatypes.table import Table
+from miniredis.dispatch.client_memory import REGISTRATION_BYTES
 from miniredis.dispatch.gates import GATE_MULTI, GATE_TRACKING
 from miniredis.dispatch.session import Session
 from miniredis.dispatch.sinks import EventSink
@@ -25,6 +27,9 @@ from miniredis.resp.replies import Push
 
 PUSH_HEAD: Final = b">2\r\n$10\r\ninvalidate\r\n"
 MESSAGE_HEAD: Final = b"*3\r\n$7\r\nmessage\r\n$20\r\n__redis__:invalidate\r\n"
+#: Memory in the table of readers: of a key without its name, and of each client after the first that has read it.
+KEY_BYTES: Final = 70
+READER_BYTES: Final = 100
 
 
 class Prefix:
@@ -45,12 +50,24 @@ class Tracking(EventSink):
         self.clients: dict[int, Session] = {}
         self.readers = Table()  # key -> client id, or the set of several
         self.items: int = 0  # pairs of key and client
+        self._name_bytes: int = 0  # length of all keys in `readers`
         self.prefixes: dict[bytes, Prefix] = {}
         self._lengths: list[int] = []  # the different lengths of prefixes: each costs one look-up for a changed key
         #: Whether clients in broadcast mode have to be notified: the hub does that at the end of its turn.
         self.is_due = False
         #: Whether the reactor will call `broadcast`, for connections that the hub does not serve.
         self._is_scheduled = False
+        self._reporter: Callable[[], int] = self.memory
+
+    def memory(self) -> int:
+        """The approximate size of the table of readers in bytes."""
+        keys = self.readers.size()
+        return self._name_bytes + keys * KEY_BYTES + (self.items - keys) * READER_BYTES
+
+    def _clear_readers(self) -> None:
+        self.readers = Table()
+        self.items = 0
+        self._name_bytes = 0
 
     # -- clients
 
@@ -66,6 +83,7 @@ class Tracking(EventSink):
             session.on_closed.append(self.stop)
             self.clients[session.id] = session
             if len(self.clients) == 1:
+                self.state.keyspace.memory.reporters.append(self._reporter)
                 self.state.event_sinks.append(self)
                 self.state.refresh_listening()
         session.tracking = options
@@ -76,6 +94,7 @@ class Tracking(EventSink):
             if group is None:
                 group = self.prefixes[prefix] = Prefix()
             group.clients[session] = None
+            session.count(REGISTRATION_BYTES + len(prefix))
         self._lengths = sorted({len(prefix) for prefix in self.prefixes})
 
     def stop(self, session: Session) -> None:
@@ -91,8 +110,8 @@ class Tracking(EventSink):
         del self.clients[session.id]
         if not self.clients:
             # It contains only ids of clients that no longer use tracking.
-            self.readers = Table()
-            self.items = 0
+            self._clear_readers()
+            self.state.keyspace.memory.reporters.remove(self._reporter)
             self.state.event_sinks.remove(self)
             self.state.refresh_listening()
 
@@ -102,6 +121,7 @@ class Tracking(EventSink):
         for prefix in options.prefixes:
             group = self.prefixes[prefix]
             del group.clients[session]
+            session.count(-REGISTRATION_BYTES - len(prefix))
             if not group.clients:
                 del self.prefixes[prefix]
         self._lengths = sorted({len(prefix) for prefix in self.prefixes})
@@ -140,6 +160,7 @@ class Tracking(EventSink):
         known = self.readers.get(key)
         if known is None:
             self.readers.set(key, client_id)
+            self._name_bytes += len(key)
         elif isinstance(known, set):
             if client_id in known:
                 return
@@ -170,6 +191,7 @@ class Tracking(EventSink):
         readers = self.readers.pop(key)
         if readers is None:
             return
+        self._name_bytes -= len(key)
         if isinstance(readers, set):
             self.items -= len(readers)
             for reader in readers:
@@ -190,8 +212,7 @@ class Tracking(EventSink):
 
     def _invalidate_all(self, client_id: int) -> None:
         """Notify all clients after a database was emptied: their whole caches are invalid."""
-        self.readers = Table()
-        self.items = 0
+        self._clear_readers()
         for session in self.clients.values():
             if session.id != client_id:
                 self._send_null(session)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
+from miniredis.dispatch.client_memory import REGISTRATION_BYTES
 from miniredis.dispatch.session import Session
 from miniredis.keyspace.effects import Effects
 from miniredis.keyspace.keyspace import Keyspace
@@ -34,6 +35,7 @@ class WatchedKeys:
             return
         session.watched[place] = EXPIRED if db.is_expired(key) else PRESENT if db.table.contains(key) else MISSING
         self._by_key.setdefault(place, {})[session] = None
+        session.count(REGISTRATION_BYTES + len(key))
 
     def unwatch(self, session: Session) -> None:
         self._forget_keys(session)
@@ -43,6 +45,7 @@ class WatchedKeys:
         for place in session.watched:
             sessions = self._by_key[place]
             del sessions[session]
+            session.count(-REGISTRATION_BYTES - len(place[1]))
             if not sessions:
                 del self._by_key[place]
         session.watched = {}

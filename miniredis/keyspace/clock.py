@@ -38,8 +38,12 @@ class MemoryCount:
     def __init__(self) -> None:
         #: Whether `used` is kept up to date, which is only while maxmemory is set.
         self.active = False
-        #: The size of all keys and values.
+        #: The size of all keys and values; 0 while they are not counted.
         self.used: int = 0
+        #: The size of the tables beside the keys: expiry times, access records and others.
+        self.tables: int = 0
+        #: (database, key) of values that may have changed since they were counted.
+        self.unsettled: dict[tuple[int, bytes], None] = {}
         #: Each returns the bytes that a part of the server holds outside of keys, such as search indexes.  While
         #: maxmemory is set, it is called before every command and after every eviction, so it must take constant time.
         #: If it depends on keys, it must fall as soon as their deletion is delivered, or more keys are evicted.

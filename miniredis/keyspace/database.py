@@ -34,6 +34,8 @@ EXPIRE_WAIT: Final = 3  # during an import, on a writable replica: hide it, and 
 KEY_OVERHEAD: Final = 90 if value_records is None else 40
 EXPIRY_OVERHEAD: Final = 80
 STRING_OVERHEAD: Final = 33
+#: Cost of a key in each other table beside the keys: access records, keys by slot, and others.
+RECORD_OVERHEAD: Final = 70
 
 
 def value_memory(value: object) -> int:
@@ -72,6 +74,10 @@ class Database:
         self.notifies_overwriting = False
         self.expire_policy: int = EXPIRE_DELETE
         self.average_ttl_ms: int = 0
+        #: Keys whose values may be too large to be sampled, and the size from which they are; see memory_estimate.py.
+        self.outliers: dict[bytes, None] = {}
+        self.outlier_bytes: int = 0
+        self._table_bytes: int = 0  # this database's part of `memory.tables`
 
     # -- reading
 
@@ -244,6 +250,7 @@ class Database:
             self.memory.used -= len(key) + KEY_OVERHEAD + self._accounted(value)
             if isinstance(value, Value):
                 value.accounted = 0  # RENAME stores it again under another key
+            self.recount_tables()
         return True
 
     def expire_at(self, key: bytes, when_ms: int) -> None:
@@ -271,6 +278,9 @@ class Database:
         self.kept, other.kept = other.kept, self.kept
         self.access, other.access = other.access, self.access
         self.slots, other.slots = other.slots, self.slots
+        self.outliers, other.outliers = other.outliers, self.outliers
+        self.recount_tables()
+        other.recount_tables()
 
     # -- expiry
 
@@ -325,9 +335,25 @@ class Database:
 
     def recount(self, value: Value) -> None:
         """Count the present size of a value that changed in place."""
+        value.keep_measuring()
         now = value.memory()
         self.memory.used += now - value.accounted
         value.accounted = now
+
+    def recount_later(self, key: bytes) -> None:
+        """Count the value again before memory is next checked; for changes that record no event."""
+        self.memory.unsettled[(self.index, key)] = None
+
+    def recount_tables(self) -> None:
+        """Count the present size of the tables beside the keys."""
+        records = self.volatile_keys.size() + self.kept.size()
+        if self.access is not None:
+            records += self.access.size()
+        if self.slots is not None:
+            records += self.table.size()
+        now = self.expires.size() * EXPIRY_OVERHEAD + records * RECORD_OVERHEAD
+        self.memory.tables += now - self._table_bytes
+        self._table_bytes = now
 
     def counted(self) -> int:
         """The bytes that are counted for this database."""
@@ -341,6 +367,7 @@ class Database:
         total = 0
         for key, value in self.table.items():
             if isinstance(value, Value):
+                value.keep_measuring()
                 value.accounted = value.memory()
             total += len(key) + KEY_OVERHEAD + self._accounted(value)
         return total

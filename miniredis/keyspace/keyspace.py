@@ -6,6 +6,7 @@ from random import Random
 
 from miniredis.datatypes.discarded import DISCARDED
 from miniredis.datatypes.limits import EncodingLimits
+from miniredis.datatypes.value import Value
 from miniredis.formats.lzf import LzfCompressor
 from miniredis.formats.rdb_values import build_registry
 from miniredis.keyspace.clock import KeyspaceClock, MemoryCount, Statistics
@@ -37,6 +38,8 @@ class Keyspace:
         #: Set on a replica that accepts writes: a write must not land in a hidden key.
         self.is_writable_replica: bool = False
         self._expire_policy: int = EXPIRE_DELETE
+        self._uses: int = -1
+        self._unused_since_ms: int = 0
 
     def _new_database(self, index: int) -> Database:
         return Database(index, self.clock, self.effects, self.statistics, self.memory)
@@ -59,6 +62,7 @@ class Keyspace:
             else:
                 self.memory.used = sum([each.counted() for each in self.databases if each is not database])
         database.clear()
+        database.recount_tables()
         return keys
 
     def swap(self, first: int, second: int) -> None:
@@ -106,9 +110,29 @@ class Keyspace:
         for database in self.databases:
             if database.access is None or database.access.counts != counts:
                 database.access = KeyUsage(self.clock, self.random, counts)
+                database.access.since_ms = self.unused_since_ms()
+
+    def unused_since_ms(self) -> int:
+        """A time after which no key was changed or read; call it periodically, since it is as exact as the calls."""
+        uses = self.effects.dirty + self.statistics.hits
+        if uses != self._uses:
+            self._uses = uses
+            self._unused_since_ms = self.clock.now_ms
+        return self._unused_since_ms
+
+    def settle_memory(self) -> None:
+        """Count the values of `Database.recount_later`."""
+        unsettled, self.memory.unsettled = self.memory.unsettled, {}
+        for index, key in unsettled:
+            value = self.databases[index].table.get(key)
+            if isinstance(value, Value):
+                self.databases[index].recount(value)
 
     def count_memory(self, active: bool) -> None:
         """Start or stop counting the bytes that maxmemory limits."""
         if active and not self.memory.active:
             self.memory.used = sum(database.count_all() for database in self.databases)
+        elif not active:
+            self.memory.used = 0
+            self.memory.unsettled = {}
         self.memory.active = active

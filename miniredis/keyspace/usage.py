@@ -1,6 +1,7 @@
 """Records of when or how often keys were used, for LRU and LFU eviction, OBJECT IDLETIME and OBJECT FREQ.
 
-Recording starts when such a policy is set or such a command first runs; a key without a record counts as used then.
+Recording starts when such a policy is set or such a command first runs.  A key without a record counts as used
+when any key was last used before that, so its idle time is never too long.
 """
 
 from __future__ import annotations
@@ -32,6 +33,10 @@ class KeyUsage:
         self.ignores_reads = False
         self.since_ms = clock.now_ms
         self._records = Table()  # key -> time in ms; with counters: minute * 256 + counter
+
+    def size(self) -> int:
+        """The number of keys that have a record."""
+        return self._records.size()
 
     def used(self, key: bytes) -> None:
         if self.clock.is_no_touch or self.ignores_reads:

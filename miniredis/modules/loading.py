@@ -344,7 +344,7 @@ class LoadedModules(ModuleServers):
             (
                 "module",
                 f"name={name.decode()},ver={version},api=1,filters=0,usedby=[],using=[],options=[],path={path},"
-                f"types=[{','.join(types)}]",
+                f"types=[{'|'.join(types)}]",
             )
             for name, version, path, types, _ in self._modules()
         ]

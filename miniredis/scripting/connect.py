@@ -77,6 +77,8 @@ def provide_scripting(engine: Engine) -> None:
             ("engine_0", f"name=LUA,used_memory={used}"),
         ]
 
+    # Lua's own memory does not count, as in Redis: the garbage of one script could evict all keys.
+    engine.keyspace.memory.reporters.append(lambda: runner.cache.bytes + libraries.size())
     engine.info_sources.setdefault(b"memory", []).append(memory_fields)
     engine.info_sources.setdefault(b"scriptingengines", []).append(engine_fields)
     engine.info_sources.setdefault(b"stats", []).append(lambda: [("evicted_scripts", runner.cache.evicted)])

@@ -45,7 +45,8 @@ class Library:
         self.functions: dict[bytes, Function] = {}
 
     def size(self) -> int:
-        return len(self.code) + len(self.name) + 200 * (1 + len(self.functions))
+        """The approximate size in bytes; the code is there as text and compiled in Lua."""
+        return 2 * len(self.code) + len(self.name) + 400 * (1 + len(self.functions))
 
 
 class Libraries(FunctionLibraries):
@@ -59,6 +60,7 @@ class Libraries(FunctionLibraries):
         self._loading: Library | None = None
         #: True during `restore`: removed functions stay in the sandbox, so that they can be restored if it fails.
         self._keeps_removed = False
+        self._size: int = 0
         runner.register_function = self.register
 
     def dump_libraries(self) -> list[bytes]:
@@ -73,7 +75,7 @@ class Libraries(FunctionLibraries):
 
     def size(self) -> int:
         """The approximate size of all libraries in bytes."""
-        return sum([library.size() for library in self.libraries.values()])
+        return self._size
 
     def load(self, code: bytes, replace: bool) -> bytes:
         """Load a library and return its name.  Raises `ReplyError`."""
@@ -91,6 +93,7 @@ class Libraries(FunctionLibraries):
         if old is not None:
             self._remove(old)
         self.libraries[name] = library
+        self._size += library.size()
         for function in library.functions.values():
             self.functions[function.name.lower()] = function
         return name
@@ -163,12 +166,14 @@ class Libraries(FunctionLibraries):
             raise
         finally:
             self._keeps_removed = False
+            self._size = sum([library.size() for library in self.libraries.values()])
         for library in before.values():
             if self.libraries.get(library.name) is not library:
                 self._forget(library)
 
     def _remove(self, library: Library) -> None:
         del self.libraries[library.name]
+        self._size -= library.size()
         for function in library.functions.values():
             self.functions.pop(function.name.lower(), None)
         if not self._keeps_removed:

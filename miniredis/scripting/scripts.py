@@ -30,7 +30,7 @@ class Script:
 
     def size(self) -> int:
         """The approximate size of the cache entry in bytes."""
-        return len(self.source) + len(self.bytecode) + 200
+        return len(self.source) + len(self.bytecode) + 400
 
 
 class ScriptCache:

@@ -194,6 +194,8 @@ class SessionProtocol(Protocol):
             if unsent > 0 and self.factory.engine.client_limits.output_exceeded(session, unsent):
                 self.out.abortConnection()
                 return
+        elif session.buffer_bytes > 0:
+            self.factory.engine.client_limits.recount(session)
         if session.closing:
             # With a registered producer, TLS would wait for more data and not close.
             self.out.unregisterProducer()

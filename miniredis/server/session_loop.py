@@ -151,6 +151,10 @@ class SessionConnection(HubConnection):
         if self.is_lost:
             return
         if session.out and not self.is_held:
+            limits = self.engine.client_limits
+            if limits.checks_replies and limits.reply_exceeded(session):
+                self.lose()
+                return
             pieces = session.take_pieces()
             if len(pieces) > 1:
                 if not self.send_pieces(pieces):
@@ -259,6 +263,7 @@ class SessionConnection(HubConnection):
         self.watch(READABLE)
         session = self.session
         assert session is not None
+        self.engine.client_limits.recount(session)
         if session.closing:
             self.lose()
         elif session.out or self.has_more or not session.decoder.is_idle():

@@ -66,12 +66,12 @@ def debug_stringmatch(ctx: Context, argv: list[bytes]) -> object:
 def debug_client_eviction(ctx: Context, argv: list[bytes]) -> object:
     """Show the number of clients and their total memory for each group."""
     engine = engine_of(ctx)
-    if engine.client_limits.total_bytes == 0:
+    if engine.client_memory.limit == 0:
         raise error(b"maxmemory-clients is disabled.")
     totals, counts = [0] * (HIGHEST_GROUP + 1), [0] * (HIGHEST_GROUP + 1)
     for session in engine.sessions.values():
         if not (session.is_replica or session.is_primary or session.no_evict):
-            cost = memory_of(session)
+            cost = memory_of(session, engine)
             group = min(max(cost.bit_length() - 1, LOWEST_GROUP - 1), HIGHEST_GROUP)
             totals[group] += cost
             counts[group] += 1

@@ -14,6 +14,7 @@ from miniredis.dispatch.hot_keys import HotKeys
 from miniredis.dispatch.latency import percentile_us
 from miniredis.dispatch.state import Rate
 from miniredis.resp.replies import Verbatim
+from miniredis.server_commands.info_lines import info_line
 from miniredis.server_commands.key_sizes import size_fields
 from miniredis.server_commands.memory_report import MemoryReport
 
@@ -166,9 +167,9 @@ def memory_section(engine: Engine) -> Fields:
         ("mem_not_counted_for_evict", 0),
         ("mem_replica_full_sync_buffer", 0),  # part of the backlog
         ("mem_clients_slaves", report.unsent_to_replicas),
-        ("mem_clients_normal", report.unsent_to_clients),
+        ("mem_clients_normal", report.clients),
         ("mem_clients_normal_shared", 0),  # clients share no buffers
-        ("mem_clients_normal_unshared", report.unsent_to_clients),
+        ("mem_clients_normal_unshared", report.clients),
         *((f"mem_cluster_slot_migration_{name}", 0) for name in SLOT_BUFFERS),
         *_outside_cluster(engine, [f"mem_cluster_{name}" for name in ("links", "slot_import", "slot_export")]),
         ("mem_overhead_db_hashtable_rehashing", 0),  # the hash tables grow in small parts
@@ -458,7 +459,7 @@ def render_info(engine: Engine, words: list[bytes]) -> bytes:
             fields = fields + source()
         block = b"# " + title.encode() + b"\r\n"
         for field, value in fields:
-            block += field.encode() + b":" + (value if isinstance(value, bytes) else str(value).encode()) + b"\r\n"
+            block += info_line(field, value)
         blocks.append(block)
     return b"\r\n".join(blocks)
 

@@ -61,11 +61,11 @@ def memory_stats(ctx: Context, argv: list[bytes]) -> object:
         b"clients.slaves",
         report.unsent_to_replicas,
         b"clients.normal",
-        report.unsent_to_clients,
+        report.clients,
         b"clients.normal.shared",
         0,  # clients share no buffers
         b"clients.normal.unshared",
-        report.unsent_to_clients,
+        report.clients,
         b"cluster.links",
         report.buffer("mem_cluster_links"),
         b"aof.buffer",

@@ -1,19 +1,14 @@
 """The parts of the memory in use, for INFO and MEMORY STATS.
 
-`used` is the sum of `dataset` and `overhead`; `overhead` consists of the memory at startup, the key tables and the
-buffers.  While maxmemory is set, `used` is our own estimate for keys and values, without the memory of the process
-itself.
+`used` is what maxmemory limits, and the sum of `dataset` and `overhead`.  The overhead is that of an empty server, the
+tables of keys, the clients, and what scripts, indexes and modules hold outside of keys.
 """
 
 from __future__ import annotations
 
-from typing import Final
-
-from miniredis.dispatch.state import ServerState
-from miniredis.keyspace.database import EXPIRY_OVERHEAD, KEY_OVERHEAD
-
-#: Minimum memory of a key and its value besides the table entry: two Python bytes objects.
-LEAST_ENTRY: Final = 68
+from miniredis.dispatch.clients import memory_of
+from miniredis.dispatch.state import EMPTY_BYTES, ServerState
+from miniredis.keyspace.database import KEY_OVERHEAD
 
 
 class MemoryReport:
@@ -21,8 +16,16 @@ class MemoryReport:
 
     def __init__(self, state: ServerState) -> None:
         memory = state.keyspace.memory
+        self.clients: int = 0
+        self.unsent_to_replicas: int = 0
+        for session in state.sessions.values():
+            size = memory_of(session, state)
+            if session.is_replica:
+                self.unsent_to_replicas += session.port.unsent_bytes()
+            else:
+                self.clients += size
         self.used: int = state.used_memory()
-        self.peak: int = max(state.counters.peak_memory, 1)
+        self.peak: int = state.counters.peak_memory
         self.rss: int = state.platform.rss_bytes()
         #: Sizes of buffers, by their names in INFO.
         self.buffers: dict[str, int] = {}
@@ -30,34 +33,15 @@ class MemoryReport:
             for name, value in source():
                 if isinstance(value, int):
                     self.buffers[name] = value
-        self.unsent_to_clients: int = 0
-        self.unsent_to_replicas: int = 0
-        for session in state.sessions.values():
-            if session.is_replica:
-                self.unsent_to_replicas += session.port.unsent_bytes()
-            else:
-                self.unsent_to_clients += session.port.unsent_bytes()
-        keys = 0
-        self.tables: int = 0
-        for database in state.keyspace.databases:
-            keys += database.size()
-            self.tables += database.size() * KEY_OVERHEAD + database.expires.size() * EXPIRY_OVERHEAD
-        self.keys: int = keys
-        least_data = min(keys * LEAST_ENTRY, self.used)
-        if memory.active:
-            self.startup: int = 0
-            buffered = 0
-        else:
-            buffered = self.buffer("mem_replication_backlog") + self.buffer("mem_aof_buffer")
-            buffered += self.unsent_to_clients + self.unsent_to_replicas
-            # A small data set may use memory that was free after the start.
-            self.startup = max(min(state.start_memory, self.used - self.tables - least_data), 0)
-        self.overhead: int = min(self.startup + self.tables + buffered, self.used - least_data)
+        self.keys: int = state.keyspace.total_keys()
+        self.tables: int = self.keys * KEY_OVERHEAD + memory.tables
+        self.startup: int = EMPTY_BYTES
+        self.overhead: int = self.startup + self.tables + state.client_memory.total + memory.reported()
         self.dataset: int = self.used - self.overhead
-        #: Memory in use according to the allocator, including that of the process itself.
-        self.allocated: int = (
-            min(self.used + state.start_memory, max(self.rss, self.used)) if memory.active else self.used
-        )
+        unlimited = self.buffer("mem_replication_backlog") + self.buffer("mem_aof_buffer") + self.unsent_to_replicas
+        unlimited += state.start_memory + self.buffer("used_memory_vm_total")
+        #: Memory in use, including what maxmemory does not limit: the program itself, Lua and the buffers of the logs.
+        self.allocated: int = min(self.used + unlimited, max(self.rss, self.used))
 
     def buffer(self, name: str) -> int:
         """The size of a buffer that a subsystem reports; 0 if there is none."""

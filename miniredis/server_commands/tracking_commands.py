@@ -56,13 +56,29 @@ def read_options(engine: Engine, words: list[bytes]) -> tuple[TrackingOptions, l
 
 def check_prefixes(given: list[bytes], known: list[bytes]) -> None:
     """Raise an error if prefixes of one client overlap: a key would match both and be sent twice."""
+    involved = _overlapping_ones(given + known)
     for at, prefix in enumerate(given):
+        if prefix not in involved:
+            continue
         for other in known:
             if overlap(prefix, other):
                 raise _overlapping(prefix, b"an existing prefix", other)
         for other in given[at + 1 :]:
             if overlap(prefix, other):
                 raise _overlapping(prefix, b"another provided prefix", other)
+
+
+def _overlapping_ones(prefixes: list[bytes]) -> set[bytes]:
+    """Those that overlap with another one.  In sorted order, all that begin with a prefix follow it directly."""
+    found: set[bytes] = set()
+    shortest: bytes | None = None
+    for prefix in sorted(prefixes):
+        if shortest is not None and prefix.startswith(shortest):
+            found.add(shortest)
+            found.add(prefix)
+        else:
+            shortest = prefix
+    return found
 
 
 def overlap(one: bytes, other: bytes) -> bool:

@@ -149,7 +149,7 @@ def test_lrm_policies_evict_by_last_modification_not_by_last_read(policy: bytes)
     client.call(b"LRANGE", b"k0", b"0", b"-1")
     assert client.call(b"OBJECT", b"IDLETIME", b"k0") == b":20\r\n"
     assert client.call(b"OBJECT", b"IDLETIME", b"k1") == b":10\r\n"
-    client.call(b"CONFIG", b"SET", b"maxmemory", b"%d" % (server.engine.keyspace.databases[0].count_all() - 1))
+    client.call(b"CONFIG", b"SET", b"maxmemory", b"%d" % (server.engine.used_memory() - 1))
     client.call(b"PING")
     assert client.call(b"EXISTS", *[b"k%d" % number for number in range(1, 8)]) == b":7\r\n"
     assert client.call(b"EXISTS", b"k0") == b":0\r\n"
@@ -184,7 +184,7 @@ def test_noeviction_refuses_writes_and_allows_reads() -> None:
     server = MemoryServer()
     client = server.connect()
     client.call(b"RPUSH", b"l", b"x" * 5000)
-    client.call(b"CONFIG", b"SET", b"maxmemory", b"1kb")
+    client.call(b"CONFIG", b"SET", b"maxmemory", b"5kb")
     assert client.call(b"SET", b"k", b"v").startswith(b"-OOM ")
     assert client.call(b"GET", b"k") == b"$-1\r\n"
     assert client.call(b"DEL", b"l") == b":1\r\n"

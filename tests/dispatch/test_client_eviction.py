@@ -2,7 +2,13 @@
 
 from __future__ import annotations
 
+import pytest
+
+from miniredis.app.upkeep import Upkeep
 from miniredis.config.config import Config
+from miniredis.dispatch.gates import GATE_BUSY
+from miniredis.dispatch.port import Port
+from miniredis.resp.encoder import encode_command
 from miniredis.testing.memory import MemoryClient, MemoryServer
 
 
@@ -60,3 +66,90 @@ def test_maxmemory_clients_0_evicts_no_client() -> None:
     server.engine.client_limits.check_clients()
     server.run_woken()
     assert not client.is_closed
+
+
+@pytest.mark.parametrize(
+    "words", [b"WATCH %d", b"SUBSCRIBE %d", b"PSUBSCRIBE %d", b"SSUBSCRIBE %d", b"CLIENT TRACKING ON BCAST PREFIX %d:"]
+)
+def test_what_a_client_registers_counts_at_once(words: bytes) -> None:
+    server = server_with(b"50kb")
+    client, other = server.connect(), server.connect()
+    for number in range(200):
+        client.call(*(words % number).split())
+    assert client.is_closed and not other.is_closed
+    assert server.engine.client_memory.total == other.session.counted_bytes
+
+
+def test_keys_that_a_client_waits_for_and_its_fieldsets_count() -> None:
+    server = server_with(b"100kb")
+    waiting, importing = server.connect(), server.connect()
+    waiting.call(b"BLPOP", *[b"%d" % number for number in range(500)], b"0")
+    importing.call(b"HIMPORT", b"PREPARE", b"name", bytes(150_000))
+    server.engine.client_limits.check_clients()
+    server.run_woken()
+    assert waiting.is_closed and importing.is_closed
+
+
+@pytest.mark.parametrize("directive", [b"maxmemory-clients", b"client-query-buffer-limit"])
+@pytest.mark.parametrize(("size", "is_refused"), [(1_000_000, False), (1_100_000, True)])
+def test_a_request_that_exceeds_a_limit_with_its_last_piece_does_not_run(
+    directive: bytes, size: int, is_refused: bool
+) -> None:
+    server = MemoryServer()
+    client = server.connect()
+    client.call(b"CONFIG", b"SET", directive, b"1mb")
+    request = encode_command([b"SET", b"k", bytes(size)])
+    client.send(request[:900_000])
+    client.send(request[900_000:])
+    assert client.is_closed == is_refused
+    assert server.engine.keyspace.total_keys() == (0 if is_refused else 1)
+
+
+def test_queued_commands_count_toward_the_limit_of_the_query_buffer() -> None:
+    server = MemoryServer()
+    client = server.connect()
+    client.call(b"CONFIG", b"SET", b"client-query-buffer-limit", b"1mb")
+    client.call(b"MULTI")
+    for _ in range(11):
+        client.call(b"ECHO", bytes(100_000))
+    server.engine.client_limits.check_clients()
+    server.run_woken()
+    assert client.is_closed and server.engine.counters.query_limit_disconnections == 1
+
+
+def test_buffers_count_toward_maxmemory_while_they_are_held() -> None:
+    server = MemoryServer()
+    holder, writer = server.connect(), server.connect()
+    writer.call(b"CONFIG", b"SET", b"maxmemory", b"1mb")
+    hold(holder, 1_500_000)
+    server.engine.client_limits.check_clients()
+    assert writer.call(b"SET", b"k", b"v").startswith(b"-OOM ")
+    holder.send(bytes(1_500_000) + b"\r\n")
+    assert writer.call(b"SET", b"k", b"v") == b"+OK\r\n"
+
+
+def test_an_eviction_is_announced_before_the_reply_of_the_command_that_caused_it() -> None:
+    server = MemoryServer()
+    client = server.connect()
+    for command in (b"HELLO 3", b"CLIENT TRACKING ON", b"SET k v", b"GET k"):
+        client.call(*command.split())
+    server.connect().call(b"CONFIG", b"SET", b"maxmemory", b"1", b"maxmemory-policy", b"allkeys-random")
+    assert client.call(b"EXISTS", b"k") == b">2\r\n$10\r\ninvalidate\r\n*1\r\n$1\r\nk\r\n:0\r\n"
+
+
+def test_no_key_is_evicted_while_a_script_is_busy() -> None:
+    server = MemoryServer()
+    client = server.connect()
+    client.call(b"SET", b"k", b"v")
+    client.call(b"CONFIG", b"SET", b"maxmemory", b"1", b"maxmemory-policy", b"allkeys-random")
+    server.engine.gates |= GATE_BUSY
+    assert server.engine.memory_limit.make_room() and server.engine.keyspace.total_keys() == 1
+
+
+def test_the_first_idle_time_counts_from_the_last_use_of_any_key() -> None:
+    server = MemoryServer()
+    client = server.connect()
+    client.call(b"SET", b"k", b"v")
+    Upkeep(server.engine, server.engine.own_session(Port())).run()
+    server.advance(3)
+    assert client.call(b"OBJECT", b"IDLETIME", b"k") == b":3\r\n"

@@ -324,12 +324,22 @@ def test_json_resp_and_debug_memory_describe_a_document(client: MemoryClient):
     assert call(client, "JSON.RESP d .b[1]") == b",2.5\r\n"
 
 
-def test_memory_of_a_large_document_is_measured_only_sometimes():
-    value = JsonValue([0] * 5000)
+@pytest.mark.parametrize(
+    "command",
+    [
+        'SET d $.a "longer"', "SET d $.new [1]", "SET d $ []", "SET d $..x {}", "MSET d $.a 1 d $.n [2]", "DEL d $..x",
+        "DEL d $.l[0,2]", "CLEAR d $.*", "CLEAR d", 'STRAPPEND d $..x "more"', "ARRAPPEND d $.l {} [1]",
+        "ARRINSERT d $.l 1 [[]]", "ARRPOP d $.l", "ARRTRIM d $.l 1 1", "ARRTRIM d $.l 2 0", "ARRTRIM d $.l 9 9",
+        'MERGE d $ {"a":null,"o":{"x":null,"y":{"z":null,"w":1}},"l":{"k":[]},"n":2}', 'MERGE d $.l {"a":null}',
+    ],
+)  # fmt: skip
+def test_the_size_of_a_document_follows_each_change_without_measuring_all(client: MemoryClient, command: str):
+    call(client, 'JSON.SET d $ {"a":"b","l":[1,"two",{"x":"y"}],"o":{"x":[1,2]}}')
+    value = client.session.context.db.peek(b"d")
+    assert isinstance(value, JsonValue)
     before = value.memory()
-    value.root = copy_of([0] * 10000)
-    assert value.memory() == before
-    assert max(value.memory() for _ in range(100)) > before
+    assert not call(client, "JSON." + command).startswith(b"-")
+    assert value.memory() == JsonValue(copy_of(value.root)).memory() != before
 
 
 def test_json_paths_support_filters_slices_and_functions(client: MemoryClient):

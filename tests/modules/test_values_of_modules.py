@@ -245,7 +245,7 @@ def test_a_module_value_can_be_skipped_in_pieces():
 
 def test_memory_that_a_module_reports_counts_toward_maxmemory_until_it_is_unloaded():
     _, client = serving(SAMPLE)
-    module = server_of(client.session.context, "sample")
+    module = server_of(client.session.context, "tally")
     call(client, "CONFIG SET maxmemory 1mb")
     module.report_memory(lambda: 600_000)
     module.report_memory(lambda: 700_000)
@@ -258,7 +258,7 @@ def test_memory_that_a_module_reports_counts_toward_maxmemory_until_it_is_unload
 
 def test_eviction_stops_as_soon_as_the_reported_memory_has_fallen():
     _, client = serving(SAMPLE)
-    module = server_of(client.session.context, "sample")
+    module = server_of(client.session.context, "tally")
     call(client, "DEBUG POPULATE 20")
     evicted: list[bytes] = []
     module.on_event(lambda db, kind, event, key: evicted.append(key))
@@ -269,7 +269,7 @@ def test_eviction_stops_as_soon_as_the_reported_memory_has_fallen():
 
 def test_a_report_of_memory_that_fails_is_logged_once():
     server, client = serving(SAMPLE)
-    server_of(client.session.context, "sample").report_memory(lambda: 1 // 0)
+    server_of(client.session.context, "tally").report_memory(lambda: 1 // 0)
     call(client, "CONFIG SET maxmemory 1mb")
     assert call(client, "SET k v") == call(client, "SET k w") == b"+OK\r\n"
     assert sum("ZeroDivisionError" in text for _, text in server.logged) == 1

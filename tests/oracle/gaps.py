@@ -71,7 +71,7 @@ DIFFERENT: Final[dict[str, str]] = {
     "Buffers have no unused space: qbuf-free, rbs and rbp are 0.  tot-mem is an estimate.": ("client|list client|info"),
     "Equal commands of a pipeline are timed together, unless slowlog-log-slower-than is below a millisecond.": "latency|histogram",
     "Access times and frequencies are recorded once an LRU or LFU policy is set or this command is used.  Until"
-    " then the idle time counts from the last write or load.": "object|idletime object|freq",
+    " then the idle time counts from the last use of any key.": "object|idletime object|freq",
     "These subcommands are missing, because they concern an allocator or other parts that only Redis or Valkey has:"
     f" {DEBUG_ABSENT}.  HTSTATS and SDSLEN describe the server's own tables and objects.": "debug",
     "Modules are Python files or packages; shared libraries cannot be loaded.": (
@@ -166,7 +166,7 @@ DIFFERENT_DIRECTIVES: Final[dict[str, str]] = {
         "slowlog-log-slower-than"
     ),
     "``legacy`` is another name for ``text``.  Only miniredis has ``json``.": "log-format",
-    "It limits the memory of keys and values as the server estimates it.": "maxmemory",
+    "It limits the memory of data, indexes, scripts and clients as the server estimates it.": "maxmemory",
     "The server loads the newer of RDB file and append-only file.  Redis loads the append-only file with ``yes``"
     " and the RDB file with ``no``, and later overwrites the other one.": "appendonly",
     "With ``disabled`` a replica keeps its old data until it has loaded the new; Redis deletes the old data first.": "repl-diskless-load",

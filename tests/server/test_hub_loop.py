@@ -155,6 +155,30 @@ def test_a_subscriber_over_its_hard_limit_is_disconnected_and_logged(wire: Wire)
     assert any("output buffer limits" in text for _, text in wire.memory.logged)
 
 
+@pytest.mark.parametrize(("size", "is_lost"), [(20_000, False), (60_000, True)])
+def test_a_reply_above_the_hard_limit_is_not_sent_even_if_the_kernel_would_take_it(
+    wire: Wire, size: int, is_lost: bool
+) -> None:
+    client, connection = wire.connect()
+    speaker = wire.memory.connect()
+    speaker.call(b"CONFIG", b"SET", b"client-output-buffer-limit", b"normal 25000 0 0")
+    speaker.call(b"SET", b"k", bytes(size))
+    client.send(b"GET k\r\n")
+    wire.turns(1)
+    assert connection.is_lost == is_lost == (client.recv(1) == b"")
+
+
+def test_unsent_output_counts_as_memory_until_it_is_sent(wire: Wire) -> None:
+    client, _ = wire.connect()
+    wire.memory.connect().call(b"SET", b"k", bytes(2_000_000))
+    before = wire.engine.client_memory.total
+    client.send(b"GET k\r\n")
+    wire.turns(1)
+    assert wire.engine.client_memory.total > before + 1_000_000
+    wire.read(client)
+    assert wire.engine.client_memory.total == before
+
+
 def test_disconnecting_a_slow_subscriber_does_not_affect_others(wire: Wire) -> None:
     slow, connection = wire.connect()
     quick, _ = wire.connect()

@@ -228,3 +228,21 @@ def test_the_section_hotkeys_shows_whether_keys_are_tracked() -> None:
     assert fields(client, "hotkeys")["hotkeys-tracking-active"] == "1"
     client.call(b"HOTKEYS", b"STOP")
     assert fields(client, "hotkeys")["hotkeys-tracking-active"] == "0"
+
+
+def test_every_line_of_info_is_a_value_or_a_list_of_pairs() -> None:
+    server = configured(availability_zone="a,b=c,d\ne:f=,g", unixsocket="/run/a,b/redis.sock")
+    server.engine.config_file = "/etc/one,two=2/\udcff.conf"
+    client = server.connect()
+    client.call(b"SET", b"k", b"v")
+    client.call(b"EVAL", b"return redis.error_reply(ARGV[1])", b"0", b"A:b,c#\x0b\x85 text")
+    body = client.call(b"INFO", b"everything").split(b"\r\n", 1)[1].decode()
+    for line in body.splitlines():
+        if line and not line.startswith("# "):
+            _, value = line.split(":", 1)
+            if "," in value and "=" in value:
+                assert all("=" in part for part in value.split(",")), line
+    shown = fields(client)
+    assert shown["availability_zone"] == "a_b=c,d_e:f=_g"
+    assert shown["errorstat_A_b,c___"] == "count=1"
+    assert "types=[MBbloom--|MBbloomCF|" in body

@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from miniredis.config.config import Config
+from miniredis.dispatch.state import EMPTY_BYTES
 from miniredis.testing.memory import MemoryServer
 
 MB = 1 << 20
@@ -29,15 +30,15 @@ def test_used_memory_is_the_sum_of_dataset_and_overhead(rss: int, keys: int) -> 
     for number in range(keys):
         client.call(b"SET", b"%d" % number, b"v")
     fields = memory_figures(server)
-    assert fields["used_memory"] == rss == fields["used_memory_rss"]
+    assert fields["used_memory"] < MB < rss == fields["used_memory_rss"]
     assert fields["used_memory_overhead"] + fields["used_memory_dataset"] == fields["used_memory"]
     assert fields["used_memory_startup"] <= fields["used_memory_overhead"] <= fields["used_memory"]
-    assert (fields["used_memory_dataset"] >= keys * 60) and 0 <= fields["used_memory_dataset_perc"] <= 100
+    assert (fields["used_memory_dataset"] >= keys * 35) and 0 <= fields["used_memory_dataset_perc"] <= 100
     assert fields["allocator_allocated"] + fields["allocator_frag_bytes"] == fields["allocator_active"]
     assert fields["used_memory_peak"] >= fields["used_memory"] and fields["used_memory_peak_time"] > 0
 
 
-def test_with_maxmemory_used_memory_counts_only_data() -> None:
+def test_used_memory_leaves_out_the_program_itself() -> None:
     config = Config()
     config.assign("maxmemory", b"100mb")
     server = MemoryServer(config)
@@ -46,7 +47,7 @@ def test_with_maxmemory_used_memory_counts_only_data() -> None:
     server.connect().call(b"SET", b"k", bytes(MB))
     fields = memory_figures(server)
     assert MB < fields["used_memory"] < 2 * MB
-    assert fields["used_memory_startup"] == 0
+    assert fields["used_memory_startup"] == EMPTY_BYTES
     assert fields["used_memory_overhead"] + fields["used_memory_dataset"] == fields["used_memory"]
     assert fields["mem_fragmentation_ratio"] == pytest.approx(1.02, abs=0.01)
 
@@ -62,10 +63,11 @@ def test_memory_stats_agrees_with_info() -> None:
     def value(name: bytes) -> int:
         return int(reply[reply.index(name) + 1][1:])
 
+    client.disconnect()
     fields = memory_figures(server)
     assert value(b"overhead.total") == fields["used_memory_overhead"]
     assert value(b"dataset.bytes") == fields["used_memory_dataset"]
-    assert value(b"startup.allocated") == 50 * MB == fields["used_memory_startup"]
+    assert value(b"startup.allocated") == EMPTY_BYTES == fields["used_memory_startup"]
     assert value(b"total.allocated") == value(b"overhead.total") + value(b"dataset.bytes")
 
 

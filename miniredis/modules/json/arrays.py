@@ -67,6 +67,7 @@ def json_arrappend(ctx: Context, argv: list[bytes]) -> object:
         _demand_depth(place, nodes)
         items = _items(place)
         items += [copy_of(node) for node in nodes]
+        place.document.resized(nodes, [])
         return len(items)
 
     return change.reply(change.run(append))
@@ -98,6 +99,7 @@ def json_arrinsert(ctx: Context, argv: list[bytes]) -> object:
         if not -len(items) <= index <= len(items):
             raise error(b"index out of bounds")
         items[index:index] = [copy_of(node) for node in nodes]
+        place.document.resized(nodes, [])
         return len(items)
 
     return change.reply(change.run(insert))
@@ -203,6 +205,7 @@ def json_arrpop(ctx: Context, argv: list[bytes]) -> object:
             return None
         at = max(index + len(items), 0) if index < 0 else min(index, len(items) - 1)
         item = items.pop(at)
+        place.document.resized([], [item])
         return serialize(item) if form == FORMAT_STRINGS else expanded(item, form == b"EXPAND")
 
     return change.reply(change.run(pop, lambda: None))
@@ -229,7 +232,10 @@ def json_arrtrim(ctx: Context, argv: list[bytes]) -> object:
         count = len(items)
         first = max(start + count, 0) if start < 0 else start
         last = max(stop + count, 0) if stop < 0 else min(stop, count - 1)
-        items[:] = items[first : last + 1] if first <= last else []
+        end = max(first, last + 1)
+        place.document.resized([], items[:first] + items[end:])
+        del items[end:]
+        del items[:first]
         return len(items)
 
     return change.reply(change.run(trim))

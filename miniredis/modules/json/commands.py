@@ -107,10 +107,14 @@ def _put(document: JsonValue, targets: list[_Target], node: Json, merges: bool =
         # Each target gets its own copy, so that later changes affect only one.
         value = copy_of(node) if number else node
         if name is None:
-            place.put(merged(place.node, value) if merges else value)
+            if merges and isinstance(value, dict) and isinstance(place.node, dict):
+                _merge(document, place.node, value)
+            else:
+                place.put(_without_nulls(value) if merges else value)
             changed = True
         elif isinstance(place.node, dict) and name not in place.node:
             place.node[name] = value
+            document.resized({name: value}, {})
             changed = True
     return changed
 
@@ -138,6 +142,7 @@ def _write(
     demand_room(ctx, len(targets) + len(missing), size)
     for place in missing:
         place.create(copy_of(node))
+        document.forget_size()
     return _put(document, targets, node, merges) or bool(missing)
 
 
@@ -148,17 +153,26 @@ def _new_document(ctx: Context, path: Path) -> JsonValue:
     return JsonValue({})
 
 
-def merged(target: Json, patch: Json) -> Json:
+def _merge(document: JsonValue, target: dict[str, Json], patch: dict[str, Json]) -> None:
     """Merge as RFC 7396 defines it.  The recursion is safe because the nesting of both values is limited."""
+    for name, node in patch.items():
+        old = target.get(name)
+        if node is None:
+            if name in target:
+                remove_name(document, target, name)
+        elif isinstance(node, dict) and isinstance(old, dict):
+            _merge(document, old, node)
+        else:
+            new = _without_nulls(node)
+            document.resized({name: new}, {name: old} if name in target else {})
+            target[name] = new
+
+
+def _without_nulls(patch: Json) -> Json:
+    """What a patch makes of a value that is no object."""
     if not isinstance(patch, dict):
         return patch
-    found = target if isinstance(target, dict) else {}
-    for name, node in patch.items():
-        if node is not None:
-            found[name] = merged(found.get(name), node)
-        elif name in found:
-            remove_name(found, name)
-    return found
+    return {name: _without_nulls(node) for name, node in patch.items() if node is not None}
 
 
 @documents.command(
@@ -182,7 +196,7 @@ def json_set(ctx: Context, argv: list[bytes]) -> object:
         if document is not None and options.condition == b"NX":
             return None
         document = document or JsonValue(None)
-        document.root = node
+        document.replace_root(node)
     else:
         document = document or _new_document(ctx, path)
         if not _write(ctx, document, path, options.condition, node, len(argv[3])):
@@ -221,7 +235,7 @@ def json_mset(ctx: Context, argv: list[bytes]) -> object:
     for key, targets, node in asked:
         document = write_document(ctx, key) or JsonValue(None)
         if targets is None:
-            document.root = node
+            document.replace_root(node)
         elif not _put(document, targets, node):
             continue
         edited(ctx, key, document, b"json.mset")
@@ -242,7 +256,7 @@ def _mset_creating_paths(ctx: Context, argv: list[bytes]) -> object:
             document = JsonValue(None) if stored is None and path.is_root() else stored and stored.copy()
         document = document or _new_document(ctx, path)
         if path.is_root():
-            document.root = node
+            document.replace_root(node)
         elif not _write(ctx, document, path, b"", node, len(argv[at + 2])):
             continue
         changed[key] = document

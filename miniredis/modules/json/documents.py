@@ -89,19 +89,21 @@ class Place:
     def put(self, node: Json) -> None:
         """Replace the node."""
         if self.container is None:
-            self.document.root = node
+            self.document.replace_root(node)
         else:
+            self.document.resized(node, self.node)
             self.container[self.key] = node  # type: ignore[index]  # the key was found in this container
         self.node = node
 
     def remove(self) -> None:
         if isinstance(self.container, dict):
-            remove_name(self.container, str(self.key))
+            remove_name(self.document, self.container, str(self.key))
         elif isinstance(self.container, list):
-            del self.container[int(self.key)]
+            self.document.resized([], [self.container.pop(int(self.key))])
 
 
-def remove_name(node: dict[str, Json], name: str) -> None:
+def remove_name(document: JsonValue, node: dict[str, Json], name: str) -> None:
+    document.resized({}, {name: node[name]})
     if len(node) <= SMALL_OBJECT:
         names = list(node)
         last = names[-1]
@@ -194,6 +196,7 @@ class Change:
         replies: list[object] = []
         for place_to_create, value in self._missing:
             place_to_create.create(value)
+            self._document.forget_size()
         has_changed = bool(self._missing)
         try:
             for match in self.found:

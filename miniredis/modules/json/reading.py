@@ -198,7 +198,7 @@ def json_debug(ctx: Context, argv: list[bytes]) -> object:
     document = read_document(ctx, argv[2])
     if document is None:
         return 0 if path.is_legacy else []
-    sizes: list[object] = [measure(node)[1] for node in path.values(document.root)]
+    sizes: list[object] = [measure(node) for node in path.values(document.root)]
     if path.is_legacy and not sizes:
         raise no_such_path(path.full)
     return sizes[0] if path.is_legacy else sizes

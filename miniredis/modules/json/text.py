@@ -28,9 +28,9 @@ INTEGER_DIGITS: Final = 20
 LEAST_PLAIN: Final = 1e-5
 #: The approximate overhead of a node in bytes.
 NODE_BYTES: Final = 32
-#: The size of a document with more nodes is not computed after every change, but every `MEASURE_EVERY` changes.
-SMALL: Final = 4096
-MEASURE_EVERY: Final = 64
+#: What an element adds to an array, and a name to an object besides its text.
+ELEMENT_BYTES: Final = 8
+NAME_BYTES: Final = 2 * NODE_BYTES
 
 
 def _integer(text: str) -> int | float:
@@ -183,23 +183,22 @@ def copy_of(document: Json) -> Json:
     return document
 
 
-def measure(document: Json) -> tuple[int, int]:
-    """The number of nodes and their approximate size in bytes."""
-    nodes = size = 0
+def measure(document: Json, most_bytes: int = 1 << 62) -> int:
+    """The approximate size in bytes; it stops counting above `most_bytes`."""
+    size = 0
     waiting: list[Json] = [document]
-    while waiting:
+    while waiting and size <= most_bytes:
         node = waiting.pop()
-        nodes += 1
         size += NODE_BYTES
         if isinstance(node, dict):
             waiting += node.values()
-            size += sum(len(name) + 2 * NODE_BYTES for name in node)
+            size += sum(map(len, node)) + NAME_BYTES * len(node)
         elif isinstance(node, list):
             waiting += node
-            size += 8 * len(node)
+            size += ELEMENT_BYTES * len(node)
         elif isinstance(node, str):
             size += len(node)
-    return nodes, size
+    return size
 
 
 class JsonValue(ModuleValue):
@@ -211,19 +210,29 @@ class JsonValue(ModuleValue):
 
     def __init__(self, root: Json) -> None:
         self.root = root
-        self._nodes = 0
-        self._bytes = 0
-        self._edits = 0
+        #: The size is measured when it is first needed, and then follows each change; -1 until then.
+        self._bytes = -1
 
     def is_document(self) -> bool:
         return True
 
     def memory(self) -> int:
-        self._edits += 1
-        if self._nodes <= SMALL or self._edits >= MEASURE_EVERY:
-            self._nodes, self._bytes = measure(self.root)
-            self._edits = 0
+        if self._bytes < 0:
+            self._bytes = measure(self.root)
         return self._bytes
+
+    def replace_root(self, root: Json) -> None:
+        self.root = root
+        self.forget_size()
+
+    def forget_size(self) -> None:
+        """Measure the document again when its size is next needed."""
+        self._bytes = -1
+
+    def resized(self, added: Json, removed: Json) -> None:
+        """Note that a change added as much as `added` has more than `removed`, for instance [1, 2] and []."""
+        if self._bytes >= 0:
+            self._bytes += measure(added) - measure(removed)
 
     def copy(self) -> JsonValue:
         return JsonValue(copy_of(self.root))
@@ -247,7 +256,7 @@ class JsonValue(ModuleValue):
         return [[b"JSON.SET", key, b"$", serialize(self.root)]]
 
     def free_effort(self) -> int:
-        return self._nodes or len(self.root) if isinstance(self.root, (dict, list)) else 1
+        return max(self._bytes // NAME_BYTES, len(self.root)) if isinstance(self.root, (dict, list)) else 1
 
 
 def type_of(node: Json) -> bytes:

@@ -5,6 +5,7 @@ A heap next to the table holds the k items with the largest counts; the smallest
 
 from __future__ import annotations
 
+from array import array
 from struct import Struct
 from typing import Final
 
@@ -63,10 +64,10 @@ class TopK(ModuleValue):
         self.width = width
         self.depth = depth
         self.decay = decay
-        self.marks = [0] * (width * depth)
-        self.counts = [0] * (width * depth)
+        self.marks = array("I", [0]) * (width * depth)
+        self.counts = array("I", [0]) * (width * depth)
         self.heap = [Entry() for _ in range(most)]
-        self._decays = [decay**power for power in range(DECAYS)]
+        self._decays = array("d", [decay**power for power in range(DECAYS)])
 
     def _chance_of_decay(self, count: int) -> float:
         decays = self._decays
@@ -182,7 +183,7 @@ class TopK(ModuleValue):
             raise FormatError("a top-k sketch with a heap of another size")
         found = cls(size, width, depth, decay)
         numbers = Struct(f"<{len(cells) // 4}I").unpack(cells)
-        found.marks, found.counts = list(numbers[::2]), list(numbers[1::2])
+        found.marks, found.counts = array("I", numbers[::2]), array("I", numbers[1::2])
         for entry, (mark, _, _, count) in zip(found.heap, ENTRY.iter_unpack(heap), strict=True):
             text = items.string()
             if text[-1:] != b"\0":
