@@ -25,7 +25,7 @@ SQUARE = b"POLYGON((0 0, 90 0, 90 90, 0 90, 0 0))"
 SEARCHES = {
     "words": "all LIMIT 0 5000",
     "a minus": "-all",
-    "a prefix": "w*",
+    "a prefix": "w1*",
     "a pattern": "w'w*1'",
     "a fuzzy word": "%%w1234%%",
     "many tags": "@id:{" + "|".join(f"t{number}" for number in range(300)) + "}",
@@ -44,6 +44,19 @@ SEARCHES = {
     "a late page": "all LIMIT 3900 10",
     "a late sorted page": "* SORTBY n LIMIT 3900 10",
     "sorting by documents": "* SORTBY m LIMIT 0 5000",
+}
+#: The number of matches where not all documents match.  A pattern stands for at most 200 words.
+TOTALS = {
+    "a minus": 0,
+    "a prefix": 200,
+    "a pattern": 200,
+    "a fuzzy word": 200,
+    "many tags": 300,
+    "a shape": 3900,  # the others lie on its border
+    "thousands of words": 2000,
+    "thousands of words in a field": 2000,
+    "thousands of words side by side": 0,
+    "thousands of tags": 2000,
 }
 AGGREGATIONS = {
     "many groups": "GROUPBY 1 @n REDUCE COUNT 0",
@@ -111,7 +124,11 @@ def ask(client: MemoryClient, command: str) -> bytes:
 @pytest.mark.interpreted
 @pytest.mark.parametrize("name", SEARCHES)
 def test_each_step_of_a_search_is_short(client: MemoryClient, lines_of_steps: list[int], name: str) -> None:
-    assert ask(client, f"FT.SEARCH i {SEARCHES[name]} NOCONTENT").startswith(b"*")
+    reply = ask(client, f"FT.SEARCH i {SEARCHES[name]} NOCONTENT")
+    total = TOTALS.get(name, DOCUMENTS)
+    assert reply.split(b"\r\n")[1] == b":%d" % total
+    assert reply.count(b"\r\nd:") == min(total, DOCUMENTS if " LIMIT 0 " in SEARCHES[name] else 10)
+    assert len(lines_of_steps) > 2, "one step ranks and a later one replies"
     assert max(lines_of_steps) <= MOST_LINES
 
 

@@ -2,18 +2,17 @@
 
 from __future__ import annotations
 
-import sys
 from collections.abc import Callable
-from pathlib import Path
+from functools import partial
 from random import Random
-from types import FrameType
-from typing import Any
 
 import pytest
 
-from miniredis.dispatch.sinks import LogSink
-from miniredis.testing.memory import MemoryClient, MemoryServer
+from miniredis.dispatch.sinks import EventSink, LogSink
+from miniredis.keyspace.effects import Effects
+from miniredis.testing.memory import MemoryServer
 from modules.servers import call, serving
+from work import executed_lines
 
 
 def with_log(server: MemoryServer) -> None:
@@ -30,64 +29,68 @@ LISTENERS: dict[str, Callable[[MemoryServer], object]] = {
     "a blocked client": lambda server: server.connect().send(b"BLPOP other 0\r\n"),
 }
 WRITES = ["SET app:x 1", "SET app:x 1 EX 9", "HSET app:new t a", "DEL app:old", "RENAME app:old app:x", "GET app:x"]
-#: Where a deleted value is asked whether it is a document.
-ASKED = {"database.py", "hashes.py"}
+#: What an index may add to a write for each key that it does not cover.
+MAX_LINES = 25
 
 
-def executed(client: MemoryClient, command: str) -> list[tuple[str, int]]:
-    """The file and number of each line that runs for a command."""
-    lines: list[tuple[str, int]] = []
+class Reports(EventSink):
+    """Stands between the engine and the indexes, and counts the commands that they are told of."""
 
-    def trace(frame: FrameType, event: str, argument: Any) -> Callable[..., Any]:
-        if event == "line":
-            lines.append((Path(frame.f_code.co_filename).name, frame.f_lineno))
-        return trace
+    def __init__(self, server: MemoryServer) -> None:
+        self.count = 0
+        self._indexes = server.engine.follower
+        server.engine.follower = self
 
-    before = sys.gettrace()
-    sys.settrace(trace)
-    try:
-        call(client, command)
-    finally:
-        sys.settrace(before)
-    return lines
+    def on_effects(self, effects: Effects, client_id: int) -> None:
+        self.count += 1
+        self._indexes.on_effects(effects, client_id)
 
 
-def lines_beside(indexes: int, listener: str, command: str) -> list[tuple[str, int]]:
+def cost(setup: list[str], listener: str, commands: list[str]) -> tuple[list[int], int]:
+    """The lines that run for each of `commands`, and how many of them are reported to the indexes."""
     server, client = serving()
-    for number in range(indexes):
-        assert call(client, f"FT.CREATE i{number} PREFIX 1 app:doc{number}: SCHEMA t TEXT") == b"+OK\r\n"
     LISTENERS[listener](server)
-    call(client, "HSET app:doc0:1 t hello")
-    call(client, "HSET app:old t hello")
-    return [line for line in executed(client, command) if line[0] not in ("table.py", "shards.py")]
+    for command in setup:
+        assert not call(client, command).startswith(b"-")
+    reports = Reports(server)
+    lines = []
+    for command in commands:
+        server.advance(0.002)
+        lines.append(executed_lines(partial(call, client, command)))
+    return lines, reports.count
 
 
+def assert_uncovered(indexes: list[str], setup: list[str], listener: str, commands: list[str]) -> None:
+    without, _ = cost(setup, listener, commands)
+    beside, reported = cost([*indexes, *setup], listener, commands)
+    assert reported == 0
+    for command, few, many in zip(commands, without, beside, strict=True):
+        keys = len(command.split()) - 1 if command.startswith(("RENAME", "UNLINK")) else 1
+        assert many - few <= MAX_LINES * keys, command
+
+
+@pytest.mark.interpreted
 @pytest.mark.parametrize("command", WRITES)
 @pytest.mark.parametrize("listener", LISTENERS)
 @pytest.mark.parametrize("indexes", [1, 50])
 def test_a_key_outside_of_all_indexes_is_only_compared_with_prefixes(indexes: int, listener: str, command: str) -> None:
-    without, beside = lines_beside(0, listener, command), lines_beside(indexes, listener, command)
-    assert {file for file, _ in set(beside) - set(without)} <= {"context.py", "effects.py", "key_prefixes.py"} | ASKED
-    keys = 2 if command.startswith("RENAME") else 1
-    assert len(beside) - len(without) <= 25 * keys
+    created = [f"FT.CREATE i{number} PREFIX 1 app:doc{number}: SCHEMA t TEXT" for number in range(indexes)]
+    assert_uncovered(created, ["HSET app:doc0:1 t hello", "HSET app:old t hello"], listener, [command])
 
 
+@pytest.mark.interpreted
 def test_a_dropped_index_no_longer_makes_its_keys_expensive() -> None:
-    _, client = serving()
-    call(client, "FT.CREATE kept PREFIX 1 a: SCHEMA t TEXT")
-    call(client, "FT.CREATE dropped SCHEMA t TEXT")
-    assert "catalog.py" in dict(executed(client, "HSET b:1 t a"))
-    call(client, "FT.DROPINDEX dropped")
-    assert "delivery.py" not in dict(executed(client, "HSET b:1 t a"))
+    created = ["FT.CREATE kept PREFIX 1 a: SCHEMA t TEXT", "FT.CREATE dropped SCHEMA t TEXT"]
+    _, reported = cost(created, "nothing", ["HSET b:1 t a"])
+    assert reported == 1
+    assert_uncovered([*created, "FT.DROPINDEX dropped"], [], "nothing", ["HSET b:1 t a"])
 
 
+@pytest.mark.interpreted
 def test_an_index_without_a_prefix_is_not_told_of_other_types() -> None:
-    server, client = serving()
-    call(client, "FT.CREATE i SCHEMA t TEXT")
     strings = ["SET s 1", "SET s 2", "INCR s", "PEXPIRE s 9", "PERSIST s", "DEL s", "SET s 1 PX 1", "GET s"]
-    for command in [*strings, "RPUSH l a", "LPOP l", "SADD e a", "ZADD z 1 a", "XADD x * a b", "UNLINK e z x"]:
-        server.advance(0.002)
-        assert "delivery.py" not in dict(executed(client, command)), command
+    others = ["RPUSH l a", "LPOP l", "SADD e a", "ZADD z 1 a", "XADD x * a b", "UNLINK e z x"]
+    assert_uncovered(["FT.CREATE i SCHEMA t TEXT"], [], "nothing", strings + others)
 
 
 #: Commands that put something else in the place of the document d:1.
@@ -127,11 +130,9 @@ def test_a_replaced_document_leaves_its_index(write: str, listener: str, command
     assert call(client, "FT.SEARCH i hello LIMIT 0 0") == b"*1\r\n:0\r\n"
 
 
+@pytest.mark.interpreted
 def test_keys_of_other_databases_are_not_reported() -> None:
-    _, client = serving()
-    call(client, "FT.CREATE i SCHEMA t TEXT")
-    call(client, "SELECT 1")
-    assert "delivery.py" not in dict(executed(client, "HSET d:1 t hello"))
+    assert_uncovered(["FT.CREATE i SCHEMA t TEXT"], ["SELECT 1"], "nothing", ["HSET d:1 t hello"])
 
 
 def test_the_empty_key_is_indexed() -> None:
