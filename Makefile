@@ -10,6 +10,8 @@ ROUNDS ?= 100
 SECONDS ?= 60
 # Tests run in this many processes.
 WORKERS ?= 2
+# COVERAGE=1: interpreted tests record the lines and branches that they run, for `make coverage`.
+COVERAGE ?=
 
 # Every pip that is called from here, and those that build packages for it, installs these versions: `make pins`.
 export PIP_CONSTRAINT := $(CURDIR)/tests/constraints.txt
@@ -24,20 +26,19 @@ PY := $(TEST_VENV)/bin/python
 CLIENT_METHODS := miniredis/client/methods.py
 SOURCES := setup.py setup.cfg pyproject.toml $(filter-out $(CLIENT_METHODS) miniredis/client/table.py,\
 $(shell find miniredis twisted native tools -name '*.py' -o -name '*.[ch]'))
-# Bytes in, bytes out, and the oracle: what runs on the compiled build too.
-COMPILED_TESTS := $(wildcard $(addprefix tests/,resp datatypes formats keyspace search commands dispatch server_commands scripting oracle))
 TYPED := miniredis twisted/plugins setup.py tools $(filter-out docs/conf.py,$(wildcard docs/*.py))
-# What runs the same lines again and again, or processes that are not traced: coverage would only make it slow.
-UNTRACED := tests/docs tests/test_architecture.py tests/test_packaging.py $(wildcard tests/*/test_simulation.py) \
-tests/commands/test_growth.py tests/fuzz/test_fuzz.py tests/hardening/test_mistakes.py tests/hardening/test_past_vulnerabilities.py \
-tests/oracle/test_oracle_families.py tests/oracle/test_oracle_sequences.py tests/persistence/test_crash.py \
-tests/persistence/test_crash_steps.py tests/persistence/test_faults.py tests/testing/test_comparison.py tests/testing/test_surroundings.py
-SIMULATIONS := tests/system/test_simulations.py
+# $(call tier,NAME): the tests that tests/tiers.py sorts into this tier.  ARGS may leave a tier without tests (status 5).
+tier = $(PY) -P -m pytest --no-skips -q -p no:cacheprovider --tier $(1) $(ARGS) $(if $(strip $(ARGS)),|| test $$? = 5)
+PARALLEL := -n $(WORKERS) --dist worksteal
+TRACED := $(if $(COVERAGE),--cov --cov-config=setup.cfg --cov-report=)
+MAKEFLAGS += --no-print-directory
 # $(call pip,PYTHON,WORDS): quiet; where it fails, the end of its log.
 pip = $(1) -m pip --disable-pip-version-check -qq --log build/pip.log $(2) \
 	|| { grep -v WARNING build/pip.log | tail -n 40; exit 1; }
 
-.PHONY: run test lint types unit compiled system simulations processes crash fuzz soak long bench docs dist news newest lowest pins clean
+.PHONY: test lint types quick extended coverage unit compiled system simulations processes alone thorough targets
+.PHONY: clients serial
+.PHONY: run crash fuzz soak long bench docs dist news newest lowest pins clean
 
 ## run: serve on 127.0.0.1:6379 from an environment in .venv
 run: $(RUN_VENV)/installed
@@ -50,8 +51,9 @@ $(RUN_VENV)/installed: $(SOURCES) tests/constraints.txt
 	@$(call pip,$(RUN_VENV)/bin/python,install .)
 	@touch $@
 
-## test: lint, types, everything interpreted with coverage, and the inner packages compiled
-test: lint types unit compiled
+## test: lint, types and the quick tests; needs only Python and pip
+test: lint $(CLIENT_METHODS)
+	@$(MAKE) -j 2 types quick
 	@echo "make test: all passed"
 
 ## lint: ruff's rules and its format
@@ -63,18 +65,31 @@ lint: $(TEST_VENV)/installed
 types: $(CLIENT_METHODS)
 	@$(TEST_VENV)/bin/mypy $(TYPED)
 
-## unit: all tests but tests/system, interpreted, with branch coverage and its gates
-unit: $(CLIENT_METHODS)
-	@rm -rf build/coverage && mkdir -p build/coverage
-	@PYTHONPATH=. $(PY) -m pytest --no-skips -q -n $(WORKERS) $(UNTRACED) $(ARGS)
-	@PYTHONPATH=. $(PY) -m pytest --no-skips -q -n $(WORKERS) --cov --cov-config=setup.cfg --cov-report= --ignore=tests/system \
-	$(UNTRACED:%=--ignore=%) $(ARGS)
+## quick: the tests that take little time and need no other program, interpreted
+quick: $(CLIENT_METHODS)
+	@mkdir -p build/coverage && rm -f build/coverage/quick*
+	@MAKEFLAGS= PYTHONPATH=. COVERAGE_FILE=$(CURDIR)/build/coverage/quick $(call tier,quick $(PARALLEL) $(TRACED))
+
+## extended: the slow tests and those that need a C compiler or real servers, interpreted
+extended: $(CLIENT_METHODS) $(TEST_VENV)/complete
+	@mkdir -p build/coverage && rm -f build/coverage/extended*
+	@MAKEFLAGS= PYTHONPATH=. COVERAGE_FILE=$(CURDIR)/build/coverage/extended $(call tier,extended $(PARALLEL) $(TRACED))
+
+## coverage: the gates, on what quick and extended have recorded with COVERAGE=1
+coverage: $(TEST_VENV)/installed
+	@$(PY) -m coverage combine --rcfile=setup.cfg -q --keep build/coverage/quick build/coverage/extended
 	@$(PY) -m coverage json --rcfile=setup.cfg -q
 	@$(PY) tests/coverage_gate.py build/coverage/coverage.json
 
-## compiled: the same bytes-in/bytes-out and oracle tests on the compiled build
-compiled: build/compiled/installed
-	@PYTHONPATH=build/compiled $(PY) -P -m pytest --no-skips -q -n $(WORKERS) -p no:cacheprovider --compiled $(COMPILED_TESTS) $(ARGS)
+## unit: quick and extended with coverage, and its gates
+unit:
+	@$(MAKE) quick COVERAGE=1
+	@$(MAKE) extended COVERAGE=1
+	@$(if $(strip $(ARGS)),:,$(MAKE) coverage)
+
+## compiled: the bytes-in/bytes-out and oracle tests on the compiled build
+compiled: build/compiled/installed $(TEST_VENV)/complete
+	@MAKEFLAGS= PYTHONPATH=build/compiled $(call tier,compiled --compiled $(PARALLEL))
 
 $(CLIENT_METHODS): $(TEST_VENV)/installed $(SOURCES)
 	@$(PY) tools/client_methods.py && $(PY) tools/module_commands.py
@@ -85,31 +100,53 @@ build/compiled/installed: build/dist/installed
 	@$(call pip,$(PY),install --no-deps --target build/compiled build/dist/*.whl)
 	@touch $@
 
-$(TEST_VENV)/installed: setup.cfg tests/constraints.txt tests/requirements.py tests/reference_servers.py tests/debian_packages.sh
-	@sh tests/debian_packages.sh redis-server redis-tools redis-sentinel
+$(TEST_VENV)/installed: setup.cfg tests/constraints.txt tests/requirements.py
 	@test -x $(PY) || { echo "making the virtual environment $(TEST_VENV)"; $(PYTHON) -m venv $(TEST_VENV); }
-	@echo "installing what tests need"
-	@$(PY) tests/requirements.py test > build/requirements.txt
-	@$(call pip,$(PY),install setuptools wheel -r build/requirements.txt)
+	@echo "installing what the quick tests need"
+	@$(PY) tests/requirements.py quick > build/requirements.txt
+	@$(call pip,$(PY),install --no-compile setuptools wheel -r build/requirements.txt)
+	@touch $@
+
+$(TEST_VENV)/complete: $(TEST_VENV)/installed tests/reference_servers.py tests/debian_packages.sh
+	@sh tests/debian_packages.sh redis-server redis-tools redis-sentinel
+	@echo "installing what the other tests need"
+	@$(PY) tests/requirements.py test > build/requirements-test.txt
+	@$(call pip,$(PY),install --no-compile -r build/requirements-test.txt)
 	@$(PY) tests/reference_servers.py
 	@touch $@
 
-## system: real clients and real processes; within 30 minutes
-system: build/dist/installed
+$(TEST_VENV)/system: $(TEST_VENV)/complete
 	@sh tests/debian_packages.sh chromium chromium-driver systemd libseccomp2 iproute2 $$(command -v npm >/dev/null || echo nodejs npm)
-ifeq ($(strip $(ARGS)),)
-	@$(MAKE) --no-print-directory -j 2 simulations processes
-	@$(PY) -P -m pytest --no-skips -q -m alone tests/system
-else
-	@$(PY) -P -m pytest --no-skips -q tests/system $(ARGS)
-endif
+	@touch $@
 
-# These only compute: at a low priority they use the time in which the other tests wait for their processes.
-simulations:
-	@nice -n 19 $(PY) -P -m pytest --no-skips -q -p no:cacheprovider $(SIMULATIONS)
+## system: real clients and real processes, and a thousand seeds of each simulation
+system: build/dist/installed $(TEST_VENV)/system
+	@$(MAKE) -j 2 simulations clients
 
-processes:
-	@MAKEFLAGS= $(PY) -P -m pytest --no-skips -q -n $(WORKERS) --dist loadfile -m "not alone" --ignore=$(SIMULATIONS) tests/system
+## thorough: all tests that `make test` leaves out; the coverage gates need `make test COVERAGE=1` first
+thorough:
+	@$(MAKE) -j 2 $(TEST_VENV)/system build/compiled/installed
+	@$(MAKE) -j 2 simulations serial
+
+clients:
+	@$(MAKE) processes
+	@$(MAKE) alone
+
+serial:
+	@$(MAKE) extended COVERAGE=1
+	@$(MAKE) coverage
+	@$(MAKE) compiled
+	@$(MAKE) clients
+
+# These only compute: at the lowest priority they use the time in which the other tests wait.
+simulations: build/dist/installed
+	@MAKEFLAGS= nice -n 19 $(call tier,simulations)
+
+processes: build/dist/installed $(TEST_VENV)/system
+	@MAKEFLAGS= $(call tier,processes -n $(WORKERS) --dist loadfile)
+
+alone: build/dist/installed $(TEST_VENV)/system
+	@MAKEFLAGS= $(call tier,alone)
 
 # The wheel as a user gets it, in an environment of its own.
 build/dist/installed: $(TEST_VENV)/installed $(SOURCES)
@@ -129,27 +166,32 @@ crash: build/dist/installed
 	tests/persistence/test_damage.py tests/persistence/test_faults.py $(ARGS)
 
 ## fuzz: mutated inputs for every target, SECONDS each; prints how many (ARGS='--atheris' or names); then mixed commands beside redis-server
-fuzz: $(TEST_VENV)/installed
+fuzz: $(TEST_VENV)/complete
 	@PYTHONPATH=.:tests $(PY) -m fuzz --seconds $(SECONDS) $(ARGS)
 	@MINIREDIS_MIXED_SECONDS=$(SECONDS) PYTHONPATH=. $(PY) -m pytest --no-skips -q tests/oracle/test_oracle_mixed.py
 
 ## soak: a mixed load for an hour, or SECONDS of it: flat memory, no unhandled error; then crowds of clients
 soak: SECONDS = 3600
-soak: build/dist/installed
+soak: build/dist/installed $(TEST_VENV)/complete
 	@MINIREDIS_SOAK_SECONDS=$(SECONDS) $(PY) -P -m pytest --no-skips -q tests/system/test_soak.py tests/system/test_load.py $(ARGS)
 
 ## long: all tests with many more examples and rounds; hours
-long: build/dist/installed
+long: build/dist/installed $(TEST_VENV)/system
 	@MINIREDIS_HYPOTHESIS=soak MINIREDIS_SOAK=1 PYTHONPATH=. $(PY) -m pytest --no-skips -q --timeout=7200 $(ARGS)
 
 BENCHED := build/system-venv/bin/miniredis-server --port {port} --dir {dir} --save "" --enable-debug-command yes
 
 ## bench: beside redis-server in the same run; writes docs/benchmark.rst and its plot
-bench: build/dist/installed
+bench: build/dist/installed $(TEST_VENV)/complete
 	@$(PY) tests/requirements.py bench > build/requirements-bench.txt
 	@$(call pip,$(PY),install -r build/requirements-bench.txt)
 	@PYTHONPATH=. $(PY) bench/paired.py --server '$(BENCHED)' --write docs $(ARGS)
 	@PYTHONPATH=. $(PY) bench/survey.py --server '$(BENCHED) --maxclients 20000' --python build/system-venv/bin/python --write docs
+	@$(MAKE) targets ARGS=
+
+## targets: times and ratios of times beside their targets; fails if one is missed, so it needs an idle machine
+targets: build/compiled/installed $(TEST_VENV)/complete
+	@PYTHONPATH=build/compiled $(PY) -P -m pytest -q -p no:cacheprovider --compiled --targets tests/system bench/targets.py $(ARGS)
 
 ## docs: HTML in docs/_build
 docs: $(TEST_VENV)/installed
@@ -166,15 +208,15 @@ news: $(TEST_VENV)/installed
 	@$(call pip,$(PY),install towncrier)
 	@$(TEST_VENV)/bin/towncrier build --yes --version "$$($(PY) -c 'import miniredis; print(miniredis.__version__)')"
 
-# Tests that need neither other servers nor the tools of the documentation, of the package as it was installed.
-TRIED := -P -m pytest -q -n $(WORKERS) -p no:cacheprovider --ignore=tests/docs --ignore=tests/oracle --ignore=tests/system
+# The quick tests, of the package as it was installed.
+TRIED := -P -m pytest -q $(PARALLEL) -p no:cacheprovider --tier quick
 
 ## newest: types and tests with the newest version of everything, in an environment of its own
 newest: export PIP_CONSTRAINT :=
 newest: export PIP_BUILD_CONSTRAINT :=
 newest:
 	@rm -rf build/newest build/lib* build/temp* && $(PYTHON) -m venv build/newest
-	@build/newest/bin/python tests/requirements.py test > build/newest/wanted.txt
+	@build/newest/bin/python tests/requirements.py quick > build/newest/wanted.txt
 	@$(call pip,build/newest/bin/python,install --upgrade pip)
 	@$(call pip,build/newest/bin/python,install --upgrade . -r build/newest/wanted.txt)
 	@build/newest/bin/mypy $(TYPED)
@@ -186,7 +228,7 @@ lowest: export PIP_BUILD_CONSTRAINT := $(CURDIR)/tests/constraints.txt
 lowest:
 	@rm -rf build/lowest build/lib* build/temp* && $(PYTHON) -m venv build/lowest
 	@build/lowest/bin/python tests/requirements.py --loose > build/lowest/constraints.txt
-	@build/lowest/bin/python tests/requirements.py --lowest test > build/lowest/wanted.txt
+	@build/lowest/bin/python tests/requirements.py --lowest quick > build/lowest/wanted.txt
 	@$(call pip,build/lowest/bin/python,install . -r build/lowest/wanted.txt)
 	@build/lowest/bin/python $(TRIED) $(ARGS)
 

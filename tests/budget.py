@@ -3,6 +3,9 @@
 from __future__ import annotations
 
 import os
+from collections.abc import Iterable
+
+import pytest
 
 #: The factor for soak tests.
 SOAK_FACTOR = 50
@@ -11,3 +14,9 @@ SOAK_FACTOR = 50
 def examples(usual: int) -> int:
     """For `settings(max_examples=...)`."""
     return usual * SOAK_FACTOR if os.environ.get("MINIREDIS_SOAK") else usual
+
+
+def first_is_quick(seeds: Iterable[int]) -> list[object]:
+    """For `parametrize`: `make test` runs the first seed, and the others are marked `slow`."""
+    first, *others = seeds
+    return [first, *(pytest.param(seed, marks=pytest.mark.slow) for seed in others)]

@@ -20,6 +20,8 @@ from hypothesis.statistics import collector
 
 import process_state
 
+pytest_plugins = ["tiers", "bench_rows"]
+
 settings.register_profile(
     "default", deadline=None, print_blob=True, suppress_health_check=[HealthCheck.too_slow], derandomize=True
 )
@@ -33,17 +35,10 @@ COUNTS = pytest.StashKey[Counter[str]]()
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--no-skips", action="store_true", help="a skipped test fails the run")
-    parser.addoption("--compiled", action="store_true", help="refuse to test anything but the compiled build")
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    config.addinivalue_line("markers", "interpreted: does what only plain Python can, such as replacing a method")
-    config.addinivalue_line("markers", "alone: measures times or memory, so no other test runs beside it")
     config.stash[COUNTS] = Counter()
-    if config.getoption("--compiled"):
-        place = find_spec("miniredis.datatypes.table")
-        if place is None or place.origin is None or not place.origin.endswith((".so", ".pyd")):
-            raise pytest.UsageError(f"--compiled, but the package is plain Python: {place}")
 
 
 def pytest_sessionstart() -> None:
@@ -55,13 +50,6 @@ def pytest_sessionstart() -> None:
     if package is not None:
         for module in walk_packages(package.submodule_search_locations, "miniredis."):
             import_module(module.name)
-
-
-def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    if config.getoption("--compiled"):
-        left_out = [item for item in items if item.get_closest_marker("interpreted")]
-        config.hook.pytest_deselected(items=left_out)
-        items[:] = [item for item in items if item not in left_out]
 
 
 @pytest.fixture(autouse=True)

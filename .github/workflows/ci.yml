@@ -14,27 +14,29 @@ concurrency:
 
 jobs:
   quick:
-    # Debian's redis-server is the oracle, so the whole tier runs where it is the same version: ruff, mypy, all tests
-    # interpreted with coverage, the inner packages' tests compiled.
+    # What a newcomer runs, with nothing but Python, make and pip.
     runs-on: ubuntu-latest
-    container: python:3.11-bookworm
-    timeout-minutes: 60
+    timeout-minutes: 15
     steps:
       - uses: actions/checkout@v4
-      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: actions/setup-python@v5
+        with:
+          python-version: "3.11"
       - run: make test
 
-  system:
-    # Real clients, real processes, a real browser.
+  thorough:
+    # All tests.  Debian's redis-server is one of the references, so they run where it has the expected version.
     runs-on: ubuntu-latest
-    container: python:3.11-bookworm
+    # Tests cut servers off from each other in network namespaces.
+    container:
+      image: python:3.11-bookworm
+      options: --privileged
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v4
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: mamba-org/setup-micromamba@v2
-      - run: make system
+      - run: .ci/run
 
   builds:
     # macOS has no epoll: there the fallback endpoint, over Twisted's own reactor, is what is tried.
@@ -55,9 +57,9 @@ jobs:
       - uses: actions/setup-python@v5
         with:
           python-version: ${{ matrix.python }}
-      - run: python tests/requirements.py test > requirements.txt
+      - run: python tests/requirements.py quick > requirements.txt
       - run: python -m pip install . -r requirements.txt
-      - run: python -P -m pytest --ignore=tests/docs --ignore=tests/oracle --ignore=tests/system
+      - run: python -P -m pytest --tier quick -n 2
 
   docs:
     runs-on: ubuntu-latest
@@ -66,7 +68,6 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - uses: mamba-org/setup-micromamba@v2
       - run: make docs
 
   dist:
@@ -76,5 +77,4 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - uses: mamba-org/setup-micromamba@v2
       - run: make dist

@@ -7,6 +7,8 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
 ROOT = Path(__file__).resolve().parent.parent.parent
 #: Expressions and their types; the replies of `client` are bytes, those of `text` are str.
 TYPES = {
@@ -48,6 +50,7 @@ connect("redis://h").bitop("NAND", "a", "b")
 """
 
 
+@pytest.mark.slow
 def test_mypy_infers_the_types_that_calls_return(tmp_path: Path) -> None:
     user = tmp_path / "user.py"
     user.write_text(FILE.format(lines="\n".join(f"    reveal_type({call})" for call in TYPES)))

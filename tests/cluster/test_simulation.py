@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-import sys
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 
 import pytest
 
-from budget import examples
+from budget import examples, first_is_quick
 
 from cluster.connected import ConnectedCluster, without_garbage_collection
 from cluster.simulation import SimulatedCluster, run_seed
@@ -19,16 +18,7 @@ TIMEOUT_MS = 15_000  # the default
 SIZES = [10, 20] if examples(1) == 1 else [10, 20, 100, 1000]
 
 
-@pytest.fixture(autouse=True)
-def unmeasured() -> Iterator[None]:
-    """Measuring coverage slows the simulation several times, and other tests cover the same lines."""
-    tracer = sys.gettrace()
-    sys.settrace(None)
-    yield
-    sys.settrace(tracer)
-
-
-@pytest.mark.parametrize("first", range(0, SEEDS, AT_ONCE))
+@pytest.mark.parametrize("first", first_is_quick(range(0, SEEDS, AT_ONCE)))
 def test_all_nodes_agree_after_random_faults(first: int, count: Callable[[str, int], None]) -> None:
     for seed in range(first, first + AT_ONCE):
         run_seed(seed)

@@ -71,6 +71,7 @@ def test_the_job_queue_processes_all_jobs(server: MiniRedis) -> None:
     assert shown[-1] == "0 jobs left"
 
 
+@pytest.mark.external
 def test_the_web_application_counts_visits(session: Session) -> None:
     (session.folder / "app.py").write_text((EXAMPLES / "embed" / "app.py").read_text())
     redis_port, web_port = session.port_for("6379"), session.port_for("8081")

@@ -58,6 +58,7 @@ def test_text_blocks_contain_no_code() -> None:
     assert [str(block) for block in in_language("text") if block.first_line.startswith(code)] == []
 
 
+@pytest.mark.external
 @pytest.mark.timeout(300)
 @pytest.mark.parametrize("page", SESSIONS)
 def test_the_programs_of_a_page_give_the_shown_output(page: str, session: Session) -> None:

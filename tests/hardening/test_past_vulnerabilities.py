@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 from miniredis.formats.crc64 import crc64
 from miniredis.testing.memory import MemoryClient, MemoryServer
-from timing import assert_at_most
+from work import assert_lines_at_most
 
 BIG, SMALL = b"9223372036854775807", b"-9223372036854775808"
 
@@ -165,7 +165,8 @@ def test_a_forged_hyperloglog_is_an_error_or_counts(registers: bytes, encoding: 
 @pytest.mark.parametrize(
     "pattern", [b"a*" * 30 + b"b", b"*" * 5000, b"[" * 3000, b"\\" * 3000, b"?*" * 1000, b"[^" * 1000]
 )
-def test_pattern_matching_time_is_proportional_to_the_length(pattern: bytes) -> None:
+@pytest.mark.interpreted
+def test_the_work_of_pattern_matching_is_proportional_to_the_length(pattern: bytes) -> None:
     """The key names are twice as long; a search with unlimited backtracking would not end."""
 
     def asking(size: int) -> Callable[[], None]:
@@ -188,7 +189,7 @@ def test_pattern_matching_time_is_proportional_to_the_length(pattern: bytes) -> 
 
         return ask
 
-    assert_at_most(8, asking(400), asking(200))
+    assert_lines_at_most(8, asking(400), asking(200))
 
 
 def test_empty_requests_get_no_reply_and_use_no_memory(client: MemoryClient) -> None:

@@ -194,6 +194,7 @@ def test_commands_of_a_user_module_work_over_a_connection(client: redis.Redis):
     assert client.ping()
 
 
+@pytest.mark.external
 def test_redis_names_the_module_type_it_cannot_load(server: ServerProcess):
     with redis.Redis(port=server.port) as client:
         client.flushall()

@@ -35,6 +35,7 @@ def check(folder: Path) -> bytes:
 
 @pytest.mark.parametrize("policy", ["always", "everysec", "no"])
 @pytest.mark.parametrize("checksums", ["yes", "no"])
+@pytest.mark.external
 def test_the_log_restores_all_data(start: Start, folder: Path, policy: str, checksums: str) -> None:
     options = {"appendonly": "yes", "appendfsync": policy, "aof_checksum": checksums, "aof_timestamp_enabled": "yes"}
     server = start(**options)
@@ -126,6 +127,7 @@ def test_no_appendfsync_on_rewrite_delays_syncs(start: Start) -> None:
     server.run_threads()
 
 
+@pytest.mark.external
 def test_a_full_disk_refuses_writes_until_there_is_space(start: Start, folder: Path) -> None:
     disk = FaultyDisk()
     server = start(disk, appendonly="yes")
@@ -166,6 +168,7 @@ def test_a_partly_written_batch_is_completed_first(start: Start, folder: Path, c
     assert server.persistence.rewrites == 0
 
 
+@pytest.mark.external
 def test_commands_logged_after_a_partly_written_batch_follow_it(start: Start, folder: Path) -> None:
     disk = FaultyDisk()
     server = start(disk, appendonly="yes")
@@ -440,6 +443,7 @@ def test_a_log_with_an_unknown_command_or_a_damaged_base_is_refused(start: Start
 
 
 @pytest.mark.parametrize("preamble", ["yes", "no"])
+@pytest.mark.external
 def test_a_rewritten_log_is_short_and_complete(start: Start, folder: Path, preamble: str) -> None:
     options = {"appendonly": "yes", "aof_use_rdb_preamble": preamble}
     server = start(**options)

@@ -35,6 +35,7 @@ def test_a_snapshot_restores_all_data(start: Start, tmp_path: Path) -> None:
     assert again.client().run("LASTSAVE").startswith(b":17")
 
 
+@pytest.mark.external
 def test_redis_check_rdb_accepts_a_snapshot(start: Start, tmp_path: Path) -> None:
     server = start()
     fill(server)

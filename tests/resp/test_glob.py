@@ -8,7 +8,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from miniredis.resp.glob import Glob, glob_match
-from timing import assert_at_most
+from work import assert_lines_at_most
 
 
 @pytest.mark.parametrize(
@@ -101,13 +101,14 @@ def test_a_glob_knows_whether_it_matches_everything() -> None:
 @pytest.mark.parametrize(
     ("pattern", "text"), [(lambda size: b"a*" * 60 + b"b", 4000), (lambda size: b"*" * size + b"b", 100_000)]
 )
+@pytest.mark.interpreted
 def test_many_stars_take_linear_time(pattern: Callable[[int], bytes], text: int) -> None:
-    """Four times the size takes a few times longer; with backtracking the match would not end."""
+    """Four times the size runs a few times as many lines; with backtracking the match would not end."""
 
     def match(size: int) -> None:
         assert not glob_match(pattern(size), b"a" * min(size, 4000))
 
-    assert_at_most(10, lambda: match(text), lambda: match(text // 4))
+    assert_lines_at_most(10, lambda: match(text), lambda: match(text // 4))
 
 
 @given(

@@ -21,7 +21,6 @@ from miniredis.search.query_parser import parse_query
 from miniredis.search.ranking import Ranking
 from miniredis.search.words import STOPWORDS, stemmer_for
 from native_build import build_native
-from timing import assert_at_most
 
 WORDS = [b"running", b"run", b"tree", b"trees", b"house", b"sea", b"stone"]
 CONDITIONS = [
@@ -159,18 +158,13 @@ def test_arguments_of_a_wrong_type_or_size_are_refused(native: ModuleType) -> No
     assert marks == bytearray([0, 1, 0, 0, 0, 0, 0, 0])
 
 
-def test_the_time_for_a_phrase_grows_linearly_with_the_occurrences_of_its_words(native: ModuleType) -> None:
-    def comparing(count: int):
-        notes = [[make_detail(count, 1, list(range(first, 4 * count, 4)))] for first in (1, 3)]
-
-        def compare() -> None:
-            marks = bytearray(b"\2")
-            native.keep_phrases(marks, 2, notes, 0)
-            assert marks == b"\0"
-
-        return compare
-
-    assert_at_most(30, comparing(20_000), comparing(2_000))
+def test_a_phrase_is_checked_in_a_document_with_a_million_occurrences_of_its_words(native: ModuleType) -> None:
+    """Comparing each occurrence of one word with each of the other would take longer than a test may."""
+    count = 1_000_000
+    notes = [[make_detail(count, 1, list(range(first, 4 * count, 4)))] for first in (1, 3)]
+    marks = bytearray(b"\2")
+    native.keep_phrases(marks, 2, notes, 0)
+    assert marks == b"\0"
 
 
 def test_prefetching_ignores_numbers_outside_the_pages(native: ModuleType) -> None:

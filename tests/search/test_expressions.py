@@ -9,7 +9,6 @@ from miniredis.search.columns import Columns
 from miniredis.search.definition import parse_definition
 from miniredis.search.expression_parser import DEEPEST, parse_expression
 from miniredis.search.row_values import NULL, text_of
-from timing import assert_at_most
 
 VALUES: dict[bytes, object] = {b"t": b"hello world", b"n": 7.5, b"s": b"foo,bar"}
 SCHEMA = b"SCHEMA t TEXT SORTABLE n NUMERIC SORTABLE s TAG SORTABLE empty TEXT SORTABLE u TEXT".split()
@@ -106,12 +105,10 @@ def test_the_deepest_expressions_are_computed(opening: str) -> None:
         parse_expression(opening.encode() * 1000)
 
 
-def test_the_time_for_a_text_without_an_end_is_proportional_to_its_length() -> None:
-    def parse(quotes: int) -> None:
-        with pytest.raises(ReplyError, match="Syntax error"):
-            parse_expression(b'"' + rb"\"" * quotes)
-
-    assert_at_most(20, lambda: parse(1000), lambda: parse(125))
+def test_a_long_text_without_an_end_is_refused() -> None:
+    """Searching for the end again from each quote would take hours."""
+    with pytest.raises(ReplyError, match="Syntax error"):
+        parse_expression(b'"' + rb"\"" * 300_000)
 
 
 def test_a_quote_without_an_end_is_skipped() -> None:

@@ -13,7 +13,6 @@ from miniredis.search.expansion import expanded
 from miniredis.search.explain import Explanation
 from miniredis.search.query_parser import parse_query
 from miniredis.search.words import STOPWORDS, stemmer_for
-from timing import assert_at_most
 
 DEFINITION = parse_definition(
     b"i",
@@ -140,8 +139,9 @@ def test_invalid_queries_are_refused(query: str, problem: str) -> None:
     assert refused.value.message.startswith(problem.encode())
 
 
-def test_the_time_for_blanks_in_a_query_is_proportional_to_their_number() -> None:
-    assert_at_most(20, lambda: plan("a" + " " * 2000), lambda: plan("a" + " " * 250))
+def test_a_query_with_many_blanks_is_parsed() -> None:
+    """Looking at all later blanks again from each one would take hours."""
+    assert plan("b" + " " * 1_000_000) == "b"
 
 
 @pytest.mark.parametrize("query", ["@n  >=  2", "@n>= 2", "@n >=2"])

@@ -6,7 +6,6 @@ import pytest
 
 from miniredis.search import shapes
 from miniredis.search.shapes import CONTAINS, DISJOINT, INTERSECTS, WITHIN, NoShape, Shapes, parse_shape
-from timing import assert_at_most
 
 
 def square(corner: int, side: int) -> bytes:
@@ -56,12 +55,10 @@ def test_invalid_shapes_are_refused(text: bytes) -> None:
 
 
 @pytest.mark.parametrize("opening", [b"POINT(", b"POLYGON((1 1, 2 2, 3 "])
-def test_the_time_for_a_long_number_is_proportional_to_its_length(opening: bytes) -> None:
-    def parse(digits: int) -> None:
-        with pytest.raises(NoShape):
-            parse_shape(opening + b"1" * digits)
-
-    assert_at_most(20, lambda: parse(1000), lambda: parse(125))
+def test_a_long_number_without_an_end_is_refused(opening: bytes) -> None:
+    """Trying each way to split the digits would take hours."""
+    with pytest.raises(NoShape):
+        parse_shape(opening + b"1" * 1_000_000)
 
 
 def test_coordinates_may_omit_digits_on_one_side_of_the_point() -> None:

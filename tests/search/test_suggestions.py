@@ -7,7 +7,7 @@ from random import Random
 import pytest
 
 from miniredis.search.suggestions import Suggestions, SuggestionSearch, is_close
-from timing import assert_at_most
+from work import assert_lines_at_most
 
 
 def filled(texts: list[str]) -> Suggestions:
@@ -43,14 +43,15 @@ def test_fuzzy_suggestions_begin_with_a_text_at_most_one_edit_away() -> None:
             assert {text for _, text in best(suggestions, prefix.encode(), True, 100)} == expected
 
 
-def test_the_time_of_a_fuzzy_prefix_does_not_depend_on_all_letters_of_the_suggestions() -> None:
+@pytest.mark.interpreted
+def test_the_work_for_a_fuzzy_prefix_does_not_depend_on_all_letters_of_the_suggestions() -> None:
     few = filled(["ab"])
     many = filled(["a" + "".join(map(chr, range(0x4E00, 0x4E00 + 300)))])
 
     def search(suggestions: Suggestions) -> None:
         assert best(suggestions, b"x" * 90, True, 5) == []
 
-    assert_at_most(20, lambda: search(many), lambda: search(few))
+    assert_lines_at_most(20, lambda: search(many), lambda: search(few))
 
 
 @pytest.mark.parametrize("most", [1, 7, 900, 5000])

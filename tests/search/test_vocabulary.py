@@ -9,7 +9,7 @@ import pytest
 
 from miniredis.search.fuzzy import alike
 from miniredis.search.vocabulary import MOST, Vocabulary, containing, fitting, is_alike
-from timing import assert_at_most
+from work import assert_lines_at_most
 
 
 def filled(*words: bytes) -> Vocabulary:
@@ -91,12 +91,13 @@ def test_alike_agrees_with_a_comparison_of_every_term() -> None:
             assert alike(vocabulary, text.encode(), most, 3) == near[:3]
 
 
-def test_the_time_for_a_pattern_does_not_grow_exponentially_with_its_wildcards() -> None:
+@pytest.mark.interpreted
+def test_the_work_for_a_pattern_does_not_grow_exponentially_with_its_wildcards() -> None:
     def search(wildcards: int) -> None:
         for _ in range(10):
             assert fitting([b"a" * 24], b"*a" * wildcards + b"*b", 10) == []
 
-    assert_at_most(20, lambda: search(5), lambda: search(2))
+    assert_lines_at_most(20, lambda: search(5), lambda: search(2))
 
 
 @pytest.mark.parametrize(
@@ -113,8 +114,9 @@ def test_brackets_in_a_pattern_match_themselves(pattern: bytes, expected: list[b
     assert fitting([b"[ab]", rb"\[ab]", b"a"], pattern, 10) == expected
 
 
-def test_the_time_for_a_similar_word_is_proportional_to_its_length() -> None:
+@pytest.mark.interpreted
+def test_the_work_for_a_similar_word_is_proportional_to_its_length() -> None:
     def search(letters: int) -> None:
         assert alike(filled(b"a" * letters), b"a" * letters, 1, 10) == [b"a" * letters]
 
-    assert_at_most(20, lambda: search(400), lambda: search(50))
+    assert_lines_at_most(20, lambda: search(400), lambda: search(50))

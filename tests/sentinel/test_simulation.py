@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from budget import first_is_quick
 from sentinel.simulation import run
 
 SEEDS = 50
@@ -11,7 +12,7 @@ AT_ONCE = 10
 
 
 @pytest.mark.timeout(600)
-@pytest.mark.parametrize("first", range(0, SEEDS, AT_ONCE))
+@pytest.mark.parametrize("first", first_is_quick(range(0, SEEDS, AT_ONCE)))
 def test_sentinels_agree_after_random_faults(first, count):
     elections = sum(len(run(seed).leaders) for seed in range(first, first + AT_ONCE))
     assert elections >= AT_ONCE / 2, "hardly anything was ever elected: the faults are too mild"

@@ -11,6 +11,8 @@ from collections.abc import Callable
 from pathlib import Path
 from statistics import median
 
+from bench_rows import Row
+
 from oracle.servers import ServerProcess
 from oracle.wire import SocketConnection
 
@@ -22,8 +24,6 @@ STALL_MS = 50
 FROM_ONE_ADDRESS = 2000
 #: A 99th percentile may grow to twice; below this many seconds it is the machine's noise.
 NOISE_S = 0.001
-#: A busy moment of the machine passes; what clients cost does not.
-ATTEMPTS = 4
 ROUNDS = 5
 
 
@@ -107,25 +107,9 @@ class ActiveClients:
             client.close()
 
 
-def assert_unharmed(before: float, measure: Callable[[], float]) -> float:
-    """At most twice of what it was before; the figure, in seconds."""
-    found = []
-    for _ in range(ATTEMPTS):
-        found.append(measure())
-        if found[-1] <= max(2 * before, before + NOISE_S):
-            return found[-1]
-    raise AssertionError(f"p99 was {before * 1e3:.2f} ms, then {[round(each * 1e3, 2) for each in found]}")
-
-
-def assert_as_fast(control: Callable[[], float], measure: Callable[[], float]) -> tuple[float, float]:
-    """As `assert_unharmed`, beside a second server: the speed of a shared machine can halve within seconds."""
-    found = []
-    for _ in range(ATTEMPTS):
-        without, beside = control(), measure()
-        if beside <= max(2 * without, without + NOISE_S):
-            return without, beside
-        found.append(f"{beside * 1e3:.2f} ms instead of {without * 1e3:.2f}")
-    raise AssertionError(f"p99 was {', '.join(found)}")
+def compare_p99(bench_row: Row, disturbance: str, without: float, beside: float) -> None:
+    """A row of the bench: with the disturbance, the p99 should be at most twice what it is without."""
+    bench_row(f"p99 in ms beside {disturbance}", beside * 1e3, max(2 * without, without + NOISE_S) * 1e3)
 
 
 def open_files(server: ServerProcess) -> int:

@@ -32,9 +32,10 @@ def python_environment(name: str) -> Path:
     environment = {word: value for word, value in os.environ.items() if word != "PIP_CONSTRAINT"}
 
     def install(folder: Path) -> None:
-        subprocess.run([sys.executable, "-m", "venv", str(folder)], check=True)
-        # Python compiles what is imported; all of it would take longer than the installation.
-        command = [str(folder / "bin" / "pip"), "install", "-qq", "--no-compile", "-r", str(pins)]
+        subprocess.run([sys.executable, "-m", "venv", "--without-pip", str(folder)], check=True)
+        # The list is complete.  Python compiles what is imported; all of it would take longer than the installation.
+        command = [sys.executable, "-m", "pip", "--python", str(folder / "bin" / "python"), "install", "-qq"]
+        command += ["--disable-pip-version-check", "--no-deps", "--no-compile", "-r", str(pins)]
         subprocess.run(command, check=True, env=environment)
 
     return _made(name, pins.read_text(), install) / "bin"

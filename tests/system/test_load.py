@@ -1,7 +1,7 @@
 """Clients that are idle, come and go, do not read or hardly write: others do not notice, and nothing is kept of them.
 
 Each test ends with the same three questions: did the loop ever serve nobody for long, are all files closed, is the log
-free of defects.  Times are compared within the run only, since the machine may be busy.  With MINIREDIS_SOAK_SECONDS
+free of defects.  Latencies are rows of the bench, with targets for an idle machine.  With MINIREDIS_SOAK_SECONDS
 (`make soak`) clients come and go for that long, for five minutes at most.
 """
 
@@ -14,8 +14,11 @@ import socket
 import subprocess
 import time
 from collections.abc import Callable, Iterator
+from statistics import median
 
 import pytest
+
+from bench_rows import Row
 
 from oracle.servers import ServerProcess, redis_server
 from oracle.wire import SocketConnection, encode
@@ -24,10 +27,9 @@ from system.crowds import (
     WATCHED,
     ActiveClients,
     allow_many_files,
-    assert_as_fast,
     assert_no_defects,
-    assert_unharmed,
     client_from,
+    compare_p99,
     figure,
     idle_clients,
     longest_stall_ms,
@@ -46,7 +48,6 @@ ACTIVE = 50
 #: redis-server needs 1.4 kB, for structures of C; a socket, a session and a connection of ours are Python's objects.
 IDLE_CLIENT_BYTES = 2500
 CHURN_S = min(300.0, float(os.environ.get("MINIREDIS_SOAK_SECONDS", "10")))
-STOPPED_S = 30.0
 LIMIT = 64 << 20
 MESSAGE = b"x" * 16384
 
@@ -105,7 +106,7 @@ def stopped() -> Iterator[Callable[[subprocess.Popen[bytes]], None]]:
 
 
 def test_ten_thousand_idle_clients_cost_fifty_active_ones_nothing(
-    serve: Serve, count: Callable[[str, int], None]
+    serve: Serve, count: Callable[[str, int], None], bench_row: Row
 ) -> None:
     idle = min(IDLE, allow_many_files() - 300)
     served = serve("--maxclients", str(idle + ACTIVE + 100))
@@ -116,15 +117,13 @@ def test_ten_thousand_idle_clients_cost_fifty_active_ones_nothing(
     try:
         until(lambda: served.connected() == 1 + ACTIVE + idle, "not all were taken")
         each = (resident_bytes(served.server) - size) // idle
-        without, beside = assert_as_fast(control.p99, active.p99)
+        compare_p99(bench_row, "10,000 idle clients", control.p99(), active.p99())
     finally:
         for client in (active, control, *clients):
             client.close()
     assert each < IDLE_CLIENT_BYTES
     count("idle clients", idle)
     count("bytes an idle client", each)
-    count("microseconds of p99 without them", round(without * 1e6))
-    count("microseconds of p99 beside them", round(beside * 1e6))
 
 
 def come_and_go(number: int, port: int) -> None:
@@ -148,7 +147,9 @@ def come_and_go(number: int, port: int) -> None:
 
 
 @pytest.mark.timeout(CHURN_S + 120)
-def test_clients_that_come_and_go_leave_nothing(serve: Serve, count: Callable[[str, int], None]) -> None:
+def test_clients_that_come_and_go_leave_nothing(
+    serve: Serve, count: Callable[[str, int], None], bench_row: Row
+) -> None:
     served = serve()
     before = p99(served.get)
     began = time.monotonic()
@@ -165,19 +166,19 @@ def test_clients_that_come_and_go_leave_nothing(serve: Serve, count: Callable[[s
         sizes.append(resident_bytes(served.server))
     # The loop may have both of them before it: whoever comes is served in the turn of whoever asks.
     rounds = [percentile(times[at : at + 500]) for at in range(0, len(times) - 500, 500)]
-    assert_unharmed(before, iter(sorted(rounds)[len(rounds) // 2 :]).__next__)
+    compare_p99(bench_row, "clients that come and go", before, median(rounds))
     middle, last = sizes[len(sizes) // 3 : -len(sizes) // 3], sizes[-len(sizes) // 3 :]
     assert max(last) <= max(middle) * 1.1, (max(middle), max(last))
     count("clients that came and went", done)
 
 
-def test_without_files_to_open_who_is_there_is_served(serve: Serve) -> None:
+def test_without_files_to_open_who_is_there_is_served(serve: Serve, bench_row: Row) -> None:
     served = serve()
     before = p99(served.get)
     _, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.prlimit(served.server.process.pid, resource.RLIMIT_NOFILE, (served.base + 20, hard))
     clients = idle_clients(served.server.port, 60)
-    assert_unharmed(before, lambda: p99(served.get))
+    compare_p99(bench_row, "clients that cannot be accepted", before, p99(served.get))
     spent = processor_seconds(served.server)
     time.sleep(1)  # a loop that tries in vain again and again would take all of it
     assert processor_seconds(served.server) - spent < 0.5
@@ -200,12 +201,11 @@ def write_and_get(client: SocketConnection) -> None:
     client(b"GET", b"k")
 
 
-def load_for(seconds: float, request: Callable[[], None], server: ServerProcess) -> tuple[list[float], int]:
+def load_past_limit(request: Callable[[], None], server: ServerProcess) -> tuple[list[float], int]:
     """The time of each request, and the most memory the server had meanwhile."""
     times: list[float] = []
     largest = 0
-    began = time.monotonic()
-    while time.monotonic() - began < seconds:
+    for _ in range(4 * LIMIT // len(MESSAGE)):
         asked = time.perf_counter()
         request()
         times.append(time.perf_counter() - asked)
@@ -213,9 +213,8 @@ def load_for(seconds: float, request: Callable[[], None], server: ServerProcess)
     return times, largest
 
 
-@pytest.mark.timeout(STOPPED_S + 120)
 def test_a_stopped_subscriber_is_cut_off_at_its_limit(
-    serve: Serve, stopped: Callable[[subprocess.Popen[bytes]], None]
+    serve: Serve, stopped: Callable[[subprocess.Popen[bytes]], None], bench_row: Row
 ) -> None:
     served = serve("--client-output-buffer-limit", f"pubsub {LIMIT} 0 0")
     words = ["redis-cli", "-p", str(served.server.port), "SUBSCRIBE", "c"]
@@ -225,19 +224,18 @@ def test_a_stopped_subscriber_is_cut_off_at_its_limit(
         before = p99(lambda: publish_and_get(served.client))
         size = resident_bytes(served.server)
         stopped(subscriber)
-        times, largest = load_for(STOPPED_S, lambda: publish_and_get(served.client), served.server)
+        times, largest = load_past_limit(lambda: publish_and_get(served.client), served.server)
         assert figure(served.client, b"stats", b"client_output_buffer_limit_disconnections") == 1
         assert largest - size > LIMIT / 2, "it never got near its limit"
         assert largest - size <= LIMIT * 1.1
-        assert_unharmed(before, lambda: percentile(times))
+        compare_p99(bench_row, "a stopped subscriber", before, percentile(times))
     finally:
         subscriber.kill()
         subscriber.wait()
 
 
-@pytest.mark.timeout(STOPPED_S + 120)
 def test_a_stopped_replica_is_cut_off_at_its_limit_and_catches_up(
-    serve: Serve, stopped: Callable[[subprocess.Popen[bytes]], None]
+    serve: Serve, stopped: Callable[[subprocess.Popen[bytes]], None], bench_row: Row
 ) -> None:
     backlog = 1 << 20
     served = serve(
@@ -251,11 +249,11 @@ def test_a_stopped_replica_is_cut_off_at_its_limit_and_catches_up(
         before = p99(lambda: write_and_get(served.client))
         size = resident_bytes(served.server)
         stopped(replica.process)
-        times, largest = load_for(STOPPED_S, lambda: write_and_get(served.client), served.server)
+        times, largest = load_past_limit(lambda: write_and_get(served.client), served.server)
         assert figure(served.client, b"replication", b"connected_slaves") == 0
         assert largest - size > LIMIT / 2, "it never got near its limit"
         assert largest - size <= LIMIT * 1.1 + backlog
-        assert_unharmed(before, lambda: percentile(times))
+        compare_p99(bench_row, "a stopped replica", before, percentile(times))
         replica.process.send_signal(signal.SIGCONT)
         served.client(b"SET", b"after", b"v")
         until(lambda: copy(b"GET", b"after") == b"$1\r\nv\r\n", replica.output[-2000:], seconds=60)
@@ -266,17 +264,19 @@ def test_a_stopped_replica_is_cut_off_at_its_limit_and_catches_up(
         until(lambda: figure(served.client, b"replication", b"connected_slaves") == 0, "the replica stays")
 
 
-def test_clients_that_send_a_byte_a_second_harm_nobody(serve: Serve) -> None:
+def test_clients_that_send_a_byte_a_second_harm_nobody(serve: Serve, bench_row: Row) -> None:
     served = serve()
     before = p99(served.get)
     slow = idle_clients(served.server.port, 50)
     request = b"GET k\r\n"
     began = time.monotonic()
+    beside: list[float] = []
     for at in range(len(request)):
         for client in slow:
             client.sendall(request[at : at + 1])
-        assert_unharmed(before, lambda: p99(served.get, samples=100))
+        beside.append(p99(served.get, samples=100))
         time.sleep(max(0.0, began + at + 1 - time.monotonic()))
     for client in slow:
         assert client.recv(5) == b"$-1\r\n"
         client.close()
+    compare_p99(bench_row, "clients that send a byte a second", before, median(beside))

@@ -12,8 +12,6 @@ from pathlib import Path
 
 import pytest
 
-from timing import assert_at_most
-
 from oracle.servers import ServerProcess, free_port
 from oracle.wire import Connection
 from system.conftest import program
@@ -212,44 +210,11 @@ def test_debug_restart_keeps_the_data_and_the_process(start: Start) -> None:
     assert "Crashed, as asked by DEBUG SEGFAULT" in server.output
 
 
-def cpu_ticks(server: ServerProcess) -> int:
-    """The processor time so far, in hundredths of a second."""
-    fields = Path(f"/proc/{server.process.pid}/stat").read_text().rsplit(")", 1)[1].split()
-    return int(fields[11]) + int(fields[12])
-
-
-@pytest.mark.alone
-def test_starting_takes_little_more_than_importing_the_reactor(start: Start) -> None:
-    """A ratio, because the processor time of the same start varies twofold on a shared machine."""
-    seconds: list[float] = []
-
-    def start_server() -> None:
-        server = start()
-        seconds.append(cpu_ticks(server) / 100)
-        server.stop()
-
-    def import_reactor() -> None:
-        code = "import time, twisted.internet.reactor; print(time.process_time())"
-        seconds.append(float(subprocess.check_output([program("python"), "-I", "-c", code])))
-
-    assert_at_most(1.5, start_server, import_reactor, lambda: sum(seconds), rounds=40)
-
-
-@pytest.mark.alone
-def test_idling_is_cheap(start: Start) -> None:
-    """Limits of the project: 45 MB, and 1% CPU in the best of some periods, since other work only adds to it."""
-    server = start()
-    status = Path(f"/proc/{server.process.pid}/status").read_text()
+def test_a_new_server_needs_less_than_45_megabytes(start: Start) -> None:
+    status = Path(f"/proc/{start().process.pid}/status").read_text()
     resident = re.search(r"VmRSS:\s+(\d+) kB", status)
     assert resident is not None
     assert int(resident[1]) < 45_000
-    for _ in range(10):
-        before = cpu_ticks(server)
-        time.sleep(5)  # the time itself is what is measured
-        used = cpu_ticks(server) - before
-        if used <= 5:
-            break
-    assert used <= 5
 
 
 def test_it_daemonizes(tmp_path: Path) -> None:

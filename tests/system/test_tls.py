@@ -15,9 +15,11 @@ from typing import Any
 import pytest
 import redis
 
+from bench_rows import Row
+
 from oracle.servers import ServerProcess, free_port
 from system.conftest import program
-from system.crowds import assert_unharmed, open_files, p99
+from system.crowds import compare_p99, open_files, p99
 from system.nodes import free_node_port, until
 
 
@@ -265,8 +267,7 @@ def _bytes(value: object) -> bytes:
     return value if isinstance(value, bytes) else str(value).encode()
 
 
-@pytest.mark.alone
-def test_a_thousand_unfinished_handshakes_delay_nobody_and_are_given_up(serve: Serve) -> None:
+def test_a_thousand_unfinished_handshakes_delay_nobody_and_are_given_up(serve: Serve, bench_row: Row) -> None:
     server = serve("ours")
     client = server.client(single_connection_client=True)
     assert client.ping() is True
@@ -274,7 +275,7 @@ def test_a_thousand_unfinished_handshakes_delay_nobody_and_are_given_up(serve: S
     idle = [socket.create_connection(("127.0.0.1", server.tls_port)) for _ in range(1000)]
     try:
         until(lambda: open_files(server) == base + 1000, "not all were taken")
-        assert_unharmed(before, lambda: p99(client.ping, samples=50))
+        compare_p99(bench_row, "1,000 unfinished handshakes", before, p99(client.ping, samples=50))
         assert client.info("clients")["connected_clients"] <= 2
         until(lambda: open_files(server) <= base, "handshakes are waited for without end")
         assert all(each.recv(1) == b"" for each in idle)

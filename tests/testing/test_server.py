@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import sys
 import threading
 import time
 from collections.abc import Callable
@@ -18,7 +19,7 @@ from miniredis.testing import MiniRedis
 from miniredis.testing.background import Background, background, new_reactor
 from miniredis.testing.memory import MemoryServer
 from miniredis.testing.server import running_mode
-from timing import assert_at_most
+from work import counting_lines, executed_lines
 
 Start = Callable[..., MiniRedis]
 
@@ -153,20 +154,17 @@ def test_a_given_port_in_use_is_an_error(start: Start):
         start(port=port)
 
 
-def test_starting_a_server_takes_little_longer_than_creating_its_engine():
-    """Many tests start a server, so a start must not wait, start a process or import a module again.
-
-    A busy machine delays each change between two threads, so the limit of the waits is wider than that of the work.
-    """
-
-    def create() -> None:
-        background().call(MemoryServer)
-
-    def start() -> None:
-        MiniRedis("thread").start().stop()
-
-    assert_at_most(4, start, create)
-    assert_at_most(20, start, create, time.perf_counter, rounds=50)
+@pytest.mark.interpreted
+def test_starting_a_server_is_little_more_work_than_creating_its_engine(monkeypatch: pytest.MonkeyPatch):
+    """Many tests start a server, so a start must not sleep, start a process or import a module again."""
+    MiniRedis("thread").start().stop()
+    modules = set(sys.modules)
+    for name in ("time.sleep", "os.fork", "subprocess.Popen"):
+        monkeypatch.delattr(name)
+    with counting_lines(background().call) as in_background:
+        in_caller = executed_lines(lambda: MiniRedis("thread").start().stop())
+    assert in_caller + in_background.lines <= 4 * executed_lines(MemoryServer)
+    assert set(sys.modules) <= modules
 
 
 def test_the_background_thread_is_shared_and_refuses_to_wait_for_itself():

@@ -1,0 +1,87 @@
+"""Every test is in a tier, and .ci/run runs every tier."""
+
+from __future__ import annotations
+
+import os
+import re
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+import tiers
+
+ROOT = tiers.TESTS.parent
+SAMPLE = """
+import pytest
+from hypothesis import given, strategies
+
+def build_native(): ...
+def indirectly(): return lambda: build_native()
+
+@pytest.fixture
+def native(): indirectly()
+
+def test_plain(): ...
+def test_fixture(native): ...
+@given(strategies.none())
+def test_property(nothing): indirectly()
+@pytest.mark.external
+def test_external(): ...
+@pytest.mark.slow
+def test_slow(): ...
+@pytest.mark.interpreted
+def test_interpreted(): ...
+@pytest.mark.alone
+def test_alone(): ...
+"""
+NAMES = set(re.findall(r"def test_(\w+)", SAMPLE))
+
+
+def test_ci_runs_each_tier_once_and_the_coverage_gates() -> None:
+    calls = re.findall(r"^make (.*)", (ROOT / ".ci" / "run").read_text(), re.MULTILINE)
+    environment = {"PATH": os.environ["PATH"]}  # without the variables of the make that runs this test
+    shown = "".join(
+        subprocess.check_output(["make", "-n", *call.split()], cwd=ROOT, env=environment, text=True) for call in calls
+    )
+    assert sorted(re.findall(r"--tier (\w+)", shown)) == sorted(tiers.TIERS)
+    assert re.findall(r"--tier (\w+).*--cov ", shown) == ["quick", "extended"]
+    assert "tests/coverage_gate.py" in shown
+
+
+def test_pytest_finds_every_file_with_tests() -> None:
+    paths = [path for path in tiers.TESTS.rglob("*.py") if not path.name.startswith("test_")]
+    assert [path for path in paths if re.search(r"^(async )?def test_", path.read_text(), re.MULTILINE)] == []
+
+
+@pytest.mark.parametrize("place", [*tiers.COMPILED, *tiers.ONLY_COMPILED, *tiers.UNTRACED])
+def test_listed_places_exist(place: str) -> None:
+    assert (tiers.TESTS / place).exists()
+
+
+@pytest.mark.slow
+def test_tests_are_sorted_by_folder_fixture_and_marker(tmp_path: Path) -> None:
+    files = ["app/test_a", "resp/test_a", "oracle/test_a", "oracle/test_oracle_families"]
+    files += ["system/test_a", "system/test_simulations"]
+    for name in files:
+        path = tmp_path / "tests" / f"{name}.py"
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text(SAMPLE)
+    (tmp_path / "tests" / "conftest.py").write_text(Path(tiers.__file__).read_text())
+    command = [sys.executable, "-m", "pytest", "--disable-plugin-autoload", "--import-mode=importlib", "--co", "-q"]
+    found: dict[str, dict[str, set[str]]] = {name: {} for name in files}
+    for tier in tiers.TIERS:
+        shown = subprocess.check_output([*command, "--tier", tier], cwd=tmp_path, text=True)
+        for name, test in re.findall(r"^tests/(\S+)\.py::test_(\w+)", shown, re.MULTILINE):
+            found[name].setdefault(tier, set()).add(test)
+    quick = {"plain", "interpreted", "alone"}
+    compiled = NAMES - {"interpreted"}
+    assert found == {
+        "app/test_a": {"quick": quick, "extended": NAMES - quick},
+        "resp/test_a": {"quick": quick, "extended": NAMES - quick, "compiled": compiled},
+        "oracle/test_a": {"extended": NAMES, "compiled": compiled},
+        "oracle/test_oracle_families": {"extended": {"interpreted"}, "compiled": compiled},
+        "system/test_a": {"processes": NAMES - {"alone"}, "alone": {"alone"}},
+        "system/test_simulations": {"simulations": NAMES},
+    }

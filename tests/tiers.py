@@ -1,0 +1,175 @@
+"""Sorts the tests into tiers: `pytest --tier NAME` runs one, and .ci/run runs all.
+
+A test needs no entry here.  It is quick unless it is in tests/system, is marked `slow`, or needs more than the packages
+of the extra `quick`: that is known from its folder, from the functions that it and its fixtures call, or from the
+marker `external`.
+"""
+
+from __future__ import annotations
+
+import os
+import shutil
+import sys
+import sysconfig
+import tempfile
+from collections.abc import Iterator
+from functools import cache, partial
+from importlib.util import find_spec
+from inspect import unwrap
+from pathlib import Path
+from types import CodeType, FunctionType
+
+import pytest
+
+TESTS = Path(__file__).resolve().parent
+SYSTEM_TIERS = ("simulations", "processes", "alone")
+TIERS = ("quick", "extended", "compiled", *SYSTEM_TIERS)
+MARKERS = {
+    "alone": "has a deadline or measures a stall, so only the simulations run beside it",
+    "external": "needs a C compiler, a program of Redis or Valkey, or a download",
+    "interpreted": "does what only plain Python can, such as replacing a method or counting lines",
+    "slow": "takes seconds, or repeats a quick test with many more seeds",
+}
+#: Bytes in, bytes out, and the oracle: these run on the compiled build too, which checks declared types at run time.
+COMPILED = (
+    *("resp/", "datatypes/", "formats/", "keyspace/", "search/", "commands/", "dispatch/", "server_commands/"),
+    *("scripting/", "oracle/"),
+)
+#: Long generated comparisons.  They find most on the compiled build, and other tests cover their lines.
+ONLY_COMPILED = ("oracle/test_oracle_families.py", "oracle/test_oracle_sequences.py")
+#: These run the same lines again and again, or processes that are not traced: coverage would only make them slow.
+UNTRACED = (
+    *("docs/", "test_architecture.py", "test_packaging.py", "commands/test_growth.py", "fuzz/test_fuzz.py"),
+    *("cluster/test_simulation.py", "replication/test_simulation.py", "sentinel/test_simulation.py"),
+    *("hardening/test_mistakes.py", "hardening/test_past_vulnerabilities.py"),
+    *("persistence/test_crash.py", "persistence/test_crash_steps.py", "persistence/test_faults.py"),
+    *("testing/test_comparison.py", "testing/test_surroundings.py"),
+)
+#: Functions of the tests that compile C, start a real server or download something.
+EXTERNAL_FUNCTIONS = {
+    *("build_native", "python_environment", "node_environment", "downloaded_models"),
+    *("redis_server", "redis8_server", "valkey_server", "valkey_binary", "reference_server"),
+}
+#: Programs that a quick test must not start.
+EXTERNAL_PROGRAMS = {
+    *("redis-server", "redis-cli", "redis-sentinel", "redis-benchmark", "redis-check-aof", "redis-check-rdb"),
+    *("cc", "gcc", "clang", Path((sysconfig.get_config_var("CC") or "cc").split()[0]).name),
+}
+
+
+@cache
+def calls_external(function: FunctionType) -> bool:
+    """Whether a function names one of EXTERNAL_FUNCTIONS, itself or in a function of its module that it names."""
+    function = unwrap(function)
+    waiting, seen = [function.__code__], set()
+    while waiting:
+        code = waiting.pop()
+        if code in seen:
+            continue
+        seen.add(code)
+        if not EXTERNAL_FUNCTIONS.isdisjoint(code.co_names):
+            return True
+        waiting += [constant for constant in code.co_consts if isinstance(constant, CodeType)]
+        for named in map(function.__globals__.get, code.co_names):
+            if isinstance(named, FunctionType) and named.__globals__ is function.__globals__:
+                waiting.append(named.__code__)
+    return False
+
+
+def place_of(item: pytest.Item) -> str:
+    return item.nodeid.removeprefix("tests/")
+
+
+def is_external(item: pytest.Function) -> bool:
+    if place_of(item).startswith("oracle/") or item.get_closest_marker("external"):
+        return True
+    test = getattr(getattr(item.function, "hypothesis", None), "inner_test", item.function)
+    fixtures = [definitions[-1].func for definitions in item._fixtureinfo.name2fixturedefs.values()]
+    return any(calls_external(function) for function in (test, *fixtures))
+
+
+def tiers_of(item: pytest.Function) -> list[str]:
+    """One tier, and "compiled" for a test that runs in both forms."""
+    place = place_of(item)
+    if place.startswith("system/test_simulations.py"):
+        return ["simulations"]
+    if place.startswith("system/"):
+        return ["alone" if item.get_closest_marker("alone") else "processes"]
+    first = "extended" if item.get_closest_marker("slow") or is_external(item) else "quick"
+    if item.get_closest_marker("interpreted") or not place.startswith(COMPILED):
+        return [first]
+    return ["compiled"] if place.startswith(ONLY_COMPILED) else [first, "compiled"]
+
+
+@cache
+def is_compiled() -> bool:
+    place = find_spec("miniredis") and find_spec("miniredis.datatypes.table")
+    return place is not None and place.origin is not None and place.origin.endswith((".so", ".pyd"))
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption("--tier", choices=TIERS, help="run only the tests of this tier")
+    parser.addoption("--compiled", action="store_true", help="refuse to test anything but the compiled build")
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    for name, meaning in MARKERS.items():
+        config.addinivalue_line("markers", f"{name}: {meaning}")
+    if config.getoption("--compiled") and not is_compiled():
+        raise pytest.UsageError("--compiled, but the package is plain Python")
+    if config.getoption("--tier") == "quick" and not hasattr(config, "workerinput"):
+        hide_external_programs(config)
+
+
+def hide_external_programs(config: pytest.Config) -> None:
+    """Make a quick test fail here too if it would fail on a machine without these programs."""
+    folder = tempfile.mkdtemp(prefix="quick-tier-")
+    config.add_cleanup(partial(shutil.rmtree, folder))
+    for name in EXTERNAL_PROGRAMS:
+        program = Path(folder, name)
+        program.write_text(f'#!/bin/sh\necho "a test that starts {name} needs pytest.mark.external" >&2\nexit 127\n')
+        program.chmod(0o755)
+    os.environ["PATH"] = folder + os.pathsep + os.environ["PATH"]
+
+
+def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
+    """Do not import folders without a test of the tier: it takes time, and their packages may be missing."""
+    tier = config.getoption("--tier")
+    if tier is None or collection_path.parent != TESTS:
+        return None
+    name = collection_path.name + "/"
+    if tier in SYSTEM_TIERS:
+        return name != "system/" or None
+    if tier == "compiled":
+        return name not in COMPILED or None
+    return name == "system/" or (tier == "quick" and name == "oracle/") or None
+
+
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Function]) -> None:
+    tier = config.getoption("--tier")
+    kept, left_out = [], []
+    for item in items:
+        is_wanted = tier is None or tier in tiers_of(item)
+        (kept if is_wanted and not (is_compiled() and item.get_closest_marker("interpreted")) else left_out).append(
+            item
+        )
+    config.hook.pytest_deselected(items=left_out)
+    items[:] = kept
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_protocol(item: pytest.Item) -> Iterator[None]:
+    """Do not trace UNTRACED, their fixtures and the processes that they start.
+
+    Stopping coverage itself would end the tracing of threads that later tests use.
+    """
+    if not item.config.getoption("cov_source", None) or not place_of(item).startswith(UNTRACED):
+        return (yield)
+    tracer = sys.gettrace()
+    sys.settrace(None)
+    try:
+        with pytest.MonkeyPatch.context() as patched:
+            patched.delenv("COVERAGE_PROCESS_CONFIG", raising=False)
+            return (yield)
+    finally:
+        sys.settrace(tracer)
