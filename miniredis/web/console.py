@@ -41,7 +41,7 @@ from miniredis.web.lane import Lane
 from miniredis.web.live import LiveFigures
 from miniredis.web.logins import Login, Logins
 from miniredis.web.origin import host_is_ours, is_at_this_machine, origin_is_ours
-from miniredis.web.replies import argument, error_of
+from miniredis.web.replies import command_of, error_of
 from miniredis.web.site import Page, answer
 
 POLICY: Final = (
@@ -354,10 +354,8 @@ class CommandPage(ConsolePage):
             return refuse(request, HTTPStatus.FORBIDDEN, "The header x-token must hold the token of the login.")
         try:
             asked = json.loads(body_of(request))
-            argv = [argument(word) for word in asked["argv"]]
+            argv = command_of(asked["argv"])
             db = int(asked.get("db", 0))
-            if not argv:
-                raise ValueError("an empty command")
         except (ValueError, KeyError, TypeError, AttributeError) as problem:
             return refuse(request, HTTPStatus.BAD_REQUEST, f"Invalid command: {problem}")
         lane = self.console.lane_of(request, login)

@@ -3,6 +3,7 @@
 Messages are JSON.  From the page:
 
     {"id": 1, "lane": "page", "db": 0, "argv": ["GET", "key"]}      ->  {"id": 1, "reply": ...}
+    {"id": 2, "edit": {...}}                                        ->  {"id": 2, "reply": ...}; see edits.py
     {"watch": true}                                                 ->  {"sample": {...}} once a second
 
 and events without a request: `{"lane": "feed", "events": [...], "skipped": 0}`.  Each lane is a separate connection to
@@ -14,18 +15,21 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable
+from functools import partial
 from typing import Any, Final
 
+from twisted.internet.defer import Deferred
 from twisted.internet.interfaces import IAddress, IPushProducer
-from twisted.internet.task import LoopingCall
+from twisted.internet.task import LoopingCall, deferLater
 from twisted.python.failure import Failure
 from zope.interface import implementer
 
 from miniredis.server.protocol import SessionFactory
+from miniredis.web.edits import Edit, Editor, parse_edit
 from miniredis.web.lane import Lane
 from miniredis.web.live import LiveFigures, Sample
 from miniredis.web.logins import Login
-from miniredis.web.replies import argument, error_of
+from miniredis.web.replies import command_of, error_of
 
 LANES: Final = ("page", "line", "feed")
 #: Events are collected and sent ten times a second; at most MOST_EVENTS are kept.
@@ -60,6 +64,7 @@ class Conversation:
         self._reactor = reactor
         self._transport: Any = None
         self._lanes: dict[str, Lane] = {}
+        self._edit_lanes: set[Lane] = set()
         self._events: dict[str, list[object]] = {}
         self._skipped = 0
         self._flush: Any = None
@@ -93,21 +98,15 @@ class Conversation:
                 self._watch(bool(request["watch"]))
                 return
             number = int(request["id"])
-            lane = self._lane(request["lane"])
-            db = request.get("db")
-            if db is not None and not isinstance(db, int):
-                raise ValueError("db is a number")
-            argv = [argument(word) for word in request["argv"]]
-            if not argv:
-                raise ValueError("an empty command")
-        except (ValueError, KeyError, TypeError, AttributeError):
+            run = partial(self._edit, parse_edit(request["edit"])) if "edit" in request else self._command(request)
+        except (ValueError, KeyError, TypeError, AttributeError, OverflowError, RecursionError):
             self._end(BAD_MESSAGE)
             return
         if self._is_paused or self._waiting >= MOST_WAITING:
             self._send({"id": number, "reply": {"error": "ERR too many pending commands: replies are not read"}})
             return
         self._waiting += 1
-        lane.call(argv, db).addCallback(self._replied, number)
+        run().addErrback(self._failed).addCallback(self._replied, number)
 
     def bytesMessageReceived(self, data: bytes | bytearray) -> None:
         self._end(BAD_MESSAGE)
@@ -126,7 +125,7 @@ class Conversation:
         if self._logged_out in self.login.on_end:
             self.login.on_end.remove(self._logged_out)
         self._live.remove(self._sampled)
-        for lane in self._lanes.values():
+        for lane in [*self._lanes.values(), *self._edit_lanes]:
             lane.close()
         self._lanes = {}
 
@@ -151,18 +150,45 @@ class Conversation:
         if name not in LANES:
             raise ValueError("no such lane")
         if name not in self._lanes:
-            login = self.login
-            self._lanes[name] = Lane(
-                self._factory,
-                self._addresses,
-                login.user,
-                login.password,
-                lambda event: self._event(name, event),
-                self._end_login,
-                self._closed,
-                name == "page",
-            )
+            self._lanes[name] = self._new_lane(name)
         return self._lanes[name]
+
+    def _new_lane(self, name: str) -> Lane:
+        return Lane(
+            self._factory,
+            self._addresses,
+            self.login.user,
+            self.login.password,
+            lambda event: self._event(name, event),
+            self._end_login,
+            self._closed,
+            name == "page",
+        )
+
+    def _command(self, request: Any) -> Callable[[], Deferred[object]]:
+        """Check a request for one command; returns the function that runs it."""
+        db = request.get("db")
+        if db is not None and not isinstance(db, int):
+            raise ValueError("db is a number")
+        return partial(self._lane(request["lane"]).call, command_of(request["argv"]), db)
+
+    def _edit(self, edit: Edit) -> Deferred[object]:
+        """An edit has a new lane, so that no other command of the page gets into its transaction."""
+        lane = self._new_lane("page")
+        self._edit_lanes.add(lane)
+
+        def over(result: object) -> object:
+            self._edit_lanes.discard(lane)
+            lane.close()
+            return result
+
+        editor = Editor(lane, lambda: deferLater(self._reactor, 0))
+        return Deferred.fromCoroutine(editor.apply(edit)).addBoth(over)
+
+    def _failed(self, failure: Failure) -> object:
+        assert failure.value is not None
+        self._factory.engine.log_failure("the console failed", failure.value)
+        return {"error": "ERR internal error; the log has the reason"}
 
     def _replied(self, reply: object, number: int) -> None:
         self._waiting -= 1

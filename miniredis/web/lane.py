@@ -90,8 +90,11 @@ class Lane:
         if self._protocol is None:
             self.log_in().addCallback(self._logged_in)
         if db is not None and db != self.db:
-            self.db = db
-            self._send([b"SELECT", b"%d" % db])
+            previous, self.db = self.db, db
+            refusals: list[object] = []
+            self._send([b"SELECT", b"%d" % db]).addCallback(self._selected, previous, refusals)
+            if refusals:  # the command would run in another database
+                return succeed(refusals[0])
         if name in ANSWERED_BY_PUSHES:
             self._feed(argv)
             return succeed({"ok": "OK"})
@@ -101,6 +104,14 @@ class Lane:
         # If the login was refused, the command after it fails with NOAUTH.
         if error_of(reply):
             self._on_refused()
+
+    def _selected(self, reply: object, previous: int, refusals: list[object]) -> None:
+        if error_of(reply):
+            self.db = previous
+            refusals.append(reply)
+
+    def is_open(self) -> bool:
+        return self._protocol is not None
 
     def close(self) -> None:
         """Close the connection; pending commands get an error as their reply."""

@@ -15,6 +15,7 @@ from __future__ import annotations
 
 import base64
 import binascii
+from collections.abc import Iterable
 from typing import Final
 
 #: The largest integer that JavaScript's numbers hold exactly.
@@ -41,6 +42,14 @@ def argument(value: object) -> bytes:
         except binascii.Error as problem:
             raise ValueError("no base64") from problem
     raise ValueError("an argument is a text, a whole number or {b64: ...}")
+
+
+def command_of(words: Iterable[object]) -> list[bytes]:
+    """The arguments of a request.  Raises `ValueError`."""
+    argv = [argument(word) for word in words]
+    if not argv:
+        raise ValueError("an empty command")
+    return argv
 
 
 def parse_replies(data: bytes) -> list[object]:

@@ -28,7 +28,10 @@ export function show(view) {
 
   async function kill(client) {
     if (!(await confirm("End this connection?", `${client.addr} ${client.name}`, "Kill"))) return;
-    await attempt(() => command(["CLIENT", "KILL", "ID", client.id]), "Ended");
+    // After a restart of the server another client has this ID.
+    await attempt(async () => {
+      if (!(await command(["CLIENT", "KILL", "ID", client.id, "ADDR", client.addr, "SKIPME", "no"]))) throw new Error("This connection has ended already.");
+    }, "Ended");
     load();
   }
 

@@ -1,9 +1,11 @@
 // Functions that create elements, used by all views.
 
+import { draftOf } from "./drafts.js";
+
 export function h(tag, properties, ...children) {
   const element = document.createElement(tag);
   for (const [name, value] of Object.entries(properties || {})) {
-    if (value === null || value === undefined || value === false) continue;
+    if (value === null || value === undefined || (value === false && name !== "spellcheck")) continue;
     if (name.startsWith("on")) element.addEventListener(name.slice(2), value);
     else if (name in element && name !== "list" && name !== "form") element[name] = value;
     else element.setAttribute(name, value === true ? "" : value);
@@ -75,16 +77,26 @@ export function pairsList(entries) {
   return h("dl", { className: "pairs" }, entries.filter(Boolean).map(([name, value]) => [h("dt", {}, name), h("dd", {}, value ?? "")]));
 }
 
-// A dialog with fields: [{name, label, value, type, options, rows, hint}]. Returns their values, or null if cancelled.
+// A dialog with fields: [{name, label, stored, example, type, min, required, options, rows, hint, when}].  Returns their
+// values, or null if cancelled.
+//   `stored` is what the server has now, and the only way to fill a field; an `example` is shown but never sent.
+//   `when(values)` says whether the field is shown.
 // `several`: fields that can have several values, which are returned as lists.
-export function dialog(title, inputs, { action = "Save", danger = false, note = "", several = null, another = "" } = {}) {
+// `submit(values)` makes the change.  If it fails, the dialog stays open with the error and all that was typed.  It is
+// not called if all fields are stored ones and none was edited.
+export function dialog(title, inputs, { action = "Save", danger = false, note = "", several = null, another = "", submit = null } = {}) {
   return new Promise((resolve) => {
+    const drafts = new Map();
     const make = (input) => {
+      const draft = draftOf(input.stored ?? "", { multiline: Boolean(input.rows) });
+      const common = { name: input.name, value: draft.text, placeholder: input.example, spellcheck: false, required: Boolean(input.required) };
       let control;
-      if (input.options) control = h("select", { name: input.name }, input.options.map((option) => h("option", { value: option, selected: option === input.value }, option)));
-      else if (input.rows) control = h("textarea", { name: input.name, rows: input.rows, value: input.value ?? "", spellcheck: false });
-      else control = h("input", { name: input.name, type: input.type || "text", value: input.value ?? "", className: "mono", autocomplete: "off", spellcheck: false, required: Boolean(input.required) });
-      return h("label", { className: "field" }, input.label, control, input.hint ? h("span", { className: "muted small" }, input.hint) : null);
+      if (input.options) control = h("select", { name: input.name }, input.options.map((option) => h("option", { value: option }, option)));
+      else if (input.rows) control = h("textarea", { ...common, rows: input.rows });
+      else control = h("input", { ...common, type: input.type || "text", min: input.min, className: "mono", autocomplete: "off" });
+      drafts.set(control, { input, draft });
+      const hint = [input.hint, draft.hint].filter(Boolean).join(" ");
+      return h("label", { className: "field" }, input.label, control, hint ? h("span", { className: "muted small" }, hint) : null);
     };
     const groups = h("div", { className: "groups" });
     const addGroup = () => {
@@ -94,23 +106,50 @@ export function dialog(title, inputs, { action = "Save", danger = false, note = 
       return group;
     };
     if (several) addGroup();
+    const values = () => {
+      const found = {};
+      for (const [control, { draft }] of drafts) {
+        if (control.dataset.several) (found[control.name] ??= []).push(control.value);
+        else found[control.name] = draft.value(control.value);
+      }
+      return found;
+    };
+    const showFields = () => {
+      for (const [control, { input }] of drafts) {
+        if (input.when) control.disabled = control.parentElement.hidden = !input.when(values());
+      }
+    };
+    const problem = h("p", { className: "problem", role: "alert" });
+    const button = h("button", { className: danger ? "danger" : "primary" }, action);
+    let result = null;
+    const submitted = async (event) => {
+      event.preventDefault();
+      const isUnedited = drafts.size > 0 && [...drafts].every(([control, { input, draft }]) => input.stored !== undefined && control.value === draft.text);
+      if (isUnedited) return element.close();
+      const given = values();
+      button.disabled = true;
+      try {
+        await submit?.(given);
+        result = given;
+        element.close();
+      } catch (failure) {
+        if (element.open) problem.textContent = failure.message;
+        else toast(failure.message, true);
+      }
+      button.disabled = false;
+    };
     const element = h("dialog", { "aria-label": title },
-      h("form", { method: "dialog" },
+      h("form", { onsubmit: submitted, onchange: showFields },
         h("h2", {}, title),
         note ? h("p", { className: "muted" }, note) : null,
         inputs.map(make),
         several ? [groups, h("button", { type: "button", className: "small", onclick: () => addGroup().querySelector("input, textarea").focus() }, another)] : null,
-        h("div", { className: "row" },
-          h("button", { type: "button", onclick: () => element.close() }, "Cancel"),
-          h("button", { className: danger ? "danger" : "primary", value: "yes" }, action))));
+        problem,
+        h("div", { className: "row" }, h("button", { type: "button", onclick: () => element.close() }, "Cancel"), button)));
+    showFields();
     element.addEventListener("close", () => {
-      const values = {};
-      for (const control of element.querySelectorAll("input, textarea, select")) {
-        if (control.dataset.several) (values[control.name] ??= []).push(control.value);
-        else values[control.name] = control.value;
-      }
       element.remove();
-      resolve(element.returnValue === "yes" ? values : null);
+      resolve(result);
     });
     document.body.append(element);
     element.showModal();

@@ -1,9 +1,13 @@
 // One key: its type, its time to live, and its value, which can be edited.
+//
+// A view reads by `run` and writes only by `change(done, checks, ...commands)`.  The checks name what the edit relies on,
+// and the server refuses the edit if another client has changed that since it was shown.
 
-import { command, ask } from "./wire.js";
-import { h, fill, typeBadge, badge, attempt, dialog, confirm, table, size, count, duration, toast } from "./dom.js";
-import { text, isBinary, unescaped, pairs, items, number, object } from "./values.js";
-import { PAGE, MOST_TEXT, given, editable, clipped, removal, pager } from "./rows.js";
+import { command, ask, edit, expect } from "./wire.js";
+import { h, fill, typeBadge, badge, attempt, dialog, confirm, size, count, duration, toast } from "./dom.js";
+import { text, isBinary, pairs, items, number, object } from "./values.js";
+import { draftOf, indented } from "./drafts.js";
+import { PAGE, MOST_TEXT, editable, ttlField, clipped, removal, pager } from "./rows.js";
 import { infoPage, showJson, showSeries, showArray } from "./newer.js";
 
 export async function showKey(place, key, db, { gone, renamed, back }) {
@@ -11,9 +15,6 @@ export async function showKey(place, key, db, { gone, renamed, back }) {
   const body = h("div", {});
   const facts = h("div", { className: "row" });
   const reload = () => showKey(place, key, db, { gone, renamed, back });
-  const change = async (work, done) => {
-    if ((await attempt(work, done)) !== null) reload();
-  };
 
   const answer = await ask(["TYPE", key], { db });
   if (answer.error !== undefined) {
@@ -28,23 +29,25 @@ export async function showKey(place, key, db, { gone, renamed, back }) {
   const optional = (...argv) => ask(argv, { db }).then((reply) => (reply && reply.error !== undefined ? null : reply));
   const [ttl, encoding, memory] = await Promise.all([optional("PTTL", key), optional("OBJECT", "ENCODING", key), optional("MEMORY", "USAGE", key)]);
 
-  const setTtl = async () => {
-    const given = await dialog("Time to live", [{ name: "ttl", label: "Seconds", type: "number", value: ttl > 0 ? Math.ceil(ttl / 1000) : "", hint: "Empty: the key stays until it is deleted." }]);
-    if (given) change(() => (given.ttl === "" ? run("PERSIST", key) : run("EXPIRE", key, given.ttl)), "Changed");
+  const apply = async (done, checks, commands) => {
+    await edit([expect(["TYPE", key], answer), ...checks], commands, { db, key });
+    toast(done);
   };
-  const rename = async () => {
-    const given = await dialog("Rename", [{ name: "name", label: "New name", value: text(key), required: true }], { action: "Rename" });
-    if (!given || given.name === text(key)) return;
-    const name = isBinary(key) ? unescaped(given.name) : given.name;
-    await attempt(async () => {
-      if (!(await run("RENAMENX", key, name))) throw new Error("This key exists already.");
+  const change = (done, checks, ...commands) => apply(done, checks, commands).then(() => { reload(); });
+
+  const setTtl = () => dialog("Time to live", [ttlField("Seconds", "Empty: the key stays until it is deleted.", number(ttl))], {
+    submit: (given) => change("Changed", [], given.ttl === "" ? ["PERSIST", key] : ["EXPIRE", key, given.ttl]),
+  });
+  const rename = () => dialog("Rename", [{ name: "name", label: "New name", stored: key, required: true }], {
+    action: "Rename",
+    submit: async ({ name }) => {
+      if (!(await edit([expect(["TYPE", key], answer)], [["RENAMENX", key, name]], { db, key }))) throw new Error("This key exists already.");
+      toast("Renamed");
       renamed(name);
-    }, "Renamed");
-  };
+    },
+  });
   const remove = async () => {
-    if (await confirm("Delete this key?", text(key))) {
-      if ((await attempt(() => run("UNLINK", key), "Deleted")) !== null) gone();
-    }
+    if (await confirm("Delete this key?", text(key))) attempt(() => apply("Deleted", [], [["UNLINK", key]]).then(gone));
   };
 
   fill(facts,
@@ -75,46 +78,48 @@ const VIEWS = {
 async function showString(body, key, run, change) {
   const [length, value] = await Promise.all([run("STRLEN", key), run("GETRANGE", key, "0", String(MOST_TEXT - 1))]);
   const whole = length <= MOST_TEXT;
-  const area = h("textarea", { value: text(value), rows: Math.min(Math.max(text(value).split("\n").length + 1, 6), 24), spellcheck: false, "aria-label": "Value", readOnly: !whole });
-  const pretty = h("button", { className: "small", onclick: () => {
-    try {
-      area.value = JSON.stringify(JSON.parse(area.value), null, 2);
-      area.rows = Math.min(area.value.split("\n").length + 1, 24);
-    } catch {
-      toast("This is not valid JSON.", true);
-    }
-  } }, "Format JSON");
+  const draft = draftOf(value, { multiline: true });
+  const area = h("textarea", { value: draft.text, rows: Math.min(Math.max(draft.text.split("\n").length + 1, 6), 24), spellcheck: false, "aria-label": "Value", readOnly: !whole });
+  const format = () => {
+    const formatted = indented(draft.value(area.value), draft.lineEnd);
+    if (formatted === null) return toast("This is not valid JSON.", true);
+    area.value = draft.textOf(formatted);
+    area.rows = Math.min(area.value.split("\n").length + 1, 24);
+  };
+  const save = () => attempt(() => change("Saved", [expect(["GET", key], value)], ["SET", key, draft.value(area.value), "KEEPTTL"]));
   fill(body, h("div", { className: "stack" },
     area,
     h("div", { className: "row" },
-      h("span", { className: "muted small" }, `${size(length)}${isBinary(value) ? ", binary: other bytes stand as \\xNN" : ""}${whole ? "" : `, the first ${size(MOST_TEXT)} are shown`}`),
+      h("span", { className: "muted small" }, `${size(length)}${whole ? "" : `, the first ${size(MOST_TEXT)} are shown`}. ${draft.hint}`),
       h("div", { className: "spacer" }),
-      whole ? pretty : null,
-      whole ? h("button", { className: "primary", onclick: () => change(() => run("SET", key, given(area.value, value), "KEEPTTL"), "Saved") }, "Save") : null)));
+      whole ? h("button", { className: "small", onclick: format }, "Format JSON") : null,
+      whole ? h("button", { className: "primary", onclick: save }, "Save") : null)));
 }
 
 async function showList(body, key, run, change) {
   const total = await run("LLEN", key);
-  const push = async (name) => {
-    const answer = await dialog("New element", [{ name: "value", label: "Value", rows: 5 }], { action: "Add" });
-    if (answer) change(() => run(name, key, answer.value), "Added");
-  };
-  const removeAt = async (index) => {
-    // LREM removes elements by value, so set this one to a unique value first.
-    const mark = `removed-${crypto.randomUUID()}`;
-    const replies = await Promise.all([run("MULTI"), run("LSET", key, String(index), mark), run("LREM", key, "1", mark), run("EXEC")]);
-    return replies[3];
-  };
+  const push = (name) => dialog("New element", [{ name: "value", label: "Value", rows: 5 }], {
+    action: "Add",
+    submit: ({ value }) => change("Added", [], [name, key, value]),
+  });
   await pager(body, {
     total,
     columns: [["Index", "num tight"], "Value", ""],
     controls: [h("button", { onclick: () => push("LPUSH") }, "Add in front"), h("button", { onclick: () => push("RPUSH") }, "Add at the end")],
     load: async (from) => {
       const values = await run("LRANGE", key, String(from), String(from + PAGE - 1));
-      return {
-        isEnd: from + values.length >= total,
-        fresh: values.map((value, at) => [[String(from + at), "num"], editable(value, (now) => change(() => run("LSET", key, String(from + at), now), "Saved")), [removal(text(value), () => change(() => removeAt(from + at), "Removed")), "tight"]]),
+      const row = (value, at) => {
+        const index = String(from + at);
+        // The elements before it are compared too: after a pop, an equal element may have moved to this index.
+        const inPlace = () => [expect(["LRANGE", key, String(from), index], values.slice(0, at + 1))];
+        // LREM removes elements by value, so this one gets a unique value first.
+        const remove = () => {
+          const mark = `removed-${crypto.getRandomValues(new Uint32Array(4)).join("-")}`;
+          return change("Removed", inPlace(), ["LSET", key, index, mark], ["LREM", key, "1", mark]);
+        };
+        return [[index, "num"], editable(value, (now) => change("Saved", inPlace(), ["LSET", key, index, now])), [removal(text(value), remove), "tight"]];
       };
+      return { isEnd: from + values.length >= total, fresh: values.map(row) };
     },
   });
 }
@@ -128,7 +133,7 @@ function scanner(run, name, key) {
   };
 }
 
-// The remaining time to live of the fields in ms, -1 without one; null if the server does not support HPTTL.
+// The remaining time to live of the fields in ms, -1 without one; null if this user may not run HPTTL.
 async function timesOf(run, key, fields) {
   if (!fields.length) return [];
   return run("HPTTL", key, "FIELDS", String(fields.length), ...fields).catch(() => null);
@@ -137,26 +142,31 @@ async function timesOf(run, key, fields) {
 async function showHash(body, key, run, change) {
   const total = await run("HLEN", key);
   const scan = scanner(run, "HSCAN", key);
-  const expire = (field, seconds) => (seconds === "" ? run("HPERSIST", key, "FIELDS", "1", field) : run("HEXPIRE", key, seconds, "FIELDS", "1", field));
-  const add = async () => {
-    const answer = await dialog("New field", [
-      { name: "field", label: "Field" },
-      { name: "value", label: "Value", rows: 4 },
-      { name: "ttl", label: "Time to live in seconds", type: "number", hint: "Empty: it stays." },
-    ], { action: "Add" });
-    if (!answer) return;
-    change(() => (answer.ttl === ""
-      ? run("HSET", key, answer.field, answer.value)
-      : run("HSETEX", key, "EX", answer.ttl, "FIELDS", "1", answer.field, answer.value)), "Saved");
+  const add = () => dialog("New field", [
+    { name: "field", label: "Field" },
+    { name: "value", label: "Value", rows: 4 },
+    ttlField("Time to live in seconds", "Empty: it stays."),
+  ], {
+    action: "Add",
+    submit: ({ field, value, ttl }) => change("Saved", [expect(["HEXISTS", key, field], 0, "This field exists already.")],
+      ttl === "" ? ["HSET", key, field, value] : ["HSETEX", key, "EX", ttl, "FIELDS", "1", field, value]),
+  });
+  // `left` is the time to live in ms, -1 without one, and null if this user may not read it.
+  const row = (field, value, left) => {
+    const asShown = expect(["HGET", key, field], value);
+    const named = ["FIELDS", "1", field];
+    // HSET removes the field's expiry, so it is used only while there is none.
+    const save = (now) => (left === -1
+      ? change("Saved", [asShown, expect(["HPTTL", key, ...named], [-1])], ["HSET", key, field, now])
+      : change("Saved", [asShown], ["HSETEX", key, "KEEPTTL", ...named, now]));
+    const setTime = () => dialog("Time to live of the field", [ttlField("Seconds", "Empty: the field stays until it is deleted.", left)], {
+      submit: ({ ttl }) => change("Changed", [asShown], ttl === "" ? ["HPERSIST", key, ...named] : ["HEXPIRE", key, ttl, ...named]),
+    });
+    const time = h("button", { className: "editable", title: "Change when the field expires", onclick: setTime },
+      left > 0 ? `in ${duration(left / 1000)}` : h("span", { className: "muted" }, "never"));
+    return [[text(field), "mono"], editable(value, save), [left === null ? "–" : time, "tight"],
+      [removal(text(field), () => change("Removed", [asShown], ["HDEL", key, field])), "tight"]];
   };
-  const setTime = async (field, left) => {
-    const answer = await dialog("Time to live of the field", [{ name: "ttl", label: "Seconds", type: "number", value: left > 0 ? Math.ceil(left / 1000) : "", hint: "Empty: the field stays until it is deleted." }]);
-    if (answer) change(() => expire(field, answer.ttl), "Changed");
-  };
-  // HSET would remove the field's expiry.
-  const save = (field, left, now) => (left > 0 ? run("HSETEX", key, "KEEPTTL", "FIELDS", "1", field, now) : run("HSET", key, field, now));
-  const time = (field, left) => h("button", { className: "editable", title: "Change when the field expires", onclick: () => setTime(field, left) },
-    left > 0 ? `in ${duration(left / 1000)}` : h("span", { className: "muted" }, "never"));
   await pager(body, {
     total,
     columns: ["Field", "Value", "Expires", ""],
@@ -165,15 +175,7 @@ async function showHash(body, key, run, change) {
       const { reply, isEnd } = await scan();
       const found = pairs(reply);
       const times = await timesOf(run, key, found.map(([field]) => field));
-      return {
-        isEnd,
-        fresh: found.map(([field, value], at) => {
-          const left = times ? times[at] : -1;
-          return [[text(field), "mono"], editable(value, (now) => change(() => save(field, left, now), "Saved")),
-            [times ? time(field, left) : "–", "tight"],
-            [removal(text(field), () => change(() => run("HDEL", key, field), "Removed")), "tight"]];
-        }),
-      };
+      return { isEnd, fresh: found.map(([field, value], at) => row(field, value, times ? times[at] : null)) };
     },
   });
 }
@@ -181,43 +183,44 @@ async function showHash(body, key, run, change) {
 async function showSet(body, key, run, change) {
   const total = await run("SCARD", key);
   const scan = scanner(run, "SSCAN", key);
-  const add = async () => {
-    const answer = await dialog("New member", [{ name: "value", label: "Member", rows: 3 }], { action: "Add" });
-    if (answer) change(() => run("SADD", key, answer.value), "Added");
-  };
+  const add = () => dialog("New member", [{ name: "value", label: "Member", rows: 3 }], {
+    action: "Add",
+    submit: ({ value }) => change("Added", [], ["SADD", key, value]),
+  });
   await pager(body, {
     total,
     columns: ["Member", ""],
     controls: [h("button", { onclick: add }, "Add a member")],
     load: async () => {
       const { reply, isEnd } = await scan();
-      return { isEnd, fresh: items(reply).map((member) => [[clipped(text(member)), "mono"], [removal(text(member), () => change(() => run("SREM", key, member), "Removed")), "tight"]]) };
+      return { isEnd, fresh: items(reply).map((member) => [[clipped(text(member)), "mono"], [removal(text(member), () => change("Removed", [expect(["SISMEMBER", key, member], 1)], ["SREM", key, member])), "tight"]]) };
     },
   });
 }
 
 async function showSortedSet(body, key, run, change) {
   const total = await run("ZCARD", key);
-  const add = async (member, score) => {
-    const answer = await dialog(member === undefined ? "New member" : "Change the score", [
-      ...(member === undefined ? [{ name: "member", label: "Member" }] : []),
-      { name: "score", label: "Score", value: score ?? "1" },
-    ], { action: member === undefined ? "Add" : "Save" });
-    if (answer) change(() => run("ZADD", key, answer.score, member ?? answer.member), "Saved");
-  };
+  const add = () => dialog("New member", [{ name: "member", label: "Member" }, { name: "score", label: "Score", example: "1.5", required: true }], {
+    action: "Add",
+    submit: ({ member, score }) => change("Saved", [expect(["ZSCORE", key, member], null, "This member exists already.")], ["ZADD", key, score, member]),
+  });
+  const asShown = (member, score) => [expect(["ZSCORE", key, member], score)];
+  const setScore = (member, score) => dialog("Change the score", [{ name: "score", label: "Score", stored: text(score), required: true }], {
+    submit: (given) => change("Saved", asShown(member, score), ["ZADD", key, given.score, member]),
+  });
   await pager(body, {
     total,
     note: ", highest score first",
     columns: [["Rank", "num tight"], "Member", ["Score", "num"], ""],
-    controls: [h("button", { onclick: () => add() }, "Add a member")],
+    controls: [h("button", { onclick: add }, "Add a member")],
     load: async (from) => {
       const reply = await run("ZRANGE", key, String(from), String(from + PAGE - 1), "REV", "WITHSCORES");
       const found = reply.length && Array.isArray(reply[0]) ? reply : pairs(reply);
       return {
         isEnd: from + found.length >= total,
         fresh: found.map(([member, score], at) => [[String(from + at), "num"], [clipped(text(member)), "mono"],
-          [h("button", { className: "editable", title: "Change the score", onclick: () => add(member, text(score)) }, text(score)), "num"],
-          [removal(text(member), () => change(() => run("ZREM", key, member), "Removed")), "tight"]]),
+          [h("button", { className: "editable", title: "Change the score", onclick: () => setScore(member, score) }, text(score)), "num"],
+          [removal(text(member), () => change("Removed", asShown(member, score), ["ZREM", key, member])), "tight"]]),
       };
     },
   });
@@ -227,17 +230,16 @@ async function showStream(body, key, run, change, db) {
   const about = object(await run("XINFO", "STREAM", key));
   const total = number(about.length);
   let last = "+";
-  const add = async () => {
-    const answer = await dialog("New entry", [{ name: "id", label: "ID", value: "*", required: true, hint: "*: the server chooses it." }], {
-      action: "Add",
-      several: [{ name: "field", label: "Field" }, { name: "value", label: "Value", rows: 2 }],
-      another: "Another field",
-    });
-    if (!answer) return;
-    // Ignore empty pairs, except the first.
-    const meant = answer.field.map((field, at) => [field, answer.value[at]]).filter(([field, value], at) => !at || field || value);
-    change(() => run("XADD", key, answer.id, ...meant.flat()), "Added");
-  };
+  const add = () => dialog("New entry", [{ name: "id", label: "ID", hint: "Empty: the server chooses it." }], {
+    action: "Add",
+    several: [{ name: "field", label: "Field" }, { name: "value", label: "Value", rows: 2 }],
+    another: "Another field",
+    submit: (given) => {
+      // Ignore empty pairs, except the first.
+      const meant = given.field.map((field, at) => [field, given.value[at]]).filter(([field, value], at) => !at || field || value);
+      return change("Added", [], ["XADD", key, given.id || "*", ...meant.flat()]);
+    },
+  });
   await pager(body, {
     total,
     note: `, newest first · ${count(number(about.groups))} groups`,
@@ -250,7 +252,7 @@ async function showStream(body, key, run, change, db) {
         isEnd: entries.length < PAGE,
         fresh: entries.map(([id, fields]) => [[text(id), "mono tight"],
           [pairs(fields).map(([name, value]) => h("div", {}, h("span", { className: "muted" }, `${text(name)} `), clipped(text(value)))), "mono"],
-          [removal(text(id), () => change(() => run("XDEL", key, id), "Removed")), "tight"]]),
+          [removal(text(id), () => change("Removed", [expect(["XREVRANGE", key, id, id], [[id, fields]])], ["XDEL", key, id])), "tight"]]),
       };
     },
   });

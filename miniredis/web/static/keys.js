@@ -1,8 +1,9 @@
 // The key browser: the keys from SCAN on the left, as a tree separated by ":", and the value on the right.
 
-import { command } from "./wire.js";
+import { command, edit, expect } from "./wire.js";
 import { h, fill, typeBadge, attempt, dialog, toast, count } from "./dom.js";
 import { text, isBinary, fields, unescaped } from "./values.js";
+import { ttlField } from "./rows.js";
 import { showKey } from "./key.js";
 
 const PAGE = 500;
@@ -10,15 +11,16 @@ const MOST_ROUNDS = 40;
 // How many top-level folders are open at first.
 const OPEN_FOLDERS = 3;
 const TYPES = ["any type", "string", "list", "hash", "set", "zset", "stream", "ReJSON-RL", "TSDB-TYPE"];
+// The command that creates a key of each type from the fields of the dialog.
 const FIRST = {
-  string: (key, value) => ["SET", key, value],
-  list: (key, value) => ["RPUSH", key, value],
-  hash: (key, value) => ["HSET", key, "field", value],
-  set: (key, value) => ["SADD", key, value],
-  zset: (key, value) => ["ZADD", key, "1", value],
-  stream: (key, value) => ["XADD", key, "*", "field", value],
-  "ReJSON-RL": (key, value) => ["JSON.SET", key, "$", value || "{}"],
-  "TSDB-TYPE": (key, value) => ["TS.ADD", key, "*", value || "0"],
+  string: (key, { value }) => ["SET", key, value],
+  list: (key, { value }) => ["RPUSH", key, value],
+  hash: (key, { field, value }) => ["HSET", key, field, value],
+  set: (key, { value }) => ["SADD", key, value],
+  zset: (key, { score, value }) => ["ZADD", key, score || "0", value],
+  stream: (key, { field, value }) => ["XADD", key, "*", field, value],
+  "ReJSON-RL": (key, { value }) => ["JSON.SET", key, "$", value || "{}"],
+  "TSDB-TYPE": (key, { value }) => (value === "" ? ["TS.CREATE", key] : ["TS.ADD", key, "*", value]),
 };
 
 // Group keys into folders by the parts of their names between ":". A folder with a single entry is shown as that entry.
@@ -202,22 +204,25 @@ export function show(view, [givenDb, givenKey]) {
     showKey(detail, key, db, { gone: () => { empty(); restart(); }, renamed: (name) => { restart(); open(name); }, back: empty });
   }
 
-  async function create() {
-    const given = await dialog("New key", [
-      { name: "key", label: "Name", required: true },
-      { name: "type", label: "Type", options: TYPES.slice(1), value: "string" },
+  function create() {
+    dialog("New key", [
+      { name: "key", label: "Name", required: true, hint: "\\xNN stands for a byte." },
+      { name: "type", label: "Type", options: TYPES.slice(1) },
+      { name: "field", label: "First field", when: (given) => ["hash", "stream"].includes(given.type) },
       { name: "value", label: "First value", rows: 4 },
-      { name: "ttl", label: "Time to live in seconds", hint: "Empty: it stays.", type: "number" },
-    ], { action: "Create" });
-    if (!given) return;
-    const key = /\\x[0-9a-f]{2}/i.test(given.key) ? unescaped(given.key) : given.key;
-    await attempt(async () => {
-      if (await command(["EXISTS", key], { db })) throw new Error("This key exists already.");
-      await command(FIRST[given.type](key, given.value), { db });
-      if (given.ttl) await command(["EXPIRE", key, given.ttl], { db });
-      toast("Created");
-      restart();
-      open(key);
+      { name: "score", label: "Score", hint: "Empty: 0.", when: (given) => given.type === "zset" },
+      ttlField("Time to live in seconds", "Empty: it stays."),
+    ], {
+      action: "Create",
+      submit: async (given) => {
+        const key = unescaped(given.key);
+        await edit([expect(["EXISTS", key], 0, "This key exists already.")], [FIRST[given.type](key, given)], { db, key });
+        toast("Created");
+        // A step of its own, because users without the right to transactions may create keys too.
+        if (given.ttl) await attempt(() => command(["EXPIRE", key, given.ttl], { db }));
+        restart();
+        open(key);
+      },
     });
   }
 

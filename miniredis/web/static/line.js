@@ -10,8 +10,14 @@ const MOST_CHOICES = 24;
 const history = [];
 const output = [];
 let names = null;
-let prompt = "";
+// What the prompt shows.  `queuedDb` is the database that the open transaction selects, and null outside of one.
+let db = 0;
+let queuedDb = null;
 const docs = new Map();
+
+function prompt() {
+  return `${db ? `[${db}]` : ""}${queuedDb === null ? "" : "(TX)"}`;
+}
 
 export function show(view) {
   const out = h("div", { className: "out", tabindex: "0", role: "log", "aria-label": "Output" });
@@ -42,7 +48,7 @@ export function show(view) {
   advise();
 
   function setPrompt() {
-    where.textContent = `${prompt}>`;
+    where.textContent = `${prompt()}>`;
   }
 
   function scroll() {
@@ -74,7 +80,7 @@ export function show(view) {
     input.value = "";
     choices = [];
     advise();
-    const entry = print(`${prompt}> ${line}`, "asked");
+    const entry = print(`${prompt()}> ${line}`, "asked");
     const argv = words(line);
     if (argv === null) return print("Invalid argument(s): a quote is not closed", "error", entry);
     if (argv[0].toLowerCase() === "clear") {
@@ -82,7 +88,8 @@ export function show(view) {
       return fill(out);
     }
     try {
-      const reply = await ask(argv, { lane: "line" });
+      // The database is named each time, because a new connection begins in database 0.
+      const reply = await ask(argv, { lane: "line", db });
       print(shown(reply), reply && reply.error !== undefined ? "error" : "", entry);
       follow(argv, reply);
     } catch (problem) {
@@ -94,10 +101,14 @@ export function show(view) {
   function follow(argv, reply) {
     const name = String(argv[0]).toLowerCase();
     if (reply && reply.error !== undefined && name !== "exec") return;
-    if (name === "select") prompt = argv[1] === "0" ? "" : `[${argv[1]}]`;
-    if (name === "multi") prompt = `${prompt.replace("(TX)", "")}(TX)`;
-    if (["exec", "discard", "reset"].includes(name)) prompt = prompt.replace("(TX)", "");
-    if (name === "reset") prompt = "";
+    const isQueued = reply?.ok === "QUEUED";
+    if (name === "select" && isQueued) queuedDb = Number(argv[1]) || 0;
+    if (name === "select" && !isQueued) db = Number(argv[1]);
+    if (name === "exec" && Array.isArray(reply)) db = queuedDb ?? db;
+    if (name === "reset") db = 0;
+    if (name === "multi") queuedDb = db;
+    // Any other command that ran at once shows that the transaction is over, be it by a lost connection.
+    else if (!isQueued) queuedDb = null;
     setPrompt();
   }
 

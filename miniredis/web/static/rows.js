@@ -1,31 +1,30 @@
 // Rows of an editable value: paging, editing an element, removing one.
 
 import { h, fill, attempt, dialog, confirm, table, count } from "./dom.js";
-import { text, isBinary, unescaped } from "./values.js";
+import { text } from "./values.js";
 
 export const PAGE = 100;
 export const MOST_TEXT = 65536;
 
-// Convert edited text: binary values are edited with \xNN escapes and become binary again.
-export function given(shown, before) {
-  return isBinary(before) ? unescaped(shown) : shown;
-}
-
 // A button that shows the value and opens a dialog to change it.
 export function editable(value, save, title = "Change the value") {
-  return h("button", { className: "editable", title, onclick: async () => {
-    const answer = await dialog(title, [{ name: "value", label: isBinary(value) ? "Value (bytes as \\xNN)" : "Value", rows: 6, value: text(value) }]);
-    if (answer) save(given(answer.value, value));
-  } }, text(value) === "" ? h("span", { className: "muted" }, "(empty)") : clipped(text(value)));
+  const open = () => dialog(title, [{ name: "value", label: "Value", rows: 6, stored: value }], { submit: (given) => save(given.value) });
+  return h("button", { className: "editable", title, onclick: open }, text(value) === "" ? h("span", { className: "muted" }, "(empty)") : clipped(text(value)));
+}
+
+// The field of a dialog for a time to live; `left` is the present one in ms.  Zero or less would delete the data.
+export function ttlField(label, hint, left) {
+  const stored = left === undefined ? undefined : left > 0 ? String(Math.ceil(left / 1000)) : "";
+  return { name: "ttl", label, type: "number", min: 1, hint, stored };
 }
 
 export function clipped(shown) {
   return shown.length > 2000 ? `${shown.slice(0, 2000)}…` : shown;
 }
 
-export function removal(ask_first, work) {
+export function removal(element, work) {
   return h("button", { className: "small quiet danger", title: "Remove", "aria-label": "Remove", onclick: async () => {
-    if (await confirm("Remove this element?", ask_first, "Remove")) work();
+    if (await confirm("Remove this element?", clipped(element), "Remove")) attempt(work);
   } }, "✕");
 }
 

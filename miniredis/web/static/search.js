@@ -1,6 +1,6 @@
 // Search indexes: their fields and progress, and queries with their results and FT.EXPLAIN.
 
-import { command, ReplyError } from "./wire.js";
+import { command, edit, expect, has, ReplyError } from "./wire.js";
 import { h, fill, head, table, flushCard, card, badge, attempt, confirm, count, size, pairsList, every } from "./dom.js";
 import { text, object, pairs, items, number, isBinary, bytesOf, words } from "./values.js";
 import { clipped } from "./rows.js";
@@ -83,10 +83,11 @@ export function show(view, [givenIndex, givenQuery]) {
     let isComplete = false;
     stop = every(1000, async () => {
       if (isComplete || !detail.contains(about)) return;
-      const info = await attempt(async () => object(await command(["FT.INFO", name])));
+      const reply = await attempt(() => command(["FT.INFO", name]));
+      const info = reply && object(reply);
       isComplete = !info || number(info.indexing) === 0;
       if (!info) return;
-      fill(about, aboutCard(name, info));
+      fill(about, aboutCard(name, reply));
       fill(fields, fieldsTable(info, ask.add));
     });
   }
@@ -95,14 +96,16 @@ export function show(view, [givenIndex, givenQuery]) {
     if (!isBinary(name)) history.replaceState(null, "", `#/search/${encodeURIComponent(name)}${query ? `/${encodeURIComponent(query)}` : ""}`);
   }
 
-  function aboutCard(name, info) {
+  function aboutCard(name, reply) {
+    const info = object(reply);
     const definition = object(info.index_definition);
     const share = Math.floor(number(info.percent_indexed) * 100);
     const errors = object(info["Index Errors"]);
     const failures = number(errors["indexing failures"]);
     const drop = async () => {
       if (!(await confirm("Delete this index?", `${text(name)}: its documents stay.`))) return;
-      if ((await attempt(() => command(["FT.DROPINDEX", name]), "Deleted")) === null) return;
+      const asShown = expect(["FT.INFO", name], has(...pairs(reply).filter(([field]) => ["index_definition", "attributes"].includes(text(field)))));
+      if ((await attempt(() => edit([asShown], [["FT.DROPINDEX", name]]), "Deleted")) === null) return;
       location.hash = "#/search";
       show(view, []);
     };

@@ -2,7 +2,8 @@
 
 import { command } from "./wire.js";
 import { Chart } from "./chart.js";
-import { h, fill, head, table, flushCard, card, attempt, dialog, microseconds, moment, duration } from "./dom.js";
+import { h, fill, head, table, flushCard, card, attempt, dialog, microseconds, moment, duration, toast } from "./dom.js";
+import { setDirectives } from "./config.js";
 import { text, quoted, pairs } from "./values.js";
 
 export function show(view) {
@@ -25,15 +26,17 @@ export function show(view) {
   async function settings() {
     const now = await attempt(current);
     if (!now) return;
-    const given = await dialog("Thresholds", [
-      { name: "slowlog-log-slower-than", label: "Slow log: microseconds", value: now["slowlog-log-slower-than"], hint: "0 logs everything, -1 nothing." },
-      { name: "slowlog-max-len", label: "Slow log: entries kept", value: now["slowlog-max-len"] },
-      { name: "latency-monitor-threshold", label: "Latency monitor: milliseconds", value: now["latency-monitor-threshold"], hint: "0 turns it off." },
-    ]);
-    if (given) {
-      await attempt(() => command(["CONFIG", "SET", ...Object.entries(given).flat()]), "Changed");
-      load();
-    }
+    dialog("Thresholds", [
+      { name: "slowlog-log-slower-than", label: "Slow log: microseconds", stored: now["slowlog-log-slower-than"], hint: "0 logs everything, -1 nothing." },
+      { name: "slowlog-max-len", label: "Slow log: entries kept", stored: now["slowlog-max-len"] },
+      { name: "latency-monitor-threshold", label: "Latency monitor: milliseconds", stored: now["latency-monitor-threshold"], hint: "0 turns it off." },
+    ], {
+      submit: async (given) => {
+        await setDirectives(Object.entries(given).filter(([name, value]) => value !== now[name]).map(([name, value]) => [name, now[name], value]));
+        toast("Changed");
+        load();
+      },
+    });
   }
 
   async function load() {

@@ -1,7 +1,7 @@
 // Streams and their consumer groups: the position of each group, and the pending entries of each consumer.
 
-import { command } from "./wire.js";
-import { h, fill, head, table, flushCard, badge, attempt, dialog, confirm, count, duration } from "./dom.js";
+import { command, edit, expect, has } from "./wire.js";
+import { h, fill, head, table, flushCard, badge, attempt, dialog, confirm, count, duration, toast } from "./dom.js";
 import { text, object, number, isBinary, fields } from "./values.js";
 
 const MOST = 500;
@@ -50,14 +50,16 @@ export function show(view, [givenDb, givenKey]) {
 
   async function describe(key, db) {
     const run = (...argv) => command(argv, { db });
-    const again = async (work, done) => {
-      if ((await attempt(work, done)) !== null) open(key, db);
+    const change = async (done, checks, argv) => {
+      await edit(checks, [argv], { db, key });
+      toast(done);
+      open(key, db);
     };
     const [about, groups] = await Promise.all([run("XINFO", "STREAM", key).then(object), run("XINFO", "GROUPS", key).then((reply) => reply.map(object))]);
-    const add = async () => {
-      const answer = await dialog("New consumer group", [{ name: "group", label: "Name", required: true }, { name: "id", label: "Begins after", value: "$", hint: "$: new entries only; 0: all of them." }], { action: "Create" });
-      if (answer) again(() => run("XGROUP", "CREATE", key, answer.group, answer.id), "Created");
-    };
+    const add = () => dialog("New consumer group", [{ name: "group", label: "Name", required: true }, { name: "id", label: "Begins after", hint: "Empty: new entries only; 0: all of them." }], {
+      action: "Create",
+      submit: ({ group, id }) => change("Created", [], ["XGROUP", "CREATE", key, group, id || "$"]),
+    });
     fill(detail,
       h("section", { className: "card" },
         h("div", { className: "row" },
@@ -66,14 +68,18 @@ export function show(view, [givenDb, givenKey]) {
           isBinary(key) ? null : h("a", { href: `#/keys/${db}/${encodeURIComponent(key)}` }, "Entries"),
           h("button", { className: "small", onclick: () => open(key, db) }, "Refresh"), h("button", { className: "small", onclick: add }, "New group")),
         h("p", { className: "muted small" }, `${count(number(about.length))} entries · last ID ${text(about["last-generated-id"])} · ${count(number(about["entries-added"] ?? about.length))} ever added`)),
-      groups.length ? groups.map((group) => groupCard(key, group, run, again)) : h("div", { className: "card empty" }, "No consumer group reads this stream."));
+      groups.length ? groups.map((group) => groupCard(key, group, run, change)) : h("div", { className: "card empty" }, "No consumer group reads this stream."));
   }
 
-  function groupCard(key, group, run, again) {
+  function groupCard(key, group, run, change) {
     const name = group.name;
     const consumers = h("div", {});
     const pending = h("div", {});
     const lag = number(group.lag ?? null);
+    const removeConsumer = (consumer) => change("Removed",
+      [expect(["XINFO", "CONSUMERS", key, name], has(has(["name", consumer.name], ["pending", consumer.pending])))],
+      ["XGROUP", "DELCONSUMER", key, name, consumer.name]);
+    const acknowledge = (id, consumer) => change("Acknowledged", [expect(["XPENDING", key, name, id, id, "1", consumer], has(has(id)))], ["XACK", key, name, id]);
     const more = async () => {
       await attempt(async () => {
         const [list_of, waiting] = await Promise.all([
@@ -83,21 +89,22 @@ export function show(view, [givenDb, givenKey]) {
         fill(consumers, table(["Consumer", ["Pending", "num"], ["Idle", "num"], ""], list_of.map((consumer) => [
           [text(consumer.name), "mono"], [count(number(consumer.pending)), "num"], [duration(number(consumer.idle) / 1000), "num"],
           [h("button", { className: "small danger", onclick: async () => {
-            if (await confirm("Remove this consumer?", `Its ${number(consumer.pending)} pending entries are forgotten.`, "Remove")) again(() => run("XGROUP", "DELCONSUMER", key, name, consumer.name), "Removed");
+            if (await confirm("Remove this consumer?", `Its ${number(consumer.pending)} pending entries are forgotten.`, "Remove")) attempt(() => removeConsumer(consumer));
           } }, "Remove"), "tight"],
         ]), "No consumer has read yet."));
         fill(pending, waiting.length ? table(["Pending entry", "Consumer", ["Since", "num"], ["Deliveries", "num"], ""], waiting.map(([id, consumer, idle, times]) => [
           [text(id), "mono"], [text(consumer), "mono"], [duration(idle / 1000), "num"], [String(times), "num"],
-          [h("button", { className: "small", onclick: () => again(() => run("XACK", key, name, id), "Acknowledged") }, "Acknowledge"), "tight"],
+          [h("button", { className: "small", onclick: () => attempt(() => acknowledge(id, consumer)) }, "Acknowledge"), "tight"],
         ])) : "");
       });
     };
-    const move = async () => {
-      const answer = await dialog(`Move ${text(name)}`, [{ name: "id", label: "Next delivery begins after", value: text(group["last-delivered-id"]), hint: "0: from the start; $: from now." }]);
-      if (answer) again(() => run("XGROUP", "SETID", key, name, answer.id), "Moved");
-    };
+    // A group in use moves on all the time, so only its existence is checked.
+    const exists = [expect(["XINFO", "GROUPS", key], has(has(["name", name])))];
+    const move = () => dialog(`Move ${text(name)}`, [{ name: "id", label: "Next delivery begins after", stored: group["last-delivered-id"], required: true, hint: "0: from the start; $: from now." }], {
+      submit: ({ id }) => change("Moved", exists, ["XGROUP", "SETID", key, name, id]),
+    });
     const destroy = async () => {
-      if (await confirm("Delete this group?", text(name))) again(() => run("XGROUP", "DESTROY", key, name), "Deleted");
+      if (await confirm("Delete this group?", text(name))) attempt(() => change("Deleted", exists, ["XGROUP", "DESTROY", key, name]));
     };
     more();
     return flushCard(h("div", { className: "row" },

@@ -35,28 +35,15 @@ export function number(value) {
   return value === null ? null : Number(text(value));
 }
 
-// Convert text with \xNN escapes back to binary.
+// Convert text with \xNN escapes back to the value that the server would send: text if it is UTF-8, else binary.
 export function unescaped(shown) {
-  const bytes = [];
-  const source = new TextEncoder().encode(shown);
-  for (let at = 0; at < source.length; at++) {
-    if (source[at] === 92 && source[at + 1] === 120) {
-      const code = parseInt(shown_hex(source, at + 2), 16);
-      if (!Number.isNaN(code)) {
-        bytes.push(code);
-        at += 3;
-        continue;
-      }
-    }
-    bytes.push(source[at]);
+  const encoder = new TextEncoder();
+  const bytes = Uint8Array.from(shown.split(/\\x([0-9a-fA-F]{2})/).flatMap((part, at) => (at % 2 ? [parseInt(part, 16)] : [...encoder.encode(part)])));
+  try {
+    return new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes);
+  } catch {
+    return { b64: btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join("")) };
   }
-  let raw = "";
-  for (const byte of bytes) raw += String.fromCharCode(byte);
-  return { b64: btoa(raw) };
-}
-
-function shown_hex(source, at) {
-  return String.fromCharCode(source[at] || 0, source[at + 1] || 0);
 }
 
 // The pairs of a map, which RESP2 sends as a flat list.
@@ -128,12 +115,11 @@ export function words(line) {
   const found = [];
   let at = 0;
   while (at < line.length) {
-    if (/\s/.test(line[at])) {
+    if (/[ \t]/.test(line[at])) {
       at++;
       continue;
     }
-    let word = "";
-    let binary = false;
+    let word = "";  // in the form that `unescaped` reads
     let quote = "";
     for (; at < line.length; at++) {
       const c = line[at];
@@ -141,11 +127,10 @@ export function words(line) {
         const hex = /^\\x([0-9a-fA-F]{2})/.exec(line.slice(at));
         if (hex) {
           word += `\\x${hex[1]}`;
-          binary = true;
           at += 3;
         } else {
           at++;
-          word += { n: "\n", r: "\r", t: "\t", b: "\b", a: "\x07" }[line[at]] ?? line[at];
+          word += { n: "\n", r: "\r", t: "\t", b: "\b", a: "\x07", "\\": "\\x5c" }[line[at]] ?? line[at];
         }
       } else if (quote === "'" && c === "\\" && line[at + 1] === "'") {
         at++;
@@ -154,14 +139,14 @@ export function words(line) {
         quote = "";
       } else if (!quote && (c === '"' || c === "'")) {
         quote = c;
-      } else if (!quote && /\s/.test(c)) {
+      } else if (!quote && /[ \t]/.test(c)) {
         break;
       } else {
-        word += c;
+        word += c === "\\" ? "\\x5c" : c;
       }
     }
     if (quote) return null;
-    found.push(binary ? unescaped(word) : word);
+    found.push(unescaped(word));
   }
   return found;
 }

@@ -79,12 +79,16 @@ function ready() {
 }
 
 // Run a command and return its reply, which may be an error.
-export async function ask(argv, { lane = "page", db } = {}) {
+export function ask(argv, { lane = "page", db } = {}) {
+  return request({ lane, db, argv });
+}
+
+async function request(message) {
   await ready();
   return new Promise((resolve, reject) => {
     const id = ++number;
     waiting.set(id, { resolve, reject });
-    tell({ id, lane, db, argv });
+    tell({ id, ...message });
   });
 }
 
@@ -92,6 +96,23 @@ export async function ask(argv, { lane = "page", db } = {}) {
 export async function command(argv, options) {
   const reply = await ask(argv, options);
   if (reply && reply.error !== undefined) throw new ReplyError(reply.error);
+  return reply;
+}
+
+// A condition of an edit: the command `argv` must still have this reply.  `refusal` is the error text otherwise.
+export function expect(argv, reply, refusal) {
+  return { argv, reply, refusal };
+}
+
+// As the reply in `expect`: a list or a map that has these items or pairs, among others.
+export function has(...items) {
+  return { has: items };
+}
+
+// Run commands only if all checks hold, with no other client's write to `key` in between (see edits.py).
+export async function edit(checks, commands, { db, key } = {}) {
+  const reply = await request({ edit: { db, key, checks, commands } });
+  if (reply && reply.error !== undefined) throw new ReplyError(reply.stale ? `${reply.error} Refresh to see what it has now.` : reply.error);
   return reply;
 }
 

@@ -1,0 +1,111 @@
+"""Debian's chromium on the admin console, driven by selenium."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+from selenium import webdriver
+from selenium.webdriver.common.by import By
+from selenium.webdriver.remote.webelement import WebElement
+from selenium.webdriver.support.ui import WebDriverWait
+
+SECONDS = 20
+FLAGS = (
+    "--headless",
+    "--no-sandbox",
+    "--disable-gpu",
+    "--disable-quic",
+    "--no-first-run",
+    "--disable-background-networking",
+    "--disable-component-update",
+    "--disable-sync",
+    "--disable-dev-shm-usage",
+    "--no-proxy-server",
+)
+DESKTOP = (1280, 860)
+PHONE = (390, 844)
+
+
+class Browser:
+    """A browser on one console."""
+
+    def __init__(self, folder: Path, web_port: int) -> None:
+        options = webdriver.ChromeOptions()
+        options.binary_location = "/usr/bin/chromium"
+        for flag in (*FLAGS, f"--user-data-dir={folder}"):
+            options.add_argument(flag)
+        options.set_capability("goog:loggingPrefs", {"browser": "ALL"})
+        self.driver = webdriver.Chrome(options=options, service=webdriver.ChromeService("/usr/bin/chromedriver"))
+        self.home = f"http://127.0.0.1:{web_port}"
+        self.look(DESKTOP, dark=False)
+
+    def look(self, size: tuple[int, int], dark: bool) -> None:
+        width, height = size
+        metrics = {"width": width, "height": height, "deviceScaleFactor": 1, "mobile": size == PHONE}
+        scheme = {"name": "prefers-color-scheme", "value": "dark" if dark else "light"}
+        self.driver.execute_cdp_cmd("Emulation.setDeviceMetricsOverride", metrics)
+        self.driver.execute_cdp_cmd("Emulation.setEmulatedMedia", {"features": [scheme]})
+
+    def open(self, view: str = "") -> None:
+        self.driver.get(self.home + "/")
+        if view:
+            self.driver.execute_script("location.hash = arguments[0]", f"#/{view}")
+
+    def find(self, selector: str) -> WebElement:
+        """The element once it is there and visible."""
+        found: WebElement = self.wait(
+            lambda: next(
+                (each for each in self.driver.find_elements(By.CSS_SELECTOR, selector) if each.is_displayed()), None
+            )
+        )
+        return found
+
+    def button(self, label: str) -> WebElement:
+        found: WebElement = self.wait(
+            lambda: next((each for each in self.shown(By.TAG_NAME, "button") if each.text == label), None)
+        )
+        return found
+
+    def shown(self, by: str, selector: str) -> list[WebElement]:
+        return [each for each in self.driver.find_elements(by, selector) if each.is_displayed()]
+
+    def press(self, path: str) -> None:
+        """Click what an XPath finds, however often the page draws it anew meanwhile."""
+
+        def pressed() -> bool:
+            found = self.shown(By.XPATH, path)
+            if found:
+                found[0].click()
+            return bool(found)
+
+        self.wait(pressed)
+
+    def field(self, name: str) -> WebElement:
+        return self.find(f"dialog [name={name}]")
+
+    def wait(self, condition: Callable[[], Any]) -> Any:
+        from selenium.common.exceptions import StaleElementReferenceException
+
+        wait = WebDriverWait(self.driver, SECONDS, 0.05, (StaleElementReferenceException,))
+        return wait.until(lambda driver: condition())
+
+    def text(self, selector: str = "#view") -> str:
+        return self.find(selector).text
+
+    def wait_for(self, text: str, selector: str = "#view") -> None:
+        self.wait(lambda: text in self.driver.find_element(By.CSS_SELECTOR, selector).text)
+
+    def keys(self, *keys: str) -> None:
+        self.driver.switch_to.active_element.send_keys(*keys)
+
+    def picture(self, name: str) -> None:
+        folder = os.environ.get("MINIREDIS_SCREENSHOTS")
+        if folder:
+            self.driver.save_screenshot(str(Path(folder) / f"console-{name}.png"))
+
+    def complaints(self) -> list[str]:
+        entries = self.driver.get_log("browser")  # type: ignore[no-untyped-call]
+        return [entry["message"] for entry in entries if entry["level"] == "SEVERE"]
