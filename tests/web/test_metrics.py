@@ -6,10 +6,12 @@ import re
 from functools import partial
 
 import pytest
+import yaml
 from prometheus_client.openmetrics.parser import text_string_to_metric_families as parse_openmetrics
 from prometheus_client.parser import text_string_to_metric_families as parse_text
 from twisted.web.resource import Resource
 
+from docs.blocks import ROOT, blocks_of
 from miniredis.commands.context import Context
 from miniredis.config.config import Config
 from miniredis.resp.errors import ReplyError
@@ -348,3 +350,19 @@ def test_status_words_of_info_become_numbers(scraped: Scraped) -> None:
     assert scraped.value("redis_rdb_last_bgsave_status") == 1
     assert scraped.value("redis_aof_last_write_status") == 0
     assert ("redis_loading_dump_file", ()) not in scraped.samples()
+
+
+def test_recommended_alerts_use_metrics_that_exist_and_can_change(scraped: Scraped) -> None:
+    (rules,) = (block for block in blocks_of(ROOT / "docs" / "monitoring.rst") if block.caption == "alerts.yml")
+    queries = [rule["expr"] for group in yaml.safe_load(rules.text)["groups"] for rule in group["rules"]]
+    scraped.server.engine.info_sources[b"replication"] = [
+        lambda: [("slave0", "ip=10.0.0.1,state=online,lag=1"), ("master_host", "a"), ("master_link_status", "down")]
+    ]
+    scraped.server.engine.info_sources[b"persistence"] = [
+        lambda: [(f"{name}_status", "ok") for name in ("rdb_last_bgsave", "aof_last_write", "aof_last_bgrewrite")]
+    ]
+    # A server that exports them is up, so these never change.
+    constant = {"redis_up", "redis_exporter_last_scrape_error"}
+    usable = {name for name, _ in scraped.samples()} - constant
+    assert set(re.findall(r"\w*redis_\w+", " ".join(queries))) - usable == set()
+    assert 'up{job="redis"} == 0' in queries
