@@ -5,7 +5,7 @@ redis-benchmark, and only the ratios are reliable.  The results are medians over
 
     speed   our requests per second divided by redis-server's (more is better)
     cpu     CPU time of our process per request divided by redis-server's (less is better)
-    memory  bytes per key with a value of 100 bytes; figures of the process at the start and when idle
+    memory  of the process when it is idle
 
 Needs redis-server and redis-benchmark.  `{port}` and `{dir}` in the commands are replaced.
 """
@@ -17,6 +17,7 @@ import csv
 import io
 import os
 import platform
+import shlex
 import statistics
 import subprocess
 import sys
@@ -68,20 +69,6 @@ def load(server: Server, row: Row, clients: int, requests: int) -> tuple[float, 
     return float(lines[-1]["rps"]), cpu / requests
 
 
-def measure_memory(command: str, keys: int) -> float:
-    """Bytes of memory per key with a value of 100 bytes, in a new process: an older one reuses memory that it freed."""
-    server = Server("memory", command)
-    try:
-        server.wait_ready()
-        before = server.resident_bytes()
-        reply = server.command(f"DEBUG POPULATE {keys} key 100")
-        if not reply.startswith(b"+OK"):
-            raise SystemExit(f"{command} did not populate: {reply!r}")
-        return (server.resident_bytes() - before) / keys
-    finally:
-        server.stop()
-
-
 def measure(options: argparse.Namespace) -> tuple[list[Row], list[tuple[str, str, str]]]:
     facts: list[tuple[str, str, str]] = []
     with running_pair(options.server, options.peer) as (ours, peer):
@@ -108,18 +95,15 @@ def measure(options: argparse.Namespace) -> tuple[list[Row], list[tuple[str, str
                     rps.append(speed)
                     cpu.append(seconds)
                 print(f"{row.test} -P {row.pipeline}: {row.ours_rps[-1] / row.peer_rps[-1]:.2f}x", file=sys.stderr)
-    if options.keys:
-        memory = [measure_memory(command, options.keys) for command in (options.server, options.peer)]
-        facts.append((f"bytes a key, {options.keys:,} x 100 bytes", f"{memory[0]:.0f}", f"{memory[1]:.0f}"))
     return rows, facts
 
 
 #: The start of the page; survey.py writes the rest.
 METHOD = """\
 ``make bench`` writes this page.  It loads the compiled wheel of miniredis and redis-server in turn, round by round,
-with the same calls of redis-benchmark, and takes medians over the rounds.  A ratio is ours divided by redis-server's.
-Ratios depend less on the machine than absolute values.  On a shared machine a single ratio can vary by a fifth, so the
-same command can differ between two tables."""
+with the same calls of redis-benchmark on the same machine.  A ratio is ours divided by redis-server's.  Each figure is
+the median over the rounds, so a ratio need not be the quotient of the two figures beside it.  Between runs a single
+ratio can vary by a fifth, and so the same command can differ between two tables.  The baseline of all tables is:"""
 
 
 def page(rows: list[Row], facts: list[tuple[str, str, str]], options: argparse.Namespace) -> str:
@@ -134,7 +118,7 @@ def page(rows: list[Row], facts: list[tuple[str, str, str]], options: argparse.N
         ]
         for row in rows
     ]
-    version = subprocess.run(["redis-server", "--version"], capture_output=True, text=True, check=True).stdout.split()
+    version = subprocess.check_output([shlex.split(options.peer)[0], "--version"], text=True).split()
     means = []
     for depth in dict.fromkeys(row.pipeline for row in rows):
         alike = [row for row in rows if row.pipeline == depth]
@@ -176,7 +160,6 @@ def main() -> int:
     parser.add_argument("--clients", type=int, default=50)
     parser.add_argument("--requests", type=int, default=60_000, help="a run; six times as many with a pipeline")
     parser.add_argument("--rounds", type=int, default=3)
-    parser.add_argument("--keys", type=int, default=1_000_000, help="for the memory figure; 0 leaves it out")
     parser.add_argument("--idle", type=float, default=5.0, help="seconds to watch the idle processes")
     parser.add_argument("--write", type=Path, help="folder for benchmark.rst and benchmark.svg")
     options = parser.parse_args()

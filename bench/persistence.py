@@ -23,7 +23,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from servers import environment, free_port
+from figures import write_figures
+from servers import environment, free_port, grid
 
 REDIS = "redis-server --port {port} --dir {dir} --save '' --enable-debug-command yes"
 START_SECONDS = 300
@@ -94,7 +95,8 @@ def sets_per_second(port: int, clients: int, requests: int, pipeline: int) -> fl
     return float(text.splitlines()[-1].split(",")[1].strip('"'))
 
 
-def compare_throughput(ours: str, rounds: int) -> None:
+def compare_throughput(ours: str, rounds: int) -> list[float]:
+    """Print the cost of ``everysec``; returns the SETs a second with ``always`` of our server and of redis-server."""
     for pipeline in (1, 16):
         plain: list[float] = []
         logged: list[float] = []
@@ -117,8 +119,7 @@ def compare_throughput(ours: str, rounds: int) -> None:
         for _ in range(rounds):
             results[ours].append(sets_per_second(first_server.port, 50, 50_000, 1))
             results[REDIS].append(sets_per_second(second_server.port, 50, 50_000, 1))
-    first, second = statistics.median(results[ours]), statistics.median(results[REDIS])
-    print(f"SET always, 50 clients: {first:,.0f} / redis-server {second:,.0f} = {first / second:.2f}")
+    return [statistics.median(results[ours]), statistics.median(results[REDIS])]
 
 
 def fill(client: Client, keys: int) -> None:
@@ -178,11 +179,18 @@ def main() -> None:
     parser.add_argument("--server", required=True)
     parser.add_argument("--keys", type=int, default=1_000_000)
     parser.add_argument("--rounds", type=int, default=5)
+    parser.add_argument("--write", type=Path, help="folder of the documentation, whose persistence.rst gets the table")
     words = parser.parse_args()
     ours, theirs = measure_files(words.server, words.keys), measure_files(REDIS, words.keys)
-    for name, number in ours.items():
-        print(f"{name}: {number:.2f}, redis-server {theirs[name]:.2f}, ratio {number / theirs[name]:.2f}", flush=True)
-    compare_throughput(words.server, words.rounds)
+    rows = [[name, *(f"{each:.2f}" for each in (ours[name], theirs[name], ours[name] / theirs[name]))] for name in ours]
+    first, second = compare_throughput(words.server, words.rounds)
+    rows.append(
+        ["SET a second with ``always``, 50 clients", f"{first:,.0f}", f"{second:,.0f}", f"{first / second:.2f}"]
+    )
+    table = grid(["figure", "miniredis", "redis-server", "ratio"], rows)
+    print(table)
+    if words.write is not None:
+        write_figures(words.write / "persistence.rst", "bench/persistence.py", table)
 
 
 if __name__ == "__main__":

@@ -13,8 +13,10 @@ import random
 import shlex
 from collections.abc import Iterator
 from itertools import accumulate
+from pathlib import Path
 
 from clients import Client
+from figures import write_figures
 from servers import Server, grid, running_pair
 from vectors import made_up_vectors
 
@@ -141,6 +143,7 @@ def main() -> None:
     parser.add_argument("--documents", type=int, default=100_000, help="0 leaves texts out")
     parser.add_argument("--vectors", type=int, default=50_000, help="0 leaves vectors out")
     parser.add_argument("--dimension", type=int, default=384)
+    parser.add_argument("--write", type=Path, help="folder of the documentation, whose search.rst gets the table")
     arguments = parser.parse_args()
     with running_pair(arguments.server, arguments.peer) as servers:
         comparison = Comparison(servers)
@@ -148,7 +151,10 @@ def main() -> None:
             compare_texts(comparison, arguments.documents)
         if arguments.vectors:
             compare_vectors(comparison, arguments.vectors, arguments.dimension)
-    print(grid(["figure", "miniredis", "RediSearch", "ratio"], comparison.rows))
+    table = grid(["figure", "miniredis", "RediSearch", "ratio"], comparison.rows)
+    print(table)
+    if arguments.write is not None:
+        write_figures(arguments.write / "search.rst", "bench/search.py", table)
 
 
 if __name__ == "__main__":

@@ -10,7 +10,6 @@ from __future__ import annotations
 import argparse
 import csv
 import io
-import os
 import resource
 import shlex
 import socket
@@ -24,6 +23,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import fairness
+import figures
 import operations
 import snapshots
 from servers import Server, free_port, grid
@@ -336,18 +336,16 @@ def main() -> int:
                 server.wait_ready()
             survey.peers(others)
         if "fairness" in parts:
-            figures = fairness.measure(shlex.split(options.python), max(10 * options.scale, 2))
-            survey.tables.append(("Fairness", grid(["figure", "value"], [list(line) for line in figures])))
+            measured = fairness.measure(shlex.split(options.python), max(10 * options.scale, 2))
+            survey.tables.append(("Fairness", grid(["figure", "value"], [list(line) for line in measured])))
     finally:
         for server in (ours, redis, *others):
             server.stop()
-    load = os.getloadavg()[1]
     text = [
         TITLE,
         "-" * len(TITLE),
         "",
-        f"{options.rounds} rounds of the {build} form; the machine's load was {load:.1f} at the end.  CPU, p50 and p99",
-        "are ratios where no unit is given.",
+        f"{options.rounds} rounds of the {build} form.  CPU, p50 and p99 are ratios where no unit is given.",
         "",
     ]
     for heading, table in survey.tables:
@@ -357,6 +355,8 @@ def main() -> int:
         page = options.write / "benchmark.rst"
         beginning = page.read_text().split(f"\n{TITLE}\n")[0].rstrip()
         page.write_text(beginning + "\n\n" + "\n".join(text))
+        if {"tls", "memory"} <= set(parts):
+            figures.write_quotes(options.write)
     return 0
 
 

@@ -12,8 +12,10 @@ import random
 import time
 from array import array
 from collections.abc import Iterator
+from pathlib import Path
 
 from clients import Client, Watch
+from figures import write_figures
 from servers import Server, grid, running_pair
 
 from miniredis.datatypes.vector_index import FlatIndex
@@ -97,11 +99,15 @@ def main() -> None:
     parser.add_argument("--vectors", type=int, default=50_000)
     parser.add_argument("--dimension", type=int, default=384)
     parser.add_argument("--searches", type=int, default=1000)
+    parser.add_argument("--write", type=Path, help="folder of the documentation, whose search.rst gets the table")
     arguments = parser.parse_args()
     with running_pair(arguments.server, arguments.peer) as servers:
         rows = measure(servers, arguments.vectors, arguments.dimension, arguments.searches)
     print(f"{arguments.vectors} vectors of {arguments.dimension} numbers\n")
-    print(grid(["", "ours", "redis8", "ratio"], rows))
+    table = grid(["figure", "miniredis", "Redis 8", "ratio"], rows)
+    print(table)
+    if arguments.write is not None:
+        write_figures(arguments.write / "search.rst", "bench/vectors.py", table)
 
 
 if __name__ == "__main__":

@@ -10,7 +10,7 @@ import importlib
 import re
 import sys
 import textwrap
-from collections.abc import Callable, Iterable
+from collections.abc import Iterable
 from functools import cache
 from itertools import groupby
 from pathlib import Path
@@ -26,7 +26,7 @@ from miniredis.dispatch.registry import CommandTable
 from miniredis.modules.builtin import BUILT_IN
 
 from oracle.differences import DIFFERENCES, REDIS, REDIS8, SEARCH, SERIES, VALKEY, Difference
-from oracle.gaps import ABSENT, ABSENT_FIELDS, DIFFERENT, DIFFERENT_DIRECTIVES, NOT_IMPLEMENTED, WITHOUT_EFFECT, by_name
+from oracle.gaps import ABSENT, DIFFERENT, DIFFERENT_DIRECTIVES, NOT_IMPLEMENTED, WITHOUT_EFFECT, by_name
 from oracle.peers import FILE_DIRECTIVES, REDIS_DIRECTIVES, VALKEY_COMMANDS, VALKEY_DIRECTIVES
 
 ROOT = Path(__file__).resolve().parents[1]
@@ -77,7 +77,7 @@ def commands_page() -> str:
     lines = heading("Commands", "=")
     lines += [
         "Commands behave as in Redis 8.8 or, if Redis does not have them, as in Valkey 9.1.  Differences are noted with"
-        " the command; :doc:`compatibility` has all of them in one table.  ``COMMAND DOCS`` replies with the same"
+        " the command; :doc:`../differences` has all of them on one page.  ``COMMAND DOCS`` replies with the same"
         " descriptions.",
         "",
     ]
@@ -92,37 +92,6 @@ def commands_page() -> str:
             lines += [f"``{call_of(command)}``", f"    {command.summary} {' '.join(facts)}", ""]
             if command.full_name.decode() in differences:
                 lines += [f"    *Differs*: {differences[command.full_name.decode()]}", ""]
-    return "\n".join(lines).rstrip() + "\n"
-
-
-def differences_page() -> str:
-    lines = heading("Differences", "=")
-    lines += [
-        "Replies that differ from those of Redis and Valkey.  The tests that send the same commands to all servers read"
-        " this list.  They fail if another reply differs, or if a difference no longer exists.",
-        "",
-    ]
-    for difference in DIFFERENCES:
-        name = SERVERS[difference.server]
-        example = "; ".join(
-            f"``{textwrap.shorten(command, 60, placeholder=' ...')}``" for command in difference.example
-        )
-        lines += [f"- Compared with {name}: {difference.reason}" + (f"  ({example})" if example else ""), ""]
-    lines += heading("Differences that no single reply shows", "-")
-    lines += [
-        "- In a transaction or a script, a command may return at most 1,048,576 random members.  A larger count"
-        " (``SRANDMEMBER key -1048577``) is refused; Redis builds the whole reply in memory.",
-        "",
-        "- The memory of large values is freed in steps, whichever command removed them.  ``FLUSHALL SYNC`` replies"
-        " when all of it is free, and does not block other clients meanwhile.",
-        "",
-        "- The use of each key is recorded only after an LRU policy is set or ``OBJECT IDLETIME`` is used.  Until a"
-        " key has a record, its idle time counts from the last use of any key before that.",
-        "",
-        "- ``used_memory`` is the server's estimate for data, indexes, scripts and clients, without the program itself"
-        " and the buffers of replication.  Without ``maxmemory`` it comes from a sample of the keys.",
-        "",
-    ]
     return "\n".join(lines).rstrip() + "\n"
 
 
@@ -206,66 +175,6 @@ def directive_rows() -> list[Row]:
     return rows
 
 
-def table_of(rows: list[Row], title: str, shown: Callable[[str], str]) -> list[str]:
-    lines = [".. list-table::", "   :header-rows: 1", "   :widths: 30 10 60", ""]
-    for row in ((title, "state", "how, or why"), *((f"``{shown(name)}``", *rest) for name, *rest in rows)):
-        lines += [f"   * - {row[0]}", *(f"     - {cell}".rstrip() for cell in row[1:])]
-    return [*lines, ""]
-
-
-def told_of(name: str, idle: dict[str, str]) -> str:
-    """The note on a directive that has no effect."""
-    return f"Without effect so far: {idle[name]}" if name in idle else ""
-
-
-def compatibility_page() -> str:
-    commands, directives = command_rows(), directive_rows()
-
-    def count(rows: list[Row]) -> str:
-        return ", ".join(f"{sum(row[1] == state for row in rows)} {state}" for state in (SAME, DIFFERS, MISSING))
-
-    own = [directive for directive in all_directives() if directive.origin == "miniredis"]
-    lines = heading("What is not the same", "=")
-    lines += [
-        "This page lists every command of Valkey 9.1 and Redis 8, subcommands included, and every directive of Valkey"
-        " 9.1 and of Redis up to 8.10.  *Same* means that replies, errors and effects are those of Redis 8.8 or, if"
-        " Redis does not have the command or directive, those of Valkey 9.1.  Tests send the same commands to all"
-        " servers to compare them.  :doc:`differences` has examples for single replies.",
-        "",
-        f"Commands: {count(commands)}.  Directives: {count(directives)}, {len(own)} exist in miniredis only.",
-        "",
-    ]
-    lines += heading("In general", "-")
-    lines += [f"- {text}\n" for text in BESIDE]
-    lines += heading("Commands", "-")
-    lines += table_of(commands, "command", lambda name: name.replace("|", " ").upper())
-    lines += heading("Directives", "-")
-    lines += table_of(directives, "directive", str)
-    lines += heading("Fields of INFO that are missing", "-")
-    lines += [f"- ``{name}``: {reason}." for name, reason in ABSENT_FIELDS.items()]
-    lines.append("")
-    lines += heading("Directives that only miniredis has", "-")
-    idle = by_name(NOT_IMPLEMENTED)
-    rows = [
-        (each.name, "idle" if each.name in idle else "own", f"{each.summary}  {told_of(each.name, idle)}".rstrip())
-        for each in own
-    ]
-    lines += table_of(rows, "directive", str)
-    return "\n".join(lines).rstrip() + "\n"
-
-
-#: Differences that concern no single command or directive.
-BESIDE = (
-    "Clients, ``redis-cli``, replicas, sentinels, nodes of a cluster and files can be mixed with those of Redis and"
-    " Valkey.  :doc:`../cluster` says what to know before nodes of Redis or Valkey join.",
-    "Modules are Python files; those of Redis cannot be loaded.  JSON, filters, sketches, time series and rate limiting"
-    " are built in: :doc:`../modules` has their limits, and :doc:`../search` those of search and vector sets.",
-    "Memory and speed are compared in :doc:`../benchmark`.",
-    "The server uses neither ``io_uring`` nor RDMA, and one thread runs all commands.  It does not run on Windows.",
-    "Log lines have Redis's form, but not always its words.",
-)
-
-
 def machine_diagrams() -> list[tuple[str, str, str]]:
     """(module, first line of its docstring, diagram) for every module whose docstring has a diagram."""
     found = []
@@ -322,8 +231,6 @@ def write_pages(folder: Path) -> None:
 def pages() -> Iterable[tuple[str, str]]:
     yield "directives.rst", reference_text()
     yield "commands.rst", commands_page()
-    yield "differences.rst", differences_page()
-    yield "compatibility.rst", compatibility_page()
     yield "machines.rst", machines_page()
     yield "news.rst", news_page()
     yield "packages.svg", drawing(ROOT / "miniredis")

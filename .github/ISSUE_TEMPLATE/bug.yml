@@ -48,5 +48,5 @@ body:
     attributes:
       label: Known differences
       options:
-        - label: It is not on the pages "What is not the same" and "Differences" of the documentation.
+        - label: It is not listed in docs/differences.rst.
           required: true

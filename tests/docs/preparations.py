@@ -30,13 +30,15 @@ reactor.addSystemEventTrigger("before", "shutdown", server.stop)
 
 #: Blocks that install the package: (page, first line).  Only tests/system/test_documents.py runs them.
 INSTALLING = {
-    ("README.rst", "$ make run"),
-    ("README.rst", "$ python3 -m venv ~/miniredis"),
+    ("README.rst", "$ make run     # install into .venv, compile for about two minutes, serve on 127.0.0.1:6379"),
+    ("README.rst", "$ . .venv/bin/activate; pip install redis; mkdir ~/try; cd ~/try"),
     ("QUICKSTART.rst", "$ python3 -m venv ~/miniredis"),
     ("tutorial.rst", "$ python3 -m venv ~/miniredis"),
     ("testing.rst", "$ pip install pytest redis valkey"),
     ("search.rst", "$ pip install redis huggingface_hub onnxruntime tokenizers"),
 }
+#: A command that is left out of blocks that run, because it would run the test that runs it.
+OWN_TESTS = "make test"
 #: Blocks that no test runs: (page, first line) -> why.
 NOT_RUN = {
     ("development.rst", "$ make lint"): "they run the tests that would run them",

@@ -28,7 +28,7 @@ from pathlib import Path
 import reference_servers
 from docs.blocks import ROOT, Block
 from docs.models import MODELS
-from docs.preparations import BESIDE, PREPARATIONS
+from docs.preparations import BESIDE, OWN_TESTS, PREPARATIONS
 
 from oracle.servers import die_with_parent
 
@@ -151,6 +151,8 @@ class Session:
 
     def run_console(self, block: Block) -> None:
         for command, expected in commands_of(block.text):
+            if command.startswith(OWN_TESTS):
+                continue
             if PROMPT.match(command):
                 self._ensure_server()
                 shown = self.shown_by("redis-cli", self.placed(PROMPT.sub("", command)) + "\n")

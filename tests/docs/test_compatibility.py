@@ -1,4 +1,4 @@
-"""The compatibility page is complete and correct: compared with the command registry, directives and live servers."""
+"""The lists of differences are complete and correct: compared with commands, directives and live servers."""
 
 from __future__ import annotations
 
@@ -16,7 +16,6 @@ from docs.pages import (
     command_rows,
     command_shown,
     commands_there,
-    compatibility_page,
     directive_rows,
 )
 from miniredis.config.directives import all_directives
@@ -111,12 +110,10 @@ def test_commands_marked_different_exist() -> None:
     assert set(by_name(DIFFERENT)) - set(VALKEY_COMMANDS.split()) == set()
 
 
-def test_every_known_difference_is_on_the_page() -> None:
+def test_every_known_difference_is_noted_with_its_command() -> None:
     texts = {name: text for name, state, text in command_rows() if state == DIFFERS}
-    page = compatibility_page()
     for difference in DIFFERENCES:
         assert difference.reason in texts[command_shown(difference)]
-        assert difference.reason in page
 
 
 def test_every_directive_has_a_state() -> None:

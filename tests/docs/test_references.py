@@ -15,13 +15,29 @@ FORMS = sorted(path for path in (ROOT / ".github" / "ISSUE_TEMPLATE").glob("*.ym
 FOLDERS = "docs|tests|miniredis|deploy|examples|bench|native|newsfragments|twisted|\\.github"
 FILE = re.compile(rf"[`<]((?:{FOLDERS})/[\w./-]*\w|[A-Z]+\.(?:rst|md))[`>]")
 #: Created by a release, by a build, or in the folder of a user.
-MADE = {"NEWS.rst", "docs/_build", "docs/reference"}
+MADE = {"docs/_build", "docs/reference"}
+#: The pages that tell how a release creates this file.
+MADE_BY_A_RELEASE = {"development.rst": {"NEWS.rst"}}
+LINK = re.compile(r"<([\w./-]+)(?:#([\w-]+))?>`__|^\.\. image:: (?!reference/)(\S+)", re.MULTILINE)
+PAGE_LINK = re.compile(r":doc:`(?:[^`<]*<)?([\w/]+)>?`")
 
 
 @pytest.mark.parametrize("path", TEXTS, ids=lambda path: path.name)
 def test_files_named_by_a_page_exist(path: Path) -> None:
-    named = set(FILE.findall(path.read_text())) - MADE
+    named = set(FILE.findall(path.read_text())) - MADE - MADE_BY_A_RELEASE.get(path.name, set())
     assert [name for name in sorted(named) if not (ROOT / name).exists()] == []
+
+
+@pytest.mark.parametrize("path", PAGES, ids=lambda path: path.name)
+def test_links_and_pictures_of_a_page_exist(path: Path) -> None:
+    for file, section, picture in LINK.findall(path.read_text()):
+        target = path.parent / (file or picture)
+        assert target.exists(), target
+        if section:
+            assert f"\n{section}\n---" in target.read_text().lower().replace(" ", "-"), (target, section)
+    generated = {"reference/commands", "reference/directives", "reference/machines", "reference/news"}
+    names = set(PAGE_LINK.findall(path.read_text())) - generated
+    assert [name for name in names if not (path.parent / f"{name}.rst").exists()] == []
 
 
 def test_the_examples_page_lists_every_example() -> None:

@@ -1,6 +1,6 @@
 """How commands and directives differ from Valkey or Redis as a whole, or why they are missing.
 
-This one table is shown on the page `reference/compatibility`, compared by `tests/docs/test_compatibility.py` with the
+This one table is shown on the page docs/differences.rst, compared by `tests/docs/test_compatibility.py` with the
 registry of commands and the table of directives, and tells the oracle tests what may be missing.  Single replies that
 differ are in differences.py, which the page shows as well.
 """
@@ -69,7 +69,7 @@ DIFFERENT: Final[dict[str, str]] = {
     "The text differs, because the server does not use jemalloc.": "memory|doctor memory|malloc-stats",
     "The text differs.": "latency|doctor",
     "Buffers have no unused space: qbuf-free, rbs and rbp are 0.  tot-mem is an estimate.": ("client|list client|info"),
-    "Equal commands of a pipeline are timed together, unless slowlog-log-slower-than is below a millisecond.": "latency|histogram",
+    "Equal commands of a pipeline are timed together, unless slowlog-log-slower-than is below 10 ms.": "latency|histogram",
     "Access times and frequencies are recorded once an LRU or LFU policy is set or this command is used.  Until"
     " then the idle time counts from the last use of any key.": "object|idletime object|freq",
     "These subcommands are missing, because they concern an allocator or other parts that only Redis or Valkey has:"
@@ -162,7 +162,7 @@ NOT_IMPLEMENTED: Final[dict[str, str]] = {}
 #: Difference -> directives that work in another way.
 DIFFERENT_DIRECTIVES: Final[dict[str, str]] = {
     "It names a Python module.": "loadmodule",
-    "Equal commands of a pipeline are timed together, unless the value is below a millisecond.": (
+    "Equal commands of a pipeline are timed together, unless the value is below 10 ms.": (
         "slowlog-log-slower-than"
     ),
     "``legacy`` is another name for ``text``.  Only miniredis has ``json``.": "log-format",
