@@ -76,6 +76,21 @@ class KeyPrefixes:
             node = node.children[node.places[key[at]]]
         return key.startswith(node.start)
 
+    def matching(self, key: bytes) -> list[bytes]:
+        """All prefixes with which `key` begins, the shortest first."""
+        found: list[bytes] = []
+        node = self._root
+        while node is not None:
+            if node.uses > 0:
+                if not key.startswith(node.start):
+                    break
+                found.append(node.start)
+            at: i64 = len(node.start)
+            if at >= len(key) or not node.children:
+                break
+            node = node.children[node.places[key[at]]]
+        return found
+
     def add(self, prefix: bytes) -> None:
         """Add a prefix; the empty one covers all keys."""
         self._insert(prefix)

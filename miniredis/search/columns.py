@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from miniredis.resp.errors import ReplyError
-from miniredis.search.schema import Definition
+from miniredis.search.schema import Definition, Field
 
 #: A row: one value for each column; None if the document lacks it.
 Row = list[object]
@@ -25,8 +25,10 @@ class Columns:
         self.score_place: int = -1
         #: How many of the first columns hold distances or the score.
         self.measured: int = 0
-        #: LOAD *: expressions may use every field of the schema.
+        #: LOAD *: the columns depend on the documents.
         self.has_everything = False
+        #: Columns of numeric fields that rows are sorted or grouped by: LOAD * reads numbers into them, not texts.
+        self.numeric: set[int] = set()
         #: Columns that APPLY computed: LOAD does not overwrite them.
         self.computed: set[int] = set()
 
@@ -44,17 +46,21 @@ class Columns:
         return name in self._places
 
     def find(self, name: bytes) -> int:
-        """The place of a column; adds one for a SORTABLE field (any field after LOAD *).  -1 if there is none."""
+        """The place of a column; adds one for a SORTABLE field or one that LOAD * read.  -1 if there is none."""
         found = self._places.get(name)
         if found is not None:
             return found
         field = None if self.definition is None else self.definition.field(name)
-        if field is None or not (field.is_sortable or self.has_everything):
+        if field is None or not (field.is_sortable or self._is_loaded(field)):
             return -1
         place = self.place(name)
         if field.is_sortable:
             self.sortable.append((place, field.sort_number))
         return place
+
+    def _is_loaded(self, field: Field) -> bool:
+        """Whether LOAD * has read a field: it reads those of a hash under their own names, and JSON as a whole."""
+        return self.has_everything and field.path == field.name and not (self.definition and self.definition.on_json)
 
     def hidden_place(self) -> int:
         """Add a column that neither properties nor results can name."""

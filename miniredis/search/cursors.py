@@ -119,8 +119,8 @@ class WordCursor(Cursor):
         self._budget = budget
         self._reader = PostingReader(postings)
         self.mask = mask
-        self._count = postings.count
-        count = max(postings.count, 1)
+        self._count = postings.living
+        count = max(postings.living, 1)
         #: Inverse document frequency for TFIDF and BM25: a binary logarithm, rounded down.
         self.idf: float = float(math.frexp(1.0 + (documents + 1) / count)[1] - 1)
         rarity = single((max(documents, count) - count + 0.5) / (count + 0.5))
@@ -302,10 +302,11 @@ class NotCursor(Cursor):
 class OptionalCursor(Cursor):
     """All documents; only those that the child matches get a score."""
 
-    def __init__(self, child: Cursor, last: int, weight: float) -> None:
+    def __init__(self, child: Cursor, last: int, weight: float, documents: int) -> None:
         super().__init__(weight)
         self.child = child
         self._last = last
+        self._documents = documents
 
     def seek(self, target: int) -> int:
         if target > self._last:
@@ -318,7 +319,8 @@ class OptionalCursor(Cursor):
         return target
 
     def estimate(self) -> int:
-        return self._last
+        # Not the last number: intersections order their children by this, and some scores depend on the order.
+        return self._documents
 
     def matches(self) -> bool:
         """Whether the child matches the current document."""

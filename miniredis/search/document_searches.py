@@ -90,6 +90,8 @@ class CircleSearch(DocumentSearch):
 
     def __init__(self, index: SearchIndex, node: Around, positions: NumericIndex) -> None:
         super().__init__(index)
+        self._alive = index.documents.alive
+        self._has_deleted = index.documents.size() < index.documents.last_number
         self._circle = Circle(node.longitude, node.latitude, node.radius * UNITS[node.unit])
         #: The number of the circle's score ranges that can contain positions.
         self.areas: int = 0
@@ -109,7 +111,8 @@ class CircleSearch(DocumentSearch):
         near += scores[begin:end]
         names = [b""] * len(near)
         within = {score for _, _, score in self._circle.members_within(names, near, self._circle.reach_m)}
-        self.found.add([numbers[at] for at in range(begin, end) if scores[at] in within])
+        found = [numbers[at] for at in range(begin, end) if scores[at] in within]
+        self.found.add([number for number in found if self._alive[number]] if self._has_deleted else found)
         return True
 
 

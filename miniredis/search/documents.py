@@ -7,6 +7,8 @@ from array import array
 from typing import Final, cast
 
 from miniredis.datatypes.table import Table
+from miniredis.search.marking import Numbers
+from miniredis.search.postings import Postings
 
 #: The value of a SORTABLE field: a number, a text, or None.
 SortValue = float | bytes | None
@@ -31,6 +33,12 @@ class Document:
         self.payload: bytes | None = None
         #: One value for each field that was SORTABLE when the document was indexed.
         self.sort_values: tuple[SortValue, ...] = _NO_VALUES
+        #: The posting lists that contain the document (a forward index), to update their counts when it is deleted.
+        self.postings: list[Postings] = []
+        #: The number of its entries in numeric indexes.
+        self.numbers: int = 0
+        #: The bytes that the index needs for it, without terms and vectors.
+        self.size: int = 0
 
     def sort_value(self, number: int) -> SortValue:
         """The value of a SORTABLE field, by its number among them."""
@@ -61,6 +69,8 @@ class Documents:
         self._pages: list[list[Document | None]] = []
         #: How many documents each page still has.
         self._living: list[int] = []
+        #: The number of pages that have their own lists and measures.
+        self._open_pages: int = 0
         #: By document number: 1 if the document exists.
         self.alive = bytearray(PAGE)
         self.last_number: int = 0
@@ -69,6 +79,10 @@ class Documents:
 
     def size(self) -> int:
         return self._by_key.size()
+
+    def page_bytes(self) -> int:
+        """The memory of the pages: a list and three or more arrays each, however few documents are left in it."""
+        return self._open_pages * (4 + len(self.numeric)) * 8 * PAGE
 
     def find(self, key: bytes) -> Document | None:
         """The document of a key; None if it is not indexed."""
@@ -95,6 +109,9 @@ class Documents:
         number = self.last_number
         page = number // PAGE
         while len(self._pages) <= page:
+            if self._pages and not self._living[-1]:
+                self._close_page(len(self._pages) - 1)
+            self._open_pages += 1
             self._pages.append([None] * PAGE)
             self._living.append(0)
             self.measures.append(Measures())
@@ -131,6 +148,15 @@ class Documents:
         """The document with this number, or None if it was deleted."""
         return self._pages[number // PAGE][number % PAGE]
 
+    def has_any(self, lists: list[Numbers]) -> bool:
+        """Whether one of the numbers is that of a present document."""
+        alive = self.alive
+        for numbers in lists:
+            for number in numbers:
+                if alive[number]:
+                    return True
+        return False
+
     def following(self, number: int, last: int, most: int) -> list[Document]:
         """Up to `most` documents, from `number` to `last`."""
         found: list[Document] = []
@@ -157,11 +183,15 @@ class Documents:
         self._pages[page][number % PAGE] = None
         self._living[page] -= 1
         if not self._living[page] and page < self.last_number // PAGE:
-            self._pages[page] = _EMPTY_PAGE
-            self.measures[page] = EMPTY
+            self._close_page(page)
         self.alive[number] = 0
         self.total_length -= document.length
         return document
+
+    def _close_page(self, page: int) -> None:
+        self._pages[page] = _EMPTY_PAGE
+        self.measures[page] = EMPTY
+        self._open_pages -= 1
 
     def rename(self, old: bytes, new: bytes) -> None:
         """Change the key of a document; its number stays the same."""

@@ -130,11 +130,11 @@ class Evaluation:
             if field is None:
                 return None
             lists = index.numbers[field.number].find(node.low, node.high, node.without_low, node.without_high)
-            return self._listed(lists, node.weight) if lists else None
+            return self._listed(lists, node.weight) if index.documents.has_any(lists) else None
         if isinstance(node, Not):
             return NotCursor(self.find(node.children[0]) or Cursor(0.0), last, node.weight, self.budget)
         if isinstance(node, Optional):
-            return OptionalCursor(self.find(node.children[0]) or Cursor(0.0), last, node.weight)
+            return OptionalCursor(self.find(node.children[0]) or Cursor(0.0), last, node.weight, index.documents.size())
         return self._rare(node)
 
     def _rare(self, node: Node) -> Cursor | None:
@@ -172,7 +172,7 @@ class Evaluation:
     def _word(self, term: bytes, mask: int, weight: float) -> WordCursor | None:
         postings = self.index.terms.get(term)
         mask &= self.options.mask
-        if postings is None or not mask:
+        if postings is None or not postings.living or not mask:
             return None
         return WordCursor(term, postings, mask, weight, self.index.documents.size(), self.budget)
 
@@ -248,7 +248,7 @@ class Evaluation:
         return cursors[0] if len(cursors) == 1 else self._first_of(cursors, weight)
 
     def _one_tag(self, tags: Terms, tag: bytes, weight: float) -> WordCursor | None:
-        postings = tags.get(tag)
+        postings = tags.present(tag)
         if postings is None:
             return None
         return WordCursor(tag, postings, ALL_FIELDS, weight, self.index.documents.size(), self.budget)

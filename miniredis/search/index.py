@@ -14,9 +14,22 @@ from miniredis.datatypes.geo import is_position, score_of
 from miniredis.search.document_terms import BETWEEN_TEXTS, FIELD_PLACES, DocumentTerms
 from miniredis.search.documents import Document, Documents, SortValue
 from miniredis.search.numeric_index import MOST_PAIRS, NumericIndex
-from miniredis.search.postings import BLOCK, PostingCleaning, Postings, make_detail
+from miniredis.search.object_sizes import (
+    CORNER_BYTES,
+    DOCUMENT_BYTES,
+    KEY_BYTES,
+    NUMBER_BYTES,
+    POSTING_BYTES,
+    SHAPE_BYTES,
+    SORT_VALUE_BYTES,
+    STRING_BYTES,
+    TERM_BYTES,
+)
+from miniredis.search.postings import BLOCK, LONGEST_SHARED_DETAIL, PostingCleaning, Postings, make_detail
+from miniredis.search.row_values import parsed_position
 from miniredis.search.schema import GEO, GEOSHAPE, NUMERIC, TAG, TEXT, VECTOR, Definition, Field
 from miniredis.search.shapes import NoShape, Shapes
+from miniredis.search.shared_values import shared, shared_number, single_detail
 from miniredis.search.terms import Terms
 from miniredis.search.vectors import VectorField
 from miniredis.search.words import STOPWORDS, Stemmer, folded, small_letters, split_words, stemmer_for
@@ -29,8 +42,10 @@ TAG_DETAIL: Final = make_detail(1, 1, [])
 TERMS_AT_ONCE: Final = 256
 #: Clean the postings only after at least this many deletions.
 LEAST_GARBAGE: Final = 1000
-#: A deleted document counts once more for each so many words.
-MUCH_GARBAGE: Final = 5000
+#: Or after deletions of documents with so many bytes in the index.
+MIN_GARBAGE_BYTES: Final = 1 << 20
+#: The terms that one deletion removes at most; cleaning removes any others.
+MAX_DROPPED_TERMS: Final = 2000
 
 
 class CannotIndex(Exception):
@@ -56,9 +71,15 @@ class SearchIndex:
         #: The documents that lack a field, for INDEXMISSING.
         self.missing: dict[int, Postings] = {}
         self.stopwords: frozenset[bytes] = STOPWORDS if definition.stopwords is None else definition.stopwords
+        #: The postings, numbers and positions of the present documents.
         self.records: int = 0
-        #: The number of documents deleted since the last cleaning; long ones count several times.
+        #: The memory of the present documents, of their terms and of their vectors.
+        self._document_bytes: int = 0
+        self._term_bytes: int = 0
+        self.vector_bytes: int = 0
+        #: The number of documents deleted since the last cleaning, and their memory.
         self.garbage: int = 0
+        self.garbage_bytes: int = 0
         self.failures: int = 0
         self.last_failure: bytes = b"N/A"
         self.last_failure_key: bytes = b"N/A"
@@ -79,13 +100,21 @@ class SearchIndex:
             if field.index_missing and number not in self.missing:
                 self.missing[number] = Postings()
             if field.kind == TAG and number not in self.tags:
-                self.tags[number] = Terms()
+                self.tags[number] = Terms(number)
             elif field.kind in (NUMERIC, GEO) and number not in self.numbers:
                 self.numbers[number] = NumericIndex()
             elif field.kind == GEOSHAPE and number not in self.shapes:
                 self.shapes[number] = Shapes(field.coordinates == b"FLAT")
             elif field.vector is not None and number not in self.vectors:
                 self.vectors[number] = VectorField(field.vector, self.definition.on_json and field.has_several_places())
+
+    def memory(self) -> int:
+        """The bytes for the present documents.
+
+        The postings of deleted ones do not count although they stay until the next cleaning: eviction must see at once
+        what it has gained.
+        """
+        return self._document_bytes + self._term_bytes + self.vector_bytes + self.documents.page_bytes()
 
     # -- writing
 
@@ -96,24 +125,45 @@ class SearchIndex:
 
         If a value does not fit its field, remove the old version and return None.
         """
-        self.remove(key)
         definition = self.definition
         try:
             prepared = self.prepare(values)
         except CannotIndex as problem:
+            self.remove(key)
             self.note_failure(problem, key)
             return None
-        document = self.documents.new(key, score)
-        document.payload = payload
-        if definition.sort_fields:
-            document.sort_values = self.sort_values(values)
-        if definition.text_fields:
-            self._add_text(document, prepared, stemmer_for(language))
-        for field in definition.fields:
-            if field.kind != TEXT or field.index_missing:
-                self.add_value(field, prepared[field.number], document)
-        self.documents.note_measures(document)
+        old = self._take_out(key)
+        try:
+            document = self.documents.new(key, score)
+            self.describe(document, values, prepared, payload)
+            if definition.text_fields:
+                self._add_text(document, prepared, stemmer_for(language))
+            for field in definition.fields:
+                if field.kind != TEXT or field.index_missing:
+                    self.add_value(field, prepared[field.number], document)
+            self.documents.note_measures(document)
+        finally:
+            # Only now, so that terms of both versions are not removed and added again.
+            if old is not None:
+                self._release_terms(old)
         return document
+
+    def describe(self, document: Document, values: list[Value], prepared: list[Value], payload: bytes | None) -> None:
+        """Give a new document its payload and sort values."""
+        size = DOCUMENT_BYTES + KEY_BYTES + len(document.key)
+        if payload is not None:
+            document.payload = payload
+            size += STRING_BYTES + len(payload)
+        if self.definition.sort_fields:
+            document.sort_values = self._sort_values(values, prepared)
+            size += STRING_BYTES
+            for value in document.sort_values:
+                size += SORT_VALUE_BYTES + (len(value) if isinstance(value, bytes) else 0)
+        self._grow(document, size)
+
+    def _grow(self, document: Document, size: int) -> None:
+        document.size += size
+        self._document_bytes += size
 
     def add_value(self, field: Field, value: Value, document: Document) -> None:
         """Index a value of a document, unless it is a text."""
@@ -121,41 +171,77 @@ class SearchIndex:
         if value is None:
             if field.index_missing:
                 self.missing[field.number].add(number, TAG_DETAIL)
+                self._grow(document, POSTING_BYTES)
         elif field.no_index or field.kind == TEXT:
             pass
         elif field.kind == TAG:
-            self.add_tags(field, tags_of(field, value, self.definition.on_json), number)
+            self.add_tags(field, tags_of(field, value, self.definition.on_json), document)
         elif field.kind == VECTOR:
             blobs: list[bytes] = value if isinstance(value, list) else [value]  # type: ignore[assignment, list-item]
-            self.vectors[field.number].add(number, blobs)
+            vectors = self.vectors[field.number]
+            self.vector_bytes += vectors.add(number, blobs) * vectors.bytes_per_vector
             document.max_frequency += 1  # as RediSearch counts
         elif field.kind == GEOSHAPE:
             self._add_shapes(field, value, document)
         elif isinstance(value, float):
             self.numbers[field.number].add(value, number)
-            self.records += 1
+            self._count_numbers(document, 1)
         elif isinstance(value, list):
             index = self.numbers[field.number]
             for each in value:
                 assert isinstance(each, float)
                 index.add(each, number)
-                self.records += 1
+            self._count_numbers(document, len(value))
+
+    def _count_numbers(self, document: Document, count: int) -> None:
+        document.numbers += count
+        self.records += count
+        self._grow(document, count * NUMBER_BYTES)
 
     def remove(self, key: bytes) -> bool:
         """Remove a document; returns whether it was indexed."""
+        document = self._take_out(key)
+        if document is not None:
+            self._release_terms(document)
+        return document is not None
+
+    def _take_out(self, key: bytes) -> Document | None:
+        """Remove a document, except from the counts of its terms."""
         document = self.documents.remove(key)
         if document is None:
-            return False
-        for vector_field in self.vectors.values():
-            vector_field.remove(document.number)
-        self.garbage += 1 + document.length // MUCH_GARBAGE
-        return True
+            return None
+        for vectors in self.vectors.values():
+            self.vector_bytes -= vectors.remove(document.number) * vectors.bytes_per_vector
+        self.records -= len(document.postings) + document.numbers
+        self._document_bytes -= document.size
+        self.garbage += 1
+        self.garbage_bytes += document.size
+        return document
+
+    def _release_terms(self, document: Document) -> None:
+        """Count a deleted document out of its terms, and remove those that no other document has."""
+        left = MAX_DROPPED_TERMS
+        for postings in document.postings:
+            postings.living -= 1
+            if postings.living == 0:
+                self._term_bytes -= TERM_BYTES + len(postings.term)
+                if left > 0:
+                    left -= 1
+                    (self.terms if postings.field < 0 else self.tags[postings.field]).drop_if_empty(postings.term)
+                else:
+                    self.garbage_bytes += TERM_BYTES
+        document.postings.clear()  # a running query may keep the document
 
     def note_failure(self, problem: CannotIndex, key: bytes) -> None:
-        self.failures += 1
-        self.last_failure = problem.field.last_failure = problem.reason
-        self.last_failure_key = problem.field.last_failure_key = key
+        self.count_failure(problem.reason, key)
+        problem.field.last_failure = problem.reason
+        problem.field.last_failure_key = key
         problem.field.failures += 1
+
+    def count_failure(self, reason: bytes, key: bytes) -> None:
+        self.failures += 1
+        self.last_failure = reason
+        self.last_failure_key = key
 
     def prepare(self, values: list[Value]) -> list[Value]:
         """Convert the values to what is indexed.  Raises `CannotIndex`, before the index has changed."""
@@ -180,16 +266,16 @@ class SearchIndex:
                 prepared.append(value)
         return prepared
 
-    def sort_values(self, values: list[Value]) -> tuple[SortValue, ...]:
+    def _sort_values(self, values: list[Value], prepared: list[Value]) -> tuple[SortValue, ...]:
         found: list[SortValue] = []
         for field in self.definition.sort_fields:
-            value = values[field.number]
+            value = prepared[field.number] if field.kind == NUMERIC else values[field.number]
             if isinstance(value, list):
                 value = value[0] if value else None
             if value is None:
                 found.append(None)
-            elif isinstance(value, float) or field.kind == NUMERIC:
-                found.append(shared_number(float(value)))
+            elif isinstance(value, float):
+                found.append(shared_number(value))
             else:
                 found.append(shared(value if field.keeps_case else folded(value)))
         return tuple(found)
@@ -216,7 +302,9 @@ class SearchIndex:
         gains = [field.gain(False) for field in fields]
         stem_gains = [field.gain(True) for field in fields]
         terms = self.terms
-        number = document.number
+        number: Any = document.number  # one object for all postings
+        opened = document.postings
+        size = len(once) * POSTING_BYTES
         counts = not self.definition.no_frequencies
         most = document.max_frequency
         for term, occurrence in once.items():
@@ -231,22 +319,33 @@ class SearchIndex:
                     mask |= 1 << place
                     positions.append(each // FIELD_PLACES)
                 detail = make_detail(frequency if counts else 1, mask, positions)
+                size += STRING_BYTES + len(detail) if len(detail) > LONGEST_SHARED_DETAIL else 0
             else:
                 place = occurrence % FIELD_PLACES
                 frequency = own[place]
                 detail = single_detail(frequency if counts else 1, occurrence)
             if frequency > most:
                 most = frequency
-            terms.open(term).add(number, detail)
+            postings = terms.open(term)
+            postings.add(number, detail)
+            opened.append(postings)
+            if postings.living == 1:
+                self._term_bytes += TERM_BYTES + len(term)
         self.records += len(once)
+        self._grow(document, size)
         document.max_frequency = most
 
-    def add_tags(self, field: Field, found: list[bytes], number: int) -> None:
+    def add_tags(self, field: Field, found: list[bytes], document: Document) -> None:
         """Add different tags of a document."""
         tags = self.tags[field.number]
         self.records += len(found)
+        self._grow(document, len(found) * POSTING_BYTES)
         for tag in found:
-            tags.open(tag).add(number, TAG_DETAIL)
+            postings = tags.open(tag)
+            postings.add(document.number, TAG_DETAIL)
+            document.postings.append(postings)
+            if postings.living == 1:
+                self._term_bytes += TERM_BYTES + len(tag)
 
     def _add_shapes(self, field: Field, value: Value, document: Document) -> None:
         """Index the shapes of a value.  An invalid one is counted as a failure; the document stays in the index."""
@@ -254,6 +353,7 @@ class SearchIndex:
         for text in texts:
             try:
                 self.shapes[field.number].add(document.number, text)
+                self._grow(document, SHAPE_BYTES + CORNER_BYTES * text.count(b","))
             except NoShape:
                 reason = b"Error indexing geoshape: unknown geometry type"
                 self.note_failure(CannotIndex(field, reason), document.key)
@@ -262,7 +362,9 @@ class SearchIndex:
 
     def needs_cleaning(self) -> bool:
         """Whether enough postings belong to deleted documents to make cleaning worthwhile."""
-        return self.garbage >= LEAST_GARBAGE and self.garbage * 2 >= self.documents.size()
+        if self.garbage >= LEAST_GARBAGE and self.garbage * 2 >= self.documents.size():
+            return True
+        return self.garbage_bytes >= MIN_GARBAGE_BYTES and self.garbage_bytes * 2 >= self.memory()
 
     def clean(self) -> None:
         """Remove the postings of deleted documents in one go."""
@@ -276,7 +378,7 @@ class Cleaning:
 
     def __init__(self, index: SearchIndex) -> None:
         self._index = index
-        index.garbage = 0
+        index.garbage = index.garbage_bytes = 0
         #: The dictionaries of postings that are not cleaned yet, and the last term done in the last one.
         self._dictionaries: list[Terms] = [index.terms, *index.tags.values()]
         self._last: bytes | None = None
@@ -328,62 +430,15 @@ class Cleaning:
                     self._last = None
                     continue
             self._last = self._terms.pop()
-            return PostingCleaning(terms.open(self._last))
+            postings = terms.get(self._last)
+            if postings is not None:
+                return PostingCleaning(postings)
         return PostingCleaning(self._missing.pop()) if self._missing else None
 
     def _drop_empty(self) -> None:
         """Delete the last cleaned term if no document has it."""
         if self._dictionaries and self._last is not None:
             self._dictionaries[-1].drop_if_empty(self._last)
-
-
-_shared: Final[dict[bytes, bytes]] = {}
-_MOST_SHARED: Final = 100_000
-_LONGEST_SHARED: Final = 32
-
-
-def shared(text: bytes) -> bytes:
-    """The same object for equal short texts: it is in the processor's cache when many documents are grouped."""
-    if len(text) > _LONGEST_SHARED:
-        return text
-    known = _shared.get(text)
-    if known is not None:
-        return known
-    if len(_shared) >= _MOST_SHARED:
-        _shared.clear()
-    _shared[text] = text
-    return text
-
-
-_shared_numbers: Final[dict[SortValue, SortValue]] = {}
-_MOST_SHARED_NUMBERS: Final = 10_000
-
-
-def shared_number(number: SortValue) -> SortValue:
-    """Like `shared`, for numbers.  The type is not `float`, of which compiled code would make a new object."""
-    if len(_shared_numbers) >= _MOST_SHARED_NUMBERS:
-        _shared_numbers.clear()
-    # 0 and -0 are equal keys, but are shown differently.
-    return _shared_numbers.setdefault(number, number) if number else number
-
-
-_singles: Final[dict[int, bytes]] = {}
-_MOST_SINGLES: Final = 100_000
-#: The details of terms with a lower frequency than this are shared.
-FREQUENCIES: Final = 1024
-
-
-def single_detail(frequency: int, occurrence: int) -> bytes:
-    """The posting details of a term that occurs once in a document."""
-    mark = occurrence * FREQUENCIES + frequency
-    # Higher frequencies would have the marks of other occurrences.
-    is_shared = frequency < FREQUENCIES
-    detail = _singles.get(mark) if is_shared else None
-    if detail is None:
-        detail = make_detail(frequency, 1 << occurrence % FIELD_PLACES, [occurrence // FIELD_PLACES])
-        if is_shared and len(_singles) < _MOST_SINGLES:
-            _singles[mark] = detail
-    return detail
 
 
 def tags_of(field: Field, value: Value, on_json: bool) -> list[bytes]:
@@ -426,13 +481,10 @@ def _position(field: Field, value: Value) -> Value:
 
 
 def _one_position(field: Field, text: bytes) -> float:
-    parts = text.split(b"," if b"," in text else b" ")
-    try:
-        if len(parts) != 2 or parts != [part.strip() for part in parts]:
-            raise ValueError
-        longitude, latitude = float(parts[0]), float(parts[1])
-    except ValueError:
-        raise CannotIndex(field, b"Invalid geo string") from None
+    position = parsed_position(text)
+    if position is None:
+        raise CannotIndex(field, b"Invalid geo string")
+    longitude, latitude = position
     if not is_position(longitude, latitude):
         raise CannotIndex(field, b"Invalid geo coordinates: %f, %f" % (longitude, latitude))
     return score_of(longitude, latitude)

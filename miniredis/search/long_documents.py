@@ -74,8 +74,7 @@ def _put(
     for _ in _read_texts(index, prepared, terms):
         yield
     document = index.documents.reserve(key, score)
-    document.payload = payload
-    document.sort_values = index.sort_values(values)
+    index.describe(document, values, prepared, payload)
     document.length = terms.length
     while terms.once:
         part = dict([terms.once.popitem() for _ in range(min(len(terms.once), VALUES_AT_ONCE))])
@@ -126,7 +125,7 @@ def _add_lists(index: SearchIndex, prepared: list[Value], document: Document) ->
         if field.kind == TAG:
             tags = tags_of(field, value, index.definition.on_json)
             for at in range(0, len(tags), VALUES_AT_ONCE):
-                index.add_tags(field, tags[at : at + VALUES_AT_ONCE], document.number)
+                index.add_tags(field, tags[at : at + VALUES_AT_ONCE], document)
                 yield
         elif isinstance(value, float):
             index.add_value(field, value, document)

@@ -41,7 +41,7 @@ from miniredis.search.score_texts import ScoreTexts
 from miniredis.search.sorted_runs import SortedRuns
 from miniredis.search.split_dict import SplitDict
 from miniredis.search.term_scans import scans_of
-from miniredis.search.vectors import VectorSearch
+from miniredis.search.vectors import VectorField, VectorSearch
 
 #: Documents to filter in one step before a KNN search.
 NUMBERS_AT_ONCE: Final = 1000
@@ -147,10 +147,10 @@ class Matches:
             evaluation.gather()
             return True
         if nearest is not None:
-            if self._allowing is not None and self._allow(self._allowing):
+            if self._allowing is not None and self._allow(self._allowing, self._vector_field(nearest)):
                 return True
             if self._search is None:
-                self._search = self._open_search(self._index, nearest)
+                self._search = self._open_search(nearest)
             if self._search is not None:
                 if self._search.step():
                     return True
@@ -160,10 +160,12 @@ class Matches:
         self.is_ready = True
         return False
 
-    def _allow(self, cursor: Cursor) -> bool:
+    def _allow(self, cursor: Cursor, vectors: VectorField | None) -> bool:
         """Mark some of the documents that pass the KNN query's filter; returns whether there are more."""
         allowed = self._allowed
         assert allowed is not None
+        if vectors is None:
+            return False
         alive = self._documents.alive
         number = self._next_number
         for _ in range(NUMBERS_AT_ONCE):
@@ -173,7 +175,8 @@ class Matches:
             if number != cursor.current:
                 break
             if alive[number]:
-                allowed[number >> 3] |= 1 << (number & 7)
+                bit = vectors.filter_bit(number)
+                allowed[bit >> 3] |= 1 << (bit & 7)
                 self._allowed_count += 1
             number += 1
         self._next_number = number
@@ -410,18 +413,23 @@ class Matches:
 
     # -- nearest vectors
 
-    def _open_search(self, index: SearchIndex, node: Near) -> VectorSearch | None:
+    def _vector_field(self, node: Near) -> VectorField | None:
+        field = self._index.definition.field(node.field)
+        return None if field is None or field.kind != VECTOR else self._index.vectors[field.number]
+
+    def _open_search(self, node: Near) -> VectorSearch | None:
         """Open the KNN query's vector search; None if there can be no result."""
         self._nearest = []
         self._nearest_name = node.distance_name
-        field = index.definition.field(node.field)
-        if field is None or field.kind != VECTOR or node.count == 0:
+        vectors = self._vector_field(node)
+        if vectors is None or node.count == 0:
             return None
         if self._allowed is not None and not self._allowed_count:
             return None
-        return index.vectors[field.number].search(
-            node.vector, node.count, node.ef_runtime, self._allowed, self._allowed_count
-        )
+        search = vectors.search(node.vector, node.count, node.ef_runtime, self._allowed, self._allowed_count)
+        if self._allowed is not None:
+            search.newest = self._last  # the filter knows nothing of later documents
+        return search
 
     def _score_some(self, node: Near, nearest: list[tuple[float, int]]) -> bool:
         """Score some results by the text filter; returns whether there are more."""

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 import sys
 from array import array
-from typing import Final
+from typing import Any, Final
 
 from mypy_extensions import i64
 
@@ -37,17 +37,24 @@ class Block:
 class Postings:
     """The documents that contain one term, by ascending number."""
 
-    def __init__(self) -> None:
+    def __init__(self, term: bytes = b"", field: int = -1) -> None:
+        self.term = term
+        #: The number of a tag's field; -1 for the terms of texts.
+        self.field = field
         self.blocks: list[Block] = []
         self.numbers = array("I")
         self.details: list[bytes] = []
+        #: The number of postings, those of deleted documents included.
         self.count: int = 0
+        #: The number of present documents with the term: the document frequency that scores use.
+        self.living: int = 0
 
-    def add(self, number: int, detail: bytes) -> None:
-        """Add a posting for the newest document."""
+    def add(self, number: Any, detail: bytes) -> None:
+        """Add a posting for the newest document.  For a number typed `int`, compiled code would make a new object."""
         self.numbers.append(number)
         self.details.append(detail)
         self.count += 1
+        self.living += 1
         if len(self.details) >= BLOCK:
             self.blocks.append(Block(self.numbers, self.details))
             self.numbers = array("I")
@@ -217,7 +224,7 @@ def append_number(data: bytearray, number: int) -> None:
 
 _known: Final[dict[bytes, bytes]] = {}
 #: Share only short strings: longer ones are seldom equal.
-_LONGEST_SHARED: Final = 4
+LONGEST_SHARED_DETAIL: Final = 4
 _MOST_SHARED: Final = 200_000
 
 
@@ -230,13 +237,17 @@ def make_detail(frequency: int, mask: int, positions: list[int]) -> bytes:
         append_number(data, position - last)
         last = position
     detail = bytes(data)
-    if len(detail) <= _LONGEST_SHARED:
+    if len(detail) <= LONGEST_SHARED_DETAIL:
         shared = _known.get(detail)
         if shared is not None:
             return shared
         if len(_known) < _MOST_SHARED:
             _known[detail] = detail
     return detail
+
+
+def forget_details() -> None:
+    _known.clear()
 
 
 def frequency_of(detail: bytes) -> int:

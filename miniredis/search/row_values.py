@@ -29,7 +29,7 @@ class Record:
 
 
 #: Integers below this are written with all digits.
-MOST_WHOLE: Final = 9.2e18
+MOST_WHOLE: Final = 2.0**63
 #: A NaN result with the sign that x86 processors give it: Redis prints `-nan`.
 NEGATIVE_NAN: Final = math.copysign(math.nan, -1.0)
 
@@ -38,7 +38,7 @@ def number_text(number: float) -> bytes:
     """A number as in replies: 12 significant digits, integers in full."""
     if number != number:
         return b"-nan" if math.copysign(1.0, number) < 0 else b"nan"
-    if -MOST_WHOLE < number < MOST_WHOLE and number == int(number):
+    if -MOST_WHOLE <= number < MOST_WHOLE and number == int(number):
         return b"%d" % int(number)
     return b"%.12g" % number
 
@@ -63,6 +63,15 @@ def parsed_number(text: bytes) -> float | None:
         return float(stripped)
     except (ValueError, OverflowError):
         return None
+
+
+def parsed_position(text: bytes) -> tuple[float, float] | None:
+    """Parse `longitude,latitude` or `longitude latitude`, with any blanks before the latitude; None if that fails."""
+    first, _, second = text.partition(b"," if b"," in text else b" ")
+    if not first or not second or first[:1].isspace():
+        return None
+    longitude, latitude = parsed_number(first), parsed_number(second)
+    return None if longitude is None or latitude is None else (longitude, latitude)
 
 
 def number_of(value: object) -> float | None:

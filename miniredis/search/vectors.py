@@ -8,6 +8,7 @@ from itertools import islice
 from typing import Final
 
 from miniredis.datatypes.vector_index import IS_NATIVE, FlatIndex, Graph, GraphSearch, VectorIndex, Vectors
+from miniredis.search.documents import PAGE
 from miniredis.search.schema import VectorOptions
 from miniredis.search.sorted_runs import Merge
 from miniredis.search.split_dict import SplitDict
@@ -40,59 +41,105 @@ MOST_NODES_AT_ONCE: Final = 500
 MERGED_AT_ONCE: Final = 256
 #: The documents whose vectors are marked as allowed in one step.
 ALLOWED_AT_ONCE: Final = 1024
+#: When the last vector is deleted, an index with at least this many records is replaced, to free them.
+MIN_FREED_LABELS: Final = 64
 
 
 class VectorField:
     """The vectors of one field.
 
-    A vector's label is the number of its document.  If documents can have several (`has_several`), each vector gets a
-    number of its own.
+    The index has a record for each label, so the labels of deleted vectors are used again.  As long as every document
+    has one vector and none was deleted, a label is the number of its document and needs no translation.
     """
 
     def __init__(self, options: VectorOptions, has_several: bool) -> None:
         self.options = options
-        storage = STORAGE[options.data_type]
         self._whole: str = WHOLE.get(options.data_type, "")
         #: None: the index is flat.
         self.graph: Graph | None = None
-        if options.algorithm != b"FLAT":
-            self.graph = VectorIndex(options.dimension, options.metric, storage, options.m, options.ef_construction)
-            self.index: Vectors = self.graph
-        else:
-            self.index = FlatIndex(options.dimension, options.metric, storage)
+        self.index: Vectors = self._new_index()
         self.has_several = has_several
-        #: The document of each label, and the labels of each document.
-        self._owners: dict[int, int] = {}
+        self.bytes_per_vector: int = _bytes_per_vector(options, has_several)
+        #: The document of each label; 0: none.
+        self._owners = array("I", [0])
+        self._free_labels = array("I")
+        #: With `has_several`: the labels of each document.
         self._labels: dict[int, list[int]] = {}
-        self._last_label: int = 0
+        #: Otherwise: the labels that differ from the number of their document, by its page and its number.  One
+        #: dictionary would pause a write whenever it is full.
+        self._moved: dict[int, dict[int, int]] = {}
+        #: Whether every label so far was the number of its document.
+        self._is_plain = not has_several
+        #: The number of the last document that was added.
+        self.newest: int = 0
+
+    def _new_index(self) -> Vectors:
+        options = self.options
+        storage = STORAGE[options.data_type]
+        if options.algorithm == b"FLAT":
+            return FlatIndex(options.dimension, options.metric, storage)
+        graph = VectorIndex(options.dimension, options.metric, storage, options.m, options.ef_construction)
+        self.graph = graph
+        return graph
 
     def _stored(self, vector: bytes) -> bytes:
         """Convert a vector to the type that the index stores."""
         return array("f", array(self._whole, vector)).tobytes() if self._whole else vector
 
-    def add(self, number: int, vectors: list[bytes]) -> None:
-        """Add the vectors of a new document."""
-        if not self.has_several:
-            self.index.add(number, self._stored(vectors[0]))
-            return
-        labels: list[int] = []
-        for vector in vectors:
-            self._last_label += 1
-            labels.append(self._last_label)
-            self._owners[self._last_label] = number
-            self.index.add(self._last_label, self._stored(vector))
-        self._labels[number] = labels
+    def add(self, number: int, vectors: list[bytes]) -> int:
+        """Add the vectors of a new document; returns how many there are."""
+        self.newest = number
+        if self.has_several:
+            self._labels[number] = [self._insert(number, vector) for vector in vectors]
+            return len(vectors)
+        label = self._insert(number, vectors[0])
+        if label != number:
+            self._is_plain = False
+            self._moved.setdefault(number // PAGE, {})[number] = label
+        return 1
 
-    def remove(self, number: int) -> None:
-        if not self.has_several:
-            self.index.remove(number)
-            return
-        for label in self._labels.pop(number, []):
-            del self._owners[label]
+    def _insert(self, number: int, vector: bytes) -> int:
+        """Store a vector under a free label and return that."""
+        label = self._free_labels.pop() if len(self._free_labels) else len(self._owners)
+        self.index.add(label, self._stored(vector))
+        if label < len(self._owners):
+            self._owners[label] = number
+        else:
+            self._owners.append(number)
+        return label
+
+    def remove(self, number: int) -> int:
+        """Remove the vectors of a document; returns how many there were."""
+        labels = self._labels.pop(number, []) if self.has_several else self._pop_label(number)
+        for label in labels:
             self.index.remove(label)
+            self._owners[label] = 0
+            self._free_labels.append(label)
+        if len(self._free_labels) == len(self._owners) - 1 >= MIN_FREED_LABELS:
+            self.index = self._new_index()
+            self._owners = array("I", [0])
+            self._free_labels = array("I")
+        return len(labels)
+
+    def _pop_label(self, number: int) -> list[int]:
+        page = self._moved.get(number // PAGE)
+        if page is None or number not in page:
+            return [number] if number < len(self._owners) and self._owners[number] == number else []
+        label = page.pop(number)
+        if not page:
+            del self._moved[number // PAGE]
+        return [label]
+
+    def filter_bit(self, number: int) -> int:
+        """The bit of a document in the filter of a search; 0, which is never used, if it has no vector."""
+        if self._is_plain or self.has_several:
+            return number
+        page = self._moved.get(number // PAGE)
+        label = 0 if page is None else page.get(number, 0)
+        return number if not label and number < len(self._owners) and self._owners[number] == number else label
 
     def search(self, query: bytes, count: int, ef: int, allowed: bytearray | None, allowed_count: int) -> VectorSearch:
-        """Search for the `count` nearest documents; `allowed` has a bit for each document that passes the filter."""
+        """Search for the `count` nearest documents; `allowed` has the `filter_bit` of each that may be returned."""
         ef = max(ef or self.options.ef_runtime, count, LEAST_EF)
         size = len(self.index)
         # Compare all vectors, without the graph, if few are allowed or many are wanted.
@@ -108,22 +155,30 @@ class VectorField:
         scans = self.graph is None or len(self.index) <= FEW_ALLOWED
         return VectorSearch(self, self._stored(query), 0, 0, radius, epsilon, None, scans)
 
-    def by_document(self, vectors: list[tuple[float, int]], known: SplitDict) -> list[tuple[float, int]]:
-        """The nearest vector of each document that is not `known` yet; input and result are sorted by distance."""
-        if not self.has_several:
+    def by_document(self, vectors: list[tuple[float, int]], known: SplitDict, newest: int) -> list[tuple[float, int]]:
+        """The nearest vector of each document that is not `known` yet; input and result are sorted by distance.
+
+        Between two steps a document may be deleted, and one with a number above `newest` may get its label.
+        """
+        if self._is_plain:
             return vectors
         found: list[tuple[float, int]] = []
+        owners = self._owners
         for distance, label in vectors:
-            # The document may have been deleted between two steps.
-            owner = self._owners.get(label)
-            if owner is not None and not known.get(owner):
+            owner = owners[label] if label < len(owners) else 0
+            if not 0 < owner <= newest:
+                continue
+            if self.has_several:
+                if known.get(owner):
+                    continue
                 known.put(owner, True)
-                found.append((distance, owner))
+            found.append((distance, owner))
+        found.sort()  # equal distances in the order of indexing
         return found
 
     def no_labels(self) -> bytearray:
         """A cleared bit for each vector, if documents can have several."""
-        return bytearray((self._last_label >> 3) + 1)
+        return bytearray((len(self._owners) >> 3) + 1)
 
     def mark_labels(self, documents: bytearray, first: int, end: int, labels: bytearray) -> None:
         """Set the bits of the vectors of those documents whose bits are set in the bytes from `first` to `end`."""
@@ -134,6 +189,15 @@ class VectorField:
                     for label in self._labels.get(8 * at + bit, []):
                         if label >> 3 < len(labels):  # the vector may be newer than the search
                             labels[label >> 3] |= 1 << (label & 7)
+
+
+def _bytes_per_vector(options: VectorOptions, has_several: bool) -> int:
+    """The memory of a vector with its record, its links and the translation of its label."""
+    size = 200 if has_several else 60
+    links = 0 if options.algorithm == b"FLAT" else 2 * options.m + 2
+    if not IS_NATIVE:
+        return size + 500 + 32 * options.dimension + 8 * links
+    return size + 24 + 4 * links + (4 * options.dimension if options.data_type in WHOLE else options.vector_bytes())
 
 
 class VectorSearch:
@@ -151,6 +215,8 @@ class VectorSearch:
         scans: bool,
     ) -> None:
         self._field = field
+        #: Documents with higher numbers are not returned.
+        self.newest = field.newest
         self._query = query
         self._count = count
         #: The number of vectors to find: several may belong to one document.
@@ -197,7 +263,7 @@ class VectorSearch:
             part = index.scan(self._query, self._wanted, self._radius, self._allowed, self._at, end)
             self._at = end
             if not self._wanted:
-                self.found += self._field.by_document(part, SplitDict())
+                self.found += self._field.by_document(part, SplitDict(), self.newest)
                 return end < index.end()
             if self._wanted > MOST_AT_ONCE:
                 self._runs.add(iter(part))
@@ -242,7 +308,7 @@ class VectorSearch:
         """Find the documents of some vectors; returns whether there is more to do."""
         part = list(islice(merged, MERGED_AT_ONCE))
         self._read += len(part)
-        self.found += self._field.by_document(part, self._known)
+        self.found += self._field.by_document(part, self._known, self.newest)
         if self._count and len(self.found) >= self._count:
             del self.found[self._count :]
             return False

@@ -93,7 +93,10 @@ class Stemmer:
 
     def query_stem(self, word: bytes) -> bytes:
         """The stem of a query word, even a short one."""
-        stem: bytes = word if self._library is None else self._library.stemWord(word)
+        try:
+            stem: bytes = word if self._library is None else self._library.stemWord(word)
+        except UnicodeError:
+            return word  # not UTF-8, such as Latin-1: only the word itself matches
         return stem
 
     def marked_stem(self, word: bytes) -> bytes:
@@ -102,14 +105,19 @@ class Stemmer:
         if known is not None:
             return known
         marked = b""
-        if self._library is not None and len(word) >= LEAST_STEMMED:
-            stem: bytes = self._library.stemWord(word)
+        if len(word) >= LEAST_STEMMED:
+            stem = self.query_stem(word)
             if stem != word:
                 marked = STEM_MARK + stem
         if len(self._known) >= MOST_STEMS:
             self._known = {}
         self._known[word] = marked
         return marked
+
+    def forget(self, limit: int) -> None:
+        """Empty the cache if it has more than `limit` words."""
+        if len(self._known) > limit:
+            self._known = {}
 
 
 def _library_for(language: bytes) -> Any:
@@ -122,6 +130,12 @@ def _library_for(language: bytes) -> Any:
 
 
 _stemmers: Final[dict[bytes, Stemmer]] = {}
+
+
+def forget_stems(limit: int) -> None:
+    """Empty the caches of stems that have more than `limit` words."""
+    for stemmer in _stemmers.values():
+        stemmer.forget(limit)
 
 
 def stemmer_for(language: bytes) -> Stemmer:

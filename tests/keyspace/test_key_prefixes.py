@@ -23,6 +23,8 @@ def test_keys_are_covered_while_one_of_their_prefixes_is_in_the_set(seed: int) -
             added.append(random.choice(WORDS)[: random.randint(seed % 4, 4)])
             prefixes.add(added[-1])
         assert [key for key in WORDS if prefixes.covers(key)] == [key for key in WORDS if key.startswith(tuple(added))]
+        for key in random.sample(WORDS, 10):
+            assert prefixes.matching(key) == sorted({prefix for prefix in added if key.startswith(prefix)})
         initials = set(range(256)) if b"" in added else {prefix[0] for prefix in added}
         assert {byte for byte in range(256) if prefixes.initials[byte]} == initials
 

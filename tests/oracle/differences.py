@@ -490,6 +490,33 @@ DIFFERENCES: tuple[Difference, ...] = (
     ),
     Difference(
         SEARCH,
+        rb"FT\.TAGVALS i changed",
+        rb"\*2\r\n.*",
+        rb"\*1\r\n.*",
+        "Tags, word frequencies and scores are those of the present documents; RediSearch also counts changed and"
+        " deleted ones until its garbage collector has run.",
+        ("FT.CREATE i SCHEMA changed TAG", "HSET a changed x", "HSET a changed y", "FT.TAGVALS i changed"),
+    ),
+    Difference(
+        SEARCH,
+        rb"FT\.(SEARCH|AGGREGATE) \S+ \* (RETURN|LOAD) 1 \$\.id",
+        rb".*\r\n9007199254740992\r\n",
+        rb".*\r\n9007199254740993\r\n",
+        "A number that is read from a JSON document keeps all its digits; RediSearch rounds integers to a float and"
+        " other numbers to 12 digits.",
+        ("FT.CREATE i ON JSON SCHEMA $.t TAG", 'JSON.SET a $ {"id":9007199254740993}', "FT.SEARCH i * RETURN 1 $.id"),
+    ),
+    Difference(
+        SEARCH,
+        rb"FT\.AGGREGATE i \* LOAD \* SORTBY 1 @n",
+        rb".*\r\n10\r\n.*\r\n9\r\n",
+        rb".*\r\n9\r\n.*\r\n10\r\n",
+        "After LOAD * the fields of hashes are sorted and grouped as the schema declares them; RediSearch compares"
+        " numbers as texts, and finds no values for a field with another name (AS).",
+        ("FT.CREATE i SCHEMA n NUMERIC", "HSET a n 9", "HSET b n 10", "FT.AGGREGATE i * LOAD * SORTBY 1 @n"),
+    ),
+    Difference(
+        SEARCH,
         rb"FT\.SEARCH \S+",
         rb"-No query string provided\r\n",
         rb"-ERR wrong number of arguments for 'ft\.search' command\r\n",

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 from oracle.comparison import Peer
 from oracle.ours import our_backend
+from oracle.wire import Command
 
 
 def searching_like(search_oracle: Peer) -> Iterator[Peer]:
@@ -16,3 +17,12 @@ def searching_like(search_oracle: Peer) -> Iterator[Peer]:
     client.close()
     yield Peer(search_oracle.name, search_oracle.theirs, ours, lambda commands: None)
     ours.close()
+
+
+def apply_changes(peer: Peer, commands: Sequence[str | Command], resp: int, flush: bool) -> None:
+    """Compare writes, then let the real module collect its garbage: until then it counts deleted documents."""
+    peer.compare(commands, resp=resp, flush=flush)
+    assert peer(b"FT.CONFIG", b"SET", b"FORK_GC_CLEAN_THRESHOLD", b"0") == b"+OK\r\n"
+    for name in peer(b"FT._LIST").split()[1:]:
+        assert peer(b"FT.DEBUG", b"GC_FORCEINVOKE", name.removeprefix(b"+")) == b"+DONE\r\n"
+    peer(b"FT.CONFIG", b"SET", b"FORK_GC_CLEAN_THRESHOLD", b"100")

@@ -12,8 +12,10 @@ from budget import examples
 from oracle.comparison import Peer
 from oracle.search_peer import searching_like
 
-WORDS = ["king", "Queen", "rook", "Pawn", "10", "2.5", "a,b", "x"]
-NUMBERS = ["1", "2", "2.5", "10", "-3", "0", "1e3", "0.125"]
+WORDS = ["king", "Queen", "rook", "Pawn", "10", "2.5", "a,b", "x", "café"]
+NUMBERS = ["1", "2", "2.5", "10", "-3", "0", "1e3", "0.125", "19.99", "10.0"]
+#: Timestamps in milliseconds and seconds, and an ID of 64 bits that a float holds.
+NUMBERS += ["1700000000123", "1700000000124", "1700000000.25", "4611686018427387904"]
 SCHEMA = (
     ("n", "NUMERIC SORTABLE"),
     ("m", "NUMERIC"),
@@ -31,7 +33,8 @@ class Generator:
 
     def __init__(self, seed: int) -> None:
         self.random = Random(seed)
-        self.on_json = seed % 4 == 3
+        self.on_json = seed % 4 >= 2
+        self.has_empty_tags = seed % 3 == 1
 
     def chance(self, share: float) -> bool:
         return self.random.random() < share
@@ -47,10 +50,13 @@ class Generator:
         for name, kind in SCHEMA:
             if self.chance(0.8):
                 fields[name] = self.random.choice(NUMBERS if kind.startswith("NUMERIC") else WORDS)
+        if self.has_empty_tags and self.chance(0.2):
+            fields["s"] = ""
         if self.on_json:
             members = [
                 f'"{name}":{text if name in "nm" else chr(34) + text + chr(34)}' for name, text in fields.items()
             ]
+            members.append(f'"y":{self.random.choice([*NUMBERS, "true"])}')
             return [b"JSON.SET", b"d:%d" % number, b"$", ("{" + ",".join(members) + "}").encode()]
         return [b"HSET", b"d:%d" % number, *[word.encode() for pair in fields.items() for word in pair]]
 
@@ -106,7 +112,13 @@ class Generator:
         is_grouped = is_ordered = False
         for _ in range(self.random.randint(1, 4)):
             kind = self.random.randrange(7)
-            if kind == 0 and not is_grouped:
+            if kind == 0 and not is_grouped and self.on_json and self.chance(0.5):
+                if "y" in names or self.chance(0.3):
+                    words += ["LOAD", "*"]
+                else:
+                    words += ["LOAD", "3", "$.y", "AS", "y"]
+                    names.append("y")
+            elif kind == 0 and not is_grouped:
                 loaded = self.random.sample(["m", "u", "other", "__key", "n", "t"], self.random.randint(1, 3))
                 words += ["LOAD", str(len(loaded)), *["@" + name for name in loaded]]
                 names += [name for name in loaded if name not in names]
@@ -120,6 +132,8 @@ class Generator:
             elif kind == 4 or (kind == 5 and is_ordered):
                 known = list(dict.fromkeys([*names, *sortable]))
                 keys = self.random.sample(known, min(self.random.randint(0, 2), len(known)))
+                # RediSearch 2.10 merges groups of two values that differ only in where the empty one is.
+                keys = keys[:1] if self.has_empty_tags else keys
                 words += ["GROUPBY", str(len(keys)), *["@" + name for name in keys]]
                 names = list(keys)
                 for index in range(self.random.randint(1, 3)):

@@ -13,7 +13,7 @@ import pytest
 from budget import examples
 
 from oracle.comparison import Peer
-from oracle.search_peer import searching_like
+from oracle.search_peer import apply_changes, searching_like
 
 WORDS = ["sea", "ship", "queen", "run", "running", "storm", "light"]
 SORTABLE = ["", "SORTABLE"]
@@ -36,7 +36,7 @@ class Generator:
         if name == "g":
             return f"g {self.random.choice(['x', 'y,Zed', 'z'])}"
         if name == "n":
-            return f"n {self.random.choice(['1', '2', '2.5', 'bad'])}"
+            return f"n {self.random.choice(['1', '2', '2.5', '1700000000123', 'bad'])}"
         return f"{name} {self.random.choice(WORDS)}-{self.random.choice(WORDS)}"
 
     def schema(self, name: str) -> str:
@@ -53,7 +53,7 @@ class Generator:
         found = {
             "t": pick(WORDS),
             "g": [pick("xyz") for _ in range(pick([0, 1, 2]))],
-            "n": pick([1, 2, 2.5, None, "bad"]),
+            "n": pick([1, 2, 2.5, 1700000000123, None, "bad"]),
         }
         return json.dumps({name: value for name, value in found.items() if pick([0, 1, 1])}, separators=(",", ":"))
 
@@ -116,7 +116,6 @@ class Generator:
             for command in (
                 f"FT.SEARCH {name} * LIMIT 0 50 SCORER DOCSCORE",
                 f"FT.SEARCH {name} {self.random.choice(QUERIES).replace(' ', '~')} NOCONTENT LIMIT 0 50 SORTBY n",
-                f"FT.TAGVALS {name} g",
                 f"FT.AGGREGATE {name} * GROUPBY 0 REDUCE COUNT_DISTINCT 1 @g REDUCE SUM 1 @n",
             )
         ]
@@ -138,4 +137,6 @@ def search_peer(search_oracle: Peer) -> Iterator[Peer]:
 
 @pytest.mark.parametrize("seed", range(examples(8)))
 def test_indexes_follow_random_key_changes_as_in_redisearch(search_peer: Peer, seed: int) -> None:
-    search_peer.compare(Generator(seed).commands(), resp=2 + seed // 2 % 2)
+    resp = 2 + seed // 2 % 2
+    apply_changes(search_peer, Generator(seed).commands(), resp, flush=True)
+    search_peer.compare([f"FT.TAGVALS {name} g" for name in ("i", "j", "alias")], resp=resp, flush=False)

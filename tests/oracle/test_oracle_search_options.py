@@ -15,6 +15,8 @@ from oracle.search_peer import searching_like
 from oracle.test_oracle_search_random import rounded
 
 WORDS = ["king", "queen", "running", "runs", "hello", "world", "x9", "2024", "the", "naïve", "Straße", "foo_bar"]
+#: Latin-1, and UTF-8 that was cut short.
+NOT_UTF8 = ["caf\udce9s", "caf\udcc3"]
 TAGS = ["red", "Green", "dark red", "a-b", "x", "10"]
 #: The fields of every schema, with the options that each may have.
 OPTIONS = {
@@ -32,6 +34,10 @@ OPTIONS = {
 LISTS = "ugm"
 #: Without NOOFFSETS and NOFIELDS: miniredis finds phrases and fields nevertheless.
 OF_INDEX = ["STOPWORDS 0", "STOPWORDS 1 king", "LANGUAGE german", "SCORE 0.5", "NOFREQS", "MAXTEXTFIELDS", "NOHL"]
+
+
+def encoded(text: str) -> bytes:
+    return text.encode("utf-8", "surrogateescape")
 
 
 class Generator:
@@ -73,15 +79,20 @@ class Generator:
                 joint = self.random.choice(",;") if name == "g" else " "
                 values[name] = several if self.on_json else joint.join(map(str, several[: 1 if name == "m" else 3]))
         if self.chance(0.8):
-            values["n"] = self.random.choice([1, 2, 2.5, -3, 1000, 0.125])
+            values["n"] = self.random.choice([1, 2, 2.5, -3, 1000, 0.125, 19.99, 10.0, 1700000000123, 1700000000124])
         if self.chance(0.5):
-            values["p"] = self.random.choice(["13.36,38.11", "15.08,37.5", "2.35,48.85"])
+            values["p"] = self.random.choice(["13.36,38.11", "15.08, 37.5", "2.35,48.85"])
         key = b"d:%d" % number
         if self.on_json:
             if self.chance(0.2):
                 values[self.random.choice("ugnp")] = None
             return [b"JSON.SET", key, b"$", json.dumps(values, ensure_ascii=False).encode()]
-        return [b"HSET", key, *[str(word).encode() for pair in values.items() for word in pair]]
+        if self.chance(0.1):
+            values[self.random.choice("ug")] = ""
+        if self.chance(0.3):
+            # Not in `t`: RediSearch 2.10 garbles such bytes in sort values.
+            values["u"] = f"{values.get('u', '')} {self.random.choice(NOT_UTF8)}"
+        return [b"HSET", key, *[encoded(str(word)) for pair in values.items() for word in pair]]
 
     # -- queries
 
@@ -95,6 +106,8 @@ class Generator:
             f'"{pick(WORDS[:6])} {pick(WORDS[:6])}"',
             f"@n:[{pick(['-inf', '1', '(1', '2'])} {pick(['inf', '(1000', '2.5'])}]",
             "@m:[2 2]",
+            "@n:[(1700000000123 inf]",
+            f"@u:{pick(NOT_UTF8)}",
             f"@p:[15 37 {pick([10, 200, 3000])} km]",
             f"-{word}",
             f"{word[:3]}*",
@@ -133,7 +146,7 @@ class Generator:
         ]
         self.random.shuffle(options)
         words = [word.encode() for word in [*" ".join(options).split(), "DIALECT", dialect]]
-        return [b"FT.SEARCH", b"i", ("*" if self.chance(0.1) else query).encode(), *words]
+        return [b"FT.SEARCH", b"i", encoded("*" if self.chance(0.1) else query), *words]
 
     def commands(self) -> list[str | list[bytes]]:
         documents = [self.document(number) for number in range(self.random.randint(3, 25))]

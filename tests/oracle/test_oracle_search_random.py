@@ -11,10 +11,12 @@ import pytest
 from budget import examples
 
 from oracle.comparison import Peer
-from oracle.search_peer import searching_like
+from oracle.search_peer import apply_changes, searching_like
 
 WORDS = ["king", "queen", "rook", "pawn", "running", "runs", "runner", "castle", "castles", "moving", "moved", "move"]
-WORDS += ["check", "checks", "hello", "kings", "x9"]
+WORDS += ["check", "checks", "hello", "kings", "x9", "café", "ладья"]
+#: Prices, timestamps in milliseconds and seconds, and an ID of 64 bits that a float holds.
+PRICES = [1, 2, 2.5, 10, 1000, -3, 0.125, 19.99, 1700000000123, 1700000000124, 1700000000.25, 1 << 62]
 TAGS = ["red", "green", "blue", "dark red", "light-blue", "Green"]
 CITIES = [(13.361389, 38.115556), (15.087269, 37.502669), (13.583333, 37.316667), (2.3522, 48.8566)]
 #: Without BM25STD: RediSearch 2.10 uses another constant than Redis 8.
@@ -29,7 +31,7 @@ class Generator:
         self.random = Random(seed)
         self.on_json = seed % 3 == 2
         #: RediSearch 2.10 keeps adding the lengths of changed documents, which affects BM25.
-        self.updates = seed % 5 == 4
+        self.updates = seed % 5 >= 3
         self.scorers = SCORERS if not self.updates else [name for name in SCORERS if not name.startswith("BM25")]
 
     def words(self, most: int) -> str:
@@ -66,9 +68,9 @@ class Generator:
         if self.chance(0.8):
             values["color"] = ",".join(self.random.sample(TAGS, self.random.randint(1, 3)))
         if self.chance(0.8):
-            values["price"] = str(self.random.choice([1, 2, 2.5, 10, 1000, -3, 0.125]))
+            values["price"] = str(self.random.choice(PRICES))
         if self.chance(0.5):
-            values["place"] = "{},{}".format(*self.random.choice(CITIES))
+            values["place"] = self.random.choice(["{},{}", "{}, {}", "{} {}"]).format(*self.random.choice(CITIES))
         values["n"] = str(number)
         key = f"d:{self.random.randint(1, 60) if self.updates else number}".encode()
         if self.on_json:
@@ -118,7 +120,7 @@ class Generator:
             tags = self.random.sample(TAGS, self.random.randint(1, 2))
             return "@color:{" + "|".join(tag.replace("-", "\\-").replace(" ", "\\ ") for tag in tags) + "}"
         if kind == 5:
-            low, high = sorted(self.random.choices([-5, 0, 1, 2, 2.5, 3, 10, 5000], k=2))
+            low, high = sorted(self.random.choices([-5, 0, 1, 2, 2.5, 3, 10, 19.99, 5000, 1700000000123], k=2))
             return f"@price:[{self.random.choice(['', '('])}{low} {self.random.choice(['', '('])}{high}]"
         if kind == 6:
             longitude, latitude = self.random.choice(CITIES)
@@ -145,6 +147,8 @@ class Generator:
             words.append("WITHSCORES")
             if self.chance(0.5):
                 words += ["SCORER", self.random.choice(self.scorers)]
+        if "SORTBY" in words and self.chance(0.3):
+            words.append("WITHSORTKEYS")
         if self.chance(0.3):
             words += ["LIMIT", str(self.random.randrange(4)), str(self.random.randrange(20))]
         if "VERBATIM" in words and " " in words[2]:
@@ -162,11 +166,11 @@ class Generator:
         words += self.random.choice([["NOCONTENT"], ["NOCONTENT"], [], ["RETURN", "2", "title", "price"]])
         return [word.encode() for word in [*words, "DIALECT", "2"]]
 
-    def commands(self) -> list[list[bytes]]:
+    def writes(self) -> list[list[bytes]]:
         found = [self.schema(), *[self.document(number) for number in range(self.random.randint(1, 80))]]
         if self.updates:
             found.append([b"DEL", b"d:%d" % self.random.randint(1, 60)])
-        return found + [self.query() for _ in range(60)]
+        return found
 
 
 LONG_NUMBER = re.compile(rb"\$\d+\r\n(\d+\.\d{12,})\r\n|,(\d+\.\d{12,})\r\n")
@@ -184,4 +188,7 @@ def search_peer(search_oracle: Peer) -> Iterator[Peer]:
 
 @pytest.mark.parametrize("seed", range(examples(12)))
 def test_random_queries_agree_with_redisearch(search_peer: Peer, seed: int) -> None:
-    search_peer.compare(Generator(seed).commands(), resp=2 + seed % 2, normalise={b"FT.SEARCH": rounded})
+    generator, resp = Generator(seed), 2 + seed % 2
+    apply_changes(search_peer, generator.writes(), resp, flush=True)
+    queries = [generator.query() for _ in range(60)]
+    search_peer.compare(queries, resp=resp, flush=False, normalise={b"FT.SEARCH": rounded})

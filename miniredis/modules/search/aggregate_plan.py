@@ -22,7 +22,7 @@ from miniredis.search.columns import Columns
 from miniredis.search.expression_parser import parse_expression
 from miniredis.search.pipeline_steps import Apply, Filter, Group, Limit, Sort, Step
 from miniredis.search.reducers import Reducer
-from miniredis.search.schema import Definition
+from miniredis.search.schema import NUMERIC, Definition
 
 SCORE: Final = b"__score"
 
@@ -73,7 +73,9 @@ class Plan:
     def _apply(self, wanted: WantedApply) -> None:
         columns = self.last_columns
         expression = parse_expression(wanted.expression)
+        known = len(columns.sortable)
         expression.bind(columns)
+        self._load_arrays(known)
         if wanted.name is None:
             self.steps.append(Filter(columns, expression))
         else:
@@ -86,17 +88,33 @@ class Plan:
         columns = self.last_columns
         found: list[int] = []
         missing: list[ShownField] = []
+        known = len(columns.sortable)
         for name in names:
             place = columns.find(name)
+            field = None if columns.definition is None else columns.definition.field(name)
             if place < 0:
-                if columns.definition is None or columns.definition.field(name) is None:
+                if field is None:
                     raise ReplyError(complaint % name)
                 missing.append(ShownField(name, name))
                 place = columns.place(name)
+            if field is not None and field.kind == NUMERIC and columns.has_everything:
+                columns.numeric.add(place)
             found.append(place)
         if missing:
             self._load(missing)
+        self._load_arrays(known)
         return found
+
+    def _load_arrays(self, known: int) -> None:
+        """Load the sortable JSON fields after the first `known` that can have several values.
+
+        From dialect 3 on replies show all of them, but the index keeps only the first.
+        """
+        if self._definition.on_json and self._request.dialect >= 3:
+            fields = [self._definition.sort_fields[number] for _, number in self.last_columns.sortable[known:]]
+            arrays = [ShownField(field.name, field.name) for field in fields if field.has_several_places()]
+            if arrays:
+                self._load(arrays)
 
     def _order(self, wanted: WantedOrder) -> None:
         columns = self.last_columns

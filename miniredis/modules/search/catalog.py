@@ -118,6 +118,7 @@ class Catalog(IndexedKeys):
         self._following = Following(self)
         #: The prefixes of all indexes.
         self._prefixes = KeyPrefixes()
+        self._by_prefix: dict[bytes, list[Entry]] = {}
         self._is_filling = False
         #: The time that all requests had taken when the last slice was scheduled.
         self._request_ns: int = -1
@@ -145,8 +146,9 @@ class Catalog(IndexedKeys):
         self.had_any = True
         entry = Entry(definition, self)
         self.entries[definition.name] = entry
-        for prefix in definition.prefixes:
+        for prefix in _shortest_prefixes(definition):
             self._prefixes.add(prefix)
+            self._by_prefix.setdefault(prefix, []).append(entry)
         self._follow()
         self._note_use(entry)
         if definition.temporary_seconds and self.watch is not None:
@@ -158,8 +160,11 @@ class Catalog(IndexedKeys):
     def drop(self, entry: Entry) -> None:
         """Delete an index and its aliases."""
         del self.entries[entry.definition.name]
-        for prefix in entry.definition.prefixes:
+        for prefix in _shortest_prefixes(entry.definition):
             self._prefixes.remove(prefix)
+            self._by_prefix[prefix].remove(entry)
+            if not self._by_prefix[prefix]:
+                del self._by_prefix[prefix]
         for alias in entry.aliases:
             del self.aliases[alias]
         entry.scan_cursor = -1
@@ -194,14 +199,20 @@ class Catalog(IndexedKeys):
 
     # -- following writes
 
+    def covering(self, key: bytes) -> list[Entry]:
+        """The indexes with a prefix of a key; do not change the list."""
+        prefixes = self._prefixes.matching(key)
+        if len(prefixes) == 1:
+            return self._by_prefix[prefixes[0]]
+        return [entry for prefix in prefixes for entry in self._by_prefix[prefix]]
+
     def key_changed(self, key: bytes) -> None:
-        for entry in self.entries.values():
-            if entry.definition.covers(key):
-                if entry.is_behind():
-                    self._index_later(entry, key)
-                else:
-                    self._index_or_log(entry, key)
-                self._note_use(entry)
+        for entry in self.covering(key):
+            if entry.is_behind():
+                self._index_later(entry, key)
+            else:
+                self._index_or_log(entry, key)
+            self._note_use(entry)
 
     def _index_or_log(self, entry: Entry, key: bytes) -> None:
         """Index a key; a long document only in part."""
@@ -219,6 +230,7 @@ class Catalog(IndexedKeys):
     def _drop_failed(self, entry: Entry, key: bytes, defect: Exception) -> None:
         entry.long_document = None
         entry.current_index.remove(key)
+        entry.current_index.count_failure(b"Internal error; see the log", key)
         self.engine.log_failure(f"a document could not be indexed: {key!r}", defect)
 
     def _index_later(self, entry: Entry, key: bytes) -> None:
@@ -249,9 +261,7 @@ class Catalog(IndexedKeys):
             self._fill_later()
 
     def key_renamed(self, old: bytes, new: bytes) -> None:
-        for entry in self.entries.values():
-            if not entry.definition.covers(old) and not entry.definition.covers(new):
-                continue
+        for entry in dict.fromkeys(self.covering(old) + self.covering(new)):
             self._note_use(entry)
             if entry.is_behind():
                 for key in (old, new):
@@ -463,8 +473,18 @@ def demand_libraries(definition: Definition) -> None:
         shapely_library()
 
 
+def _shortest_prefixes(definition: Definition) -> list[bytes]:
+    """The prefixes of an index without those that begin with another one, so that a key has at most one of them."""
+    found: list[bytes] = []
+    for prefix in sorted(definition.prefixes):
+        if not found or not prefix.startswith(found[-1]):
+            found.append(prefix)
+    return found
+
+
 def _score(text: bytes | None, otherwise: float) -> float:
     try:
-        return float(text) if text is not None else otherwise
+        score = float(text) if text is not None else otherwise
     except ValueError:
         return otherwise
+    return score if score == score else otherwise  # NaN has no place in a ranking

@@ -12,11 +12,6 @@ MOST_WHOLE: Final = 1e16
 LEAST_PLAIN: Final = 1e-3
 
 
-def format_number(number: float) -> bytes:
-    """Format a document's number or a distance with up to 12 significant digits."""
-    return b"%.12g" % number
-
-
 def format_score(score: float) -> bytes:
     """Format a score with the fewest digits that identify it exactly."""
     if abs(score) < MOST_WHOLE and score == int(score):

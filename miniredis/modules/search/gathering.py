@@ -11,6 +11,7 @@ from miniredis.commands.context import Context
 from miniredis.modules.search.reading_cursors import RemoteRows
 from miniredis.modules.search.search_merging import Answers
 from miniredis.modules.search.shards import READ, Here, NoAnswer, Shard
+from miniredis.modules.search.shown_values import shown_as
 from miniredis.resp.errors import ReplyError
 from miniredis.search.columns import Columns, Row
 from miniredis.search.pipeline import RowSource
@@ -126,7 +127,7 @@ class Gathering(RemoteRows):
         names, rows, total, failure, was_cut, cursor = reply
         if was_cut:
             self._answers.miss(True)
-        self._source.waiting.extend(placed_rows(self._source.columns, names, received_rows(rows)))
+        self._source.waiting.extend(placed_rows(self._source.columns, names, received_rows(rows, shown_as)))
         if not self._source.counts_rows:
             self._source.counted += total
         if failure is not None:

@@ -15,6 +15,7 @@ from miniredis.modules.search.opening import query_tree
 from miniredis.modules.search.search_merging import Answers, patience_s
 from miniredis.modules.search.searching import options_of
 from miniredis.modules.search.shards import READ, Here, Shard
+from miniredis.modules.search.shown_values import shown_as
 from miniredis.resp.errors import ReplyError
 from miniredis.search.columns import Columns, Row
 from miniredis.search.documents import Document
@@ -168,7 +169,7 @@ class GatheredBranches(Branches):
         for parts_of_shard, names, was_cut in replies:
             for first in range(0, len(parts_of_shard), MATCHES_AT_ONCE):
                 some = parts_of_shard[first : first + MATCHES_AT_ONCE]
-                for part, row in zip(some, received_rows([part[-1] for part in some]), strict=True):
+                for part, row in zip(some, received_rows([part[-1] for part in some], shown_as), strict=True):
                     self._rows[part[0]] = (names, row)
                 parts += some
                 yield True

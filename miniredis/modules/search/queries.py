@@ -151,4 +151,5 @@ def ft_tagvals(ctx: Context, argv: list[bytes]) -> object:
         raise ReplyError(b"No such field")
     if field.kind != TAG:
         raise ReplyError(b"Not a tag field")
-    return SetReply(list[object](entry.index.tags[field.number].vocabulary.terms()))
+    tags = entry.index.tags[field.number]
+    return SetReply([tag for tag in tags.vocabulary.terms() if tags.present(tag) is not None])

@@ -10,6 +10,7 @@ from typing import Final
 from miniredis.datatypes.hashes import HashValue
 from miniredis.keyspace.field_expiry import settle_fields
 from miniredis.modules.search.catalog import Catalog
+from miniredis.modules.search.shown_values import shown_as
 from miniredis.modules.search.sources import Source
 from miniredis.search.columns import Columns, Row
 from miniredis.search.documents import Document
@@ -18,8 +19,8 @@ from miniredis.search.row_values import parsed_number
 from miniredis.search.schema import NUMERIC, Definition, Field
 
 KEY: Final = b"__key"
-#: Shorter numbers have no digits that a reply would cut off.
-FEW_DIGITS: Final = 12
+#: Integers with up to this many digits fit in a machine word.
+FEW_DIGITS: Final = 18
 
 
 class LoadedField:
@@ -141,11 +142,12 @@ class Load(Step):
     def _set_all(self, row: Row, items: list[bytes]) -> None:
         """Store each field of a hash in the column of the same name."""
         columns = self.columns
+        numeric = columns.numeric
         for at in range(0, len(items), 2):
             place = columns.place(items[at])
             if place >= len(row):
                 row += [None] * (len(columns.names) - len(row))
-            row[place] = items[at + 1]
+            row[place] = _number_as_stored(items[at + 1]) if numeric and place in numeric else items[at + 1]
 
     def _set(self, row: Row, place: int, value: object) -> None:
         if place >= len(row):
@@ -154,15 +156,20 @@ class Load(Step):
 
 
 def _number_of(text: bytes) -> object:
-    """The number as a reply would show it; the text itself if it is not numeric."""
+    """The number of a text; the text itself if it is not numeric."""
     if len(text) <= FEW_DIGITS and text.isdigit():
         return float(int(text))  # much faster than parsing the text as a float
     try:
-        number = float(text)
+        return float(text)
     except ValueError:
         other = parsed_number(text)
         return text if other is None else other
-    return number if len(text) <= FEW_DIGITS else float(b"%.12g" % number)
+
+
+def _number_as_stored(text: bytes) -> object:
+    """The number of a text; replies show the text."""
+    number = parsed_number(text)
+    return text if number is None else shown_as(number, text)
 
 
 def _value(source: Source, document: Document, field: LoadedField) -> object:

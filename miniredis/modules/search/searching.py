@@ -10,7 +10,6 @@ from mypy_extensions import mypyc_attr
 
 from miniredis.commands.context import Context
 from miniredis.modules.search.catalog import Catalog, Entry
-from miniredis.modules.search.formatting import format_number
 from miniredis.modules.search.opening import opened, query_tree
 from miniredis.modules.search.request import SearchRequest, ShownField, demand_expandable, parse_request
 from miniredis.modules.search.row_writing import expanded_reply
@@ -23,7 +22,7 @@ from miniredis.search.documents import Document
 from miniredis.search.matches import Matches
 from miniredis.search.options import Options
 from miniredis.search.ranking import Hit, Ranking
-from miniredis.search.row_values import NULL, Null, parsed_number
+from miniredis.search.row_values import NULL, Null, number_text
 from miniredis.search.schema import NUMERIC, Definition, Field
 from miniredis.search.sorted_runs import skip_some
 from miniredis.search.words import stemmer_for
@@ -188,13 +187,10 @@ class Search(SlicedQuery):
         if field.is_sortable:
             return hit.document.sort_value(field.sort_number)
         source = self._catalog.source(self._definition, hit.document.key, 1)
-        text = None if source is None else source.shown(field, field.path)
-        if not isinstance(text, bytes) or field.kind != NUMERIC:
-            return text
-        number = parsed_number(text)
-        if number is None:
-            raise ReplyError(b"Error converting string '" + text + b"' to number")
-        return number
+        value = None if source is None else source.computed(field, field.path)
+        if field.kind == NUMERIC and isinstance(value, bytes):
+            raise ReplyError(b"Error converting string '" + value + b"' to number")
+        return value
 
     def time_is_over(self) -> None:
         if self._request.fails_on_timeout:
@@ -267,7 +263,7 @@ class Search(SlicedQuery):
             self._names.update(dict.fromkeys(request.shaping.names()))
         if returned is None:
             for name, distance in hit.distances:
-                fields[name] = format_number(distance)
+                fields[name] = number_text(distance)
             if self._sort_field is not None:
                 self._show_sort_field(self._sort_field, hit.document, source, fields, nulls)
             for name, text in source.everything():
@@ -332,7 +328,7 @@ class Search(SlicedQuery):
     def _returned_text(self, each: ShownField, distances: dict[bytes, float], source: Source) -> bytes | Null | None:
         distance = distances.get(each.path)
         if distance is not None:
-            return format_number(distance)
+            return number_text(distance)
         field = self._definition.field(each.path)
         if field is None and self._definition.on_json and not each.path.startswith(b"$"):
             return None
@@ -345,7 +341,7 @@ class Search(SlicedQuery):
         if value is None:
             text = source.shown(field, field.path)
         else:
-            text = value if isinstance(value, bytes) else format_number(value)
+            text = value if isinstance(value, bytes) else number_text(value)
         if isinstance(text, bytes):
             fields[field.name] = text
         elif text is NULL and not field.is_sortable:

@@ -7,10 +7,10 @@ from array import array
 from typing import TYPE_CHECKING, Final
 
 from miniredis.datatypes.hashes import HashValue
-from miniredis.modules.search.formatting import format_number
-from miniredis.modules.search.shown_values import ShownNumber, ShownText
+from miniredis.modules.search.shown_values import MAX_EXACT, shown_as
+from miniredis.resp.errors import ReplyError
 from miniredis.search.index import CannotIndex, Value
-from miniredis.search.row_values import NULL, Null, parsed_number
+from miniredis.search.row_values import NULL, Null, number_text, parsed_number
 from miniredis.search.schema import GEO, NUMERIC, TAG, TEXT, VECTOR, Definition, Field
 
 if TYPE_CHECKING:
@@ -58,13 +58,13 @@ class Source:
         if found is None or field is None or field.kind != NUMERIC:
             return found
         try:
-            return format_number(float(found))
+            return number_text(float(found))
         except ValueError:
             return found
 
     def computed(self, field: Field | None, path: bytes) -> object:
         """The value for an aggregation: a text, a number, `NULL`, or None if the document lacks it."""
-        return _numeric(field, self.shown(field, path))
+        return _numeric(field, self._hash.get(path))
 
 
 def _numeric(field: Field | None, text: bytes | Null | None) -> object:
@@ -92,7 +92,14 @@ class JsonSource(Source):
         return None if not found or found[0] is None else _plain(found[0])
 
     def values(self, definition: Definition) -> list[Value]:
-        return [json_value(field, self._find(field.path)) for field in definition.fields]
+        values: list[Value] = []
+        for field in definition.fields:
+            try:
+                found = self._find(field.path)
+            except ReplyError as refusal:
+                raise CannotIndex(field, refusal.message) from None
+            values.append(json_value(field, found))
+        return values
 
     def names_and_values(self) -> list[bytes]:
         return [b"$", self._written([self._root])]
@@ -105,26 +112,28 @@ class JsonSource(Source):
             return None
         first = found[0]
         if self._dialect < 3:
-            return NULL if first is None else self._written(found)
+            return NULL if first is None else _exact(first)
         if not _is_sorted_by(field, found):
             return None if found == [[]] else self._written(found)
         if isinstance(first, bool):
             return b"true" if first else b"false"
-        return None if first is None else _plain(first)
+        return None if first is None else _exact(first)
 
     def computed(self, field: Field | None, path: bytes) -> object:
         found = self._find(path)
         shown = self._shown(field, found)
-        if self._dialect < 3 or not isinstance(shown, bytes) or _is_sorted_by(field, found):
+        if not isinstance(shown, bytes):
+            return shown
+        if self._dialect >= 3 and not _is_sorted_by(field, found):
+            # The reply shows all values, but expressions use the first one.
+            first = found[0][0] if isinstance(found[0], list) and found[0] else found[0]
+            if isinstance(first, (int, float)):
+                return shown_as(float(first), shown)
+            return shown_as(None if first is None else _plain(first), shown)
+        if field is not None or not isinstance(found[0], (int, float)):
             return _numeric(field, shown)
-        # The reply shows all values, but expressions use the first one.
-        first = found[0][0] if isinstance(found[0], list) else found[0]
-        if first is None:
-            return Null(shown)
-        value: ShownText | ShownNumber
-        value = ShownNumber(first) if isinstance(first, (int, float)) else ShownText(_plain(first))
-        value.shown = shown
-        return value
+        number = float(found[0])
+        return number if abs(number) < MAX_EXACT and number_text(number) == shown else shown_as(number, shown)
 
     def _written(self, found: list[Json]) -> bytes:
         from miniredis.modules.json.text import serialize
@@ -144,6 +153,15 @@ def _plain(node: Json) -> bytes:
     if isinstance(node, bool):
         return b"1" if node else b"0"
     return node.encode() if isinstance(node, str) else serialize(node)
+
+
+def _exact(node: Json) -> bytes:
+    """Like `_plain`, but write a float as those of hashes are written, unless it would lose digits."""
+    if isinstance(node, float):
+        text = number_text(node)
+        if float(text) == node:
+            return text
+    return _plain(node)
 
 
 def json_value(field: Field, found: list[Json]) -> Value:
@@ -189,7 +207,7 @@ def _unfit(node: Json) -> bytes:
 def _vector(field: Field, found: list[Json]) -> Value:
     """The vector blob of one array of numbers, or a list of blobs for several arrays."""
     if field.has_several_places():
-        return [_blob(field, nodes) for nodes in found]
+        return [_blob(field, nodes) for nodes in found if nodes is not None]
     return _blob(field, found[0])
 
 
@@ -204,7 +222,10 @@ def _blob(field: Field, nodes: Json) -> bytes:
         if isinstance(node, bool) or not isinstance(node, (int, float)):
             raise CannotIndex(field, b"Invalid vector element at index %d" % index)
         numbers.append(node)
-    return packed_vector(field.vector.data_type, numbers)
+    try:
+        return packed_vector(field.vector.data_type, numbers)
+    except OverflowError:
+        raise CannotIndex(field, b"Invalid vector element: out of range for " + field.vector.data_type) from None
 
 
 def packed_vector(data_type: bytes, numbers: list[float]) -> bytes:

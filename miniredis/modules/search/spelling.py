@@ -114,7 +114,7 @@ class SpellCheck(SlicedQuery):
                 yield from self._correct(node.text)
 
     def _is_misspelled(self, word: bytes) -> bool:
-        is_known = self._index.terms.get(word) is not None
+        is_known = self._index.terms.present(word) is not None
         return not is_known and not any(word in excluded for excluded in self._options.excluded)
 
     def _correct(self, word: bytes) -> Iterator[None]:
@@ -126,10 +126,10 @@ class SpellCheck(SlicedQuery):
         while search.step():
             yield
         for term in search.found:
-            postings = terms.get(term)
+            postings = terms.present(term)
             if postings is None or term[:1] in b"+~<" or any(term in excluded for excluded in options.excluded):
                 continue
-            found[term] = float(postings.count)
+            found[term] = float(postings.living)
         for included in options.included:
             close: list[bytes] = []
             for at, term in enumerate(list(included)):
