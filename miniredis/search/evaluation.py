@@ -66,6 +66,8 @@ class Evaluation:
     def __init__(self, index: SearchIndex, options: Options) -> None:
         self.index = index
         self.options = options
+        #: The number of documents, for scores.
+        self._documents = index.documents.size()
         #: Distances that vector ranges measured, by the name that results use, then by document number.
         self.distances: dict[bytes, SplitDict] = {}
         #: Terms that `Scan` found beforehand, by the id() of their node.
@@ -134,7 +136,7 @@ class Evaluation:
         if isinstance(node, Not):
             return NotCursor(self.find(node.children[0]) or Cursor(0.0), last, node.weight, self.budget)
         if isinstance(node, Optional):
-            return OptionalCursor(self.find(node.children[0]) or Cursor(0.0), last, node.weight, index.documents.size())
+            return OptionalCursor(self.find(node.children[0]) or Cursor(0.0), last, node.weight, self._documents)
         return self._rare(node)
 
     def _rare(self, node: Node) -> Cursor | None:
@@ -174,7 +176,7 @@ class Evaluation:
         mask &= self.options.mask
         if postings is None or not postings.living or not mask:
             return None
-        return WordCursor(term, postings, mask, weight, self.index.documents.size(), self.budget)
+        return WordCursor(term, postings, mask, weight, self._documents, self.budget)
 
     def _all(self, node: All) -> Cursor | None:
         if len(node.children) == 1:
@@ -251,7 +253,7 @@ class Evaluation:
         postings = tags.present(tag)
         if postings is None:
             return None
-        return WordCursor(tag, postings, ALL_FIELDS, weight, self.index.documents.size(), self.budget)
+        return WordCursor(tag, postings, ALL_FIELDS, weight, self._documents, self.budget)
 
     # -- positions, vectors and keys
 
