@@ -344,7 +344,9 @@ begin_visit(Graph *graph)
     }
 }
 
-/* Follow links at one level to the nearest node. */
+/* Follow links at one level to the nearest node.  Here and in `continue_level` an equal distance is no progress: a search
+ * would otherwise walk through all copies of a vector.
+ */
 static Near
 descend(Graph *graph, const Point *point, Near from, int level)
 {
@@ -353,7 +355,7 @@ descend(Graph *graph, const Point *point, Near from, int level)
         Near best = from;
         for (at = 1; at <= links[0]; at++) {
             Near next = {measure(graph, point, node_at(graph, links[at])), links[at]};
-            if (is_nearer(next, best) && next.label != graph->hidden)
+            if (next.distance < best.distance && next.label != graph->hidden)
                 best = next;
         }
         if (best.label == from.label)
@@ -425,7 +427,7 @@ continue_level(Graph *graph, const Point *point, size_t width, int level, Filter
                     prefetch(graph, fresh[each + 4]);
                 next.label = fresh[each];
                 next.distance = measure(graph, point, node_at(graph, next.label));
-                if (found->count >= width && !is_nearer(next, found->items[0]))
+                if (found->count >= width && next.distance >= found->items[0].distance)
                     continue;
                 push(open, next, 0);
                 if (filter == NULL || accepts(filter, next.label)) {

@@ -36,6 +36,17 @@ is_behind(Graph *graph, const Point *far, double distance, uint32_t other)
     return to_other < distance || to_other == 0;
 }
 
+/* Whether two nodes with their distances from a third one have the same vector.  Their own distance does not tell: it
+ * is not 0 for inner products, nor for cosines after rounding.
+ */
+INLINE int
+are_copies(const Graph *graph, Near one, Near other)
+{
+    return one.distance == other.distance
+           && memcmp(vector_of(graph, node_at(graph, one.label)), vector_of(graph, node_at(graph, other.label)),
+                     graph->vector_bytes) == 0;
+}
+
 /* Store the neighbours of a node and `fresh` in `spare`, nearest first. */
 static void
 sort_neighbours(Graph *graph, uint32_t owner, Near fresh, int level)
@@ -75,7 +86,7 @@ make_place(Graph *graph, uint32_t owner, Near fresh, int level, int is_needed)
             continue;
         for (other = 0; other < each && other < MANY; other++) {
             uint32_t by = near->items[other].label;
-            double distance = measure(graph, &point, node_at(graph, by));
+            double distance = are_copies(graph, far, near->items[other]) ? 0 : measure(graph, &point, node_at(graph, by));
             if (distance >= far.distance && distance > 0)
                 continue;
             if (far.label == fresh.label)
@@ -121,6 +132,8 @@ choose_links(Graph *graph, uint32_t label, int level)
             uint32_t *back = links_at(graph, node_at(graph, near.label), level);
             Point point = point_of(graph, node_at(graph, near.label));
             if (near.label == label || is_linked(links, near.label))
+                continue;
+            if (!is_needed && each > 0 && are_copies(graph, near, found->items[each - 1]))
                 continue;
             for (at = 1; at <= links[0] && !is_needed; at++)
                 if (is_behind(graph, &point, near.distance, links[at]))

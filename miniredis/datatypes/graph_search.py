@@ -104,7 +104,8 @@ class GraphSearchInPython:
                     continue
                 self._visited.add(label)
                 distance = self._measure.between(self._point, self._nodes[label].point)
-                if len(found) >= self._width and (-distance, -label) < found[0]:
+                # An equal distance is no progress: the search would walk through all copies of a vector.
+                if len(found) >= self._width and -distance <= found[0][0]:
                     continue
                 heappush(open_, (distance, label))
                 if chosen is None or chosen.accepts(label):

@@ -241,9 +241,11 @@ class VectorIndexInPython(FlatIndexInPython):
         links = self._nodes[label].levels[level]
         most = self._m if level else 2 * self._m
         for is_needed in (False, True):
-            for distance, near in found:
+            for at, (distance, near) in enumerate(found):
                 if len(links) >= (self._m // 2 if is_needed else self._m):
                     break
+                if not is_needed and at > 0 and self._are_copies(found[at], found[at - 1]):
+                    continue
                 if near == label or near in links or (not is_needed and self._is_behind(near, distance, links)):
                     continue
                 back = self._nodes[near].levels[level]
@@ -251,6 +253,13 @@ class VectorIndexInPython(FlatIndexInPython):
                     continue
                 links.append(near)
                 back.append(label)
+
+    def _are_copies(self, one: Near, other: Near) -> bool:
+        """Whether two nodes with their distances from a third one have the same vector.
+
+        Their own distance does not tell: it is not 0 for inner products, nor for cosines after rounding.
+        """
+        return one[0] == other[0] and self._nodes[one[1]].point.raw == self._nodes[other[1]].point.raw
 
     def _is_behind(self, far: int, distance: float, others: list[int]) -> bool:
         """Whether one of the `others` is nearer to the node `far` than `distance`, so that a search can reach it from
@@ -279,8 +288,11 @@ class VectorIndexInPython(FlatIndexInPython):
             back = self._nodes[far].levels[level]
             if is_needed if far == fresh[1] else len(back) <= self._m // 2:
                 continue
-            for _, by in near[: min(at, MANY)]:
-                to_other = self._measure.between(self._nodes[far].point, self._nodes[by].point)
+            for other in near[: min(at, MANY)]:
+                by = other[1]
+                to_other = 0.0
+                if not self._are_copies(near[at], other):
+                    to_other = self._measure.between(self._nodes[far].point, self._nodes[by].point)
                 if to_other >= distance and to_other > 0:
                     continue
                 if far == fresh[1]:
@@ -364,7 +376,7 @@ class VectorIndexInPython(FlatIndexInPython):
                 best = near
                 for label in self._nodes[near[1]].levels[above]:
                     each = (self._measure.between(point, self._nodes[label].point), label)
-                    if each < best and label != self._hidden:
+                    if each[0] < best[0] and label != self._hidden:
                         best = each
                 if best[1] == near[1]:
                     break

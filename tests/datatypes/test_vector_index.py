@@ -428,3 +428,16 @@ def test_a_search_in_steps_refuses_wrong_arguments(native: Any) -> None:
         graph.begin(f32(1, 2), 1, 0.0, 0.0, 5)
     with pytest.raises(ValueError, match="at least one"):
         graph.begin(f32(1, 2), 1, 0.0, 0.0, None).step(0)
+
+
+@pytest.mark.parametrize("metric", [b"L2", b"COSINE", b"IP"])
+def test_a_search_does_not_walk_through_all_copies_of_a_vector(kinds: tuple[Any, Any], metric: bytes) -> None:
+    """Adding a vector searches in the same way, so its time would grow with the number of copies."""
+    vector = f32(0.1, 0.7, 0.3)
+    index = kinds[0](3, metric, b"f32", 4, 20)
+    for label in range(600, 0, -1):
+        index.add(label, vector)
+    check_graph(index, list(range(1, 601)), 4)
+    search = index.begin(vector, 10, inf, 0.0, None)
+    assert not search.step(11)
+    assert len(search.found(0)) == 10

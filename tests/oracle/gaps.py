@@ -162,9 +162,7 @@ NOT_IMPLEMENTED: Final[dict[str, str]] = {}
 #: Difference -> directives that work in another way.
 DIFFERENT_DIRECTIVES: Final[dict[str, str]] = {
     "It names a Python module.": "loadmodule",
-    "Equal commands of a pipeline are timed together, unless the value is below 10 ms.": (
-        "slowlog-log-slower-than"
-    ),
+    "Equal commands of a pipeline are timed together, unless the value is below 10 ms.": ("slowlog-log-slower-than"),
     "``legacy`` is another name for ``text``.  Only miniredis has ``json``.": "log-format",
     "It limits the memory of data, indexes, scripts and clients as the server estimates it.": "maxmemory",
     "The server loads the newer of RDB file and append-only file.  Redis loads the append-only file with ``yes``"
