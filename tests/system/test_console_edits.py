@@ -126,6 +126,23 @@ def test_a_whole_value_does_not_replace_a_newer_one(browser: Browser, run: Run, 
     assert run("DEBUG DIGEST") == before
 
 
+@pytest.mark.parametrize("write", ["SET k", "RPUSH k", "HSET k f", "XADD k * f", "TS.ADD k *"])
+def test_a_key_that_has_changed_is_deleted_only_after_a_second_question(browser: Browser, run: Run, write: str) -> None:
+    for is_changed in (False, True):
+        run(write, "1")
+        browser.open("keys/0/k")
+        browser.find(".detail :is(textarea, td)")
+        browser.button("Delete").click()
+        if is_changed:
+            run(write, "2")
+        browser.press(SUBMIT)
+        if is_changed:
+            anyway = browser.button("Delete anyway")
+            assert run("EXISTS k") == 1
+            anyway.click()
+        browser.wait(lambda: run("EXISTS k") == 0)
+
+
 AWKWARD = [b"a\r\nb\r\n", b"a\r\nb\nc\rd", b"\xff\x00\\x41\\", "\ufeffé\\x41\x00\\\r".encode(), b"\n\\x41\t"]
 
 

@@ -3,15 +3,23 @@
 // A view reads by `run` and writes only by `change(done, checks, ...commands)`.  The checks name what the edit relies on,
 // and the server refuses the edit if another client has changed that since it was shown.
 
-import { command, ask, edit, expect } from "./wire.js";
+import { command, ask, edit, expect, StaleError } from "./wire.js";
 import { h, fill, typeBadge, badge, attempt, dialog, confirm, size, count, duration, toast } from "./dom.js";
 import { text, isBinary, pairs, items, number, object } from "./values.js";
 import { draftOf, indented } from "./drafts.js";
 import { PAGE, MOST_TEXT, editable, ttlField, clipped, removal, pager } from "./rows.js";
 import { infoPage, showJson, showSeries, showArray } from "./newer.js";
 
+// A view's first reads have the size of the value and its first page.
+const FIRST_READS = 2;
+
 export async function showKey(place, key, db, { gone, renamed, back }) {
-  const run = (...argv) => command(argv, { db });
+  const asShown = [];
+  const run = async (...argv) => {
+    const reply = await command(argv, { db });
+    if (asShown.length < FIRST_READS) asShown.push(expect(argv, reply));
+    return reply;
+  };
   const body = h("div", {});
   const facts = h("div", { className: "row" });
   const reload = () => showKey(place, key, db, { gone, renamed, back });
@@ -47,7 +55,13 @@ export async function showKey(place, key, db, { gone, renamed, back }) {
     },
   });
   const remove = async () => {
-    if (await confirm("Delete this key?", text(key))) attempt(() => apply("Deleted", [], [["UNLINK", key]]).then(gone));
+    if (!(await confirm("Delete this key?", text(key)))) return;
+    const unlink = (checks) => apply("Deleted", checks, [["UNLINK", key]]).then(gone);
+    // Without the second question, a key that is written all the time could never be deleted.
+    attempt(() => unlink(asShown).catch(async (problem) => {
+      if (!(problem instanceof StaleError)) throw problem;
+      if (await confirm("This key has changed", `${text(key)} no longer has the value that is shown.`, "Delete anyway")) await unlink([]);
+    }));
   };
 
   fill(facts,

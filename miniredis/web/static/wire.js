@@ -11,6 +11,9 @@ export let state = "connecting";
 
 export class ReplyError extends Error {}
 
+// An edit was refused because the server no longer has what is shown.
+export class StaleError extends ReplyError {}
+
 export function onState(listener) {
   stateListeners.add(listener);
   listener(state);
@@ -112,7 +115,8 @@ export function has(...items) {
 // Run commands only if all checks hold, with no other client's write to `key` in between (see edits.py).
 export async function edit(checks, commands, { db, key } = {}) {
   const reply = await request({ edit: { db, key, checks, commands } });
-  if (reply && reply.error !== undefined) throw new ReplyError(reply.stale ? `${reply.error} Refresh to see what it has now.` : reply.error);
+  if (reply?.stale) throw new StaleError(`${reply.error} Refresh to see what it has now.`);
+  if (reply && reply.error !== undefined) throw new ReplyError(reply.error);
   return reply;
 }
 
