@@ -30,7 +30,7 @@ reactor.addSystemEventTrigger("before", "shutdown", server.stop)
 
 #: Blocks that install the package: (page, first line).  Only tests/system/test_documents.py runs them.
 INSTALLING = {
-    ("README.rst", "$ make run     # install into .venv, compile for about two minutes, serve on 127.0.0.1:6379"),
+    ("README.rst", "$ make run"),
     ("README.rst", "$ . .venv/bin/activate; pip install redis; mkdir ~/try; cd ~/try"),
     ("QUICKSTART.rst", "$ python3 -m venv ~/miniredis"),
     ("tutorial.rst", "$ python3 -m venv ~/miniredis"),
