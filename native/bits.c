@@ -12,9 +12,8 @@
 #include <immintrin.h>
 #define HAS_AVX2_TWIN 1
 #define FOR_AVX2 __attribute__((target("avx2")))
-#endif
-
 static int has_avx2;
+#endif
 
 /* The bytes of a bytes or bytearray object; NULL with an exception for any other type. */
 static const unsigned char *

@@ -28,8 +28,8 @@ from miniredis.app.log import ServerLog
 from miniredis.app.options import Start, find_files
 from miniredis.app.process import open_log_file
 from miniredis.cluster.link import ReactorLinks
-from miniredis.config.config import Config
-from miniredis.config.rewriter import rewrite
+from miniredis.config.config import BUILT_IN_PREFIXES, Config
+from miniredis.config.rewriter import rewrite, written_line
 
 FIRST_PORT: Final = 30001
 LEAST_NODES: Final = 3
@@ -50,7 +50,9 @@ def node_config(config: Config) -> bytes:
         ):  # fmt: skip
             continue
         theirs.assign(directive.name, config.render(directive.name))
-    return rewrite(b"", theirs, find_files)
+    of_modules = [line for line in config.unclaimed if line.name.startswith(BUILT_IN_PREFIXES)]
+    lines = [written_line(line.name, line.words) + b"\n" for line in of_modules]
+    return rewrite(b"", theirs, find_files) + b"".join(lines)
 
 
 class NodeProcess(ProcessProtocol):

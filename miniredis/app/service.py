@@ -182,6 +182,7 @@ class MiniRedisService(Service):
         self.running = 1
         if not self._is_listening:
             self._listen()
+        self.config.report_without_effect(self._log_without_effect)
         self.log("notice", "Server initialized")
         self.engine.start_memory = self.engine.platform.rss_bytes()
         if self.tunes_collector:
@@ -198,6 +199,9 @@ class MiniRedisService(Service):
         else:
             self._ready()
             self.sentinel.start()
+
+    def _log_without_effect(self, names: list[str]) -> None:
+        self.log("notice", f"These settings have no effect in miniredis: {', '.join(names)}")
 
     def _ready(self) -> None:
         if not self.config.sentinel:

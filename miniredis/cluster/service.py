@@ -16,6 +16,7 @@ from miniredis.cluster.node import ClusterNode, Link
 from miniredis.cluster.nodes_file import BadNodesFile
 from miniredis.cluster.participant import TICK_MS
 from miniredis.config.saved_text import NotText
+from miniredis.config.values import Refused
 from miniredis.dispatch.executor import Engine
 
 LEAST_CONNECT_S: Final = 0.5
@@ -53,6 +54,10 @@ class ClusterService:
     def _prepare(self, port: int) -> None:
         config = self.engine.config
         try:
+            config.follow(["cluster-bus-port-protected-mode", "tls-cluster"], self._check_protection)
+        except Refused as refused:
+            raise ClusterFailed(str(refused)) from refused
+        try:
             self.file.lock()
             text = self.file.read()
             self.cluster = Cluster(self.engine, self.world, text, port, config.int("tls-port"))
@@ -82,6 +87,12 @@ class ClusterService:
                 "reach its port.",
             )
         config.follow(["cluster-link-sendbuf-limit", "tls-cluster"], self._apply_settings)
+
+    def _check_protection(self) -> None:
+        """Raise `Refused` if the bus must authenticate its peers but does not."""
+        config = self.engine.config
+        if config.flag("cluster-bus-port-protected-mode") and not (self.bus.secret or config.flag("tls-cluster")):
+            raise Refused(b"cluster-bus-port-protected-mode needs tls-cluster yes or a cluster-secret")
 
     def _apply_settings(self) -> None:
         self.bus.send_limit_bytes = self.engine.config.int("cluster-link-sendbuf-limit")

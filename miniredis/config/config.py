@@ -11,6 +11,7 @@ from typing import Final, TypeAlias
 
 from miniredis.config.directive import Directive
 from miniredis.config.directives import all_directives, by_name
+from miniredis.config.module_libraries import read_arguments
 from miniredis.config.reader import ConfigError, Line, name_of
 from miniredis.config.values import Refused
 from miniredis.resp.errors import printed
@@ -73,6 +74,9 @@ class Config:
         self.unclaimed: list[Line] = []
         #: Adds the directives of built-in modules when one of them, or the list of all, is first needed.
         self.add_built_in: Callable[[], None] | None = None
+        #: Names of the settings that were given but have no effect, and the function that gets each of them once.
+        self._without_effect: list[str] = []
+        self._report_without_effect: Callable[[list[str]], None] | None = None
 
     # Directives
 
@@ -100,6 +104,7 @@ class Config:
             except Refused as refused:
                 raise line.error(refused.reason) from refused
             self.unclaimed.remove(line)
+            self._note_given([self._named[name]])
 
     def set_new(self, names: list[str], settings: list[tuple[bytes, bytes]]) -> None:
         """Set the first values of added directives, including those that cannot change later.  Raises `SetFailed`."""
@@ -127,6 +132,24 @@ class Config:
     def directives(self) -> list[Directive]:
         """All directives, in the order of the table."""
         return list(self._directives)
+
+    # Settings without effect
+
+    def report_without_effect(self, report: Callable[[list[str]], None]) -> None:
+        """Call `report` with the names that were set so far and have no effect, and later with each new one."""
+        if self._report_without_effect is None and self._without_effect:
+            report(list(self._without_effect))
+        self._report_without_effect = report
+
+    def note_without_effect(self, names: list[str]) -> None:
+        """Record settings that were accepted but have no effect."""
+        new = [name for name in dict.fromkeys(names) if name not in self._without_effect]
+        self._without_effect += new
+        if new and self._report_without_effect is not None:
+            self._report_without_effect(new)
+
+    def _note_given(self, directives: list[Directive]) -> None:
+        self.note_without_effect([directive.name for directive in directives if not directive.used])
 
     # Typed access
 
@@ -272,6 +295,7 @@ class Config:
             except Refused as refused:
                 self._roll_back(before, [done for _, done in applies[: at + 1]])
                 raise SetFailed.because_of(shown, refused.reason) from refused
+        self._note_given([each for _, each, _ in chosen])
 
     def _may_set_protected(self, local: bool) -> bool:
         allowed = self.text("enable-protected-configs")
@@ -327,7 +351,7 @@ class Config:
         Repeated lines add up if the kind says so; otherwise the last one counts.
         """
         begun: set[str] = set()
-        for line in lines:
+        for line in self._with_module_arguments(lines):
             directive = self._named.get(line.name)
             if directive is None and may_be_of_module(line.name):
                 self.unclaimed.append(line)
@@ -347,6 +371,7 @@ class Config:
             except Refused as refused:
                 raise line.error(refused.reason) from refused
             begun.add(directive.name)
+            self._note_given([directive])
             if directive.file_only:
                 self._given.setdefault(directive.name, []).append(line)
             if directive.name == "dir" and enter_folder is not None:
@@ -356,6 +381,17 @@ class Config:
                     raise line.error((error.strerror or str(error)).encode()) from error
         if self.value("replicaof") and self.flag("cluster-enabled"):
             raise ConfigError("", 0, b"", b"replicaof directive not allowed in cluster mode")
+
+    def _with_module_arguments(self, lines: list[Line]) -> list[Line]:
+        """Insert a line for each argument of a library whose module is built in."""
+        expanded: list[Line] = []
+        for line in lines:
+            expanded.append(line)
+            if line.name == "loadmodule" and line.words:
+                settings, ignored = read_arguments(line.words)
+                expanded += [Line(line.where, line.number, line.text, name, words) for name, words in settings]
+                self.note_without_effect(ignored)
+        return expanded
 
     # The last method of the class, because its name hides the type `int`.
     def int(self, name: str) -> Number:

@@ -31,6 +31,16 @@ VALUES: Final = Group(
             "Longest field or value of a hash with a compact encoding, in bytes.",
             aliases=["hash-max-ziplist-value"],
         ),
+        *[
+            Directive(name, _LONG_COUNT, "0", summary, "accepted recent")
+            for name, summary in (
+                ("hash-min-template-entries", "Fewest fields of a hash that shares its field names with others."),
+                ("hash-max-template-entries", "Most fields of a hash that shares its field names with others."),
+                ("hash-rdb-load-min-template-entries", "As hash-min-template-entries, for hashes in RDB files."),
+                ("hash-rdb-load-max-template-entries", "As hash-max-template-entries, for hashes in RDB files."),
+                ("hash-rdb-load-template-disassembly-threshold", "Fewest loaded hashes that share field names."),
+            )
+        ],
         Directive(
             "list-max-listpack-size",
             Integer(INT_MIN, INT_MAX),

@@ -102,6 +102,13 @@ MEMORY: Final = Group(
             "no",
             "Make FLUSHALL and FLUSHDB behave like ASYNC if neither ASYNC nor SYNC is given.",
         ),
+        Directive(
+            "lazyexpire-nested-arbitrary-keys",
+            _YES_NO,
+            "yes",
+            "Let SCAN and RANDOMKEY delete expired keys within a transaction or script.",
+            "hidden accepted recent",
+        ),
         Directive("stream-stats", _YES_NO, "no", "Add histograms of streams to INFO.", "accepted recent"),
         Directive("activerehashing", _YES_NO, "yes", "Rehash tables in idle time.", "accepted"),
         Directive("activedefrag", _YES_NO, "no", "Defragment memory.", "accepted"),

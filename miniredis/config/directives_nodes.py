@@ -163,6 +163,17 @@ REPLICATION: Final = Group(
             "Use a second connection for full syncs.",
             "accepted valkey",
         ),
+        Directive("repl-rdb-channel", _YES_NO, "yes", "Use a second connection for full syncs.", "hidden accepted"),
+        Directive(
+            "repl-compression", Text("level|codec"), "0", "Compress the replication stream.", "hidden accepted recent"
+        ),
+        Directive(
+            "repl-compression-max-latency",
+            _COUNT,
+            "100",
+            "Most milliseconds for which data waits to be compressed.",
+            "hidden accepted recent",
+        ),
         Directive("repl-mptcp", _YES_NO, "no", "Use multipath TCP for replication.", "fixed accepted valkey"),
         Directive(
             "import-mode",
@@ -193,6 +204,13 @@ CLUSTER: Final = Group(
             "",
             "Secret shared by all nodes, with which they sign the messages of the cluster bus.",
             "fixed sensitive own",
+        ),
+        Directive(
+            "cluster-bus-port-protected-mode",
+            _YES_NO,
+            "no",
+            "Refuse to run a cluster bus that has neither tls-cluster nor cluster-secret.",
+            "recent",
         ),
         Directive(
             "cluster-replica-validity-factor",
@@ -337,6 +355,20 @@ CLUSTER: Final = Group(
             "10",
             "Percentage of the known nodes described in each ping.",
             "hidden valkey",
+        ),
+        Directive(
+            "cluster-slot-migration-max-archived-tasks",
+            Integer(1, INT_MAX),
+            "32",
+            "Finished migrations that CLUSTER MIGRATION STATUS lists.",
+            "hidden accepted recent",
+        ),
+        Directive(
+            "cluster-slot-migration-sync-buffer-drain-timeout",
+            _LONG_COUNT,
+            "60000",
+            "Milliseconds in which the target of a migration must catch up with the source.",
+            "hidden accepted recent",
         ),
         Directive("cluster-ping-interval", _LONG_COUNT, "0", "Milliseconds between pings.", "hidden accepted valkey"),
         Directive(

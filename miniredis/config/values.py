@@ -183,6 +183,19 @@ class Fraction(OneWord):
         return "0<number<1"
 
 
+class Distance(Fraction):
+    """A number from 0 on, stored as it was written."""
+
+    def parse_word(self, word: bytes) -> object:
+        number = parse_double(word)
+        if number is None or number < 0:
+            raise Refused(b"argument must be a number that is not negative")
+        return word
+
+    def describe(self) -> str:
+        return "number>=0"
+
+
 class Octal(OneWord):
     """File permissions: digits 0 to 7, at most 777."""
 

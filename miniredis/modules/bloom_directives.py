@@ -1,6 +1,6 @@
 """Directives of Bloom and cuckoo filters, separate from their code because CONFIG needs them before that is imported.
 
-The names are those of Redis 8; names with a dot are our own.
+The names are those of Redis 8; names with `bloom-` are those of Valkey, and other names with a dot are our own.
 """
 
 from __future__ import annotations
@@ -21,26 +21,28 @@ MAX_BYTES: Final = Directive(
     str(128 << 20),
     "The most memory, in bytes, that one Bloom or cuckoo filter may use.",
     "own",
+    aliases=["bf.bloom-memory-usage-limit"],
 )
 ERROR_RATE: Final = Directive(
     "bf-error-rate",
     Fraction(),
     "0.01",
     "False positive rate of a Bloom filter that BF.ADD creates.",
-    aliases=["bf.error-rate"],
+    aliases=["bf.error-rate", "bf.bloom-fp-rate"],
 )
 INITIAL_CAPACITY: Final = Directive(
     "bf-initial-size",
     Integer(1, MOST_CAPACITY),
     "100",
     "Capacity of a Bloom filter that BF.ADD creates.",
-    aliases=["bf.initial-size"],
+    aliases=["bf.initial-size", "bf.bloom-capacity"],
 )
 EXPANSION: Final = Directive(
     "bf-expansion-factor",
     Integer(0, MOST_EXPANSION),
     "2",
     "Size of the next sub-filter of a full Bloom filter, as a multiple of the last one.",
+    aliases=["bf.bloom-expansion"],
 )
 CUCKOO_BUCKET_SIZE: Final = Directive(
     "cf-bucket-size", Integer(1, MOST_BUCKET_SIZE), "2", "Items in each bucket of a cuckoo filter that CF.ADD creates."

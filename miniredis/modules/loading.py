@@ -5,7 +5,8 @@ name of a Python module, or by the path of a file.  If loading fails, everything
 Unloading removes commands, types and directives from the server, but Python keeps the imported code.
 
 The built-in modules of `builtin.py` need no loading.  They are listed as loaded but stay in `unused`, not imported,
-until first used.  They can also be loaded by name; unloading then makes them unused again.
+until first used.  They can also be loaded by name; unloading then makes them unused again.  To load one
+of the libraries that they replace, such as `rejson.so`, only applies its arguments.
 """
 
 from __future__ import annotations
@@ -14,20 +15,24 @@ import importlib
 from collections.abc import Callable
 
 from miniredis.commands.declaration import Command, add_category
-from miniredis.config.config import SetFailed
-from miniredis.config.reader import ConfigError
+from miniredis.config.config import SetFailed, may_be_of_module
+from miniredis.config.module_libraries import is_known_library, library_name, read_arguments
+from miniredis.config.reader import ConfigError, name_of
 from miniredis.dispatch.executor import Engine
 from miniredis.modules.api import GuardedCode, LoadRefused, Module, ModuleServer, ModuleServers
 from miniredis.modules.builtin import BUILT_IN, BuiltIn
 from miniredis.modules.files import import_file, is_file_name
 from miniredis.modules.stored_commands import stored_commands
 from miniredis.modules.values import register_types, unregister_types
-from miniredis.resp.errors import ReplyError
+from miniredis.resp.errors import ReplyError, printed
 from miniredis.resp.replies import MapReply
 
 ENTRY_POINTS = "miniredis.modules"
 #: The characters that the name of a module's ACL category may have.
 CATEGORY_LETTERS = frozenset("abcdefghijklmnopqrstuvwxyz0123456789_-")
+#: Prefixes of the many directives that tune Valkey's modules, and of internal ones of Redis's search.  A file may have
+#: any of them; those that no module declares have no effect.
+IGNORED_PREFIXES = ("search.", "json.", "bf.bloom-", "search-_")
 
 
 class CannotLoad(Exception):
@@ -43,6 +48,11 @@ def find_module(path: str) -> Module:
     # Imported only when needed, because it takes half a megabyte of memory.
     from importlib.metadata import entry_points
 
+    if library_name(path.encode()) is not None:
+        raise CannotLoad(
+            "it is a shared library, and miniredis does not have Redis's C interface for modules. Search, JSON, time "
+            "series, probabilistic types and vector sets are built in; other modules are written in Python"
+        )
     try:
         for entry in entry_points(group=ENTRY_POINTS, name=path):
             found = entry.load()
@@ -111,6 +121,8 @@ class LoadedModules(ModuleServers):
         if config.unclaimed:
             config.complete()
         for path, *arguments in config.lines("loadmodule"):
+            if is_known_library(path):
+                continue  # the configuration has read its arguments
             shown = path.decode("utf-8", "replace")
             try:
                 self._load(shown, arguments, [])
@@ -118,14 +130,35 @@ class LoadedModules(ModuleServers):
                 reason = f"Can't load module {shown}: {problem}"
                 raise ConfigError("", 0, b"loadmodule " + path, reason.encode()) from problem
         for line in config.unclaimed:
-            raise line.error(b"Bad directive: no module that is loaded has it")
+            if not line.name.startswith(IGNORED_PREFIXES):
+                raise line.error(self._why_unknown(line.name))
+        config.note_without_effect([line.name for line in config.unclaimed])
+
+    def _why_unknown(self, name: str) -> bytes:
+        from difflib import get_close_matches  # seldom needed
+
+        close = get_close_matches(name, [directive.name for directive in self.engine.config.directives()], 1, 0.8)
+        hint = f" Did you mean {close[0]}?" if close else ""
+        return f"Bad directive: no module that is loaded has it ({name}).{hint}".encode()
 
     def load(self, path: bytes, arguments: list[bytes], settings: list[tuple[bytes, bytes]]) -> None:
         """Load a module at run time.  Raises `CannotLoad` or `SetFailed`, and then nothing has changed."""
+        if is_known_library(path):
+            self._apply_arguments([path, *arguments], settings)
+            return
         self._load(path.decode("utf-8", "replace"), arguments, settings)
         self._update_loadmodule_lines()
 
     # -- built-in modules
+
+    def _apply_arguments(self, words: list[bytes], settings: list[tuple[bytes, bytes]]) -> None:
+        """Handle MODULE LOAD of a library that a built-in module replaces.  Raises `SetFailed`."""
+        translated, ignored = read_arguments(words)
+        for given, _ in settings:
+            if not may_be_of_module(name_of(given)):
+                raise SetFailed(b"Unknown option or number of arguments for CONFIG SET - '%s'" % printed(given))
+        self.engine.config.set_many([*settings, *[(name.encode(), b" ".join(value)) for name, value in translated]])
+        self.engine.config.note_without_effect(ignored)
 
     def _import_commands(self, name: bytes) -> None:
         """Import the unused module that has the command `name`; with an empty name, import all."""
@@ -315,7 +348,8 @@ class LoadedModules(ModuleServers):
 
     def _update_loadmodule_lines(self) -> None:
         """Update the `loadmodule` lines that CONFIG REWRITE writes."""
-        lines = [[each.path.encode(), *each.arguments] for each in self.servers.values() if each.is_loaded_by_name]
+        lines = [words for words in self.engine.config.lines("loadmodule") if is_known_library(words[0])]
+        lines += [[each.path.encode(), *each.arguments] for each in self.servers.values() if each.is_loaded_by_name]
         self.engine.config.assign_lines("loadmodule", lines)
 
     def _modules(self) -> list[tuple[bytes, int, str, list[str], list[bytes]]]:

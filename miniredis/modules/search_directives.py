@@ -9,6 +9,7 @@ from typing import Final
 
 from miniredis.config.directive import Directive
 from miniredis.config.values import Choice, Integer
+from miniredis.modules.search_tuning import WITHOUT_EFFECT
 
 SCORERS: Final = (b"bm25std", b"tfidf", b"tfidf.docnorm", b"bm25", b"dismax", b"docscore", b"hamming")
 MOST: Final = (1 << 63) - 1
@@ -25,21 +26,46 @@ TIMEOUT: Final = Directive(
 )
 ON_TIMEOUT: Final = Directive(
     "search-on-timeout",
-    Choice([b"return", b"fail"]),
+    Choice([b"return", b"fail"], {b"return-strict": b"return", b"return_strict": b"return"}),
     "return",
     "What a query that timed out replies: the results found so far (return) or an error (fail).",
 )
 MOST_RESULTS: Final = Directive(
-    "search-max-search-results", Integer(0, MOST), "1000000", "Most results that FT.SEARCH returns."
+    "search-max-search-results", Integer(-1, MOST), "1000000", "Most results that FT.SEARCH returns; -1 for no limit."
 )
 MOST_EXPANSIONS: Final = Directive(
     "search-max-prefix-expansions",
     Integer(1, MOST),
     "200",
     "Most words that a prefix, wildcard or fuzzy term of a query may match.",
+    aliases=["search-max-expansions"],
 )
 LEAST_PREFIX: Final = Directive(
     "search-min-prefix", Integer(1, MOST), "2", "Least number of letters of a prefix or suffix in a query."
 )
+#: The highest value of Redis for a number of results, which means no limit.
+UNLIMITED: Final = 1 << 31
+MAX_AGGREGATE_RESULTS: Final = Directive(
+    "search-max-aggregate-results",
+    Integer(-1, MOST),
+    str(UNLIMITED),
+    "Highest LIMIT of FT.AGGREGATE; the default and -1 mean no limit.",
+)
+CURSOR_IDLE: Final = Directive(
+    "search-cursor-max-idle", Integer(1, MOST), "300000", "Most milliseconds for which an unread cursor is kept."
+)
+MAX_CURSORS: Final = Directive("search-index-cursor-limit", Integer(0, MOST), "128", "Most cursors of one index.")
 
-DIRECTIVES: Final = [DIALECT, SCORER, TIMEOUT, ON_TIMEOUT, MOST_RESULTS, MOST_EXPANSIONS, LEAST_PREFIX]
+DIRECTIVES: Final = [
+    DIALECT,
+    SCORER,
+    TIMEOUT,
+    ON_TIMEOUT,
+    MOST_RESULTS,
+    MOST_EXPANSIONS,
+    LEAST_PREFIX,
+    MAX_AGGREGATE_RESULTS,
+    CURSOR_IDLE,
+    MAX_CURSORS,
+    *WITHOUT_EFFECT,
+]

@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import Final
 
 from miniredis.config.directive import Directive
-from miniredis.config.values import Choice, Integer, Text
+from miniredis.config.values import Choice, Distance, Flag, Integer, Text
 
 POLICIES: Final = (b"block", b"first", b"last", b"min", b"max", b"sum")
 ENCODINGS: Final = (b"compressed", b"uncompressed")
@@ -55,7 +55,7 @@ IGNORED_MS: Final = Directive(
 )
 IGNORED_VALUE: Final = Directive(
     "ts-ignore-max-val-diff",
-    Text("number>=0"),
+    Distance(),
     "0",
     "Largest difference between the value of an ignored sample and the last value.",
 )
@@ -72,4 +72,6 @@ DIRECTIVES: Final = [
     IGNORED_MS,
     IGNORED_VALUE,
     THREADS,
+    Directive("ts-libmr-protocol", Text(), "internal", "Protocol between the shards of Redis.", "accepted"),
+    Directive("ts-topology-events", Flag(), "yes", "How the module of Redis learns of a cluster's nodes.", "accepted"),
 ]

@@ -15,7 +15,7 @@ from miniredis.resp.replies import NULL_ARRAY, OK, MapReply, Status, Verbatim
 from miniredis.sentinel import failover
 from miniredis.sentinel.hello import CHANNEL
 from miniredis.sentinel.instances import Instance
-from miniredis.sentinel.options import GLOBAL_OPTIONS, PRIMARY_OPTIONS, QUORUM, Invalid
+from miniredis.sentinel.options import ALIASES, GLOBAL_OPTIONS, PRIMARY_OPTIONS, QUORUM, Invalid
 from miniredis.sentinel.quorum import answer_question, check_quorum, parse_epoch
 from miniredis.sentinel.reports import describe_instance, sentinel_section
 from miniredis.sentinel.service import SentinelService
@@ -252,7 +252,7 @@ def set_options(ctx: Context, argv: list[bytes]) -> object:
     try:
         while at < len(argv):
             name = argv[at].decode("latin-1").lower()
-            option = QUORUM if name == "quorum" else PRIMARY_OPTIONS.get(name)
+            option = QUORUM if name == "quorum" else PRIMARY_OPTIONS.get(ALIASES.get(name, name))
             values = argv[at + 1 : at + 1 + option.words] if option is not None else []
             if option is None or len(values) < option.words:
                 raise error(b"Unknown option or number of arguments for SENTINEL SET '%s'" % argv[at])

@@ -167,5 +167,7 @@ PRIMARY_OPTIONS: Final[dict[str, PrimaryOption]] = {
         lambda each: [[before, after] for before, after in each.settings.renamed.items()], _set_renamed, words=2
     ),
 }
+#: Valkey's names of options.  Files are written with those of Redis, which both read.
+ALIASES: Final = {"primary-reboot-down-after-period": "master-reboot-down-after-period"}
 #: For SENTINEL SET only: in a file the quorum is part of `monitor`.
 QUORUM: Final = PrimaryOption(lambda each: [[b"%d" % each.settings.quorum]], _set_quorum)

@@ -12,7 +12,7 @@ from miniredis.config.reader import ConfigError
 from miniredis.resp.errors import ReplyError
 from miniredis.resp.numbers import parse_int64
 from miniredis.sentinel.instances import Address, Instance
-from miniredis.sentinel.options import GLOBAL_OPTIONS, PRIMARY_OPTIONS, Invalid
+from miniredis.sentinel.options import ALIASES, GLOBAL_OPTIONS, PRIMARY_OPTIONS, Invalid
 from miniredis.sentinel.state import Sentinel, address_text
 from miniredis.sentinel.timing import DEFAULTS
 
@@ -47,7 +47,8 @@ def read_state(sentinel: Sentinel, lines: list[list[bytes]], now_ms: int) -> Non
 
 
 def _name(words: list[bytes]) -> str:
-    return words[0].decode("latin-1").lower()
+    name = words[0].decode("latin-1").lower()
+    return ALIASES.get(name, name)
 
 
 def _read(sentinel: Sentinel, words: list[bytes], now_ms: int) -> None:

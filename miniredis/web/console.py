@@ -338,7 +338,7 @@ class DirectivesPage(ConsolePage):
 
     def get(self, request: Request, login: Login | None) -> Any:
         summaries = {
-            name: directive.summary
+            name: directive.summary if directive.used else f"No effect in miniredis. {directive.summary}"
             for directive in self.console.engine.config.directives()
             for name in (directive.name, *directive.aliases)
         }

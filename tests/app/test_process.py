@@ -670,3 +670,12 @@ def test_a_second_signal_does_not_wait_for_replicas(start: Start) -> None:
     process.server.prepare_stop = lambda save: True  # type: ignore[method-assign]
     process.handle_signal(signal.SIGTERM)
     assert process.reactor.stops == 1
+
+
+def test_the_log_names_directives_without_effect_once(start: Start, tmp_path: Path) -> None:
+    process = start("--io-threads", "4", "--search-workers", "4", "--save", "")
+    process.privilegedStartService()
+    process.startService()
+    process.config.set_many([(b"search-workers", b"2"), (b"dynamic-hz", b"no")])
+    lines = [line for line in (tmp_path / "log").read_text().splitlines() if "have no effect" in line]
+    assert [line.rpartition(": ")[2] for line in lines] == ["io-threads, search-workers", "dynamic-hz"]

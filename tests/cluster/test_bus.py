@@ -20,7 +20,7 @@ from miniredis.cluster.codec import BadFrame, encode
 from miniredis.cluster.framing import Frames
 from miniredis.cluster.messages import MEET, PING, PONG, Gossip, Header, Message, Ping, Publish
 from miniredis.cluster.service import ClusterFailed, ClusterService
-from miniredis.config.config import Config
+from miniredis.config.config import Config, SetFailed
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.port import Port, TimeSource
 
@@ -98,6 +98,15 @@ def test_nodes_with_different_secrets_do_not_meet(wires: Wires, tmp_path: Path, 
     assert not any(node.id == servers[1].cluster.view.myself.id for node in servers[0].cluster.view.nodes.values())
     assert len(servers[1].cluster.view.nodes) == 1
     assert servers[0].edge.bus.refused + servers[1].edge.bus.refused > 0
+
+
+def test_protected_mode_refuses_a_bus_that_anybody_can_join(wires: Wires, tmp_path: Path) -> None:
+    with pytest.raises(ClusterFailed, match="needs tls-cluster yes or a cluster-secret"):
+        Server(wires, 7001, tmp_path, cluster_bus_port_protected_mode="yes").start()
+    Server(wires, 7002, tmp_path, cluster_bus_port_protected_mode="yes", cluster_secret="ours").start()
+    config = Server(wires, 7003, tmp_path).start().engine.config
+    with pytest.raises(SetFailed, match="needs tls-cluster yes or a cluster-secret"):
+        config.set_many([(b"cluster-bus-port-protected-mode", b"yes")])
 
 
 class Stranger:

@@ -146,7 +146,16 @@ WITHOUT_EFFECT: Final[dict[str, str]] = {
     "Strings are compared byte by byte.": "locale-collate",
     "The server always calls itself redis where clients depend on it.": "extended-redis-compatibility",
     "Eviction has its own time limit.": "maxmemory-eviction-tenacity",
-    "A full synchronisation uses one connection.": "dual-channel-replication-enabled",
+    "A full synchronisation uses one connection.": "dual-channel-replication-enabled repl-rdb-channel",
+    "The replication stream is not compressed.": "repl-compression repl-compression-max-latency",
+    "Each hash stores its own field names.": (
+        "hash-min-template-entries hash-max-template-entries hash-rdb-load-min-template-entries"
+        " hash-rdb-load-max-template-entries hash-rdb-load-template-disassembly-threshold"
+    ),
+    "Migrations of slots have their own limits.": (
+        "cluster-slot-migration-max-archived-tasks cluster-slot-migration-sync-buffer-drain-timeout"
+    ),
+    "Commands treat expired keys in the same way within transactions and scripts.": "lazyexpire-nested-arbitrary-keys",
     "The interval of pings follows from the node timeout.": "cluster-ping-interval",
     "pyOpenSSL cannot set it.  OpenSSL's default is the same.": "tls-session-cache-size",
     "Scripts always have the current API, and their effects are replicated.": (
@@ -161,7 +170,9 @@ NOT_IMPLEMENTED: Final[dict[str, str]] = {}
 
 #: Difference -> directives that work in another way.
 DIFFERENT_DIRECTIVES: Final[dict[str, str]] = {
-    "It names a Python module.": "loadmodule",
+    "It names a Python module, or the library of a module that is built in.  A directive after that line overrides"
+    " its arguments; in Redis the arguments win.": "loadmodule",
+    "``cluster-secret`` satisfies it, too.": "cluster-bus-port-protected-mode",
     "Equal commands of a pipeline are timed together, unless the value is below 10 ms.": ("slowlog-log-slower-than"),
     "``legacy`` is another name for ``text``.  Only miniredis has ``json``.": "log-format",
     "It limits the memory of data, indexes, scripts and clients as the server estimates it.": "maxmemory",

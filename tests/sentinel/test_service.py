@@ -257,6 +257,14 @@ def test_sentinel_set_refuses_invalid_options(client, words, text):
     assert client(f"SENTINEL SET m {words}").startswith(b"-ERR " + text)
 
 
+def test_the_name_that_valkey_gives_an_option_works_in_files_and_commands():
+    client = Client(start(LINES + b"SENTINEL primary-reboot-down-after-period m 5\n"))
+    settings = client.edge.sentinel.primaries["m"].settings
+    assert settings.reboot_down_after_ms == 5
+    assert client("SENTINEL SET m primary-reboot-down-after-period 7") == b"+OK\r\n"
+    assert [b"master-reboot-down-after-period", b"m", b"7"] in client.edge.engine.config.lines("sentinel")
+
+
 def test_scripts_can_be_set_if_deny_scripts_reconfig_is_no():
     client = Client(start(LINES + b"sentinel deny-scripts-reconfig no\n"))
     assert client("SENTINEL SET m notification-script /bin/true client-reconfig-script /bin/true") == b"+OK\r\n"

@@ -6,6 +6,7 @@ from typing import Final
 
 from miniredis.config.config import Config
 from miniredis.modules.search.request import SearchRequest, ShownField, choose_dialect, parse_limit, parse_option
+from miniredis.modules.search_directives import CURSOR_IDLE, MAX_AGGREGATE_RESULTS, UNLIMITED
 from miniredis.resp.errors import ReplyError
 from miniredis.search.definition import Words
 
@@ -13,7 +14,8 @@ from miniredis.search.definition import Words
 SORTED_ROWS: Final = 10
 MOST_SORT_KEYS: Final = 8
 CURSOR_ROWS: Final = 1000
-CURSOR_IDLE_MS: Final = 300_000
+#: Longer times are shortened to this one, 30 years, so that they fit 64 bits as nanoseconds.
+MAX_IDLE_MS: Final = 10**12
 #: Options of FT.SEARCH that FT.AGGREGATE does not accept.
 _SEARCH_ONLY: Final = frozenset(
     b"WITHSCORES WITHPAYLOADS WITHSORTKEYS NOCONTENT RETURN EXPLAINSCORE HIGHLIGHT SUMMARIZE GEOFILTER".split()
@@ -74,7 +76,9 @@ class AggregateRequest(SearchRequest):
         self.adds_scores = False
         self.has_cursor = False
         self.cursor_rows = CURSOR_ROWS
-        self.cursor_idle_ms = CURSOR_IDLE_MS
+        self.max_idle_ms = min(config.int(CURSOR_IDLE.name), MAX_IDLE_MS)
+        self.cursor_idle_ms = self.max_idle_ms
+        self.max_rows = config.int(MAX_AGGREGATE_RESULTS.name)
 
     def order(self) -> WantedOrder:
         """The step for SORTBY and LIMIT since the last GROUPBY; adds it if it is new."""
@@ -135,7 +139,7 @@ def parse_step(request: AggregateRequest, words: Words) -> bool:
             if name == b"COUNT":
                 request.cursor_rows = number
             else:
-                request.cursor_idle_ms = min(number, CURSOR_IDLE_MS)
+                request.cursor_idle_ms = min(number, request.max_idle_ms)
     else:
         return False
     return True
@@ -144,6 +148,9 @@ def parse_step(request: AggregateRequest, words: Words) -> bool:
 def _parse_limit(request: AggregateRequest, words: Words) -> None:
     order = request.order()
     order.offset, order.count = parse_limit(words)
+    if 0 <= request.max_rows < min(max(order.offset, order.count), UNLIMITED):
+        word = b"LIMIT" if order.count > request.max_rows else b"OFFSET"
+        raise ReplyError(b"%s exceeds maximum of %d" % (word, request.max_rows))
 
 
 def _parse_apply(words: Words) -> WantedApply:

@@ -6,7 +6,7 @@ from typing import Final
 
 from miniredis.modules.search.catalog import Entry
 from miniredis.modules.search.formatting import format_score, short_text
-from miniredis.modules.search.reading_cursors import MOST_CURSORS, ReadingCursors
+from miniredis.modules.search.reading_cursors import ReadingCursors
 from miniredis.resp.replies import Double, MapReply, Status
 from miniredis.search.schema import KIND_NAMES, TAG, TEXT, VAMANA, Definition, Field
 from miniredis.search.sizes import IndexSizes
@@ -78,7 +78,7 @@ def info_reply(entry: Entry, open_cursors: ReadingCursors, resp: int) -> MapRepl
     for name, count in (
         (b"global_idle", open_cursors.count()),
         (b"global_total", open_cursors.count()),
-        (b"index_capacity", MOST_CURSORS),
+        (b"index_capacity", open_cursors.capacity()),
         (b"index_total", open_cursors.count(definition)),
     ):
         cursors.add(name, count)

@@ -10,13 +10,12 @@ from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.port import DelayedCall
 from miniredis.modules.search.aggregate_request import AggregateRequest
 from miniredis.modules.search.slices import free_in_slices
+from miniredis.modules.search_directives import MAX_CURSORS
 from miniredis.resp.errors import ReplyError
 from miniredis.search.columns import Columns
 from miniredis.search.pipeline import Pipeline
 from miniredis.search.schema import Definition
 
-#: The highest number of cursors for one index.
-MOST_CURSORS: Final = 128
 MOST_NUMBER: Final = (1 << 31) - 1
 
 
@@ -74,9 +73,13 @@ class ReadingCursors:
             return len(self._waiting)
         return len([each for each in self._waiting.values() if each.definition is definition])
 
+    def capacity(self) -> int:
+        """The highest number of cursors for one index."""
+        return self._engine.config.int(MAX_CURSORS.name)
+
     def demand_room(self, definition: Definition, wanted: int = 1) -> None:
         """Raise an error reply if an index would have too many cursors."""
-        if self.count(definition) + wanted > MOST_CURSORS:
+        if self.count(definition) + wanted > self.capacity():
             raise ReplyError(b"Too many cursors allocated for index")
 
     def keep(self, cursor: OpenCursor) -> int:

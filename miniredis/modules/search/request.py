@@ -236,9 +236,9 @@ def parse_limit(words: Words) -> tuple[int, int]:
 
 def _limit_results(request: SearchRequest, words: Words) -> None:
     request.offset, request.count = parse_limit(words)
-    if request.count > request.most_results:
+    if 0 <= request.most_results < request.count:
         raise ReplyError(b"LIMIT exceeds maximum of %d" % request.most_results)
-    if request.offset > request.most_results:
+    if 0 <= request.most_results < request.offset:
         raise ReplyError(b"OFFSET exceeds maximum of %d" % request.most_results)
 
 

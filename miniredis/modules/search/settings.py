@@ -8,18 +8,15 @@ from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.config.config import SetFailed
 from miniredis.config.directive import Directive
-from miniredis.modules.search_directives import DIRECTIVES, LEAST_PREFIX, MOST_EXPANSIONS, MOST_RESULTS
+from miniredis.config.module_libraries import SEARCH_NAMES, directive_of
+from miniredis.modules.search_directives import DIRECTIVES
+from miniredis.modules.search_tuning import SWITCH
 from miniredis.resp.errors import ReplyError, wrong_number_of_arguments
 from miniredis.resp.replies import OK, MapReply, Status
 
 settings = CommandGroup("module")
 
-#: Options whose name is not that of the directive without `search-`.
-OLD_NAMES: Final = {
-    LEAST_PREFIX.name: b"MINPREFIX",
-    MOST_EXPANSIONS.name: b"MAXPREFIXEXPANSIONS",
-    MOST_RESULTS.name: b"MAXSEARCHRESULTS",
-}
+OLD_NAMES: Final = {directive: name for name, directive in SEARCH_NAMES.items()}
 
 
 def _name_of(directive: Directive) -> bytes:
@@ -28,11 +25,19 @@ def _name_of(directive: Directive) -> bytes:
 
 
 def _chosen(name: bytes) -> list[Directive]:
-    return [each for each in DIRECTIVES if name == b"*" or _name_of(each) == name.upper()]
+    wanted = directive_of(name, "search-")
+    return [each for each in DIRECTIVES if name == b"*" or wanted in (each.name, *each.aliases)]
+
+
+def _value_of(ctx: Context, directive: Directive) -> bytes:
+    value = ctx.server.config.render(directive.name)
+    if directive.kind is SWITCH:
+        return b"true" if value == b"yes" else b"false"
+    return value
 
 
 def ft_config_get(ctx: Context, argv: list[bytes]) -> object:
-    found = [(Status(_name_of(each)), ctx.server.config.render(each.name)) for each in _chosen(argv[2])]
+    found = [(Status(_name_of(each)), _value_of(ctx, each)) for each in _chosen(argv[2])]
     if ctx.resp == 3:
         return MapReply([part for pair in found for part in pair])
     return [list(pair) for pair in found]
@@ -42,7 +47,7 @@ def ft_config_help(ctx: Context, argv: list[bytes]) -> object:
     flat: list[object] = []
     for each in _chosen(argv[2]):
         about = [Status(b"Description"), Status(each.summary.encode()), Status(b"Value")]
-        flat += [Status(_name_of(each)), [*about, ctx.server.config.render(each.name)]]
+        flat += [Status(_name_of(each)), [*about, _value_of(ctx, each)]]
     if ctx.resp == 3:
         return MapReply([MapReply(part) if isinstance(part, list) else part for part in flat])
     return [[flat[at], *flat[at + 1]] for at in range(0, len(flat), 2)]  # type: ignore[misc]  # a list
