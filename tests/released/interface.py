@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import importlib
 import inspect
+import re
 
 #: The modules that the manual uses in programs.
 MODULES = (
@@ -20,10 +21,15 @@ MODULES = (
 )
 
 
-def describe() -> dict[str, list[str] | None]:
-    """Name -> names of its arguments; None if it is not callable or accepts any arguments."""
+def describe(own_only: bool = False) -> dict[str, list[str] | None]:
+    """Name -> names of its arguments; None if it is not callable or accepts any arguments.
+
+    `own_only` leaves out what the Fake classes inherit from other packages, which depends on their versions.
+    """
+    from miniredis import testing
     from miniredis.app.assembly import COMMAND_GROUPS
     from miniredis.config.directives import all_directives
+    from miniredis.modules.builtin import BUILT_IN
 
     found: dict[str, list[str] | None] = {}
     for module_name in MODULES:
@@ -36,18 +42,28 @@ def describe() -> dict[str, list[str] | None]:
         for name in sorted(names):
             if not name.startswith("_"):
                 _describe(found, f"{module_name}.{name}", getattr(module, name))
-    for directive in all_directives():
-        found[f"directive {directive.name}"] = None
-    for group in COMMAND_GROUPS:
+    for name in testing.PLACES:
+        if re.search("Fake.*(Redis|Valkey|Connection)", name):
+            found[f"miniredis.testing.{name}"] = None  # their interface is that of redis-py and valkey-py
+        elif "Fake" in name:
+            _describe(found, f"miniredis.testing.{name}", getattr(testing, name), own_only)
+    for directive in all_directives() + [each for module in BUILT_IN for each in module.import_directives()]:
+        for name in (directive.name, *directive.aliases):
+            found[f"directive {name}"] = None
+    of_modules = [group for module in BUILT_IN for group in importlib.import_module(module.path).module.groups]
+    for group in [*COMMAND_GROUPS, *of_modules]:
         for command in group.commands:
             found[f"command {command.full_name.decode()}"] = None
     return found
 
 
-def _describe(found: dict[str, list[str] | None], name: str, value: object) -> None:
+def _describe(found: dict[str, list[str] | None], name: str, value: object, own_only: bool = False) -> None:
     found[name] = _arguments(value)
     if inspect.isclass(value):
+        ours = {own for base in value.__mro__ if base.__module__.startswith("miniredis.") for own in vars(base)}
         for own, member in inspect.getmembers(value):
+            if own_only and own not in ours:
+                continue
             if not own.startswith("_") and not hasattr(object, own) and not hasattr(Exception, own):
                 found[f"{name}.{own}"] = _arguments(member)
 
@@ -71,4 +87,4 @@ def as_text(described: dict[str, list[str] | None]) -> str:
 
 
 if __name__ == "__main__":
-    print(as_text(describe()), end="")
+    print(as_text(describe(own_only=True)), end="")

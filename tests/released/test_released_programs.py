@@ -55,6 +55,15 @@ def test_released_tests_with_the_pytest_fixture_pass(session: Session) -> None:
     assert "6 passed" in session.shown_by("pytest -q test_with_the_fixture.py")
 
 
+def test_released_tests_with_the_names_of_fakeredis_pass(session: Session) -> None:
+    assert "8 passed" in session.shown_by("pytest -q test_with_the_fakes.py")
+
+
+def test_a_released_search_program_works(session: Session) -> None:
+    session.start('miniredis-server --port 6379 --save "" --search-default-dialect 2')
+    assert session.shown_by("python search_calls.py redis://127.0.0.1:6379") == "done\n"
+
+
 def test_released_tests_under_trial_pass(session: Session) -> None:
     assert "PASSED (successes=1)" in session.shown_by("trial ./test_under_the_reactor.py")
 
