@@ -36,7 +36,7 @@ MAKEFLAGS += --no-print-directory
 pip = $(1) -m pip --disable-pip-version-check -qq --log build/pip.log $(2) \
 	|| { grep -v WARNING build/pip.log | tail -n 40; exit 1; }
 
-.PHONY: test lint types quick extended coverage unit compiled system simulations processes alone thorough targets
+.PHONY: test lint types types-macos quick extended coverage unit compiled system simulations processes alone thorough targets
 .PHONY: clients serial
 .PHONY: run crash fuzz soak long bench docs dist news newest lowest pins clean
 
@@ -64,6 +64,10 @@ lint: $(TEST_VENV)/installed
 ## types: mypy, strict, on the source; tests need no annotations
 types: $(CLIENT_METHODS)
 	@$(TEST_VENV)/bin/mypy $(TYPED)
+
+## types-macos: the same for macOS, which lacks some names of Linux; it has a cache of its own
+types-macos: $(CLIENT_METHODS)
+	@$(TEST_VENV)/bin/mypy --platform darwin --cache-dir build/mypy-macos miniredis twisted/plugins
 
 ## quick: the tests that take little time and need no other program, interpreted
 quick: $(CLIENT_METHODS)

@@ -43,7 +43,7 @@ UNTRACED = (
     *("cluster/test_simulation.py", "replication/test_simulation.py", "sentinel/test_simulation.py"),
     *("hardening/test_mistakes.py", "hardening/test_past_vulnerabilities.py"),
     *("persistence/test_crash.py", "persistence/test_crash_steps.py", "persistence/test_faults.py"),
-    *("testing/test_comparison.py", "testing/test_surroundings.py"),
+    *("testing/test_comparison.py", "testing/test_surroundings.py", "macos/"),
 )
 #: Functions of the tests that compile C, start a real server or download something.
 EXTERNAL_FUNCTIONS = {

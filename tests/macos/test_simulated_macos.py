@@ -28,6 +28,8 @@ TWISTD = [sys.executable, "-c", RUN_TWISTD, "-n", "--pidfile=", "miniredis"]
 WORDS = ["--port", "{port}", "--bind", "127.0.0.1", "--dir", "{dir}", "--repl-diskless-sync-delay", "0"]
 CLIENTS = 2000
 
+pytestmark = pytest.mark.slow
+
 Start = Callable[..., ServerProcess]
 
 

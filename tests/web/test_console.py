@@ -54,6 +54,12 @@ def test_a_login_gives_access_to_the_page_and_the_status(guarded: ConsoleUnderTe
     assert guarded.fetch("/elsewhere", cookie=cookie).code == 404
 
 
+def test_directives_without_effect_are_marked(guarded: ConsoleUnderTest) -> None:
+    summaries = json.loads(guarded.fetch("/api/directives", cookie=cookie_of(guarded.log_in("secret"))).text)
+    assert summaries["io-threads"].startswith("No effect in miniredis. ")
+    assert "No effect" not in summaries["maxmemory"]
+
+
 def test_the_cookie_is_restricted_to_this_site(guarded: ConsoleUnderTest) -> None:
     text = guarded.log_in("secret").header("set-cookie").lower()
     assert text.startswith("miniredis-8081=")
