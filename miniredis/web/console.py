@@ -36,6 +36,7 @@ from miniredis.dispatch.executor import Engine
 from miniredis.server.protocol import SessionFactory
 from miniredis.web.assets import Assets
 from miniredis.web.conversation import Conversation
+from miniredis.web.edits import Edit, Editor
 from miniredis.web.figures import ProcessFigures
 from miniredis.web.lane import Lane
 from miniredis.web.live import LiveFigures
@@ -365,7 +366,9 @@ class CommandPage(ConsolePage):
             finish(request, answer_json(request, HTTPStatus.OK, {"reply": reply}))
 
         request.notifyFinish().addErrback(lambda failure: lane.close())
-        lane.call(argv, db).addCallback(replied).addErrback(broken, request, self.console.engine)
+        # As an edit without checks, the command waits until its database is selected.
+        running = Editor(lane, self.console.reactor).apply(Edit(db, None, [], [argv]))
+        Deferred.fromCoroutine(running).addCallback(replied).addErrback(broken, request, self.console.engine)
         return NOT_DONE_YET
 
 

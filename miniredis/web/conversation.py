@@ -20,7 +20,7 @@ from typing import Any, Final
 
 from twisted.internet.defer import Deferred
 from twisted.internet.interfaces import IAddress, IPushProducer
-from twisted.internet.task import LoopingCall, deferLater
+from twisted.internet.task import LoopingCall
 from twisted.python.failure import Failure
 from zope.interface import implementer
 
@@ -182,8 +182,7 @@ class Conversation:
             lane.close()
             return result
 
-        editor = Editor(lane, lambda: deferLater(self._reactor, 0))
-        return Deferred.fromCoroutine(editor.apply(edit)).addBoth(over)
+        return Deferred.fromCoroutine(Editor(lane, self._reactor).apply(edit)).addBoth(over)
 
     def _failed(self, failure: Failure) -> object:
         assert failure.value is not None

@@ -13,11 +13,10 @@ A check's `reply` is in the form of replies.py.  For replies with parts that cha
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any, Final
 
-from twisted.internet.defer import Deferred
+from twisted.internet.task import deferLater
 
 from miniredis.web.lane import GONE, Lane
 from miniredis.web.replies import argument, command_of, error_of
@@ -72,11 +71,11 @@ def matches(expected: object, reply: object) -> bool:
 
 
 class Editor:
-    """Runs one edit on a lane of its own.  `next_turn` returns a Deferred that fires in the reactor's next turn."""
+    """Runs one edit on a lane of its own."""
 
-    def __init__(self, lane: Lane, next_turn: Callable[[], Deferred[None]]) -> None:
+    def __init__(self, lane: Lane, reactor: Any) -> None:
         self._lane = lane
-        self._next_turn = next_turn
+        self._reactor = reactor
         self._has_begun = False
 
     async def apply(self, edit: Edit) -> object:
@@ -129,5 +128,5 @@ class Editor:
         reply = await replied
         if is_late:
             # It arrives while the engine writes to the lane, and the engine must not be entered again.
-            await self._next_turn()
+            await deferLater(self._reactor, 0)
         return reply

@@ -275,6 +275,13 @@ def test_the_command_api_runs_commands(guarded: ConsoleUnderTest) -> None:
     assert json.loads(command(guarded, cookie, {"argv": ["GET", "k"]}, x_token=token).text) == {"reply": None}
 
 
+def test_the_command_api_does_not_fall_back_to_another_database(guarded: ConsoleUnderTest) -> None:
+    cookie = guarded.cookie("secret")
+    token = guarded.token(cookie)
+    assert "out of range" in command(guarded, cookie, {"argv": ["SET", "k", 5], "db": 99}, x_token=token).text
+    assert json.loads(command(guarded, cookie, {"argv": ["GET", "k"]}, x_token=token).text) == {"reply": None}
+
+
 def test_the_command_api_needs_the_token(guarded: ConsoleUnderTest) -> None:
     cookie = guarded.cookie("secret")
     assert command(guarded, cookie, {"argv": ["PING"]}).code == 403
