@@ -48,9 +48,20 @@ class ModuleAux:
         """Parse the data of a file without changing anything.  Raises FormatError if that is not possible."""
         raise AssertionError("a subclass must define ModuleAux.load")
 
+    def load_from(self, server_version: bytes, encoding: int, items: list[tuple[int, object]]) -> object:
+        """The same with the field redis-ver of the file, for data whose meaning depends on the server that wrote it."""
+        return self.load(encoding, items)
+
     def replace(self, loaded: list[object]) -> None:
         """Use these results of `load`, in the order of the file; the keys of the file are already in place."""
         raise AssertionError("a subclass must define ModuleAux.replace")
+
+    def prepare(self) -> bool:
+        """Do a few milliseconds of work after files were loaded; return whether there may be more.
+
+        A server that starts replies LOADING until this returns False.  A replica does not wait after a full sync.
+        """
+        return False
 
     def save(self) -> list[tuple[int, object]]:
         """The items to write, each with its kind; an empty list writes nothing."""

@@ -77,6 +77,7 @@ class RdbReader:
         self._started: bool = False
         self._crc: int = -1
         self._ended: bool = False
+        self._server_version: bytes = b""
         self.version: int = 0
         self.name: bytes = b""
         self.text: bytes = b""
@@ -258,6 +259,8 @@ class RdbReader:
         if code == OPCODE_AUX:
             self.name = source.read_string()
             self.text = source.read_string()
+            if self.name == b"redis-ver":
+                self._server_version = self.text
             return AUX
         if code == OPCODE_FUNCTION:
             self.text = source.read_string()
@@ -320,7 +323,7 @@ class RdbReader:
         aux = self._registry.aux_of(name)
         if aux is None:
             raise FormatError(f"data of a module that is not loaded: {name} (loading only the keys would lose it)")
-        self.module_data = aux.load(self.module_id & 1023, read_module_items(source))
+        self.module_data = aux.load_from(self._server_version, self.module_id & 1023, read_module_items(source))
 
 
 class RdbWriter:

@@ -305,6 +305,15 @@ class ValueRegistry:
             self.import_type(module_type_name(module_id))
         return self._modules.get(module_id)
 
+    def why_unknown(self, module_id: int) -> str:
+        """Why `module_codec` has no codec for this ID."""
+        name = module_type_name(module_id)
+        versions = sorted([known & 1023 for known in self._modules if known >> 10 == module_id >> 10])
+        if not versions:
+            return f"no module has the value type {name}"
+        listed = ", ".join([str(version) for version in versions])
+        return f"a value of the type {name} is saved in version {module_id & 1023}; the known versions are {listed}"
+
     def codec(self, value: object) -> ValueCodec:
         return self._by_class[type(value)]
 
@@ -378,7 +387,7 @@ class _ModuleLoader(ValueLoader):
             elif self._registry.passes_over_modules:
                 inner = _SkippingLoader(module_id)
             else:
-                raise FormatError(f"no module has the value type {module_type_name(module_id)}")
+                raise FormatError(self._registry.why_unknown(module_id))
             self._inner = inner
         if not inner.advance(source, budget):
             return False

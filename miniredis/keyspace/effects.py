@@ -105,6 +105,8 @@ class Effects:
         self.replay_is_message = False
         #: Indexes of flushed databases: all watched and cached keys there are invalid.
         self.flushed: list[int] = []
+        #: They were not emptied but loaded anew, together with the data that modules store outside the keys.
+        self.is_reload = False
         self.swapped: list[tuple[int, int]] = []
 
     def choose_records(self, records_all: bool, replaying: bool) -> None:
@@ -159,6 +161,12 @@ class Effects:
             self.flushed.append(db_index)
             self._alert_follower()
 
+    def note_reload(self, databases: int) -> None:
+        """Record that all data was replaced by that of a file or a primary."""
+        for db_index in range(databases):
+            self.note_flush(db_index)
+        self.is_reload = self.listening
+
     def note_swap(self, first: int, second: int) -> None:
         """Record that two databases were swapped."""
         if self.listening:
@@ -209,6 +217,7 @@ class Effects:
         if self.concerns_follower:
             self.dropped.clear()
             self.flushed.clear()
+            self.is_reload = False
             self.swapped.clear()
             self.concerns_follower = False
             self.active = self.records_all or self.replaying

@@ -10,7 +10,7 @@ from miniredis.keyspace.snapshot import LOADED, SnapshotLoader, SnapshotWriter
 from miniredis.persistence.functions import StoredFunctions
 from miniredis.persistence.loading import LoadError
 from miniredis.persistence.persistence import Persistence
-from miniredis.persistence.set_aside import SetAside
+from miniredis.persistence.set_aside import SetAside, restore_module_data, saved_module_data
 from miniredis.resp.errors import ReplyError, error, syntax_error
 from miniredis.resp.replies import OK, Status
 from miniredis.server_commands.debug_commands import add_subcommand
@@ -147,7 +147,9 @@ def debug_reload(ctx: Context, argv: list[bytes]) -> object:
         if own is not None:
             own.drop()
             loader.replace_module_data()
-            _note_flushed(ctx)
+        else:
+            restore_module_data(saved_module_data(engine))  # indexes have not seen the keys that were loaded
+        _note_flushed(ctx)
     except (FormatError, OSError) as problem:
         engine.log("warning", f"DEBUG RELOAD: {problem}")
         raise error(b"Error trying to load the RDB dump, check server logs.") from None
@@ -175,8 +177,7 @@ def debug_loadaof(ctx: Context, argv: list[bytes]) -> object:
 
 def _note_flushed(ctx: Context) -> None:
     """Mark watched keys as changed, and client-side caches as outdated."""
-    for database in ctx.keyspace.databases:
-        ctx.effects.note_flush(database.index)
+    ctx.effects.note_reload(len(ctx.keyspace.databases))
 
 
 add_subcommand("LOADAOF", "Flush all data and load the append-only files.", 2, 2, debug_loadaof)

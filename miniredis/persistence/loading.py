@@ -90,7 +90,7 @@ class Loading:
     def step(self) -> bool:
         """Load for a few milliseconds; True when everything is loaded."""
         if self._place >= len(self.files):
-            return True
+            return self._is_done()
         file = self.files[self._place]
         try:
             if self._descriptor < 0:
@@ -106,12 +106,17 @@ class Loading:
                 self.engine.log("warning", f"!!! Warning: {problem} while loading the AOF file {file.name}!!!")
                 self._cut_tail(file, self._log, "aof-load-corrupt-tail-max-size allows it")
                 self._finish_file()
-                return self._place >= len(self.files)
+                return self._is_done()
             raise LoadError(f"{file.path}: {problem} (at offset {self._offset()})") from None
         except OSError as problem:
             self.close()
             raise LoadError(f"{file.path}: {problem.strerror}") from None
-        return self._place >= len(self.files)
+        return self._is_done()
+
+    def _is_done(self) -> bool:
+        """Whether all files are read and modules have built their indexes; does one step of that."""
+        modules = self.engine.keyspace.values.module_aux.values()
+        return self._place >= len(self.files) and not any(aux.prepare() for aux in modules)
 
     def close(self) -> None:
         """Close the open files."""

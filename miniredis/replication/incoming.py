@@ -205,6 +205,8 @@ class Incoming:
     def _flush(self) -> None:
         for database in self.engine.keyspace.databases:
             self.engine.keyspace.flush(database.index)
+        for aux in self.engine.keyspace.values.module_aux.values():
+            aux.replace([])
 
     def _check_memory(self) -> None:
         """If memory is short for both data sets, drop the new one and load it again later, or give up."""

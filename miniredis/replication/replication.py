@@ -176,8 +176,7 @@ class ServerReplication(Replication):
         self.local_writes.forget()
         engine.effects.clear()
         if engine.effects.listening:
-            for database in engine.keyspace.databases:
-                engine.effects.note_flush(database.index)
+            engine.effects.note_reload(len(engine.keyspace.databases))
             engine.deliver_background(engine.own_session(self.primary.no_port))
         engine.effects.dirty += engine.keyspace.total_keys()
         for listener in engine.on_data_replaced:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 from typing import Final
 
+from miniredis.datatypes.vector_index import MOST_DIMENSIONS
 from miniredis.resp.errors import ReplyError
 from miniredis.search.document_filter import DocumentFilter
 from miniredis.search.schema import (
@@ -37,6 +38,10 @@ METRICS: Final = frozenset((b"L2", b"IP", b"COSINE"))
 #: Vectors in a block, and the highest TRAINING_THRESHOLD of SVS-VAMANA.
 BLOCK: Final = 1024
 MOST_TRAINING: Final = 100 * BLOCK
+#: Larger numbers in options count as this one.  Sums of a few of them still fit 64 bits.
+MAX_COUNT: Final = 1 << 60
+#: A longer time of TEMPORARY counts as this one, which fits 63 bits in milliseconds.
+MAX_TEMPORARY_S: Final = 1 << 53
 
 _NOT_CONVERTED: Final = b"Could not convert argument to expected type"
 _NO_ARGUMENT: Final = b"Expected an argument, but none provided"
@@ -83,6 +88,13 @@ class Words:
             raise _bad(of, _NOT_CONVERTED) from None
         if number < least:
             raise _bad(of, _OUT_OF_BOUNDS)
+        return min(number, MAX_COUNT)
+
+    def size(self, of: bytes, least: int) -> int:
+        """The same for a size of a data structure, which is refused if it is that large."""
+        number = self.count(of, least)
+        if number == MAX_COUNT:
+            raise _bad(of, _NOT_CONVERTED)
         return number
 
     def several(self, of: bytes) -> list[bytes]:
@@ -142,7 +154,7 @@ def _parse_option(definition: Definition, words: Words) -> None:
     elif option == b"PAYLOAD_FIELD":
         definition.payload_field = words.argument(b"PAYLOAD_FIELD")
     elif option == b"TEMPORARY":
-        definition.temporary_seconds = words.count(b"TEMPORARY")
+        definition.temporary_seconds = min(words.count(b"TEMPORARY"), MAX_TEMPORARY_S)
     elif option == b"STOPWORDS":
         definition.stopwords = frozenset([word.lower() for word in words.several(b"STOPWORDS")])
     elif option == b"INDEXALL":
@@ -291,7 +303,7 @@ def _parse_vector(words: Words) -> VectorOptions:
             if options.data_type not in ELEMENT_BYTES:
                 raise _bad(of + b"type", b"Unknown argument")
         elif name == b"DIM":
-            options.dimension = words.count(of + b"dim", 1)
+            options.dimension = words.size(of + b"dim", 1)
         elif name == b"DISTANCE_METRIC":
             options.metric = words.next().upper()
             if options.metric not in METRICS:
@@ -301,9 +313,9 @@ def _parse_vector(words: Words) -> VectorOptions:
         elif name == b"BLOCK_SIZE" and algorithm == b"FLAT":
             words.count(of + b"blocksize", 1)
         elif name == b"M" and algorithm == b"HNSW":
-            options.m = words.count(of + b"m", 2)
+            options.m = words.size(of + b"m", 2)
         elif name == b"EF_CONSTRUCTION" and algorithm == b"HNSW":
-            options.ef_construction = words.count(of + b"efc", 1)
+            options.ef_construction = words.size(of + b"efc", 1)
         elif name == b"EF_RUNTIME" and algorithm == b"HNSW":
             options.ef_runtime = words.count(of + b"efr", 1)
         elif algorithm == VAMANA and name in VAMANA_OPTIONS:
@@ -328,9 +340,16 @@ def _parse_vector(words: Words) -> VectorOptions:
                 + name
                 + b" argument"
             )
+    check_dimension(options)
     if algorithm == VAMANA:
         _check_vamana(options)
     return options
+
+
+def check_dimension(options: VectorOptions) -> None:
+    """Raise an error reply unless an index can hold vectors of this length."""
+    if not 1 <= options.dimension <= MOST_DIMENSIONS:
+        raise ReplyError(b"The DIM of a vector field must be between 1 and %d" % MOST_DIMENSIONS)
 
 
 #: The options of SVS-VAMANA.  Degree and window sizes set their HNSW counterparts: both use the same graph.

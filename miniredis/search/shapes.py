@@ -11,7 +11,7 @@ import math
 import re
 from typing import Any, Final
 
-from miniredis.resp.errors import error
+from miniredis.resp.errors import ReplyError, error
 
 #: The number of shapes in a full block.
 BLOCK: Final = 1024
@@ -45,6 +45,15 @@ def shapely_library() -> Any:
     except ImportError as missing:
         raise error(b"GEOSHAPE needs the Python package shapely") from missing
     return shapely
+
+
+def has_shapely() -> bool:
+    """Whether shapely is installed."""
+    try:
+        shapely_library()
+    except ReplyError:
+        return False
+    return True
 
 
 def _positions(text: bytes) -> list[tuple[float, float]]:
@@ -99,12 +108,16 @@ class Shapes:
 
     def __init__(self, is_flat: bool) -> None:
         self._is_flat = is_flat
+        #: Without the library no shape is stored, and queries for shapes are refused.
+        self._has_library = has_shapely()
         self._blocks: list[_Block] = []
         self._numbers: list[int] = []
         self._shapes: list[Any] = []
 
     def add(self, number: int, text: bytes) -> None:
         """Add a shape of a document.  Raises `NoShape`."""
+        if not self._has_library:
+            return
         self._shapes.append(parse_shape(text))
         self._numbers.append(number)
         if len(self._numbers) >= BLOCK:

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from typing import Any, Final
+from typing import Final
 
-from miniredis.resp.errors import error
+from miniredis.search.metaphone import Metaphone
 
 #: The prefix of phonetic codes among the terms.
 SOUND_MARK: Final = b"<"
@@ -19,13 +19,7 @@ class Sounds:
     """Double Metaphone with a cache."""
 
     def __init__(self) -> None:
-        # Imported on first use: only PHONETIC fields need it.
-        try:
-            from doublemetaphone import doublemetaphone
-        except ImportError as missing:  # setup.cfg leaves it out for Python versions without wheels
-            raise error(b"PHONETIC needs the Python package doublemetaphone") from missing
-
-        self._code: Any = doublemetaphone
+        self._metaphone = Metaphone()
         self._known: dict[bytes, bytes] = {}
 
     def term(self, word: bytes) -> bytes:
@@ -35,8 +29,8 @@ class Sounds:
             return known
         term = b""
         if len(word) >= LEAST_SPOKEN:
-            code: str = self._code(word.decode("utf-8", "replace"))[0]
-            term = SOUND_MARK + code[:MOST_SIGNS].encode() if code else b""
+            code = self._metaphone.code(word, MOST_SIGNS)
+            term = SOUND_MARK + code if code else b""
         if len(self._known) >= MOST_KNOWN:
             self._known = {}
         self._known[word] = term

@@ -29,6 +29,9 @@ FEW_ALLOWED: Final = 1000
 SMALL_SHARE: Final = 0.1
 #: With the default of 10 candidates, this graph misses more of the nearest vectors than that of RediSearch.
 LEAST_EF: Final = 16
+#: The limits of the graph; larger values of M and EF_CONSTRUCTION are accepted, as in Redis, and act like these.
+MAX_M: Final = 4096
+MAX_EF: Final = (1 << 31) - 1
 #: Also compare all if at least one in so many vectors is wanted.
 MANY_WANTED: Final = 8
 #: The number of elements compared in one step: about a millisecond, in pure Python more.
@@ -78,7 +81,8 @@ class VectorField:
         storage = STORAGE[options.data_type]
         if options.algorithm == b"FLAT":
             return FlatIndex(options.dimension, options.metric, storage)
-        graph = VectorIndex(options.dimension, options.metric, storage, options.m, options.ef_construction)
+        links, effort = min(options.m, MAX_M), min(options.ef_construction, MAX_EF)
+        graph = VectorIndex(options.dimension, options.metric, storage, links, effort)
         self.graph = graph
         return graph
 
@@ -194,7 +198,7 @@ class VectorField:
 def _bytes_per_vector(options: VectorOptions, has_several: bool) -> int:
     """The memory of a vector with its record, its links and the translation of its label."""
     size = 200 if has_several else 60
-    links = 0 if options.algorithm == b"FLAT" else 2 * options.m + 2
+    links = 0 if options.algorithm == b"FLAT" else 2 * min(options.m, MAX_M) + 2
     if not IS_NATIVE:
         return size + 500 + 32 * options.dimension + 8 * links
     return size + 24 + 4 * links + (4 * options.dimension if options.data_type in WHOLE else options.vector_bytes())
@@ -235,7 +239,7 @@ class VectorSearch:
         self._at: int = 0
         self._at_once = min(max(NUMBERS_AT_ONCE // field.options.dimension, 1), MOST_AT_ONCE)
         #: The nodes of the graph that are visited in one step: each compares the vectors of its neighbours.
-        neighbours = 2 * field.options.m
+        neighbours = 2 * min(field.options.m, MAX_M)
         self._nodes_at_once: int = max(
             min(NUMBERS_AT_ONCE // (neighbours * field.options.dimension), MOST_NODES_AT_ONCE), 1
         )

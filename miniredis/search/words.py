@@ -120,8 +120,19 @@ class Stemmer:
             self._known = {}
 
 
+def has_stemmers() -> bool:
+    """Whether the library of stemmers is installed; without it every word is its own stem."""
+    try:
+        import Stemmer as library  # noqa: F401
+    except ImportError:
+        return False
+    return True
+
+
 def _library_for(language: bytes) -> Any:
     """The stemmer of a language, or None.  Its library is imported on first use: only search indexes need it."""
+    if not has_stemmers():
+        return None
     import Stemmer as library
 
     name = language.decode()

@@ -144,9 +144,8 @@ def test_dictionaries_received_from_a_primary_survive_the_flush_of_old_data(
     call(client, "FT.DICTADD d old")
     aux = server.engine.keyspace.values.module_aux["scdtype00"]
     aux.replace([{b"d": {b"new"}}])
-    call(client, "FLUSHALL")
-    for told in server.engine.on_data_replaced:
-        told([])
+    server.engine.effects.note_reload(16)
+    server.engine.deliver_background(client.session)
     assert call(client, "FT.DICTDUMP d") == b"*1\r\n$3\r\nnew\r\n"
 
 

@@ -34,7 +34,6 @@ def fill(server: ServerProcess) -> None:
 
 
 def is_whole(server: ServerProcess) -> bool:
-    """An index is filled a little after the start."""
     found = ask(server, "FT.SEARCH", "a", "hello", "SORTBY", "n", "NOCONTENT")
     return found == FOUND and ask(server, "FT.DICTDUMP", "words") == b"*1\r\n$3\r\none\r\n"
 
@@ -55,7 +54,7 @@ def test_indexes_are_there_after_a_restart(start: Start, kept: str) -> None:
     server.stop()
     server.start_again()
     server.wait_ready()
-    until(lambda: is_whole(server), "the index")
+    assert is_whole(server)
 
 
 @pytest.mark.parametrize("diskless", ["yes", "no"])

@@ -13,6 +13,7 @@ from typing import Final, TypeAlias
 
 from miniredis.formats.errors import FormatError
 from miniredis.modules.items import ItemReader, ItemWriter
+from miniredis.modules.json.old_format import OLD_ENCODING, old_document_text
 from miniredis.modules.json.parse_errors import DEPTH_LIMIT, describe_json_error
 from miniredis.modules.values import ModuleValue
 from miniredis.resp.errors import ReplyError, error
@@ -207,6 +208,7 @@ class JsonValue(ModuleValue):
     TYPE = "ReJSON-RL"
     ENCODING = 3
     OLDEST_ENCODING = 2
+    OTHER_ENCODINGS = (OLD_ENCODING,)
 
     def __init__(self, root: Json) -> None:
         self.root = root
@@ -242,7 +244,7 @@ class JsonValue(ModuleValue):
 
     @classmethod
     def load(cls, items: ItemReader, encoding: int) -> JsonValue:
-        text = items.string()
+        text = old_document_text(items) if encoding == OLD_ENCODING else items.string()
         if encoding == 2 and items.unsigned():
             # Two index names that older RediSearch versions stored; they are no longer used.
             items.string()

@@ -183,13 +183,15 @@ def _parse_load(words: Words) -> WantedLoad:
 
 
 def _parse_group(words: Words) -> WantedGroup:
-    properties: list[bytes] = []
+    properties: dict[bytes, None] = {}
     for word in words.several(b"GROUPBY"):
         if not word.startswith(b"@"):
             raise ReplyError(
                 b"Bad arguments for GROUPBY: Unknown property `" + word + b"`. Did you mean `@" + word + b"`?"
             )
-        properties.append(word[1:])
+        if word[1:] in properties:
+            raise ReplyError(b"Property `" + word[1:] + b"` specified more than once")
+        properties[word[1:]] = None
     reducers: list[WantedReducer] = []
     while words.take(b"REDUCE"):
         if words.left() == 0:
@@ -203,7 +205,7 @@ def _parse_group(words: Words) -> WantedGroup:
                 b"__generated_alias" + (function + b",".join([each.removeprefix(b"@") for each in arguments])).lower()
             )
         reducers.append(WantedReducer(function, arguments, name))
-    return WantedGroup(properties, reducers)
+    return WantedGroup(list(properties), reducers)
 
 
 def parse_sort_keys(given: list[bytes]) -> list[tuple[bytes, bool]]:

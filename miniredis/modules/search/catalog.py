@@ -13,21 +13,20 @@ from miniredis.keyspace.key_prefixes import KeyPrefixes
 from miniredis.modules.search.following import Following, IndexedKeys
 from miniredis.modules.search.reading_cursors import ReadingCursors
 from miniredis.modules.search.sources import JsonSource, Source
+from miniredis.resp.errors import ReplyError
 from miniredis.search.definition import LANGUAGES
 from miniredis.search.document_filter import DocumentFilter
 from miniredis.search.index import CannotIndex, Cleaning, SearchIndex
+from miniredis.search.key_scan import KeyScan
+from miniredis.search.libraries import missing_libraries
 from miniredis.search.long_documents import LongDocument, is_long
 from miniredis.search.row_values import parsed_number
-from miniredis.search.schema import GEOSHAPE, NUMERIC, Definition
-from miniredis.search.shapes import shapely_library
-from miniredis.search.sounds import sounds
-from miniredis.search.words import stemmer_for
+from miniredis.search.schema import NUMERIC, Definition
 
 #: The pause between two slices of filling or cleaning an index.
 PAUSE_SECONDS: Final = 0.002
 #: The same if no client has run a command since the last slice: only a turn of the reactor.
 IDLE_PAUSE_SECONDS: Final = 0.000_001
-KEYS_AT_ONCE: Final = 32
 POSTINGS_AT_ONCE: Final = 2000
 
 
@@ -49,15 +48,12 @@ class Entry:
         self.used_ns: int = 0
         self.indexing_ns: int = 0
         self.dialects: int = 0
-        #: The cursor of the scan over existing keys; -1: the scan is finished.
-        self.scan_cursor: int = -1
-        #: Keys that were scanned but not indexed yet, and the cursor after them.
-        self.waiting: list[bytes] = []
-        self.next_cursor: int = -1
+        #: The last scan over the existing keys.
+        self.scan: KeyScan | None = None
+        #: Queries wait for the scan: the index was complete before its documents were loaded, so clients rely on it.
+        self.awaits_scan = False
         #: Removes the postings of deleted documents in slices.
         self.cleaning: Cleaning | None = None
-        self.scanned: int = 0
-        self.to_scan: int = 0
         #: After an ALTER, documents up to this number must be indexed again.
         self.stale_number: int = 0
 
@@ -65,9 +61,10 @@ class Entry:
     def index(self) -> SearchIndex:
         """The index after all changes of its documents.
 
-        This may take long after a change of a long document; call `catch_up` before, to let other clients run.
+        This may take long if it `is_incomplete`; call `catch_up` before, to let other clients run.
         """
-        self.finish()
+        while self.is_incomplete():
+            self.catch_up()
         return self.current_index
 
     def finish(self) -> None:
@@ -79,9 +76,21 @@ class Entry:
         """Whether some changes of documents are not in the index yet."""
         return self.long_document is not None or len(self.changed_keys) > 0
 
+    def is_scanning(self) -> bool:
+        return self.scan is not None and not self.scan.is_done()
+
+    def is_incomplete(self) -> bool:
+        """Whether queries must wait.  An index that was dropped while they waited has no scan."""
+        return (self.awaits_scan and (self.scan is None or not self.scan.is_done())) or self.is_behind()
+
     def catch_up(self) -> None:
-        """Index some of the changes, for a slice of time."""
-        self._catalog.catch_up(self)
+        """Index changes or existing keys for a slice of time.  Raises an error reply if the index was dropped."""
+        if self.is_behind():
+            self._catalog.catch_up(self)
+        elif self.scan is not None:
+            self._catalog.fill_slice(self, self.scan)
+        elif self.awaits_scan:
+            raise ReplyError(self.definition.name + b": no such index")
 
     def forget_changes(self) -> None:
         self.long_document = None
@@ -89,9 +98,7 @@ class Entry:
 
     def share_indexed(self) -> float:
         """The share of the existing keys that was scanned."""
-        if self.scan_cursor < 0 or not self.to_scan:
-            return 1.0
-        return min(self.scanned / self.to_scan, 0.99)
+        return 1.0 if self.scan is None else self.scan.share()
 
 
 class Catalog(IndexedKeys):
@@ -105,9 +112,6 @@ class Catalog(IndexedKeys):
         self.watch: Callable[[Entry], None] | None = None
         #: Called when the module is unloaded.
         self.on_stop: Callable[[], None] | None = None
-        #: The definitions restored last, kept for `data_replaced`.
-        self._restored: list[tuple[Definition, list[bytes]]] = []
-        self._restored_dictionaries: dict[bytes, set[bytes]] = {}
         #: The dictionaries of FT.SPELLCHECK.
         self.dictionaries: dict[bytes, set[bytes]] = {}
         #: Whether there has been an index since the server started.
@@ -141,8 +145,8 @@ class Catalog(IndexedKeys):
             entry.used_ns = self.engine.time.monotonic_ns()
 
     def add(self, definition: Definition) -> Entry:
-        """Create an index and start to fill it."""
-        demand_libraries(definition)
+        """Create an empty index."""
+        self.warn_of_libraries(definition)
         self.had_any = True
         entry = Entry(definition, self)
         self.entries[definition.name] = entry
@@ -153,9 +157,11 @@ class Catalog(IndexedKeys):
         self._note_use(entry)
         if definition.temporary_seconds and self.watch is not None:
             self.watch(entry)
-        if not definition.skip_initial_scan:
-            self.fill(entry)
         return entry
+
+    def warn_of_libraries(self, definition: Definition) -> None:
+        for missing in missing_libraries(definition.fields):
+            self.engine.log("warning", f"The index {definition.name!r} finds less than it should: {missing}")
 
     def drop(self, entry: Entry) -> None:
         """Delete an index and its aliases."""
@@ -167,27 +173,19 @@ class Catalog(IndexedKeys):
                 del self._by_prefix[prefix]
         for alias in entry.aliases:
             del self.aliases[alias]
-        entry.scan_cursor = -1
+        entry.awaits_scan = entry.awaits_scan and entry.is_scanning()
+        entry.scan = None
         entry.forget_changes()
         self.cursors.drop_index(entry.definition)
         self.stop_following()
 
     def altered(self, entry: Entry, rescans: bool) -> None:
         """Update an index after its definition changed; `rescans`: index all documents again."""
-        entry.index.open_fields()
+        entry.finish()
+        entry.current_index.open_fields()
         if rescans:
-            entry.stale_number = entry.index.documents.last_number
+            entry.stale_number = entry.current_index.documents.last_number
             self.fill(entry)
-
-    def data_replaced(self, functions: list[bytes]) -> None:
-        """Restore the definitions again after a full synchronization.
-
-        They were loaded with the new data, but then the deletion of the old data was reported, which dropped them.
-        """
-        self.restore(self._restored)
-        self.restore_dictionaries(self._restored_dictionaries)
-        self._restored = []
-        self._restored_dictionaries = {}
 
     def _follow(self) -> None:
         self.engine.set_follower(self._following, self._prefixes)
@@ -296,7 +294,7 @@ class Catalog(IndexedKeys):
 
     def restore_dictionaries(self, saved: dict[bytes, set[bytes]]) -> None:
         """Replace all dictionaries by saved ones."""
-        self.dictionaries = self._restored_dictionaries = saved
+        self.dictionaries = saved
         if saved:
             self._follow()
 
@@ -305,19 +303,19 @@ class Catalog(IndexedKeys):
     def restore(self, saved: list[tuple[Definition, list[bytes]]]) -> None:
         """Replace all indexes by saved ones, each with its aliases."""
         self._drop_all()
-        self._restored = saved
         for definition, aliases in saved:
             entry = self.add(definition)
             entry.aliases = aliases
             for alias in aliases:
                 self.aliases[alias] = entry
+        self.rebuild(list(self.entries.values()))
 
     def replaced(self) -> None:
         for entry in self.entries.values():
             entry.forget_changes()
             entry.current_index = SearchIndex(entry.definition)
             entry.cleaning = None
-            self.fill(entry)
+        self.rebuild(list(self.entries.values()))
 
     def _source_without_expiry(self, definition: Definition, key: bytes) -> Source | None:
         """The document at a key, without side effects: a listener must not delete expired data."""
@@ -392,12 +390,20 @@ class Catalog(IndexedKeys):
 
     def fill(self, entry: Entry) -> None:
         """Index the existing keys: some now, the others in slices."""
-        entry.scan_cursor = 0
-        entry.waiting = []
-        entry.scanned = 0
-        entry.to_scan = self.engine.keyspace.databases[0].size()
-        self._fill_slice(entry)
-        if entry.scan_cursor >= 0:
+        entry.awaits_scan = entry.awaits_scan and entry.is_scanning()
+        entry.scan = KeyScan(self.engine.keyspace.databases[0].size())
+        self.fill_slice(entry, entry.scan)
+        if entry.is_scanning():
+            self._fill_later()
+
+    def rebuild(self, entries: list[Entry]) -> None:
+        """Fill indexes that were complete before, with one scan for all of them.  Queries wait until it is done."""
+        scan = KeyScan(self.engine.keyspace.databases[0].size())
+        for entry in entries:
+            entry.scan = scan
+            entry.awaits_scan = True
+        if entries:
+            self.fill_slice(entries[0], scan)
             self._fill_later()
 
     def _fill_later(self) -> None:
@@ -414,20 +420,21 @@ class Catalog(IndexedKeys):
             self.catch_up(behind[0])
             self._fill_later()
             return
-        waiting = [entry for entry in self.entries.values() if entry.scan_cursor >= 0 or entry.cleaning is not None]
+        waiting = [entry for entry in self.entries.values() if entry.is_scanning() or entry.cleaning is not None]
         if not waiting:
             return
         entry = waiting[0]
         try:
-            if entry.scan_cursor >= 0:
-                self._fill_slice(entry)
+            if entry.is_scanning():
+                entry.catch_up()
             elif entry.cleaning is not None:
                 self._clean_slice(entry, entry.cleaning)
         except Exception as defect:
-            entry.scan_cursor = -1
+            if entry.scan is not None:
+                entry.scan.stop()
             entry.cleaning = None
             self.engine.log_failure("an index could not be filled or cleaned", defect)
-        if len(waiting) > 1 or entry.scan_cursor >= 0 or entry.cleaning is not None:
+        if len(waiting) > 1 or entry.is_scanning() or entry.cleaning is not None:
             self._fill_later()
 
     def _clean_slice(self, entry: Entry, cleaning: Cleaning) -> None:
@@ -438,39 +445,32 @@ class Catalog(IndexedKeys):
                 return
         entry.cleaning = None
 
-    def _fill_slice(self, entry: Entry) -> None:
+    def fill_slice(self, entry: Entry, scan: KeyScan) -> None:
+        """Go on with the scan of an index for one slice, also for the others that share it."""
         monotonic_ns = self.engine.time.monotonic_ns
         began_ns = monotonic_ns()
         table = self.engine.keyspace.databases[0].table
-        documents = entry.current_index.documents
-        while entry.scan_cursor >= 0 and not entry.is_behind():
-            if not entry.waiting:
-                cursor, entry.waiting = table.scan(entry.scan_cursor, KEYS_AT_ONCE)
-                entry.waiting.reverse()
-                entry.next_cursor = cursor or -1
-                entry.scanned += len(entry.waiting)
-            while entry.waiting:
-                key = entry.waiting.pop()
-                if entry.definition.covers(key):
-                    document = documents.find(key)
-                    if document is None or document.number <= entry.stale_number:
-                        self._index_or_log(entry, key)
-                        break  # look at the clock: a key with a vector can take a millisecond
-            if not entry.waiting:
-                entry.scan_cursor = entry.next_cursor
+        while not scan.is_done() and not entry.is_behind():
+            keys = scan.refill(table)
+            # Look at the clock after each document: one with a vector can take a millisecond.
+            while keys and not self._index_scanned(keys.pop(), scan):
+                pass
             if monotonic_ns() - began_ns > self.slice_ns:
                 break
         entry.indexing_ns += monotonic_ns() - began_ns
 
-
-def demand_libraries(definition: Definition) -> None:
-    """Raise an error reply if a library that the index needs is not installed, so that no later write fails for it."""
-    if definition.text_fields:
-        stemmer_for(definition.language)
-        if [field for field in definition.text_fields if field.phonetic]:
-            sounds()
-    if [field for field in definition.fields if field.kind == GEOSHAPE]:
-        shapely_library()
+    def _index_scanned(self, key: bytes, scan: KeyScan) -> bool:
+        """Index a key for the indexes of a scan that lack it; returns whether there was one."""
+        is_indexed = False
+        for entry in self.covering(key):
+            document = entry.current_index.documents.find(key)
+            if entry.scan is scan and (document is None or document.number <= entry.stale_number):
+                is_indexed = True
+                if entry.is_behind():
+                    self._index_later(entry, key)
+                else:
+                    self._index_or_log(entry, key)
+        return is_indexed
 
 
 def _shortest_prefixes(definition: Definition) -> list[bytes]:

@@ -10,6 +10,7 @@ from typing import Final
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.commands.key_specs import READ, WRITE
+from miniredis.dispatch.gates import GATE_LOADING
 from miniredis.keyspace.database import EXPIRE_DELETE
 from miniredis.keyspace.effects import NOTIFY_GENERIC
 from miniredis.modules.api import Module, ModuleServer
@@ -34,16 +35,17 @@ from miniredis.modules.search.spelling import corrections
 from miniredis.modules.search.spreading import of_all_shards, on_all_primaries
 from miniredis.modules.search.suggestion_commands import SuggestionValue, suggestions
 from miniredis.modules.search.word_commands import words
-from miniredis.resp.errors import ReplyError, wrong_number_of_arguments
+from miniredis.resp.errors import ReplyError, error, wrong_number_of_arguments
 from miniredis.resp.replies import OK, SetReply
 from miniredis.search.definition import Words, add_new_field, parse_definition, parse_field
-from miniredis.search.schema import GEOSHAPE, Field
-from miniredis.search.shapes import shapely_library
+from miniredis.search.libraries import missing_libraries
+from miniredis.search.schema import Field
 
 indexes = CommandGroup("module")
 
-#: The shortest time until a TEMPORARY index is checked again.
+#: The shortest and longest time until a TEMPORARY index is checked again.
 LEAST_WAIT_S: Final = 0.1
+MAX_WAIT_S: Final = 86_400.0
 
 CREATE_SYNTAX: Final = (
     "index [ON <HASH | JSON>] [INDEXALL ENABLE | DISABLE] [PREFIX count prefix [prefix ...]] [FILTER filter] "
@@ -56,6 +58,13 @@ CREATE_SYNTAX: Final = (
 )
 
 
+def _demand_libraries(ctx: Context, fields: list[Field]) -> None:
+    """Refuse a client's fields that would not work; those from a file or a primary are kept."""
+    missing = missing_libraries(fields)
+    if missing and not ctx.client.is_replaying:
+        raise error(missing[0].encode())
+
+
 def _create(ctx: Context, argv: list[bytes]) -> object:
     if ctx.db.index != 0:
         raise ReplyError(b"Cannot create index on db != 0")
@@ -66,7 +75,10 @@ def _create(ctx: Context, argv: list[bytes]) -> object:
     # A TEMPORARY index deletes its documents when it ends.
     demand_access(ctx, argv, definition, READ | WRITE if definition.temporary_seconds else READ)
     find_alias(ctx, argv, argv[1])  # the new name would hide an alias, and so take its queries
-    catalog.add(definition)
+    _demand_libraries(ctx, definition.fields)
+    entry = catalog.add(definition)
+    if not definition.skip_initial_scan:
+        catalog.fill(entry)
     ctx.dirty(1)
     return OK
 
@@ -117,8 +129,7 @@ def _alter(ctx: Context, argv: list[bytes], if_new: bool) -> object:
     fields: list[Field] = []
     while words.left() > 0:
         fields.append(parse_field(words))
-    if any(field.kind == GEOSHAPE for field in fields):
-        shapely_library()
+    _demand_libraries(ctx, fields)
     entry.finish()
     known = len(definition.fields)
     try:
@@ -127,6 +138,7 @@ def _alter(ctx: Context, argv: list[bytes], if_new: bool) -> object:
     except ReplyError:
         definition.remove_fields(known)
         raise
+    catalog.warn_of_libraries(definition)
     catalog.altered(entry, not skips_scan)
     ctx.dirty(1)
     return OK
@@ -167,15 +179,17 @@ def _watch(server: ModuleServer, entry: Entry) -> None:
         assert isinstance(catalog, Catalog)
         if catalog.entries.get(entry.definition.name) is not entry:
             return
+        if server.engine.gates & GATE_LOADING:
+            entry.used_ns = server.engine.time.monotonic_ns()  # no client could have used it
         idle_s = (server.engine.time.monotonic_ns() - entry.used_ns) / 1e9
         left_s = entry.definition.temporary_seconds - idle_s
         if left_s <= 0 and ctx.db.expire_policy == EXPIRE_DELETE:
             _drop(ctx, entry, True)
         else:
             # A replica waits until its primary deletes the index.
-            server.call_later(max(left_s, LEAST_WAIT_S), look)
+            server.call_later(min(max(left_s, LEAST_WAIT_S), MAX_WAIT_S), look)
 
-    server.call_later(entry.definition.temporary_seconds, look)
+    server.call_later(min(entry.definition.temporary_seconds, MAX_WAIT_S), look)
 
 
 def _drop(ctx: Context, entry: Entry, deletes: bool) -> object:
@@ -383,7 +397,6 @@ def _start(server: ModuleServer) -> None:
     catalog.watch = watch
     catalog.on_stop = watch_joining_nodes(catalog)
     server.state = catalog
-    server.engine.on_data_replaced.append(catalog.data_replaced)
     for aux in (SavedIndexes(catalog), SavedDictionaries(catalog)):
         server.engine.keyspace.values.register_aux(aux)
 
@@ -393,7 +406,6 @@ def _stop(server: ModuleServer) -> None:
     assert isinstance(catalog, Catalog)
     if catalog.on_stop is not None:
         catalog.on_stop()
-    server.engine.on_data_replaced.remove(catalog.data_replaced)
     for name in ("ft_index0", "scdtype00"):
         del server.engine.keyspace.values.module_aux[name]
     catalog.flushed()

@@ -38,7 +38,8 @@ class Following(EventSink):
         self._indexed = indexed
 
     def on_effects(self, effects: Effects, client_id: int) -> None:
-        if effects.flushed and 0 in effects.flushed:
+        # After a reload the indexes are already those of the new data.
+        if effects.flushed and 0 in effects.flushed and not effects.is_reload:
             self._indexed.flushed()
         if effects.swapped:
             for first, second in effects.swapped:

@@ -34,7 +34,8 @@ class _Fields:
 def info_reply(entry: Entry, open_cursors: ReadingCursors, resp: int) -> MapReply:
     """The reply of FT.INFO for an index."""
     definition = entry.definition
-    index = entry.index
+    entry.finish()
+    index = entry.current_index
     sizes = IndexSizes(index)
     documents = index.documents.size()
     fields = _Fields()
@@ -63,7 +64,7 @@ def info_reply(entry: Entry, open_cursors: ReadingCursors, resp: int) -> MapRepl
     fields.add(b"offset_bits_per_record_avg", _share(8 * sizes.positions, sizes.positions))
     fields.add(b"hash_indexing_failures", index.failures)
     fields.add(b"total_indexing_time", entry.indexing_ns / 1e6)
-    fields.add(b"indexing", int(entry.scan_cursor >= 0))
+    fields.add(b"indexing", int(entry.is_scanning()))
     fields.add(b"percent_indexed", entry.share_indexed())
     fields.add(b"number_of_uses", entry.uses)
     fields.add(b"cleaning", 0)

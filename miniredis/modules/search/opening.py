@@ -104,7 +104,7 @@ class Opening(SlicedQuery):
 
     def step(self) -> bool:
         if self._query is None:
-            self.is_waiting = self._entry.is_behind()
+            self.is_waiting = self._entry.is_incomplete()
             if self.is_waiting:
                 self._entry.catch_up()
                 return True
@@ -141,14 +141,14 @@ class Opening(SlicedQuery):
 
 
 def opened(entry: Entry, request: SearchRequest, texts: list[bytes], open_: Callable[[], SlicedQuery]) -> SlicedQuery:
-    """Open a query: at once, or in the first steps if a text is long or the index has yet to follow changes."""
-    if max(map(len, texts)) <= SHORT_TEXT and not entry.is_behind():
+    """Open a query: at once, or in the first steps if a text is long or the index is incomplete."""
+    if max(map(len, texts)) <= SHORT_TEXT and not entry.is_incomplete():
         return open_()
     return Opening(entry, request, texts, open_)
 
 
 class _Delayed(SlicedQuery):
-    """Waits until an index has followed all changes, then runs a short command."""
+    """Waits until an index is complete, then runs a short command."""
 
     def __init__(self, entry: Entry, code: Callable[[], object]) -> None:
         self.is_waiting = True
@@ -156,9 +156,9 @@ class _Delayed(SlicedQuery):
         self._code = code
 
     def step(self) -> bool:
-        if self._entry.is_behind():
+        if self._entry.is_incomplete():
             self._entry.catch_up()
-        return self._entry.is_behind()
+        return self._entry.is_incomplete()
 
     def time_is_over(self) -> None:
         """Do nothing: there is no timeout."""
@@ -168,7 +168,7 @@ class _Delayed(SlicedQuery):
 
 
 def after_changes(ctx: Context, entry: Entry, code: Callable[[], object]) -> object:
-    """Run a short command on an index: at once, or as soon as the index has followed all changes."""
-    if not entry.is_behind():
+    """Run a short command on an index: at once, or as soon as the index is complete."""
+    if not entry.is_incomplete():
         return code()
     return reply_in_slices(catalog_of(ctx).engine, _Delayed(entry, code), 0, ctx)

@@ -8,7 +8,7 @@ from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandCode, CommandGroup
 from miniredis.modules.search.formatting import short_text
 from miniredis.modules.search.index_access import catalog_of, readable_index
-from miniredis.modules.search.opening import TreeBuilding
+from miniredis.modules.search.opening import TreeBuilding, after_changes
 from miniredis.modules.search.request import parse_request
 from miniredis.modules.search.search_merging import merged_search
 from miniredis.modules.search.searching import search_reply
@@ -20,6 +20,7 @@ from miniredis.resp.errors import ReplyError
 from miniredis.resp.replies import SetReply
 from miniredis.search.explain import Explanation
 from miniredis.search.schema import TAG
+from miniredis.search.terms import Terms
 
 queries = CommandGroup("module")
 
@@ -151,5 +152,8 @@ def ft_tagvals(ctx: Context, argv: list[bytes]) -> object:
         raise ReplyError(b"No such field")
     if field.kind != TAG:
         raise ReplyError(b"Not a tag field")
-    tags = entry.index.tags[field.number]
+    return after_changes(ctx, entry, lambda: _tags_of(entry.index.tags[field.number]))
+
+
+def _tags_of(tags: Terms) -> SetReply:
     return SetReply([tag for tag in tags.vocabulary.terms() if tags.present(tag) is not None])

@@ -5,18 +5,20 @@ Only definitions are saved.  The indexes are filled again once the keys of the f
 
 from __future__ import annotations
 
+import math
+from collections.abc import Sequence
 from typing import Final
 
 from miniredis.formats.errors import FormatError
 from miniredis.formats.module_aux import ModuleAux
 from miniredis.modules.items import Item, ItemReader, ItemWriter
-from miniredis.modules.search.catalog import Catalog, demand_libraries
+from miniredis.modules.search.catalog import Catalog
 from miniredis.modules.search.definitions import definition_commands
 from miniredis.resp.errors import ReplyError
+from miniredis.search.definition import MAX_TEMPORARY_S, add_new_field, check_dimension
 from miniredis.search.document_filter import DocumentFilter
 from miniredis.search.schema import (
     COMPRESSIONS,
-    ELEMENT_BYTES,
     GEOSHAPE,
     KIND_NAMES,
     TAG,
@@ -30,10 +32,16 @@ from miniredis.search.schema import (
 
 #: The format version that is written, and the oldest one that can be loaded.
 ENCODING: Final = 23
-OLDEST: Final = 20
-#: From this version on the file contains the INDEXALL option.
+OLDEST: Final = 17
+NEWEST: Final = 27
+# The versions that added items.
+WITH_PATHS: Final = 18
+WITH_VECTOR_BYTES: Final = 20
+WITH_SEVERAL_VECTORS: Final = 21
+WITH_COORDINATES: Final = 23
 WITH_INDEXALL: Final = 24
-NEWEST: Final = 25
+WITH_EPSILON: Final = 25
+WITH_RERANK: Final = 27
 
 # Flags of an index.
 OFFSETS: Final = 0x1
@@ -48,6 +56,8 @@ ALIASED: Final = 0x4000
 VECTORS: Final = 0x8000
 SHAPES: Final = 0x40000
 WORDS: Final = 0x80000
+#: Only miniredis sets it; RediSearch reads 32 bits.  See RELEASED_LANGUAGES.
+USUAL_LANGUAGES: Final = 1 << 32
 
 # Flags of a field.
 SORTABLE: Final = 0x1
@@ -73,11 +83,18 @@ USUAL_CAPACITY: Final = 1024
 NONE: Final = (1 << 64) - 1
 #: The timeout of an index that is not TEMPORARY: -1000 milliseconds as an unsigned number.
 FOREVER: Final = (1 << 64) - 1000
+#: The codes of RediSearch for COMPRESSIONS.  Before the version WITH_EPSILON, miniredis saves their positions.
+COMPRESSION_BITS: Final = (0, 0x1, 0x4, 0x8, 0x404, 0x804, 0x10804, 0x10808)
+#: Languages by their numbers.
 LANGUAGES: Final = (
-    b"english arabic armenian basque catalan danish dutch finnish french german greek hindi hungarian indonesian irish "
-    b"italian lithuanian nepali norwegian portuguese romanian russian serbian spanish swedish tamil turkish yiddish "
-    b"chinese"
+    b"english arabic basque catalan chinese danish dutch finnish french german greek hindi hungarian italian "
+    b"indonesian irish lithuanian nepali norwegian portuguese romanian russian spanish swedish tamil turkish armenian "
+    b"serbian yiddish"
 ).split()
+#: Commit 82fc7e96 numbered them in this order.  Its files have this redis-ver with the format version ENCODING, which
+#: no Redis combines, and lack the flag USUAL_LANGUAGES.
+RELEASED_LANGUAGES: Final = [b"english", *sorted(set(LANGUAGES) - {b"english", b"chinese"}), b"chinese"]
+RELEASED_VERSION: Final = b"8.10.0"
 
 
 class SavedIndex:
@@ -103,7 +120,7 @@ def _texts(items: ItemWriter, texts: list[bytes]) -> None:
 
 def _index_marks(definition: Definition) -> int:
     kinds = {field.kind for field in definition.fields}
-    marks = 0
+    marks = USUAL_LANGUAGES
     for mark, given in (
         (OFFSETS, not definition.no_offsets),
         (FIELDS, not definition.no_fields),
@@ -214,40 +231,57 @@ def _read_texts(items: ItemReader) -> list[bytes]:
     return [_read_text(items) for _ in range(items.count())]
 
 
-def _load_vector(items: ItemReader) -> VectorOptions:
-    items.unsigned()
+def _listed(names: Sequence[bytes], number: int, what: str) -> bytes:
+    if number >= len(names):
+        raise FormatError(f"there is no {what} with the number {number}")
+    return names[number]
+
+
+def _load_vector(items: ItemReader, encoding: int) -> VectorOptions:
+    if encoding >= WITH_VECTOR_BYTES:
+        items.unsigned()
     algorithm = items.unsigned()
     threshold = 0
     if algorithm == TIERED:
-        algorithm = items.unsigned()
-        threshold = items.unsigned()
+        algorithm, threshold = items.unsigned_many(2)
     if algorithm not in (FLAT, HNSW, SVS):
         raise FormatError("a vector field has an unknown algorithm")
     options = VectorOptions({FLAT: b"FLAT", HNSW: b"HNSW", SVS: VAMANA}[algorithm])
-    options.data_type = DATA_TYPES[items.unsigned()]
+    options.data_type = _listed(DATA_TYPES, items.unsigned(), "type of vectors")
     options.dimension = items.unsigned()
-    options.metric = METRICS[items.unsigned()]
-    items.unsigned_many(2)
-    if algorithm == FLAT:
+    options.metric = _listed(METRICS, items.unsigned(), "distance metric")
+    if encoding >= WITH_SEVERAL_VECTORS:
         items.unsigned()
-    elif algorithm == SVS:
+    if encoding < WITH_EPSILON:
+        items.unsigned_many(2 if algorithm == FLAT else 1)  # the initial capacity, and the size of blocks
+    if algorithm == SVS:
         options.training_threshold = threshold
         compression, degree, options.ef_construction = items.unsigned_many(3)
         options.reduced_dimension, options.ef_runtime = items.unsigned_many(2)
-        if compression >= len(COMPRESSIONS):
-            raise FormatError("a vector field has an unknown compression")
-        options.compression = COMPRESSIONS[compression]
-        options.m = degree // 2
-    else:
+        if encoding >= WITH_EPSILON:
+            if compression not in COMPRESSION_BITS:
+                raise FormatError("a vector field has an unknown compression")
+            compression = COMPRESSION_BITS.index(compression)
+        options.compression = _listed(COMPRESSIONS, compression, "compression")
+        options.m = (degree + 1) // 2
+    elif algorithm == HNSW:
         options.m, options.ef_construction, options.ef_runtime = items.unsigned_many(3)
-    if not options.dimension or options.data_type not in ELEMENT_BYTES:
-        raise FormatError("a vector field has no size")
+    if algorithm != FLAT and encoding >= WITH_EPSILON:
+        options.epsilon = items.double() or options.epsilon
+    if algorithm == HNSW and encoding >= WITH_RERANK:
+        items.unsigned()
+    # For RediSearch, 0 means the default.
+    usual = VectorOptions(options.algorithm)
+    options.m = options.m or usual.m
+    options.ef_construction = options.ef_construction or usual.ef_construction
+    options.ef_runtime = options.ef_runtime or usual.ef_runtime
+    check_dimension(options)
     return options
 
 
-def _load_field(items: ItemReader) -> Field:
+def _load_field(items: ItemReader, encoding: int) -> Field:
     name = _read_text(items)
-    field = Field(_read_text(items) if items.unsigned() else name, name)
+    field = Field(_read_text(items) if encoding >= WITH_PATHS and items.unsigned() else name, name)
     kinds = {bit: KIND_NAMES.index(kind) for kind, bit in KINDS.items()}
     kind = items.unsigned()
     if kind not in kinds:
@@ -266,15 +300,19 @@ def _load_field(items: ItemReader) -> Field:
     if field.kind == TEXT:
         items.unsigned()
         field.weight = items.double()
+        if math.isinf(field.weight):
+            raise FormatError("a text field has an infinite weight")
     elif field.kind == TAG:
         field.case_sensitive = items.unsigned() & CASE_SENSITIVE != 0
         separator = items.string()
+        if len(separator) != 1:
+            raise FormatError("the separator of a tag field is not one character")
         field.has_own_separator = separator != b"\0"
         field.separator = separator if field.has_own_separator else b","
     elif field.kind == VECTOR:
-        field.vector = _load_vector(items)
+        field.vector = _load_vector(items, encoding)
     elif field.kind == GEOSHAPE:
-        field.coordinates = b"SPHERICAL" if items.unsigned() else b"FLAT"
+        field.coordinates = b"SPHERICAL" if encoding >= WITH_COORDINATES and items.unsigned() else b"FLAT"
     return field
 
 
@@ -282,8 +320,9 @@ def _only(texts: list[bytes]) -> bytes:
     return texts[0] if texts else b""
 
 
-def load_index(items: ItemReader, encoding: int) -> SavedIndex:
-    definition = Definition(_read_text(items))
+def load_index(items: ItemReader, name: bytes, encoding: int, is_own: bool) -> SavedIndex:
+    """Read an index after its name; `is_own`: miniredis wrote it.  Raises FormatError or an error reply."""
+    definition = Definition(name)
     marks = items.unsigned()
     definition.no_offsets = not marks & OFFSETS
     definition.no_fields = not marks & FIELDS
@@ -291,17 +330,22 @@ def load_index(items: ItemReader, encoding: int) -> SavedIndex:
     definition.no_highlight = not marks & HIGHLIGHT
     definition.max_text_fields = marks & MANY_TEXTS != 0
     for _ in range(items.count()):
-        definition.add_field(_load_field(items))
+        add_new_field(definition, _load_field(items, encoding))
     definition.on_json = _read_text(items) == b"JSON"
     definition.prefixes = _read_texts(items) or [b""]
     definition.starts = tuple(definition.prefixes)
     definition.filter = _only(_read_texts(items))
+    if definition.filter:
+        DocumentFilter(definition.filter)
     definition.language_field = _only(_read_texts(items))
     definition.score_field = _only(_read_texts(items))
     definition.payload_field = _only(_read_texts(items))
     definition.score = items.double()
+    if not 0 <= definition.score <= 1:
+        raise FormatError("the default score is not between 0 and 1")
     language = items.unsigned()
-    definition.language = LANGUAGES[language]
+    languages = RELEASED_LANGUAGES if is_own and not marks & USUAL_LANGUAGES else LANGUAGES
+    definition.language = _listed(languages, language, "language")
     definition.has_language = language != 0
     if encoding >= WITH_INDEXALL:
         items.unsigned()
@@ -312,8 +356,10 @@ def load_index(items: ItemReader, encoding: int) -> SavedIndex:
             word = _read_text(items)
             for group in _read_texts(items):
                 definition.add_synonyms(group, [word])
-    timeout_ms = items.unsigned()
-    definition.temporary_seconds = timeout_ms // 1000 if marks & TEMPORARY and timeout_ms < NONE // 2 else 0
+    timeout = items.unsigned()
+    if marks & TEMPORARY and timeout < NONE // 2:
+        # The oldest version has seconds, the others milliseconds.
+        definition.temporary_seconds = min(timeout if encoding == OLDEST else timeout // 1000, MAX_TEMPORARY_S)
     saved = SavedIndex(definition)
     saved.aliases = _read_texts(items)
     return saved
@@ -332,30 +378,45 @@ class SavedIndexes(ModuleAux):
         return ENCODING
 
     def load(self, encoding: int, items: list[tuple[int, object]]) -> object:
-        if not OLDEST <= encoding <= NEWEST:
-            raise FormatError(f"indexes are saved in version {encoding}, which is not known")
+        return self.load_from(b"", encoding, items)
+
+    def load_from(self, server_version: bytes, encoding: int, items: list[tuple[int, object]]) -> object:
         if not items:
             return []
         reader = _reader(items)
-        try:
-            found = [load_index(reader, encoding) for _ in range(reader.count())]
-        except (IndexError, ValueError) as problem:
-            raise FormatError(f"a definition of an index is damaged: {problem!r}") from None
-        for each in found:
+        count = reader.count()
+        if count and not OLDEST <= encoding <= NEWEST:
+            raise FormatError(f"indexes are saved in version {encoding}; the known versions are {OLDEST} to {NEWEST}")
+        is_own = encoding == ENCODING and server_version == RELEASED_VERSION
+        found: list[SavedIndex] = []
+        for _ in range(count):
+            name = _read_text(reader)
             try:
-                demand_libraries(each.definition)
-                if each.definition.filter:
-                    DocumentFilter(each.definition.filter)
-            except ReplyError as refusal:
-                name, reason = each.definition.name.decode("utf-8", "replace"), refusal.message.decode()
-                raise FormatError(f"the index {name} cannot be made: {reason}") from None
+                found.append(load_index(reader, name, encoding, is_own))
+            except (FormatError, ReplyError) as problem:
+                reason = problem.message.decode("utf-8", "replace") if isinstance(problem, ReplyError) else problem
+                raise FormatError(f"the index {name.decode('utf-8', 'replace')!r} cannot be loaded: {reason}") from None
         if reader.left():
             raise FormatError("there is more than the definitions of indexes")
+        names = [each.definition.name for each in found]
+        aliases = [alias for each in found for alias in each.aliases]
+        if len(set(names)) < len(names) or len(set(aliases)) < len(aliases):
+            raise FormatError("the name of an index or an alias is there twice")
         return found
 
     def replace(self, loaded: list[object]) -> None:
         indexes = [each for part in loaded if isinstance(part, list) for each in part if isinstance(each, SavedIndex)]
         self._catalog.restore([(each.definition, each.aliases) for each in indexes])
+
+    def prepare(self) -> bool:
+        busy = [entry for entry in self._catalog.entries.values() if entry.is_scanning() or entry.is_behind()]
+        if len({entry.scan for entry in busy if entry.is_scanning()}) > 1:
+            self._catalog.rebuild(
+                [entry for entry in busy if entry.is_scanning()]
+            )  # each FT.CREATE of a log has begun a scan of its own
+        elif busy:
+            busy[0].catch_up()
+        return len(busy) > 0
 
     def commands(self) -> list[list[bytes]]:
         return definition_commands(self._catalog)

@@ -94,7 +94,7 @@ class SpellCheck(SlicedQuery):
         return self._report.whole()
 
     def _run(self) -> Iterator[None]:
-        while self._entry.is_behind():
+        while self._entry.is_incomplete():
             self._entry.catch_up()
             yield
         self._index = self._entry.index

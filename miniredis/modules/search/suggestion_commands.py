@@ -29,7 +29,9 @@ class SuggestionValue(ModuleValue):
 
     TYPE = "trietype0"
     ENCODING = 1
-    OLDEST_ENCODING = 1
+    #: Version 0 has no payloads; version 2 adds a number of documents, which suggestions do not use.
+    OLDEST_ENCODING = 0
+    OTHER_ENCODINGS = (2,)
 
     def __init__(self) -> None:
         self.suggestions = Suggestions()
@@ -45,8 +47,11 @@ class SuggestionValue(ModuleValue):
     @classmethod
     def load(cls, items: ItemReader, encoding: int) -> SuggestionValue:
         value = cls()
-        for _ in range(items.count(3)):
-            text, score, payload = items.string(), items.double(), items.string()
+        for _ in range(items.count(2)):
+            text, score = items.string(), items.double()
+            payload = items.string() if encoding >= 1 else b""
+            if encoding >= 2:
+                items.unsigned()
             value.suggestions.add(text.removesuffix(b"\0"), score, False, payload.removesuffix(b"\0"))
         return value
 

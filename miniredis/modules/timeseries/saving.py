@@ -15,11 +15,14 @@ from miniredis.modules.timeseries.gorilla import HALF, Chunk, pack, unpack
 from miniredis.modules.timeseries.rules import Rule
 from miniredis.modules.values import ModuleValue
 
-OLDEST: Final = 3
+OLDEST: Final = 0
 LATEST: Final = 8
 #: The encoding version of miniredis 0.1.
 RELEASED: Final = 600
 #: The encoding versions that added or removed fields.
+KNOWS_OPTIONS: Final = 1
+KNOWS_CHUNKS: Final = 2
+KNOWS_POLICY: Final = 3
 KNOWS_OVERFLOW: Final = 4
 KNOWS_ALIGNMENT: Final = 6
 FORGETS_RESETS: Final = 7
@@ -240,24 +243,32 @@ def load(series: SavedSeries, items: ItemReader, encoding: int) -> None:
     """Fill a new series from its items.  Raises FormatError if they are invalid."""
     series.name = items.string()
     series.retention_ms, series.chunk_bytes = items.unsigned(), items.unsigned()
-    is_compressed = not items.unsigned() & UNCOMPRESSED
+    if encoding < KNOWS_CHUNKS:
+        series.chunk_bytes *= SAMPLE_BYTES  # it was a number of samples
+    elif encoding < KNOWS_OVERFLOW:
+        series.chunk_bytes = max(series.chunk_bytes + -series.chunk_bytes % 8, SAMPLE_BYTES)  # any size was allowed
+    is_compressed = encoding >= KNOWS_OPTIONS and not items.unsigned() & UNCOMPRESSED
     series.encoding_name = b"compressed" if is_compressed else b"uncompressed"
-    items.unsigned()
-    items.double()
-    items.unsigned()
-    policy = items.unsigned()
+    if encoding >= KNOWS_CHUNKS:
+        # The last sample and the number of samples.
+        items.unsigned()
+        items.double()
+        items.unsigned()
+    policy = items.unsigned() if encoding >= KNOWS_POLICY else 0
     if policy >= len(POLICIES) or series.retention_ms >= HALF:
         raise FormatError("a time series has options that nobody knows")
     series.policy = POLICIES[policy]
-    series.source = items.string() if items.unsigned() else b""
+    series.source = items.string() if encoding >= KNOWS_CHUNKS and items.unsigned() else b""
     if encoding >= KNOWS_IGNORE:
         series.ignore_ms, series.ignore_difference = items.unsigned(), items.double()
     for _ in range(items.count(2)):
         name = items.string()
         series.labels[name] = items.string()
     series.rules = [_load_rule(items, encoding) for _ in range(items.count(4))]
-    for _ in range(items.count(4)):
-        if is_compressed:
+    for _ in range(items.count(2)):
+        if encoding < KNOWS_CHUNKS:
+            _load_sample(series, items)
+        elif is_compressed:
             numbers = [items.unsigned() for _ in range(10)]
             unpack(Chunk._make([*numbers, items.string()]), series.times, series.values)
         else:
@@ -293,7 +304,15 @@ def _state_of(name: bytes, encoding: int) -> str:
         return "dd" if encoding >= KNOWS_ALIGNMENT else "dds"
     if name.startswith((b"std", b"var")):
         return "ddu"
-    return "du" if name == b"first" or encoding < FORGETS_RESETS else "d"
+    return "du" if encoding >= KNOWS_POLICY and (name == b"first" or encoding < FORGETS_RESETS) else "d"
+
+
+def _load_sample(series: SavedSeries, items: ItemReader) -> None:
+    time_ms = items.unsigned()
+    if time_ms >= HALF:
+        raise FormatError("a sample has a time beyond all others")
+    series.times.append(time_ms)
+    series.values.append(items.double())
 
 
 def _load_uncompressed(series: SavedSeries, items: ItemReader) -> None:
