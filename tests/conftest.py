@@ -6,6 +6,7 @@ run.  Counters of pytest-xdist's workers are added up.
 
 from __future__ import annotations
 
+import gc
 import os
 from collections import Counter
 from collections.abc import Callable, Iterator
@@ -50,6 +51,23 @@ def pytest_sessionstart() -> None:
     if package is not None:
         for module in walk_packages(package.submodule_search_locations, "miniredis."):
             import_module(module.name)
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_collection() -> Iterator[object]:
+    """Nearly all objects that are made here stay, so looking for garbage among them would be lost time."""
+    gc.disable()
+    try:
+        return (yield)
+    finally:
+        gc.enable()
+
+
+@pytest.fixture(scope="module", autouse=True)
+def _old_objects_are_not_examined() -> None:
+    """A full garbage collection would take a second each time with the objects of pytest and of all modules."""
+    gc.collect()
+    gc.freeze()
 
 
 @pytest.fixture(autouse=True)

@@ -403,6 +403,7 @@ def test_identifiers_come_from_the_random_source_of_the_system(start: Start) -> 
 
 
 def test_objects_of_the_start_are_frozen_for_the_garbage_collector(start: Start) -> None:
+    gc.unfreeze()
     before = gc.get_threshold()
     process = start("--port", "0")
     try:

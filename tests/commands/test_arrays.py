@@ -134,6 +134,7 @@ def test_array_commands_refuse_other_types(run):
 
 
 @pytest.mark.parametrize("seed", range(8))
+@pytest.mark.slow
 def test_random_array_commands_agree_with_a_dict(run, seed):
     chance = random.Random(seed)
     model: dict[int, str] = {}

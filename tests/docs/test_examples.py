@@ -97,21 +97,25 @@ def test_the_module_keeps_histograms(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.parametrize("name", ["test_blocking_clients.py", "test_in_memory.py"])
+@pytest.mark.slow
 def test_examples_with_pytest_pass(name: str, tmp_path: Path) -> None:
     assert " passed" in run(*pytest_words(tmp_path), str(EXAMPLES / "testing" / name))
 
 
 @pytest.mark.parametrize("name", ["test_cache.py", "test_job_queue.py", "test_rate_limiter.py"])
+@pytest.mark.slow
 def test_examples_with_plain_redis_py_pass(name: str, tmp_path: Path) -> None:
     """conftest.py provides their client; tests/testing runs them on fakeredis, too."""
     assert " passed" in run(*pytest_words(tmp_path), str(EXAMPLES / "testing" / name))
 
 
+@pytest.mark.slow
 def test_the_example_with_pytest_twisted_passes(tmp_path: Path) -> None:
     path = EXAMPLES / "testing" / "test_with_pytest_twisted.py"
     assert "2 passed" in run(*pytest_words(tmp_path), "-p", "pytest_twisted", str(path))
 
 
+@pytest.mark.slow
 def test_the_example_with_trial_passes(tmp_path: Path) -> None:
     path = EXAMPLES / "testing" / "test_with_trial.py"
     assert "PASSED (successes=1)" in run("-m", "twisted.trial", str(path), folder=tmp_path)

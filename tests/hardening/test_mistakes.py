@@ -6,6 +6,7 @@ import ast
 import gc
 import socket
 import tracemalloc
+from functools import cache
 from pathlib import Path
 from typing import Any
 
@@ -139,6 +140,7 @@ def test_a_failed_deferred_becomes_an_error_reply_and_is_handled() -> None:
     assert client.call(b"PING") == b"+PONG\r\n"
 
 
+@cache
 def trees() -> list[tuple[Path, ast.AST]]:
     return [(path, ast.parse(path.read_text())) for path in sorted(PACKAGE.rglob("*.py"))]
 

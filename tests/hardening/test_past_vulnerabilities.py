@@ -121,6 +121,7 @@ def test_extreme_numbers_get_a_reply_and_allocate_little_memory(
 
 @settings(max_examples=400)
 @given(st.data())
+@pytest.mark.slow
 def test_a_payload_with_flipped_bits_is_an_error_or_a_value(data: st.DataObject) -> None:
     """The checksum is correct, as in a payload that an attacker made."""
     server = MemoryServer()
@@ -144,6 +145,7 @@ def test_a_payload_with_flipped_bits_is_an_error_or_a_value(data: st.DataObject)
 
 @settings(max_examples=400)
 @given(st.binary(max_size=60), st.sampled_from([0, 1, 2]), st.booleans())
+@pytest.mark.slow
 def test_a_forged_hyperloglog_is_an_error_or_counts(registers: bytes, encoding: int, is_full: bool) -> None:
     server = MemoryServer()
     client = server.connect()
@@ -227,6 +229,7 @@ def test_a_request_cannot_inject_a_second_reply(client: MemoryClient, word: byte
 
 @settings(max_examples=300)
 @given(st.lists(st.text("()+-@~%&#<>!ab|:* \\[]?RWon", min_size=1, max_size=12), min_size=1, max_size=5))
+@pytest.mark.slow
 def test_any_acl_rule_is_accepted_or_refused(words: list[str]) -> None:
     server = MemoryServer()
     client = server.connect()

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ast
+from functools import cache
 from pathlib import Path
 from typing import Final
 
@@ -75,7 +76,7 @@ MISTAKES: Final[list[tuple[str, str]]] = [
     (
         "globs by regular expressions",
         "resp/test_glob.py test_many_stars_take_linear_time | "
-        f"{PAST} test_pattern_matching_time_is_proportional_to_the_length",
+        f"{PAST} test_the_work_of_pattern_matching_is_proportional_to_the_length",
     ),
     (
         "line ends in errors, formats in logs",
@@ -122,7 +123,7 @@ PAST_VULNERABILITIES: Final[list[tuple[str, str]]] = [
     ("overflows of integers", f"{PAST} test_extreme_numbers_get_a_reply_and_allocate_little_memory"),
     (
         "patterns",
-        f"{PAST} test_pattern_matching_time_is_proportional_to_the_length | "
+        f"{PAST} test_the_work_of_pattern_matching_is_proportional_to_the_length | "
         "resp/test_glob.py test_many_stars_take_linear_time",
     ),
     (
@@ -158,6 +159,7 @@ PAST_VULNERABILITIES: Final[list[tuple[str, str]]] = [
 ]
 
 
+@cache
 def functions_of(path: Path) -> set[str]:
     tree = ast.parse(path.read_text())
     return {node.name for node in ast.walk(tree) if isinstance(node, ast.FunctionDef)}

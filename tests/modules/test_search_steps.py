@@ -123,6 +123,7 @@ def ask(client: MemoryClient, command: str) -> bytes:
 
 @pytest.mark.interpreted
 @pytest.mark.parametrize("name", SEARCHES)
+@pytest.mark.slow
 def test_each_step_of_a_search_is_short(client: MemoryClient, lines_of_steps: list[int], name: str) -> None:
     reply = ask(client, f"FT.SEARCH i {SEARCHES[name]} NOCONTENT")
     total = TOTALS.get(name, DOCUMENTS)
@@ -134,6 +135,7 @@ def test_each_step_of_a_search_is_short(client: MemoryClient, lines_of_steps: li
 
 @pytest.mark.interpreted
 @pytest.mark.parametrize("name", AGGREGATIONS)
+@pytest.mark.slow
 def test_each_step_of_an_aggregation_is_short(client: MemoryClient, lines_of_steps: list[int], name: str) -> None:
     assert ask(client, f"FT.AGGREGATE i * {AGGREGATIONS[name]}").startswith(b"*")
     assert max(lines_of_steps) <= MOST_LINES
@@ -141,6 +143,7 @@ def test_each_step_of_an_aggregation_is_short(client: MemoryClient, lines_of_ste
 
 @pytest.mark.interpreted
 @pytest.mark.parametrize("options", ["", "RANGE 2 RADIUS 9", "KNN 2 K 4000 COMBINE RRF 2 WINDOW 4000"])
+@pytest.mark.slow
 def test_each_step_of_a_hybrid_search_is_short(client: MemoryClient, lines_of_steps: list[int], options: str) -> None:
     assert ask(client, f"FT.HYBRID i SEARCH all VSIM @v $v {options}").startswith(b"*")
     assert max(lines_of_steps) <= MOST_LINES
@@ -167,6 +170,7 @@ def test_each_step_of_a_spelling_check_is_short(client: MemoryClient, lines_of_s
 @pytest.mark.parametrize(
     ("command", "count"), [("FT.EXPLAIN i", 5000), ("FT.EXPLAINCLI i", 5000), ("FT.PROFILE i SEARCH QUERY", 1000)]
 )
+@pytest.mark.slow
 def test_each_step_of_a_plan_or_profile_is_short(
     client: MemoryClient, lines_of_steps: list[int], command: str, count: int
 ) -> None:

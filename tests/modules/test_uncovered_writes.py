@@ -187,6 +187,7 @@ CHANGES = [
 
 @pytest.mark.parametrize("listener", LISTENERS)
 @pytest.mark.parametrize("seed", range(3))
+@pytest.mark.slow
 def test_indexes_have_exactly_their_hashes_while_indexes_and_listeners_come_and_go(seed: int, listener: str) -> None:
     random = Random(seed)
     server, client = serving()

@@ -325,6 +325,7 @@ def test_the_name_of_a_base_is_never_reused(start: Start, folder: Path) -> None:
     assert start(appendonly="yes").client().run("GET n") == b"$1\r\n4\r\n"
 
 
+@pytest.mark.slow
 def test_a_log_cut_at_any_byte_loads_its_whole_records(start: Start, folder: Path) -> None:
     server = start(appendonly="yes")
     client = server.client()
@@ -557,6 +558,7 @@ def test_functions_and_writes_of_scripts_are_restored_from_the_log(start: Start,
     assert start(appendonly="yes").client().run("FCALL f 0") == b":7\r\n"
 
 
+@pytest.mark.slow
 def test_a_failure_at_any_step_of_a_rewrite_loses_nothing(start: Start, folder: Path) -> None:
     disk = FaultyDisk()
     server = start(disk, appendonly="yes")

@@ -104,6 +104,7 @@ def write_for(seconds: float, writers: list[Writer]) -> None:
 
 
 @pytest.mark.parametrize("policy", ["everysec", "always"])
+@pytest.mark.slow
 def test_acknowledged_writes_survive_kill_9(policy: str, tmp_path: Path, count: Callable[[str, int], None]) -> None:
     chance = random.Random(policy)
     keys = [b"writer:%d" % number for number in range(WRITERS)]
@@ -142,6 +143,7 @@ def test_acknowledged_writes_survive_kill_9(policy: str, tmp_path: Path, count: 
             victim.kill()
 
 
+@pytest.mark.slow
 def test_a_server_starts_with_the_whole_records_of_a_cut_log(tmp_path: Path, count: Callable[[str, int], None]) -> None:
     """The installed program starts with an incomplete log, some hundred times in `make crash`."""
     victim = Victim(tmp_path, "--appendonly", "yes")

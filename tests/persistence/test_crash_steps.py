@@ -11,6 +11,8 @@ import pytest
 from miniredis.formats.manifest import parse_manifest
 from persistence.harness import Crash, CrashingDisk, DiskServer
 
+pytestmark = pytest.mark.slow
+
 Script = Callable[[DiskServer, Callable[[], None]], None]
 
 

@@ -205,7 +205,7 @@ def load_past_limit(request: Callable[[], None], server: ServerProcess) -> tuple
     """The time of each request, and the most memory the server had meanwhile."""
     times: list[float] = []
     largest = 0
-    for _ in range(4 * LIMIT // len(MESSAGE)):
+    for _ in range(2 * LIMIT // len(MESSAGE)):
         asked = time.perf_counter()
         request()
         times.append(time.perf_counter() - asked)

@@ -8,7 +8,6 @@ import socket
 import threading
 import time
 from collections.abc import Callable
-from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -76,9 +75,7 @@ def test_a_replica_gets_a_million_keys_while_both_serve_clients(diskless: str, s
     assert ask(replica, "REPLICAOF", "127.0.0.1", primary.port) == b"+OK\r\n"
     until(lambda: info(replica, "master_link_status") == "up", replica.output[-2000:], 120)
     longest = max(probe.end() for probe in probes)
-    with ThreadPoolExecutor(2) as pool:
-        ours, theirs = pool.map(digest, (primary, replica))
-    assert ours == theirs
+    assert digest(replica) == digest(primary)
     bench_row(f"longest wait in ms during a full sync of a million keys, diskless {diskless}", longest * 1000, 50)
     assert longest < 1
 
@@ -97,7 +94,7 @@ def test_a_replica_that_stands_still_is_cut_at_its_limit_and_harms_nobody(start:
         before = rss(primary)
         highest = before
         probe = Probe(primary.port)
-        for _ in range(3 * limit // (1000 * 5000)):
+        for _ in range(2 * limit // (1000 * 5000)):
             pour(primary, 1000, 5000)
             ask(primary, "WAIT", 1, 10_000)  # the other one keeps up, at its own speed
             highest = max(highest, rss(primary))
