@@ -188,10 +188,12 @@ def test_a_forked_child_gets_its_own_background_thread(monkeypatch: pytest.Monke
     after.thread.join(10)
 
 
-def test_without_epoll_the_select_reactor_is_used(monkeypatch: pytest.MonkeyPatch):
-    monkeypatch.delattr("select.epoll")
+@pytest.mark.parametrize(("missing", "used"), [("epoll kq", "PollReactor"), ("epoll kq poll", "SelectReactor")])
+def test_select_is_used_only_without_any_other_reactor(monkeypatch: pytest.MonkeyPatch, missing: str, used: str):
+    for name in missing.split():
+        monkeypatch.setitem(sys.modules, f"twisted.internet.{name}reactor", None)  # its import then fails
     reactor = new_reactor()
-    assert type(reactor).__name__ == "SelectReactor"
+    assert type(reactor).__name__ == used
     for waker in reactor.removeAll():
         waker.connectionLost(None)
 
