@@ -129,8 +129,10 @@ def test_length_and_visits_of_a_path_are_limited(monkeypatch: pytest.MonkeyPatch
     assert client.call(b"JSON.GET", b"d", b"$" + b".a" * 40000).startswith(b"-Error occurred on position")
     assert call(client, "JSON.GET d $[").startswith(b"-Error occurred on position 2")
     assert client.call(b"JSON.GET", b"d", b"$.\xff").startswith(b"-Error occurred on position")
-    assert client.call(b"JSON.GET", b"d", b"$[?" + b"(" * 5000 + b"@.a" + b")" * 5001).startswith(b"-Error occurred")
-    monkeypatch.setattr(query, "MOST_VISITS", 3)
+    assert b"nests deeper" in client.call(b"JSON.GET", b"d", b"$[?" + b"(" * 5000 + b"@.a" + b")" * 5001)
+    monkeypatch.setattr(query, "FREE_VISITS", 2)
+    assert len(Path(b"$[*]").find([1, 2, 3, 4, 5])) == 5
+    monkeypatch.setattr(query, "MAX_VISITS", 3)
     with pytest.raises(ReplyError, match="looks at more"):
         Path(b"$[*]").find([1, 2, 3, 4, 5])
     for number in range(300):
@@ -366,12 +368,44 @@ def test_json_paths_support_filters_slices_and_functions(client: MemoryClient):
     assert client.call(b"JSON.SET", b"d", b"$.x + 1", b"1").startswith(b"-Error occurred")
 
 
-def test_json_set_fpha_rounds_floats_to_the_given_precision(client: MemoryClient):
-    for name, kept in (("BF16", 0.1001), ("FP16", 0.09998), ("FP32", 0.1), ("FP64", 0.1)):
-        assert call(client, f"JSON.SET v $ [0.1,1.5] FPHA {name}") == b"+OK\r\n"
-        numbers = got_of(client, b"v")
-        assert isinstance(numbers, list) and abs(numbers[0] - kept) < 1e-5 and numbers[1] == 1.5
-    assert call(client, "JSON.SET v $ [0.1] FPHA FP8") == b"-ERR syntax error\r\n"
+def test_json_set_fpha_rounds_floats_and_shows_them_in_their_shortest_form(client: MemoryClient):
+    for name, kept in (("BF16", 0.1235), ("FP16", 0.1235), ("FP32", 0.12345679), ("FP64", 0.123456789)):
+        assert call(client, f"JSON.SET v $ [0.123456789,0.7,1.5] FPHA {name}") == b"+OK\r\n"
+        assert got_of(client, b"v") == [kept, 0.7, 1.5]
+    assert call(client, "JSON.SET v $ [0.1] FPHA FP8") == b"-ERR invalid FPHA type\r\n"
+    assert call(client, "JSON.SET v $ [0.1] FPHA").startswith(b"-ERR wrong number of arguments")
+    refused = client.call(b"JSON.SET", b"v", b"$", b'{"99999":\n[1,99999]}', b"FPHA", b"FP16")
+    assert refused == b"-value out of range for F16 at line 2 column 8\r\n"
+
+
+@pytest.mark.parametrize(
+    ("path", "refusal"),
+    [
+        ("$" + "..a" * 200, b"looks at more than 1"),
+        ("$" + "..[?(@" * 30 + ")]" * 30, b"looks at more than 1"),
+        ("$..*[?($..* == $..*..*)]", b"looks at more than 1"),
+        ("$" + "[?(@" * 200 + ")]" * 200, b"nests deeper than 64"),
+        ("$" + "[?(@" * 25 + "!!", b"Error occurred on position"),
+        ("$[?(" + "1+" * 5000 + "1)]", b"more than 256 operators"),
+        ("$.a" + ".abs()" * 5000, b"more than 256 operators"),
+        ("$[?(@ size " + "9" * 400 + ".0)]", b"Error occurred on position"),
+    ],
+    ids=lambda value: value[:20],
+)
+def test_a_path_beyond_the_limits_is_refused_after_little_work(client: MemoryClient, path: str, refusal: bytes):
+    call(client, "JSON.SET d $ " + '{"a":' * 100 + "1" + "}" * 100)
+    assert refusal in client.call(b"JSON.GET", b"d", path.encode())
+
+
+def test_a_path_at_the_limits_is_evaluated(client: MemoryClient):
+    call(client, "JSON.SET d $ 1")
+    path = "$" + "[?@" * 63 + "[?" + "0+" * 256 + "@==1]" + "]" * 63
+    assert client.call(b"JSON.GET", b"d", path.encode()) == b"$3\r\n[1]\r\n"
+
+
+def test_an_operand_from_the_root_is_computed_once_for_all_tested_nodes(client: MemoryClient):
+    call(client, "JSON.SET d $ " + json.dumps(list(range(3000)), separators=(",", ":")))
+    assert client.call(b"JSON.GET", b"d", b"$[?(@ >= $[*].max() - 1)]").endswith(b"[2998,2999]\r\n")
 
 
 @pytest.mark.parametrize(

@@ -51,11 +51,11 @@ class _Options:
                 self.condition = word
                 continue
             if at == len(words):
-                raise syntax_error()
+                raise wrong_number_of_arguments(b"json.set") if word == b"FPHA" else syntax_error()
             if word == b"FPHA":
                 self.floats = words[at].upper()
                 if self.floats not in CONVERSIONS:
-                    raise syntax_error()
+                    raise error(b"invalid FPHA type")
             else:
                 self._form = words[at]
                 if self._form not in (b"STRING", b"JSON", b"BSON"):
@@ -64,7 +64,7 @@ class _Options:
 
     def value_of(self, text: bytes) -> Json:
         node = parse_bson(text) if self._form == b"BSON" else parse(text)
-        return with_floats(node, self.floats) if self.floats else node
+        return with_floats(node, self.floats, text) if self.floats else node
 
 
 #: Where to write a value: the keys of a node to replace and None, or the keys of an object and a name to add to it.

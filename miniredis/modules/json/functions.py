@@ -7,7 +7,7 @@ from math import ceil, floor, sqrt
 from typing import Final
 
 from miniredis.modules.json.operators import NOTHING, finite, is_number, single, size_of
-from miniredis.modules.json.query import Operand, Values, Walk
+from miniredis.modules.json.query import OPERATIONS_PER_VISIT, Operand, Values, Walk
 from miniredis.modules.json.regex import matches
 from miniredis.modules.json.text import Json
 
@@ -42,16 +42,13 @@ def _keys(arguments: list[list[Json]]) -> Values:
     return [name for value in arguments[0] if isinstance(value, dict) for name in value]
 
 
-def _test(is_whole: bool) -> Function:
-    def values(arguments: list[list[Json]]) -> Values:
-        if len(arguments) != 2:
-            return None
-        text, pattern = single(arguments[0]), single(arguments[1])
-        if not isinstance(text, str) or not isinstance(pattern, str):
-            return None
-        return [matches(pattern, text, is_whole)]
-
-    return values
+def _test(walk: Walk, arguments: list[list[Json]], is_whole: bool) -> Values:
+    if len(arguments) != 2:
+        return None
+    text, pattern = single(arguments[0]), single(arguments[1])
+    if not isinstance(text, str) or not isinstance(pattern, str):
+        return None
+    return [matches(pattern, text, is_whole, walk.count)]
 
 
 def _concat(arguments: list[list[Json]]) -> Values:
@@ -133,8 +130,6 @@ FUNCTIONS: Final[dict[str, Function]] = {
     "count": _count,
     "value": _of_one(lambda value: [value]),
     "keys": _keys,
-    "match": _test(True),
-    "search": _test(False),
     "concat": _concat,
     "abs": _of_number(abs),
     "ceiling": _of_number(ceil),
@@ -149,6 +144,10 @@ FUNCTIONS: Final[dict[str, Function]] = {
     "stddev": _of_numbers(_deviation),
     "append": _append,
 }
+#: The functions that test a text with a regular expression -> whether all of the text must match.
+TESTS: Final = {"match": True, "search": False}
+#: Functions whose time does not depend on the size of their arguments.
+IN_CONSTANT_TIME: Final = ("length", "count", "value", "first", "last", "index")
 
 
 def call(name: str, arguments: list[Operand]) -> Operand:
@@ -162,6 +161,11 @@ def call(name: str, arguments: list[Operand]) -> Operand:
             if found is None:
                 return None
             given.append(found)
+            walk.count(OPERATIONS_PER_VISIT // 2)
+            if name not in IN_CONSTANT_TIME:
+                walk.count_contents(found)
+        if name in TESTS:
+            return _test(walk, given, TESTS[name])
         return function(given) if function is not None else None
 
     return values

@@ -2,27 +2,31 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from math import fmod, isfinite
 from typing import Final
 
-from miniredis.modules.json.query import Condition, Operand, Values, Walk
+from miniredis.modules.json.query import OPERATIONS_PER_VISIT, Condition, Operand, Values, Walk
 from miniredis.modules.json.regex import matches
 from miniredis.modules.json.text import LEAST_INTEGER, Json
+
+Relation = Callable[[Walk, Json, Json], bool]
 
 
 def is_number(node: Json) -> bool:
     return isinstance(node, (int, float)) and not isinstance(node, bool)
 
 
-def equals(one: Json, other: Json) -> bool:
+def equals(walk: Walk, one: Json, other: Json) -> bool:
     """Compare two values by content; 1 equals 1.0."""
     if isinstance(one, bool) or isinstance(other, bool):
         return one is other
     if isinstance(one, list) and isinstance(other, list):
-        return len(one) == len(other) and all(map(equals, one, other))
+        walk.count(OPERATIONS_PER_VISIT // 4 + (len(one) if len(one) == len(other) else 0))
+        return len(one) == len(other) and all(equals(walk, mine, its) for mine, its in zip(one, other, strict=True))
     if isinstance(one, dict) and isinstance(other, dict):
-        return len(one) == len(other) and all(name in other and equals(one[name], other[name]) for name in one)
+        walk.count(OPERATIONS_PER_VISIT // 4 + (len(one) if len(one) == len(other) else 0))
+        return len(one) == len(other) and all(name in other and equals(walk, one[name], other[name]) for name in one)
     return one == other
 
 
@@ -48,41 +52,55 @@ def _order(one: Json, other: Json) -> int | None:
     return None
 
 
-def _ordered(fits: Callable[[int], bool]) -> Callable[[Json, Json], bool]:
-    def test(one: Json, other: Json) -> bool:
+def _ordered(fits: Callable[[int], bool]) -> Relation:
+    def test(walk: Walk, one: Json, other: Json) -> bool:
         order = _order(one, other)
         return order is not None and fits(order)
 
     return test
 
 
-def _matches(one: Json, other: Json) -> bool:
-    return isinstance(one, str) and isinstance(other, str) and matches(other, one)
+def _matches(walk: Walk, one: Json, other: Json) -> bool:
+    return isinstance(one, str) and isinstance(other, str) and matches(other, one, False, walk.count)
 
 
-def is_member(one: Json, other: Json) -> bool:
-    return isinstance(other, list) and any(equals(one, each) for each in other)
+def is_member(walk: Walk, one: Json, other: Json) -> bool:
+    if not isinstance(other, list):
+        return False
+    if isinstance(one, str):
+        walk.count(len(other) >> 4)
+        return one in other
+    walk.count(len(other))
+    return any(equals(walk, one, each) for each in other)
 
 
-def _sets(test: Callable[[list[Json], list[Json]], bool]) -> Callable[[Json, Json], bool]:
-    return lambda one, other: isinstance(one, list) and isinstance(other, list) and test(one, other)
+def _sets(test: Callable[[Iterator[bool]], bool]) -> Relation:
+    """A relation of two arrays; `test` receives for each element of the first whether the second has it."""
+
+    def relation(walk: Walk, one: Json, other: Json) -> bool:
+        if not isinstance(one, list) or not isinstance(other, list):
+            return False
+        walk.count(len(one))
+        return test(is_member(walk, each, other) for each in one)
+
+    return relation
 
 
 def size_of(node: Json) -> int | None:
     return len(node) if isinstance(node, (str, list, dict)) else None
 
 
-def _has_size(one: Json, other: Json) -> bool:
+def _has_size(walk: Walk, one: Json, other: Json) -> bool:
     return is_number(other) and size_of(one) == int(other)  # type: ignore[arg-type]  # it is a number
 
 
-def _is_empty(one: Json, other: Json) -> bool:
+def _is_empty(walk: Walk, one: Json, other: Json) -> bool:
     size = size_of(one)
     return size is not None and isinstance(other, bool) and (size == 0) == other
 
 
 #: A relation between two operands is true if it is true for any pair of their values.
-RELATIONS: Final[dict[str, Callable[[Json, Json], bool]]] = {
+RELATIONS: Final[dict[str, Relation]] = {
     "==": equals,
     "<": _ordered(lambda order: order < 0),
     "<=": _ordered(lambda order: order <= 0),
@@ -90,9 +108,9 @@ RELATIONS: Final[dict[str, Callable[[Json, Json], bool]]] = {
     ">=": _ordered(lambda order: order >= 0),
     "=~": _matches,
     "in": is_member,
-    "subsetof": _sets(lambda one, other: all(is_member(each, other) for each in one)),
-    "anyof": _sets(lambda one, other: any(is_member(each, other) for each in one)),
-    "noneof": _sets(lambda one, other: not any(is_member(each, other) for each in one)),
+    "subsetof": _sets(all),
+    "anyof": _sets(any),
+    "noneof": _sets(lambda members: not any(members)),
     "size": _has_size,
     "sizeof": _has_size,
     "empty": _is_empty,
@@ -111,7 +129,8 @@ def comparison(operator: str, left: Operand, right: Operand) -> Condition:
             return False
         if is_negated and not (ones and others):
             return True  # a missing value differs from every value
-        return any(relation(one, other) != is_negated for one in ones for other in others)
+        walk.count(len(ones) * len(others))
+        return any(relation(walk, one, other) != is_negated for one in ones for other in others)
 
     return test
 
@@ -152,6 +171,7 @@ def calculation(operator: str, left: Operand, right: Operand) -> Operand:
     calculate = CALCULATIONS[operator]
 
     def values(walk: Walk, node: Json) -> Values:
+        walk.count(OPERATIONS_PER_VISIT // 2)
         one, other = single(left(walk, node)), single(right(walk, node))
         if not isinstance(one, (int, float)) or not isinstance(other, (int, float)):
             return None

@@ -51,10 +51,12 @@ SHOWN: Final = {
 ORDER: Final = list(SHOWN)
 LITERAL_LETTERS: Final = frozenset("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_`~+#%$^/:")
 MOST_DEPTH: Final = 60
+#: The rules backtrack, which takes exponential time for nested filters: give up after trying so many.
+MAX_TRIED: Final = 20_000
 
 
 class _TooDeep(Exception):
-    """The path nests too deep; it gets a general error text."""
+    """The path nests too deep or is too long; it gets a general error text."""
 
 
 class Trial:
@@ -68,6 +70,7 @@ class Trial:
         self.is_atomic = False
         self.is_negative = False
         self.depth = 0
+        self.tried = 0
 
     def expected_at(self, place: int) -> int:
         return len(self.expected) if self.furthest == place else 0
@@ -175,7 +178,8 @@ def named(name: str, rule: Rule, is_atomic: bool = False) -> Rule:
         was_atomic = trial.is_atomic
         trial.is_atomic = was_atomic or is_atomic
         trial.depth += 1
-        if trial.depth > MOST_DEPTH:
+        trial.tried += 1
+        if trial.depth > MOST_DEPTH or trial.tried > MAX_TRIED:
             raise _TooDeep
         is_matched = rule(trial)
         trial.depth -= 1
@@ -283,7 +287,7 @@ def describe_path_error(path: str) -> str:
     trial = Trial(path)
     try:
         is_fine = _query(trial)
-    except _TooDeep:
+    except (_TooDeep, RecursionError):
         is_fine = True
     if is_fine:
         # These rules accept the path, but the parser does not: it also refuses names with ~ and words that are

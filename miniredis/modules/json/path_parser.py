@@ -7,12 +7,14 @@ $.a + 1    length($.list)    $.list.sum() / 2    $.object~                 compu
 from __future__ import annotations
 
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from math import isfinite
 from typing import Final, NoReturn
 
-from miniredis.modules.json.functions import FUNCTIONS, call
+from miniredis.modules.json.functions import FUNCTIONS, TESTS, call
 from miniredis.modules.json.operators import NEGATIONS, RELATIONS, calculation, comparison
 from miniredis.modules.json.query import (
+    OPERATIONS_PER_VISIT,
     Condition,
     ConditionFilter,
     Descent,
@@ -24,12 +26,16 @@ from miniredis.modules.json.query import (
     Values,
     Walk,
     Wildcard,
+    constant_operand,
     steps_operand,
 )
 from miniredis.modules.json.text import Json
+from miniredis.resp.errors import error
 
-#: The limit for nested brackets, parentheses and negations.
-MOST_NESTED: Final = 100
+#: The limits for nested brackets, parentheses and negations, and for all arithmetic operators and function calls.
+#: Parsing and evaluation are recursive, and within these they stay below Python's limit for that.
+MAX_NESTED: Final = 64
+MAX_CALCULATIONS: Final = 256
 LITERAL: Final = re.compile(r"[-A-Za-z0-9_`+#%$^/:]+")
 NUMBER: Final = re.compile(r"-?[1-9][0-9]*|-?[0-9]")
 DECIMAL: Final = re.compile(r"(?:-?[1-9][0-9]*|-?[0-9])(?:\.[0-9]+)?")
@@ -39,7 +45,6 @@ WORD: Final = re.compile(r"(subsetof|noneof|anyof|sizeof|size|empty|nin|in)(?![A
 SYMBOL: Final = re.compile(r">=|>|<=|<|==|!=|=~")
 STRING: Final = re.compile(r'"((?:[^"\\]|\\["\\])*)"|' + r"'((?:[^'\\]|\\['\\])*)'", re.DOTALL)
 CONSTANTS: Final[dict[str, Json]] = {"true": True, "false": False, "null": None}
-TESTS: Final = ("match", "search")
 
 
 class NotAPath(Exception):
@@ -70,6 +75,14 @@ def _is_true(operand: Operand) -> Condition:
     return test
 
 
+def _joined(join: Callable[[Iterator[bool]], bool], tests: list[Condition]) -> Condition:
+    def test(walk: Walk, node: Json) -> bool:
+        walk.count(len(tests) * OPERATIONS_PER_VISIT // 4)
+        return join(each(walk, node) for each in tests)
+
+    return test
+
+
 def _constant(value: Json) -> Part:
     def operand(walk: Walk, node: Json) -> Values:
         return [value]
@@ -88,6 +101,8 @@ class PathParser:
         self._text = text
         self._at = 0
         self._depth = 0
+        self._calculations = 0
+        self._currents = 0  # how often @ was read in the innermost filter
 
     def path(self) -> list[Step] | None:
         """Parse a plain path; return None if the text is something else."""
@@ -140,8 +155,13 @@ class PathParser:
 
     def _enter(self) -> None:
         self._depth += 1
-        if self._depth > MOST_NESTED:
-            self._fail()
+        if self._depth > MAX_NESTED:
+            raise error(b"the path nests deeper than %d" % MAX_NESTED)
+
+    def _count_calculation(self) -> None:
+        self._calculations += 1
+        if self._calculations > MAX_CALCULATIONS:
+            raise error(b"the path has more than %d operators and functions" % MAX_CALCULATIONS)
 
     # -- paths
 
@@ -188,7 +208,9 @@ class PathParser:
         self._enter()
         step: Step
         if self._takes("?"):
+            outer = self._currents
             step = ConditionFilter(self._either().condition)
+            self._currents = outer
         elif self._takes("*"):
             step = Wildcard()
         else:
@@ -239,7 +261,7 @@ class PathParser:
         if len(parts) == 1:
             return parts[0]
         tests = [part.condition for part in parts]
-        return Part(lambda walk, node: any(test(walk, node) for test in tests))
+        return Part(_joined(any, tests))
 
     def _both(self) -> Part:
         parts = [self._comparison()]
@@ -248,7 +270,7 @@ class PathParser:
         if len(parts) == 1:
             return parts[0]
         tests = [part.condition for part in parts]
-        return Part(lambda walk, node: all(test(walk, node) for test in tests))
+        return Part(_joined(all, tests))
 
     def _comparison(self) -> Part:
         if self._takes("!"):
@@ -269,7 +291,11 @@ class PathParser:
     # -- values
 
     def _sum(self) -> Part:
-        return self._calculated(self._product, "+-")
+        begin, currents = self._at, self._currents
+        part = self._calculated(self._product, "+-")
+        if part.operand is not None and self._currents == currents and self._text.find("$", begin, self._at) >= 0:
+            part.operand = constant_operand(part.operand)
+        return part
 
     def _product(self) -> Part:
         return self._calculated(self._signed, "*/%")
@@ -282,6 +308,7 @@ class PathParser:
             if not operator or operator not in operators:
                 return left
             self._at += 1
+            self._count_calculation()
             right = operand()
             if left.operand is None or right.operand is None:
                 self._fail()
@@ -321,6 +348,7 @@ class PathParser:
 
     def _call(self, name: str, arguments: list[Operand]) -> Part:
         """Parse the arguments of a function call after the opening parenthesis."""
+        self._count_calculation()
         self._enter()
         while not self._takes(")"):
             if len(arguments) > 1 or (arguments and self._text[self._at - 1] != "("):
@@ -330,7 +358,7 @@ class PathParser:
                 self._fail()
             arguments.append(part.operand)
         self._depth -= 1
-        if name not in FUNCTIONS:
+        if name not in FUNCTIONS and name not in TESTS:
             self._fail()
         operand = call(name, arguments)
         return Part(_is_true(operand) if name in TESTS else _exists(operand), operand)
@@ -343,6 +371,7 @@ class PathParser:
             self._depth -= 1
             return part
         if self._takes("@"):
+            self._currents += 1
             return _of(steps_operand(self._steps(), False))
         if self._takes("$"):
             steps = self._steps()
@@ -367,6 +396,8 @@ class PathParser:
             return found
         number = self._match(DECIMAL)
         if number:
+            if not isfinite(float(number)):
+                self._fail()
             return float(number) if "." in number else int(number)
         for word, value in CONSTANTS.items():
             if self._takes(word):

@@ -8,11 +8,16 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import Final
 
-from miniredis.modules.json.text import Json
+from miniredis.modules.json.text import Json, measure
 from miniredis.resp.errors import error
 
-#: The limit for nodes that one path may visit.
-MOST_VISITS: Final = 2_000_000
+#: A path may visit this many nodes, and one more for every BYTES_PER_VISIT of the document, up to MAX_VISITS.  So a
+#: path that multiplies its matches in a small document is refused at once.
+FREE_VISITS: Final = 100_000
+BYTES_PER_VISIT: Final = 2
+MAX_VISITS: Final = 2_000_000
+#: Smaller work counts too, so many operations as one visit: comparing two values, adding a number, testing a letter.
+OPERATIONS_PER_VISIT: Final = 16
 
 
 class Match:
@@ -50,12 +55,30 @@ class Walk:
 
     def __init__(self, root: Json) -> None:
         self.root = root
-        self._visits = 0
+        #: The values of operands that do not depend on the tested node.
+        self.constants: dict[Operand, Values] = {}
+        self._operations_left = FREE_VISITS * OPERATIONS_PER_VISIT
+        self._most_visits = 0  # unknown until the free visits are used up
 
-    def count(self) -> None:
-        self._visits += 1
-        if self._visits > MOST_VISITS:
-            raise error(b"the path looks at more than %d places" % MOST_VISITS)
+    def count(self, operations: int = OPERATIONS_PER_VISIT) -> None:
+        """Count a visit, or some operations; raise an error beyond the limit."""
+        self._operations_left -= operations
+        if self._operations_left >= 0:
+            return
+        if not self._most_visits:
+            size = measure(self.root, MAX_VISITS * BYTES_PER_VISIT)
+            self._most_visits = min(FREE_VISITS + size // BYTES_PER_VISIT, MAX_VISITS)
+            self._operations_left += (self._most_visits - FREE_VISITS) * OPERATIONS_PER_VISIT
+        if self._operations_left < 0:
+            raise error(b"the path looks at more than %d places" % self._most_visits)
+
+    def count_contents(self, values: list[Json]) -> None:
+        """Count an operation for each element of the containers among `values`, and for each 64 letters of text."""
+        for value in values:
+            if isinstance(value, (list, dict)):
+                self.count(len(value))
+            elif isinstance(value, str):
+                self.count(len(value) >> 6)
 
     def find(self, steps: list[Step], start: Json) -> list[Match]:
         """All matching nodes, in document order; a node may occur more than once."""
@@ -66,6 +89,8 @@ class Walk:
                 for hit in step.follow(self, match):
                     self.count()
                     following.append(hit)
+            if not following:
+                return following
             found = following
         return found
 
@@ -86,6 +111,8 @@ class Names(Step):
     def follow(self, walk: Walk, match: Match) -> Iterator[Match]:
         node = match.node
         if isinstance(node, dict):
+            if len(self.names) > 1:
+                walk.count(len(self.names))
             for name in self.names:
                 if name in node:
                     yield Match(match, name, node[name])
@@ -100,6 +127,8 @@ class Indexes(Step):
     def follow(self, walk: Walk, match: Match) -> Iterator[Match]:
         node = match.node
         if isinstance(node, list):
+            if len(self.indexes) > 1:
+                walk.count(len(self.indexes))
             for index in self.indexes:
                 place = absolute(index, len(node))
                 if place < len(node):
@@ -175,5 +204,16 @@ def steps_operand(steps: list[Step], from_root: bool) -> Operand:
 
     def values(walk: Walk, node: Json) -> Values:
         return [match.node for match in walk.find(steps, walk.root if from_root else node)]
+
+    return values
+
+
+def constant_operand(operand: Operand) -> Operand:
+    """An operand that does not depend on the tested node, computed only once in each walk."""
+
+    def values(walk: Walk, node: Json) -> Values:
+        if operand not in walk.constants:
+            walk.constants[operand] = operand(walk, node)
+        return walk.constants[operand]
 
     return values

@@ -294,8 +294,11 @@ def _compiled(pattern: str) -> Part | None:
         return None
 
 
-def matches(pattern: str, text: str, is_whole: bool = False) -> bool:
-    """Whether the pattern matches part of the text, or with `is_whole` all of it; an invalid pattern never matches."""
+def matches(pattern: str, text: str, is_whole: bool = False, count: Callable[[int], None] | None = None) -> bool:
+    """Whether the pattern matches part of the text, or with `is_whole` all of it; an invalid pattern never matches.
+
+    `count` receives the work for each letter, and may end the search with an exception.
+    """
     part = _compiled(pattern)
     if part is None:
         return False
@@ -303,6 +306,8 @@ def matches(pattern: str, text: str, is_whole: bool = False) -> bool:
     states = [begin]
     for at in range(len(text) + 1):
         reached = _reached(states, text, at)
+        if count is not None:
+            count(4 + len(reached) // 4 + len(pattern) // 256)  # a long pattern may have a long character class
         if end.number in reached and (not is_whole or at == len(text)):
             return True
         if at == len(text):
