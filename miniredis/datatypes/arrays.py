@@ -1,14 +1,15 @@
 """Sparse arrays: strings at indexes from 0 to 2^64 - 2.
 
 The indexes are divided into slices of 4,096.  A slice with many elements is a list with None for empty places, one with
-few is a dict.  A sorted list of the existing slices lets a range skip gaps: its cost depends on its elements only.
+few is a dict.  A sorted set of the existing slices lets a range skip gaps: its cost depends on its elements only.
 """
 
 from __future__ import annotations
 
-from bisect import bisect_left, insort
+from collections.abc import Iterator
 from typing import Final
 
+from miniredis.datatypes.sorted_numbers import SortedNumbers
 from miniredis.datatypes.value import Value
 
 SLICE_BITS: Final = 12
@@ -24,7 +25,7 @@ NO_CURSOR: Final = -1
 OBJECT_BYTES: Final = 33
 SPARSE_BYTES: Final = 60
 SLICE_BYTES: Final = 320
-ARRAY_BYTES: Final = 350
+ARRAY_BYTES: Final = 550
 
 
 class Slice:
@@ -74,6 +75,17 @@ class Slice:
                 self.dense = None
         return before
 
+    def highest(self) -> int:
+        """The highest offset in use; there must be one."""
+        dense = self.dense
+        if dense is None:
+            assert self.sparse is not None
+            return max(self.sparse)
+        offset = SLICE_SIZE - 1
+        while dense[offset] is None:
+            offset -= 1
+        return offset
+
     def _make_dense(self) -> None:
         assert self.sparse is not None
         dense: list[bytes | None] = [None] * SLICE_SIZE
@@ -114,7 +126,7 @@ class ArrayValue(Value):
         self._count: int = 0
         self._bytes: int = 0
         self._slices: dict[int, Slice] = {}
-        self._order: list[int] = []
+        self._order: SortedNumbers = SortedNumbers()
 
     def type_name(self) -> bytes:
         return b"array"
@@ -127,14 +139,13 @@ class ArrayValue(Value):
 
     def length(self) -> int:
         """The highest index in use plus 1."""
-        if not self._order:
+        if not self._slices:
             return 0
-        number = self._order[-1]
-        offset = self._slices[number].items(0, SLICE_SIZE - 1)[-1][0]
-        return (number << SLICE_BITS) + offset + 1
+        number = self._order.highest()
+        return (number << SLICE_BITS) + self._slices[number].highest() + 1
 
     def memory(self) -> int:
-        return ARRAY_BYTES + self._bytes + SLICE_BYTES * len(self._order)
+        return ARRAY_BYTES + self._bytes + SLICE_BYTES * len(self._slices)
 
     def copy(self) -> Value:
         twin = ArrayValue()
@@ -155,10 +166,7 @@ class ArrayValue(Value):
         if found is None:
             found = Slice()
             self._slices[number] = found
-            if not self._order or number > self._order[-1]:
-                self._order.append(number)
-            else:
-                insort(self._order, number)
+            self._order.add(number)
         before = found.put(index & (SLICE_SIZE - 1), element)
         self._bytes += len(element)
         if before is not None:
@@ -181,13 +189,13 @@ class ArrayValue(Value):
         self._bytes -= len(before) + OBJECT_BYTES + SPARSE_BYTES
         if found.count == 0:
             del self._slices[number]
-            del self._order[bisect_left(self._order, number)]
+            self._order.remove(number)
         return True
 
     def remove_range(self, low: int, high: int) -> int:
         """Remove the elements from `low` to `high` and return their number."""
         removed = 0
-        for number in self._numbers_between(low, high):
+        for number in list(self.slices_between(low, high)):
             base = number << SLICE_BITS
             first, last = max(low - base, 0), min(high - base, SLICE_SIZE - 1)
             for offset, _ in self._slices[number].items(first, last):
@@ -195,19 +203,9 @@ class ArrayValue(Value):
                     removed += 1
         return removed
 
-    def _numbers_between(self, low: int, high: int) -> list[int]:
-        """Numbers of the existing slices that contain a part of the range."""
-        order = self._order
-        first = bisect_left(order, low >> SLICE_BITS)
-        last = bisect_left(order, (high >> SLICE_BITS) + 1)
-        return order[first:last]
-
-    def slices_between(self, start: int, end: int) -> list[int]:
-        """Numbers of the slices in a range, in its direction, for `items_of`."""
-        numbers = self._numbers_between(min(start, end), max(start, end))
-        if start > end:
-            numbers.reverse()
-        return numbers
+    def slices_between(self, start: int, end: int) -> Iterator[int]:
+        """Numbers of the slices in a range, in its direction, for `items_of`; the array must not change meanwhile."""
+        return self._order.between(start >> SLICE_BITS, end >> SLICE_BITS)
 
     def items_of(self, number: int, start: int, end: int) -> list[tuple[int, bytes]]:
         """Indexes and elements of one slice from `start` to `end`, in descending order if `start` is higher."""

@@ -42,7 +42,8 @@ class ScriptCache:
         self._by_source: dict[bytes, Script] = {}
         self.evicted = 0
         self.bytes = 0
-        self._evaluated = 0
+        #: The scripts that came by EVAL and may be evicted, by SHA1.
+        self._evaluated: dict[bytes, Script] = {}
         self._tick = 0
         #: The script of the last look-up: comparing its source or its SHA1 is faster than hashing them.
         self._last: Script | None = None
@@ -78,14 +79,14 @@ class ScriptCache:
         self.scripts[script.sha] = script
         self._by_source[script.source] = script
         self.bytes += script.size()
-        self._evaluated += 1
+        self._evaluated[script.sha] = script
         gone: list[Script] = []
-        while self._evaluated > MOST_EVALUATED:
-            oldest = min([each for each in self.scripts.values() if not each.is_loaded], key=_last_use)
+        while len(self._evaluated) > MOST_EVALUATED:
+            oldest = min(self._evaluated.values(), key=_last_use)
             del self.scripts[oldest.sha]
             del self._by_source[oldest.source]
             self.bytes -= oldest.size()
-            self._evaluated -= 1
+            del self._evaluated[oldest.sha]
             self.evicted += 1
             gone.append(oldest)
         return gone
@@ -94,7 +95,7 @@ class ScriptCache:
         """Protect a script from eviction, for SCRIPT LOAD."""
         if not script.is_loaded:
             script.is_loaded = True
-            self._evaluated -= 1
+            self._evaluated.pop(script.sha, None)
 
     def clear(self) -> list[Script]:
         gone = list(self.scripts.values())
@@ -102,7 +103,7 @@ class ScriptCache:
         self._by_source = {}
         self._last = None
         self.bytes = 0
-        self._evaluated = 0
+        self._evaluated = {}
         return gone
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from array import array
 from contextlib import suppress
+from random import Random
 from statistics import fmean
 from typing import Any
 
@@ -18,6 +19,7 @@ from miniredis.modules.timeseries import gorilla, ranges
 from miniredis.modules.timeseries.aggregates import bucket_of
 from miniredis.modules.timeseries.gorilla import unpack
 from miniredis.modules.timeseries.rules import Rule
+from miniredis.modules.timeseries.sample_arrays import SampleArrays
 from miniredis.modules.timeseries.saving import PackedChunks
 from miniredis.modules.timeseries.series import Series
 from miniredis.testing.memory import MemoryClient
@@ -525,3 +527,30 @@ def test_ts_compaction_policy_creates_rules_for_every_series(client: MemoryClien
     assert ranged(client, "t_MAX_60000 - +") == [(0, 5.0)]
     assert ranged(client, "t_AVG_2000_1000 - +") == [(0, 5.0)]
     assert b"time_bucket\r\n$5\r\n60000" in call(client, "TS.INFO t_MAX_60000")
+
+
+def test_ts_info_shows_the_default_duplicate_policy(client: MemoryClient):
+    call(client, "TS.CREATE t")
+    assert b"duplicatePolicy\r\n+block\r\n" in call(client, "TS.INFO t")
+
+
+@pytest.mark.parametrize("aggregate", ["avg", "first", "twa"])
+def test_late_samples_are_merged_rarely_and_give_the_same_series(aggregate: str, monkeypatch: pytest.MonkeyPatch):
+    merges: list[int] = []
+    merge = SampleArrays.merge
+    monkeypatch.setattr(SampleArrays, "merge", lambda self, other: merges.append(len(self.times)) or merge(self, other))
+    replies = []
+    for moved in (1 << 30, 4):
+        monkeypatch.setattr("miniredis.modules.timeseries.series.MAX_MOVED", moved)
+        _, client = serving()
+        for text in ("t RETENTION 900 CHUNK_SIZE 64 DUPLICATE_POLICY sum", "sums"):
+            call(client, "TS.CREATE " + text)
+        call(client, f"TS.CREATERULE t sums AGGREGATION {aggregate} 20")
+        random = Random(1)
+        for step in range(1000):
+            call(client, f"TS.ADD t {max(2 * step - random.randrange(1000), 0)} {step}")
+            if step % 300 == 0:
+                replies.append(call(client, "DUMP t"))
+        replies += [call(client, text) for text in ("TS.GET t", "TS.RANGE sums - +", "TS.RANGE t - +", "DUMP t")]
+    assert replies[:8] == replies[8:]
+    assert merges and (aggregate == "twa" or sum(size > 100 for size in merges) < 30)

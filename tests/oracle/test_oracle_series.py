@@ -91,12 +91,14 @@ VALUES = {
 
 #: The text is longer in Redis 8.
 BLOCKED = re.compile(rb"(DUPLICATE_POLICY is set to BLOCK mode)[^\r]*")
+#: Redis 8 shows the server's default for a series without its own policy.
+NO_POLICY = re.compile(rb"(\+duplicatePolicy\r\n)(?:\$-1|_)")
 MEMORY = re.compile(rb"(\+(?:memoryUsage|chunkCount)\r\n):\d+")
 
 
 def plain(reply: bytes) -> bytes:
     """Without parts that depend on the version or on where a chunk was split."""
-    return MEMORY.sub(rb"\1", BLOCKED.sub(rb"\1", reply))
+    return MEMORY.sub(rb"\1", BLOCKED.sub(rb"\1", NO_POLICY.sub(rb"\1+block", reply)))
 
 
 NORMALISE = dict.fromkeys((b"TS.ADD", b"TS.MADD", b"TS.INFO"), plain)

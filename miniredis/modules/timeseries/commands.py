@@ -90,7 +90,7 @@ def _add(ctx: Context, key: bytes, series: Series, time_ms: int, value: float, p
     """Add a sample, update the compactions, and return the time to reply."""
     if series.is_ignored(time_ms, value, policy):
         return series.last_ms()
-    is_last = not series.times or time_ms > series.times[-1]
+    is_last = not series.main.times or time_ms > series.last_ms()
     series.put(time_ms, value, policy)
     if series.rules:
         clean(ctx, key, series)

@@ -42,9 +42,15 @@ def with_latest(ctx: Context, key: bytes, series: Series) -> Series:
 
 
 def _plain(series: Series, span: RangeOptions, is_reverse: bool) -> Iterator[Sample]:
-    chosen, begin, end = _chosen(series, span)
+    if span.times is None:
+        # Values are tested only as far as COUNT lets the caller read.
+        chosen, (begin, end) = series.samples(), series.places(span.first_ms, span.last_ms)
+    else:
+        chosen, begin, end = _chosen(series, span)
+    bounds = span.bounds
     for place in range(end - 1, begin - 1, -1) if is_reverse else range(begin, end):
-        yield chosen.times[place], [chosen.values[place]]
+        if bounds is None or bounds[0] <= chosen.values[place] <= bounds[1]:
+            yield chosen.times[place], [chosen.values[place]]
 
 
 def _chosen(series: Series, span: RangeOptions, with_neighbours: bool = False) -> tuple[Samples, int, int]:

@@ -18,7 +18,7 @@ from miniredis.modules.timeseries.replies import pairs_reply, samples_reply, val
 from miniredis.modules.timeseries.saving import chunks_of
 from miniredis.modules.timeseries.series import Series, problem
 from miniredis.modules.timeseries.span import RangeOptions, aggregates_of
-from miniredis.modules.timeseries_directives import LATEST_MS
+from miniredis.modules.timeseries_directives import LATEST_MS, POLICY
 from miniredis.resp.errors import ReplyError, wrong_number_of_arguments, wrong_type
 from miniredis.resp.numbers import parse_int64
 from miniredis.resp.replies import MapReply, Status
@@ -187,7 +187,8 @@ def ts_get(ctx: Context, argv: list[bytes]) -> object:
 def last_reply(ctx: Context, key: bytes, series: Series, latest: bool) -> list[object]:
     if latest:
         series = with_latest(ctx, key, series)
-    return [series.times[-1], value_reply(series.values[-1], ctx.resp)] if series.times else []
+    main = series.main  # the last sample is never a late one
+    return [main.times[-1], value_reply(main.values[-1], ctx.resp)] if main.times else []
 
 
 class _ReadRequest:
@@ -312,7 +313,7 @@ def ts_info(ctx: Context, argv: list[bytes]) -> object:
     flat += [Status(b"lastTimestamp"), series.last_ms(), Status(b"retentionTime"), series.retention_ms]
     flat += [Status(b"chunkCount"), len(chunks), Status(b"chunkSize"), series.chunk_bytes]
     flat += [Status(b"chunkType"), Status(series.encoding_name)]
-    flat += [Status(b"duplicatePolicy"), Status(series.policy) if series.policy else None]
+    flat += [Status(b"duplicatePolicy"), Status(series.policy or ctx.server.config.text(POLICY.name))]
     flat += [Status(b"labels"), pairs_reply(list(series.labels.items()), ctx.resp)]
     flat += [Status(b"sourceKey"), series.source or None, Status(b"rules"), _rules_reply(series, ctx.resp)]
     flat += [Status(b"ignoreMaxTimeDiff"), series.ignore_ms]

@@ -13,6 +13,8 @@ from miniredis.modules.items import ItemReader, ItemWriter
 from miniredis.modules.timeseries.aggregates import NAMES, TWA, Samples
 from miniredis.modules.timeseries.gorilla import HALF, Chunk, pack, unpack
 from miniredis.modules.timeseries.rules import Rule
+from miniredis.modules.timeseries.sample_arrays import SampleArrays
+from miniredis.modules.timeseries_directives import MOST_CHUNK
 from miniredis.modules.values import ModuleValue
 
 OLDEST: Final = 0
@@ -43,19 +45,20 @@ class PackedChunks:
 
     def __init__(self) -> None:
         self._full: list[Chunk] = []
+        self._samples = 0  # of all chunks in `_full`
         self._size = 0
 
     def changed(self, place: int) -> None:
         """Drop the chunks that contain samples from index `place` on."""
-        while self._full and sum([chunk.samples for chunk in self._full]) > place:
-            self._full.pop()
+        while self._samples > place:
+            self._samples -= self._full.pop().samples
 
     def of(self, series: SavedSeries) -> list[Chunk]:
         """All chunks of a compressed series."""
         if self._size != series.chunk_bytes:
-            self._full, self._size = [], series.chunk_bytes
-        chunks = self._full
-        done = sum([chunk.samples for chunk in chunks])
+            self._full, self._samples, self._size = [], 0, series.chunk_bytes
+        series.merge_late()  # may drop chunks
+        chunks, done = self._full, self._samples
         if done == len(series.times):
             return chunks[:]
         values = array("Q", series.values[done:].tobytes())
@@ -68,14 +71,16 @@ class PackedChunks:
                 # The last chunk is not cached, because it may receive more samples.
                 return [*chunks, chunk]
             chunks.append(chunk)
+            self._samples += chunk.samples
 
 
 class SavedSeries(ModuleValue):
     """The data of a time series in snapshots."""
 
     def __init__(self) -> None:
-        self.times: array[int] = array("q")
-        self.values: array[float] = array("d")
+        #: The samples, except late ones that wait to be merged; `times` and `values` have all.
+        self.main = SampleArrays()
+        self.late: SampleArrays | None = None
         self.labels: dict[bytes, bytes] = {}
         self.retention_ms = 0
         self.chunk_bytes = DEFAULT_CHUNK
@@ -91,8 +96,30 @@ class SavedSeries(ModuleValue):
         self.name = b""
         self.packed = PackedChunks()
 
+    @property
+    def times(self) -> array[int]:
+        if self.late is not None:
+            self.merge_late()
+        return self.main.times
+
+    @property
+    def values(self) -> array[float]:
+        if self.late is not None:
+            self.merge_late()
+        return self.main.values
+
+    def merge_late(self) -> None:
+        if self.late is not None:
+            self.packed.changed(self.main.merge(self.late))
+            self.late = None
+
+    def count(self) -> int:
+        """The number of stored samples, with those older than the retention."""
+        return len(self.main.times) + (len(self.late.times) if self.late is not None else 0)
+
     def last_ms(self) -> int:
-        return self.times[-1] if self.times else 0
+        times = self.main.times
+        return times[-1] if times else 0
 
     def samples(self) -> Samples:
         return Samples(self.times, self.values)
@@ -334,6 +361,8 @@ def _load_uncompressed(series: SavedSeries, items: ItemReader) -> None:
 def check(series: SavedSeries) -> None:
     if series.chunk_bytes % 8 or not SAMPLE_BYTES <= series.chunk_bytes <= 1 << 30:
         raise FormatError("the chunks of a time series have an invalid size")
+    # miniredis 0.1 accepted larger sizes, so they cannot be refused; but each save would allocate that much.
+    series.chunk_bytes = min(series.chunk_bytes, MOST_CHUNK)
     times = series.times
     if len(times) != len(series.values) or not all(map(lt, times, islice(times, 1, None))):
         raise FormatError("the samples of a time series are out of order")

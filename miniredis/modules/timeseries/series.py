@@ -4,19 +4,23 @@ Times are in milliseconds; they are stored in one array and the values, which ar
 rule writes the aggregate of each time bucket to another series when a sample of a later bucket arrives, and again when
 an older bucket changes.  The aggregate of a bucket that is not written yet is computed from the samples, so rules need
 no state of their own.
+
+Inserting a late sample would move all later ones.  So late samples wait in a second, small pair of arrays, which is
+merged in one pass when it is full or when the series is read.
 """
 
 from __future__ import annotations
 
 from array import array
 from bisect import bisect_left
-from math import isnan, nan
+from math import isnan, isqrt, nan
 from typing import Final
 
 from miniredis.modules.items import ItemReader, ItemWriter
 from miniredis.modules.timeseries import saving
-from miniredis.modules.timeseries.aggregates import Samples
+from miniredis.modules.timeseries.aggregates import TWA, Samples
 from miniredis.modules.timeseries.rules import Rule
+from miniredis.modules.timeseries.sample_arrays import SampleArrays
 from miniredis.resp.errors import ReplyError, error
 
 SAMPLE_BYTES: Final = 16
@@ -24,6 +28,10 @@ SERIES_BYTES: Final = 400
 LABEL_BYTES: Final = 100
 #: Samples older than the retention are removed when they are more than this and more than a quarter of all.
 MOST_HIDDEN: Final = 256
+#: A late sample is inserted at once if it moves at most this many others.
+MAX_MOVED: Final = 2048
+#: Late samples are merged at this multiple of the square root of all: inserting and merging then cost about the same.
+LATE_FACTOR: Final = 8
 BLOCKED: Final = (
     b"Error at upsert, update is not supported when DUPLICATE_POLICY is set to BLOCK mode, or either current or new"
     b" value is NaN and DUPLICATE_POLICY is MAX/MIN/SUM"
@@ -46,40 +54,55 @@ class Series(saving.SavedSeries):
 
     def is_ignored(self, time_ms: int, value: float, policy: bytes) -> bool:
         """Whether the option IGNORE drops a sample, because it is close to the last one in time and value."""
-        if not self.times or policy != b"last":
+        main = self.main
+        if not main.times or policy != b"last":
             return False
         # Without IGNORE both limits are 0, so only a repetition of the last sample is dropped.
         return (
-            0 <= time_ms - self.times[-1] <= self.ignore_ms and abs(value - self.values[-1]) <= self.ignore_difference
+            0 <= time_ms - main.times[-1] <= self.ignore_ms and abs(value - main.values[-1]) <= self.ignore_difference
         )
 
     def put(self, time_ms: int, value: float, policy: bytes) -> None:
         """Add a sample; `policy` applies if there is one at that time.  Raises an error reply if it is refused."""
-        if not self.times or time_ms > self.times[-1]:
-            self.times.append(time_ms)
-            self.values.append(value)
+        main = self.main
+        if not main.times or time_ms > main.times[-1]:
+            main.times.append(time_ms)
+            main.values.append(value)
             return
-        if self.retention_ms and time_ms < self.times[-1] - self.retention_ms:
+        if self.retention_ms and time_ms < main.times[-1] - self.retention_ms:
             raise problem(b"Timestamp is older than retention")
-        place = bisect_left(self.times, time_ms)
-        if self.times[place] != time_ms:
-            self.times.insert(place, time_ms)
-            self.values.insert(place, value)
+        place = bisect_left(main.times, time_ms)
+        if main.times[place] == time_ms:
+            main.values[place] = _merged(main.values[place], value, policy)
+        elif self.late is None and len(main.times) - place <= MAX_MOVED:
+            main.insert(place, time_ms, value)
         else:
-            self.values[place] = _merged(self.values[place], value, policy)
+            self._put_late(time_ms, value, policy)
+            return
         self.packed.changed(place)
+
+    def _put_late(self, time_ms: int, value: float, policy: bytes) -> None:
+        late = self.late = self.late or SampleArrays()
+        place = bisect_left(late.times, time_ms)
+        if place < len(late.times) and late.times[place] == time_ms:
+            late.values[place] = _merged(late.values[place], value, policy)
+            return
+        late.insert(place, time_ms, value)
+        if len(late.times) > LATE_FACTOR * isqrt(len(self.main.times)):
+            self.merge_late()
 
     def trim(self) -> None:
         """Remove samples older than the retention if there are many, except those that a rule still needs."""
-        if not self.retention_ms or not self.times:
+        times = self.main.times
+        if not self.retention_ms or not times:
             return
-        oldest_ms = self.times[-1] - self.retention_ms
-        if self.times[0] >= oldest_ms:
+        oldest_ms = times[-1] - self.retention_ms
+        if times[0] >= oldest_ms and self.late is None:
             return
         for rule in self.rules:
-            oldest_ms = min(oldest_ms, rule.bucket_of(self.times[-1]))
-        gone = bisect_left(self.times, oldest_ms)
-        if gone > max(MOST_HIDDEN, len(self.times) // 4):
+            oldest_ms = min(oldest_ms, rule.bucket_of(times[-1]))
+        gone = bisect_left(times, oldest_ms) + (bisect_left(self.late.times, oldest_ms) if self.late else 0)
+        if gone > max(MOST_HIDDEN, self.count() // 4):
             del self.times[:gone]
             del self.values[:gone]
             self.packed.changed(0)
@@ -113,6 +136,14 @@ class Series(saving.SavedSeries):
         """The aggregate of a bucket for a rule; nan if it is undefined."""
         end_ms = rule.end_of(begin_ms)
         first_ms = max(begin_ms, rule.since_ms) if begin_ms == rule.open_ms else begin_ms
+        if self.late is not None and rule.aggregate != TWA:
+            # Only a time-weighted average needs samples outside of the bucket, so the others need not be merged.
+            bucket = self.main.between(first_ms, end_ms)
+            bucket.merge(self.late.between(first_ms, end_ms))
+            if not has_samples(bucket.values, rule.aggregate):
+                return nan
+            samples = Samples(bucket.times, bucket.values)
+            return samples.aggregate(rule.aggregate, 0, len(bucket.times), begin_ms, end_ms)
         first, end = bisect_left(self.times, first_ms), bisect_left(self.times, end_ms)
         if not has_samples(self.values[first:end], rule.aggregate):
             return nan
@@ -134,15 +165,15 @@ class Series(saving.SavedSeries):
 
     def memory(self) -> int:
         labels = sum(len(name) + len(value) + LABEL_BYTES for name, value in self.labels.items())
-        return SERIES_BYTES + labels + len(self.times) * SAMPLE_BYTES + LABEL_BYTES * len(self.rules)
+        return SERIES_BYTES + labels + self.count() * SAMPLE_BYTES + LABEL_BYTES * len(self.rules)
 
     def free_effort(self) -> int:
-        return 1 + len(self.times) // 256
+        return 1 + self.count() // 256
 
     def copy(self) -> Series:
         """Copy the samples and settings, but not the rules."""
         twin = Series()
-        twin.times, twin.values, twin.labels = self.times[:], self.values[:], dict(self.labels)
+        twin.main.times, twin.main.values, twin.labels = self.times[:], self.values[:], dict(self.labels)
         twin.retention_ms, twin.chunk_bytes, twin.policy = self.retention_ms, self.chunk_bytes, self.policy
         twin.encoding_name = self.encoding_name
         twin.ignore_ms, twin.ignore_difference = self.ignore_ms, self.ignore_difference
