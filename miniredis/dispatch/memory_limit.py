@@ -10,7 +10,6 @@ from typing import Final
 
 from miniredis.commands.declaration import DENYOOM, Command
 from miniredis.datatypes.value import Value
-from miniredis.dispatch.clients import memory_of
 from miniredis.dispatch.delivery import Delivery
 from miniredis.dispatch.gates import GATE_BUSY, GATE_LOADING, GATE_MEMORY
 from miniredis.dispatch.port import Port
@@ -65,7 +64,7 @@ class MemoryLimit(Rule):
     def apply(self, session: Session, command: Command, argv: list[bytes]) -> object:
         """Evict keys until memory is below the limit; if that fails, refuse commands that need memory."""
         if session.buffer_bytes > 0:
-            memory_of(session, self.state)  # what waited in its buffers may be gone
+            session.count_buffers(0)  # its requests run again; what still waits after its turn is counted then
         if self.make_room():
             return None
         if command.flags & DENYOOM:
