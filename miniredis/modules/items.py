@@ -21,6 +21,8 @@ from miniredis.formats.rdb_primitives import RdbSink, RdbSource
 Item = int | float | bytes
 
 BITS_64: Final = 1 << 64
+#: No real count of events is higher.  A loaded one is lowered to this, or it could outgrow 64 bits and not be saved.
+MAX_LOADED_COUNT: Final = 1 << 52
 
 
 class ItemWriter:

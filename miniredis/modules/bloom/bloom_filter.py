@@ -14,7 +14,7 @@ from typing import Final
 
 from miniredis.datatypes.murmur import MASK_32, MASK_64, MULTIPLIER_64, hash32, hash64
 from miniredis.formats.errors import FormatError
-from miniredis.modules.items import ItemReader, ItemWriter
+from miniredis.modules.items import MAX_LOADED_COUNT, ItemReader, ItemWriter
 from miniredis.modules.values import ModuleValue
 
 #: RedisBloom's values of ln(2) squared and ln(2).
@@ -23,6 +23,8 @@ LN2: Final = 0.693147180559945
 TIGHTENING: Final = 0.5
 SEED_32: Final = 0x9747B28C
 MOST_LINKS: Final = 1000
+#: SCANDUMP has 32 bits for the expansion.  A larger one is lowered to this, at which no filter can grow either.
+MAX_GROWTH: Final = MASK_32
 FILTER_BYTES: Final = 32
 LINK_BYTES: Final = 64
 
@@ -105,7 +107,7 @@ class BloomFilter(ModuleValue):
 
     def __init__(self, capacity: int, error_rate: float, growth: int, is_fixed: bool = False) -> None:
         self.options = HASHES_64 | NOT_ROUNDED | (FIXED_SIZE if is_fixed else 0)
-        self.growth = growth
+        self.growth = min(growth, MAX_GROWTH)
         self.links: list[SubFilter] = []
         self._append(capacity, error_rate if is_fixed else error_rate * TIGHTENING)
 
@@ -212,7 +214,7 @@ class BloomFilter(ModuleValue):
         """Create a filter with empty bits.  Raises FormatError if the data is invalid or the filter too large."""
         try:
             items, count, options, growth = HEAD.unpack_from(data)
-            if len(data) != HEAD.size + count * LINK_HEAD.size:
+            if count > MOST_LINKS or len(data) != HEAD.size + count * LINK_HEAD.size:
                 raise FormatError("not the head of a Bloom filter")
             links = [LINK_HEAD.unpack_from(data, HEAD.size + number * LINK_HEAD.size) for number in range(count)]
         except error as problem:
@@ -233,7 +235,7 @@ class BloomFilter(ModuleValue):
         if options & ~KNOWN_OPTIONS:
             raise FormatError("a Bloom filter with unknown options")
         found = cls.__new__(cls)
-        found.options, found.growth, found.links = options, growth, []
+        found.options, found.growth, found.links = options, min(growth, MAX_GROWTH), []
         return found
 
     def take_link(
@@ -244,6 +246,7 @@ class BloomFilter(ModuleValue):
             raise FormatError("not a link of a Bloom filter")
         if power and len(bits) * 8 < 1 << min(power, 62):
             raise FormatError("a Bloom filter shorter than it says")
+        items = min(items, MAX_LOADED_COUNT)
         link = SubFilter(capacity, rate)
         link.per_item, link.hashes, link.power, link.items, link.bits = per_item, hashes, power, items, bits
         self.links.append(link)

@@ -175,6 +175,8 @@ def _take_number(settings: _FilterSettings, word: bytes, text: bytes) -> None:
         settings.capacity = integer(text, b"Bad capacity")
     elif word == b"EXPANSION":
         settings.growth = integer(text, b"Bad expansion")
+        if settings.growth < 0:
+            raise plain_error(b"Bad expansion")
     else:
         rate = parse_double(text)
         if rate is None:

@@ -13,7 +13,8 @@ from typing import Final
 
 from miniredis.datatypes.murmur import MASK_64, MULTIPLIER_32, hash64
 from miniredis.formats.errors import FormatError
-from miniredis.modules.items import ItemReader, ItemWriter
+from miniredis.modules.bloom_directives import MOST_BUCKET_SIZE, MOST_EXPANSION, MOST_ITERATIONS
+from miniredis.modules.items import MAX_LOADED_COUNT, ItemReader, ItemWriter
 from miniredis.modules.values import ModuleValue
 
 FILTER_BYTES: Final = 40
@@ -148,7 +149,7 @@ class CuckooFilter(ModuleValue):
                 found = layer.find(mark, begin, begin + self.bucket_size)
                 if found >= 0:
                     layer[found] = 0
-                    self.items -= 1
+                    self.items = max(self.items - 1, 0)  # loaded data may have too low a count
                     self.deleted += 1
                     if len(self.layers) > 1 and self.deleted > self.items * COMPACTED_AT:
                         self.compact(False)
@@ -208,12 +209,19 @@ class CuckooFilter(ModuleValue):
 
     @classmethod
     def _bare(cls, bucket_size: int, max_iterations: int, expansion: int) -> CuckooFilter:
-        if not 1 <= bucket_size <= 255:
+        """A filter without layers, for loaded data.  Raises FormatError for settings that CF.RESERVE refuses."""
+        if not 1 <= bucket_size <= MOST_BUCKET_SIZE:
             raise FormatError("a cuckoo filter without buckets")
+        if not 1 <= max_iterations <= MOST_ITERATIONS or expansion > MOST_EXPANSION:
+            raise FormatError("a cuckoo filter with iterations or an expansion out of range")
         found = cls.__new__(cls)
         found.bucket_size, found.max_iterations, found.expansion = bucket_size, max_iterations, expansion
         found.layers = []
         return found
+
+    def take_counts(self, items: int, deleted: int) -> None:
+        """Set the counts from loaded data."""
+        self.items, self.deleted = min(items, MAX_LOADED_COUNT), min(deleted, MAX_LOADED_COUNT)
 
     # -- chunks of SCANDUMP
 
@@ -237,7 +245,8 @@ class CuckooFilter(ModuleValue):
         except error as problem:
             raise FormatError("not the head of a cuckoo filter") from problem
         found = cls._bare(bucket_size, iterations, expansion)
-        found.buckets, found.items, found.deleted = buckets, items, deleted
+        found.buckets = buckets
+        found.take_counts(items, deleted)
         if not buckets or not 1 <= layers <= MOST_LAYERS or (layers > 1 and not expansion):
             raise FormatError("not the head of a cuckoo filter")
         total = 0
@@ -274,8 +283,9 @@ class CuckooFilter(ModuleValue):
         if encoding >= 4:
             deleted, bucket_size, iterations, expansion = [items.unsigned() for _ in range(4)]
         found = cls._bare(bucket_size, iterations, expansion)
-        found.buckets, found.items, found.deleted = buckets, used, deleted
-        if not count or not buckets:
+        found.buckets = buckets
+        found.take_counts(used, deleted)
+        if not 1 <= count <= MOST_LAYERS or not buckets:
             raise FormatError("a cuckoo filter without buckets")
         for _ in range(count):
             size = (items.unsigned() if encoding >= 4 else buckets) * bucket_size

@@ -175,7 +175,7 @@ class OldCuckooFilter(CuckooFilter):
         bucket_size, iterations, expansion = items.unsigned(), items.unsigned(), items.unsigned()
         found = cls._bare(bucket_size, iterations, expansion)
         assert isinstance(found, OldCuckooFilter)
-        found.items, found.deleted = items.unsigned(), items.unsigned()
+        found.take_counts(items.unsigned(), items.unsigned())
         items.unsigned()
         sizes = [items.unsigned() for _ in range(items.count())]
         for size in sizes:

@@ -7,11 +7,11 @@ Every step is the same as in Redis's library, so that a digest gives the same re
 
 from __future__ import annotations
 
-from math import ceil, floor, inf, log, nan, pi
+from math import ceil, floor, inf, isclose, log, nan, pi
 from typing import Final
 
 from miniredis.formats.errors import FormatError
-from miniredis.modules.items import ItemReader, ItemWriter
+from miniredis.modules.items import MAX_LOADED_COUNT, ItemReader, ItemWriter
 from miniredis.modules.values import ModuleValue
 
 LARGEST: Final = float.fromhex("0x1.fffffffffffffp+1023")
@@ -19,6 +19,10 @@ LARGEST: Final = float.fromhex("0x1.fffffffffffffp+1023")
 MOST_COMPRESSION: Final = 1 << 32
 FIXED_BYTES: Final = 8
 NODE_BYTES: Final = 16
+#: The memory of up to this many nodes counts from the start, as in Redis; that of more counts when they exist.
+MAX_RESERVED: Final = 1 << 20
+#: The quicksort of Redis takes quadratic time for equal means; it is used only for so many times the same mean.
+MAX_EQUAL: Final = 1000
 
 
 class Digest(ModuleValue):
@@ -198,7 +202,9 @@ class Digest(ModuleValue):
     # -- copying and saving
 
     def memory(self) -> int:
-        return FIXED_BYTES + NODE_BYTES * min(self.capacity, 1 << 20)
+        if self.capacity <= MAX_RESERVED:
+            return self.shown_memory()
+        return FIXED_BYTES + NODE_BYTES * max(MAX_RESERVED, 3 * len(self.means))
 
     def shown_memory(self) -> int:
         """The size that TDIGEST.INFO shows: Redis allocates all nodes at once."""
@@ -237,11 +243,12 @@ class Digest(ModuleValue):
         if not 1 <= compression <= MOST_COMPRESSION or waiting or merged * 2 != items.left():
             raise FormatError("a t-digest of another size than it says")
         found = cls(int(compression))
-        found.lowest, found.highest, found.compressions = lowest, highest, compressions
+        found.lowest, found.highest, found.compressions = lowest, highest, min(compressions, MAX_LOADED_COUNT)
         found.means = [items.double() for _ in range(merged)]
         found.weights = [int(items.double()) for _ in range(merged)]
-        found.merged, found.merged_weight = merged, int(total)
-        if any(weight < 1 for weight in found.weights) or sum(found.weights) != found.merged_weight:
+        found.merged, found.merged_weight = merged, sum(found.weights)
+        # Weights are saved as doubles, which round numbers above 2 ** 53.
+        if any(weight < 1 for weight in found.weights) or not isclose(found.merged_weight, total, rel_tol=1e-15):
             raise FormatError("a t-digest that counts wrongly")
         return found
 
@@ -314,11 +321,13 @@ def _sort(means: list[float], weights: list[int]) -> None:
     get the same order.
     """
     order = sorted(range(len(means)), key=means.__getitem__)
-    for one, other in zip(order, order[1:], strict=False):
-        if means[one] == means[other] and weights[one] != weights[other]:
-            _quicksort(means, weights)
-            return
-    means[:] = [means[place] for place in order]
+    ordered = [means[place] for place in order]
+    if not any(one == other for one, other in zip(ordered, ordered[MAX_EQUAL:], strict=False)):
+        for one, other in zip(order, order[1:], strict=False):
+            if means[one] == means[other] and weights[one] != weights[other]:
+                _quicksort(means, weights)
+                return
+    means[:] = ordered
     weights[:] = [weights[place] for place in order]
 
 

@@ -11,7 +11,7 @@ from miniredis.modules.api import NOTIFY_MODULE, CommandGroup, Context, read_val
 from miniredis.modules.sketches.digest import MOST_COMPRESSION, Digest
 from miniredis.modules.sketches.keys import sketch_to_change, sketch_to_read
 from miniredis.resp.errors import ReplyError, error, wrong_number_of_arguments
-from miniredis.resp.numbers import parse_double, parse_int64
+from miniredis.resp.numbers import INT64_MAX, parse_double, parse_int64
 from miniredis.resp.replies import OK, MapReply, Status
 
 tdigest = CommandGroup("module")
@@ -153,9 +153,11 @@ def tdigest_merge(ctx: Context, argv: list[bytes]) -> object:
         # Keep the compression of an existing digest, else use the largest of the sources.
         goes_on = known is not None and not options.overrides
         compression = known.compression if known and goes_on else max([source.compression for source in sources])
-    merged = Digest(compression)
     if known is not None and not options.overrides:
-        merged.merge(known)
+        sources.insert(0, known)
+    if sum([source.size() for source in sources]) > INT64_MAX:
+        raise _problem(b"overflow detected")
+    merged = Digest(compression)
     for source in sources:
         merged.merge(source)
     ctx.db.put(argv[1], merged)
@@ -257,7 +259,9 @@ def _ranks(ctx: Context, argv: list[bytes], is_reverse: bool) -> object:
         elif value > digest.highest:
             ranks.append(-1 if is_reverse else size)
         else:
-            below = digest.share_below(value) * size
+            # The distance between two huge values overflows, and the share with it.
+            share = digest.share_below(value)
+            below = (share if isfinite(share) else 0.5) * size
             ranks.append(int(_away_from_zero(size - _away_from_zero(below)) if is_reverse else _half_down(below)))
     return ranks
 

@@ -20,6 +20,11 @@ CELL_BYTES: Final = 8
 ENTRY: Final = Struct("<IIQI4x")
 ENTRY_BYTES: Final = ENTRY.size
 FIXED_BYTES: Final = 2096
+#: Memory of an entry of the heap and its item, without the item's text.
+ENTRY_MEMORY: Final = 100
+#: A counter that is less likely to decay never does: the random numbers have 53 bits.
+MIN_LIKELIHOOD: Final = 2.0**-53
+GAMMA: Final = 0x9E3779B97F4A7C15
 
 
 class Chance:
@@ -31,10 +36,15 @@ class Chance:
         self.state = seed
         self.is_used = False
 
+    def skip(self, count: int) -> None:
+        """Continue as if `count` numbers had been drawn."""
+        self.is_used = True
+        self.state = self.state + count * GAMMA & MASK_64
+
     def draw(self) -> float:
         """A random number from 0 to below 1."""
         self.is_used = True
-        self.state = self.state + 0x9E3779B97F4A7C15 & MASK_64
+        self.state = self.state + GAMMA & MASK_64
         found = self.state
         found = (found ^ found >> 30) * 0xBF58476D1CE4E5B9 & MASK_64
         found = (found ^ found >> 27) * 0x94D049BB133111EB & MASK_64
@@ -114,7 +124,11 @@ class TopK(ModuleValue):
             counts[place] = counts[place] + count & MASK_32
             return counts[place]
         for left in range(count, 0, -1):
-            if chance.draw() < self._chance_of_decay(counts[place]):
+            likelihood = self._chance_of_decay(counts[place])
+            if likelihood < MIN_LIKELIHOOD:
+                chance.skip(left)
+                break
+            if chance.draw() < likelihood:
                 counts[place] -= 1
                 if counts[place] == 0:
                     self.marks[place] = mark
@@ -159,7 +173,7 @@ class TopK(ModuleValue):
 
     def memory(self) -> int:
         items = sum([len(entry.item) + 1 for entry in self.heap if entry.item is not None])
-        return FIXED_BYTES + len(self.counts) * CELL_BYTES + self.most * ENTRY_BYTES + items
+        return FIXED_BYTES + len(self.counts) * CELL_BYTES + self.most * ENTRY_MEMORY + items
 
     def save(self, items: ItemWriter) -> None:
         items.unsigned(self.most)
