@@ -54,6 +54,8 @@ REPLY: Final = 3
 ERROR_REPLY: Final = 4
 LuaFunction = Callable[..., object]
 
+_bytecode_of: Final[dict[bytes, bytes]] = {}
+
 
 class LuaRuntime(Protocol):
     """The methods of lupa's LuaRuntime that are used here."""
@@ -123,9 +125,9 @@ class Sandbox:
         if bridge is not None:
             functions[b"bridge"] = bridge.address
             functions[b"bridge_library"] = bridge.library
-        chunks = [runtime.compile(code, CHUNK_NAME) for code in (ENCODER, JSON, MSGPACK, LIBRARIES, API)]
+        chunks = [_load_chunk(runtime, code) for code in (ENCODER, JSON, MSGPACK, LIBRARIES, API)]
         table = runtime.table_from(functions, recursive=False)
-        base = runtime.compile(BASE, CHUNK_NAME)
+        base = _load_chunk(runtime, BASE)
         program = base(table, instructions, max_memory // 4, *chunks)
         self._compile = _function_of(program, b"compile")
         self._prepare = _function_of(program, b"prepare")
@@ -412,6 +414,18 @@ class Sandbox:
 
     def _msgpack_number(self, data: bytes) -> float:
         return structs.decode_float(data, False)
+
+
+def _load_chunk(runtime: LuaRuntime, source: bytes) -> LuaFunction:
+    """Load one of our own chunks.  It is parsed once in a process, because tests start many runtimes."""
+    bytecode = _bytecode_of.get(source)
+    if bytecode is not None:
+        return runtime.compile(bytecode, CHUNK_NAME)
+    chunk = runtime.compile(source, CHUNK_NAME)
+    dumped = runtime.compile(b"return string.dump(...)", CHUNK_NAME)(chunk)
+    assert isinstance(dumped, bytes)
+    _bytecode_of[source] = dumped
+    return chunk
 
 
 def sha1_hex(text: bytes) -> bytes:
