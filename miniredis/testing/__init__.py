@@ -7,11 +7,15 @@ that has miniredis installed, and that must not take time.
 from __future__ import annotations
 
 import gc
+import sys
 from importlib import import_module
+from importlib.util import find_spec
+from types import ModuleType
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from miniredis.testing.data import Scores
+    from miniredis.testing import aioredis as aioredis
+    from miniredis.testing.data import Scores as Scores
     from miniredis.testing.fake_asyncio import FakeAsyncConnection as FakeAsyncConnection
     from miniredis.testing.fake_asyncio import FakeAsyncRedis as FakeAsyncRedis
     from miniredis.testing.fake_asyncio import FakeAsyncRedisConnection as FakeAsyncRedisConnection
@@ -26,12 +30,14 @@ if TYPE_CHECKING:
     from miniredis.testing.fake_valkey import FakeAsyncValkey as FakeAsyncValkey
     from miniredis.testing.fake_valkey import FakeStrictValkey as FakeStrictValkey
     from miniredis.testing.fake_valkey import FakeValkey as FakeValkey
-    from miniredis.testing.server import MiniRedis
+    from miniredis.testing.memory_stage import StartFailed as StartFailed
+    from miniredis.testing.server import MiniRedis as MiniRedis
 
 #: Each name -> the module that defines it.
 PLACES = {
     "MiniRedis": "server",
     "Scores": "data",
+    "StartFailed": "memory_stage",
     "FakeServer": "fake_server",
     "FakeRedis": "fake_redis",
     "FakeStrictRedis": "fake_redis",
@@ -49,22 +55,61 @@ PLACES = {
     "FakeCluster": "fake_cluster",
     "FakeSentinel": "fake_sentinel",
 }
-__all__ = ["MiniRedis", "Scores"]
+#: The modules above that need a client library -> that library.
+LIBRARIES = {"fake_redis": "redis", "fake_asyncio": "redis", "fake_sentinel": "redis", "fake_valkey": "valkey"}
+#: The version of fakeredis that the Fake classes replace.  It is `__version__`, by which suites choose their tests.
+FAKEREDIS_VERSION = "2.42.0"
+
+
+def replace_fakeredis() -> None:
+    """Let `import fakeredis` and `fakeredis.aioredis` give this package, for the rest of the process.
+
+    Modules that have imported the real one before keep it.
+    """
+    for name in [name for name in sys.modules if name.partition(".")[0] == "fakeredis"]:
+        del sys.modules[name]
+    sys.modules["fakeredis"] = sys.modules[__name__]
+    if _is_installed("redis"):
+        sys.modules["fakeredis.aioredis"] = _import("aioredis")
+
+
+def _is_installed(library: str) -> bool:
+    return library in sys.modules or find_spec(library) is not None
+
+
+def _public_names() -> list[str]:
+    """The names that can be imported with the installed client libraries."""
+    usable = [name for name, place in PLACES.items() if place not in LIBRARIES or _is_installed(LIBRARIES[place])]
+    return [*usable, "replace_fakeredis"]
+
+
+def __dir__() -> list[str]:
+    return sorted({*globals(), *_public_names()})
 
 
 def __getattr__(name: str) -> object:
+    if name == "__all__":
+        return _public_names()
+    if name == "__version__":
+        return FAKEREDIS_VERSION
+    if name == "aioredis":
+        return _import(name)
     if name not in PLACES:
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+    found: object = getattr(_import(PLACES[name]), name)
+    globals()[name] = found  # the next use does not call this function
+    return found
+
+
+def _import(module: str) -> ModuleType:
     # All objects that an import creates stay, so the garbage collector would only waste time.
     collects = gc.isenabled()
     gc.disable()
     try:
-        found: object = getattr(import_module(f"miniredis.testing.{PLACES[name]}"), name)
+        return import_module(f"miniredis.testing.{module}")
     finally:
         # Move all objects to the oldest generation.
         gc.freeze()
         gc.unfreeze()
         if collects:
             gc.enable()
-    globals()[name] = found  # the next use does not call this function
-    return found

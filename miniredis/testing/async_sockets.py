@@ -8,23 +8,18 @@ from redis import ConnectionError
 from redis.asyncio import Connection, Redis
 
 from miniredis.testing.memory_stage import MemoryStage
-from miniredis.testing.memory_streams import MemoryStreams
+from miniredis.testing.memory_streams import StreamConnection
 
 
-class MemoryAsyncConnection(Connection):
+class MemoryAsyncConnection(StreamConnection, Connection):
     """A connection of redis-py's asyncio client to a server in memory."""
-
-    _reader: Any
-    _writer: Any
 
     def __init__(self, stage: MemoryStage, **options: Any) -> None:
         self._stage = stage
         super().__init__(**options)
 
     async def _connect(self) -> None:
-        streams = MemoryStreams(self._stage, ConnectionError("The server in memory refuses connections."))
-        self._reader = streams.reader
-        self._writer = streams
+        self._open(self._stage, ConnectionError("The server in memory refuses connections."))
 
 
 def memory_client(stage: MemoryStage, **options: Any) -> Redis:

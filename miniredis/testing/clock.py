@@ -100,11 +100,13 @@ class MovableClock:
             if self._wakeup.getTime() <= self._reactor.seconds() + wait:
                 return
             self._wakeup.cancel()
-        self._wakeup = self._reactor.callLater(wait, self._run_due)
+        self._wakeup = self._reactor.callLater(wait, self.run_due)
 
-    def _run_due(self) -> None:
-        self._run_until(self.seconds())
+    def run_due(self) -> int:
+        """Run the calls that are due; return their number."""
+        count = self._run_until(self.seconds())
         self._arm()
+        return count
 
     def _run_until(self, end_s: float) -> int:
         """Run the calls that are due by `end_s`, but none that they schedule; return their number."""

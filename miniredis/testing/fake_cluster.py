@@ -77,7 +77,8 @@ class FakeCluster:
 
         from miniredis.testing.fake_redis import FakeConnection
 
-        return RedisCluster(host=HOST, port=self.ports[0], connection_class=FakeConnection, **options)
+        # Before redis-py 8.2, only a client that was given a URL passes the class on to its pools.
+        return RedisCluster(url=f"redis://{HOST}:{self.ports[0]}", connection_class=FakeConnection, **options)
 
     def async_client(self, **options: Any) -> Any:
         """A `redis.asyncio.RedisCluster` of redis-py."""

@@ -6,19 +6,26 @@ It is a `MiniRedis` in memory whose clock runs, so it has `db`, `faults`, `calls
 from __future__ import annotations
 
 import threading
-from typing import Any, Final
+from typing import Any, ClassVar, Final
 
 from miniredis.config.config import Config
-from miniredis.dispatch.executor import Engine
-from miniredis.testing.diskless import answer_without_disk
+from miniredis.testing.data import Databases
+from miniredis.testing.fake_replies import Variant, Version, version_numbers
+from miniredis.testing.fake_stage import FakeStage
 from miniredis.testing.memory_stage import MemoryStage, Stage
-from miniredis.testing.server import MiniRedis
+from miniredis.testing.server import MiniRedis, as_word
 
-Version = tuple[int, ...]
+__all__ = ["FakeServer", "Version", "server_of"]
 
 SERVER_TYPES: Final = ("redis", "valkey", "dragonfly", "kividb")
 #: Options of a connection that are meant for its server.
 SERVER_OPTIONS: Final = ("version", "server_type", "lua_modules", "connected", "client_class", "writer")
+#: Clients without a version share the server of their address with those of this version, as in fakeredis.
+SHARED_VERSION: Final = 7
+
+_lock = threading.Lock()
+#: (address, major version, type) -> server.
+_by_address: dict[tuple[str, int, str], FakeServer] = {}
 
 
 class FakeServer(MiniRedis):
@@ -27,20 +34,26 @@ class FakeServer(MiniRedis):
     `config` has directives like those of `MiniRedis`.  After `connected = False` the connections of all clients fail.
     """
 
+    #: Set it to False if tests measure how long a wait takes.
+    skips_waits: ClassVar[bool] = True
+    #: Suites clear this attribute of fakeredis between their tests.
+    _servers_map = _by_address
+
     def __init__(
         self,
         version: Version | str | int | None = None,
         server_type: str = "redis",
-        config: dict[bytes, bytes] | None = None,
+        config: dict[bytes, bytes] | dict[str, str] | None = None,
         **directives: object,
     ) -> None:
         if server_type not in SERVER_TYPES:
             raise ValueError(f"the type of a server is one of {', '.join(SERVER_TYPES)}, not {server_type}")
-        given = {name.decode(): value for name, value in (config or {}).items()}
+        self.config = config or {}
+        given = {as_word(name).decode(): value for name, value in self.config.items()}
         super().__init__("memory", **given, **directives)  # type: ignore[arg-type]
         self.version = None if version is None else version_numbers(version)
         self.server_type = server_type
-        self._is_plain = version is None and not given and not directives
+        self._is_plain = not given and not directives
         self._connected = True
         self._starting = threading.Lock()
 
@@ -51,12 +64,16 @@ class FakeServer(MiniRedis):
     @connected.setter
     def connected(self, value: bool) -> None:
         self._connected = value
-        if self._stage is not None:
-            self._memory_stage().is_cut = not value
+        self._connected_changed()
 
-    def _memory_stage(self) -> MemoryStage:
-        assert isinstance(self._stage, MemoryStage)
-        return self._stage
+    def _connected_changed(self) -> None:
+        if isinstance(self._stage, MemoryStage):
+            self._stage.cut(not self._connected)
+
+    @property
+    def dbs(self) -> Databases:
+        """`db`, by its name in fakeredis."""
+        return self.db
 
     @property
     def stage(self) -> Stage:
@@ -67,17 +84,11 @@ class FakeServer(MiniRedis):
         return super().stage
 
     def _new_stage(self, config: Config) -> Stage:
-        stage = MemoryStage(config, self._seed, follows_program=True, is_plain=self._is_plain)
+        kind = type(self)
+        variant = Variant(self.version, self.server_type)
+        stage = FakeStage(config, self._seed, variant, self._is_plain, lambda: kind.skips_waits)
         stage.is_cut = not self._connected
         return stage
-
-    def _take_over(self, stage: Stage) -> None:
-        super()._take_over(stage)
-        engine = stage.engine
-        if engine.functions is not None:  # otherwise this happens when these commands are imported
-            answer_without_disk(engine)
-        if self.version is not None:
-            forget_later_commands(engine, self.version)
 
     def __getattr__(self, name: str) -> Any:
         if name in ("db", "calls", "faults"):  # these are created when the server starts
@@ -88,7 +99,7 @@ class FakeServer(MiniRedis):
     @staticmethod
     def get_server(key: str, version: Version | str | int | None = None, server_type: str = "redis") -> FakeServer:
         """The server for an address: the same for all clients that use the address, until the process ends."""
-        known = (key, None if version is None else version_numbers(version), server_type)
+        known = (key, SHARED_VERSION if version is None else version_numbers(version)[0], server_type)
         with _lock:
             if known not in _by_address:
                 _by_address[known] = FakeServer(version, server_type)
@@ -97,34 +108,13 @@ class FakeServer(MiniRedis):
     @staticmethod
     def put_server(key: str, server: FakeServer) -> None:
         """Use this server for clients that connect to this address."""
-        _by_address[key, None, "redis"] = server
+        _by_address[key, SHARED_VERSION, "redis"] = server
 
     @staticmethod
     def forget_server(key: str) -> None:
         """Remove the server of this address; the next client that uses it gets a new one."""
         for known in [known for known in _by_address if known[0] == key]:
             del _by_address[known]
-
-
-_lock = threading.Lock()
-_by_address: dict[tuple[str, Version | None, str], FakeServer] = {}
-
-
-def version_numbers(version: Version | str | int) -> Version:
-    """7, "7.2" or (7, 2) as a tuple of numbers."""
-    if isinstance(version, tuple):
-        return version
-    return tuple(int(part) for part in str(version).split("."))
-
-
-def forget_later_commands(engine: Engine, version: Version) -> None:
-    """Remove commands that are newer than `version`.
-
-    Only as many numbers are compared as `version` has: (7,) includes the commands of 7.4.
-    """
-    for command in list(engine.commands.commands.values()):
-        if version_numbers(command.since)[: len(version)] > version:
-            engine.commands.rename(command.name, b"")
 
 
 def server_of(options: dict[str, Any]) -> MiniRedis:
@@ -134,6 +124,8 @@ def server_of(options: dict[str, Any]) -> MiniRedis:
     if server is None:
         place = options.get("path") or f"{options.get('host', 'localhost')}:{options.get('port', 6379)}"
         server = FakeServer.get_server(str(place), about["version"], about["server_type"] or "redis")
+    if about["connected"] is False and isinstance(server, FakeServer):
+        server.connected = False
     if not isinstance(server, MiniRedis):
         raise TypeError(f"a server is a FakeServer or a MiniRedis in memory, not {type(server).__name__}")
     return server

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 import valkey
 from valkey import asyncio as valkey_asyncio
 from valkey._parsers import _RESP2Parser
@@ -15,6 +13,7 @@ class FakeValkeyConnection(BlockingConnection, valkey.Connection):
     """A connection class for any pool of valkey-py."""
 
     failure = valkey.ConnectionError
+    tcp_class = valkey.Connection
     plain_parser = _RESP2Parser
 
 
@@ -22,24 +21,23 @@ class FakeAsyncValkeyConnection(AsyncConnection, valkey_asyncio.Connection):
     """A connection class for any pool of `valkey.asyncio`."""
 
     failure = valkey.ConnectionError
+    tcp_class = valkey_asyncio.Connection
 
 
 class FakeValkey(BlockingClient, valkey.Valkey):
     """`valkey.Valkey` without a network."""
 
     connection_class = FakeValkeyConnection
-
-    def __init__(self, *args: Any, server_type: str = "valkey", **options: Any) -> None:
-        super().__init__(*args, server_type=server_type, **options)
+    pool_class = valkey.ConnectionPool
+    default_server_type = "valkey"
 
 
 class FakeAsyncValkey(FakeClient, valkey_asyncio.Valkey):  # type: ignore[misc]  # valkey-py's own base classes conflict
     """`valkey.asyncio.Valkey` without a network."""
 
     connection_class = FakeAsyncValkeyConnection
-
-    def __init__(self, *args: Any, server_type: str = "valkey", **options: Any) -> None:
-        super().__init__(*args, server_type=server_type, **options)
+    pool_class = valkey_asyncio.ConnectionPool
+    default_server_type = "valkey"
 
 
 FakeStrictValkey = FakeValkey

@@ -1,4 +1,6 @@
-"""The FAULT command: clients in any language can set faults of a test server.  No other server has it.
+"""The FAULT command: clients in any language can set faults of a test server.
+
+Another server has it only if it loads `miniredis.testing.fault_module`.
 
     FAULT ADD DELAY seconds | DROP | LOSE | ERROR message | TRUNCATE bytes | RESET
           [COMMAND name] [CLIENT id-or-name] [NTH n] [TIMES n]      -> the number of the fault

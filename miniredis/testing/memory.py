@@ -45,6 +45,10 @@ class MemoryClient(Port):
     def send(self, data: bytes) -> None:
         """Send bytes, as a client would."""
         self._server.engine.begin_turn()
+        self.send_in_turn(data)
+
+    def send_in_turn(self, data: bytes) -> None:
+        """As `send`, after the caller has begun the turn."""
         self.session.bytes_in += len(data)
         self.session.decoder.feed(data)
         self._server.woken.append(self)
@@ -53,8 +57,12 @@ class MemoryClient(Port):
 
     def run(self, words: list[bytes]) -> None:
         """Send a request without encoding it first."""
+        self._server.engine.begin_turn()
+        self.run_in_turn(words)
+
+    def run_in_turn(self, words: list[bytes]) -> None:
+        """As `run`, after the caller has begun the turn."""
         server = self._server
-        server.engine.begin_turn()
         self.session.bytes_in += sum(map(len, words)) + WORD_BYTES * len(words)
         self.session.decoder.put(words)
         server.woken.append(self)
@@ -77,15 +85,16 @@ class MemoryClient(Port):
         if not self.is_closed:
             self.is_closed = True
             self._server.engine.disconnect(self.session)
-            self._notify()
+            self.notify()
 
-    def _notify(self) -> None:
+    def notify(self) -> None:
+        """Tell whoever waits for this connection to look at it again."""
         if self.on_output is not None:
             self.on_output()
 
     def release(self) -> None:
         self._received += self.session.take_output()
-        self._notify()
+        self.notify()
         self.wake()
 
     def proceed(self) -> None:

@@ -56,14 +56,19 @@ class MemoryClock:
         self._from_s: float = real_time.clock.monotonic() if runs else 0.0
         #: Seconds by which tests have moved the time.
         self.moved_s = 0.0
+        #: Seconds that have passed for the timers, but not for the wall clock.
+        self._skipped_s = 0.0
         #: Scheduled calls, the next one first.
         self.calls: list[DueCall] = []
 
     def start_anew(self) -> None:
         self._from_s = real_time.clock.monotonic()
+        self._skipped_s = 0.0
 
     def seconds(self) -> float:
-        return self.moved_s + real_time.clock.monotonic() - self._from_s if self.runs else self.moved_s
+        if not self.runs:
+            return self.moved_s
+        return self.moved_s + self._skipped_s + real_time.clock.monotonic() - self._from_s
 
     def callLater(self, delay: float, call: Callable[..., object], *args: Any, **kwargs: Any) -> DueCall:
         made = DueCall(self, self.seconds() + delay, (lambda: call(*args, **kwargs)) if args or kwargs else call)
@@ -76,6 +81,11 @@ class MemoryClock:
     def advance(self, seconds: float) -> None:
         """Move the time forward and run the calls that are due."""
         self.moved_s += seconds
+        self.make_due_calls()
+
+    def skip(self, seconds: float) -> None:
+        """As `advance`, for the timers of a running clock only."""
+        self._skipped_s += seconds
         self.make_due_calls()
 
     def make_due_calls(self) -> None:

@@ -6,6 +6,7 @@ import errno
 from functools import cache
 from typing import Any, ClassVar, Final
 
+from miniredis.dispatch.gates import GATE_SUBSCRIBED
 from miniredis.testing.memory import MemoryClient
 from miniredis.testing.memory_stage import MemoryStage
 
@@ -30,9 +31,7 @@ class MemorySocket:
         self._failure = failure or ConnectionResetError(errno.ECONNRESET, "the server cannot be reached")
         if stage.is_cut:
             raise self._failure
-        with stage.lock:
-            stage.note_user()
-            self._client: MemoryClient = stage.server.connect()
+        self.client: MemoryClient = stage.connect()
         self._unread = b""
         self._timeout_s: float | None = None
 
@@ -52,9 +51,10 @@ class MemorySocket:
         with self._stage.lock:
             if self._stage.is_cut:
                 raise self._failure
-            if self._client.is_closed:
+            if self.client.is_closed:
                 raise BrokenPipeError(errno.EPIPE, CLOSED)
-            self._client.send(bytes(data))
+            self._stage.catch_up()
+            self.client.send_in_turn(bytes(data))
             self._stage.wake_waiting()
 
     def send_words(self, words: list[bytes]) -> None:
@@ -63,28 +63,40 @@ class MemorySocket:
         with stage.lock:
             if stage.is_cut:
                 raise self._failure
-            if self._client.is_closed:
+            if self.client.is_closed:
                 raise BrokenPipeError(errno.EPIPE, CLOSED)
-            self._client.run(words)
+            stage.catch_up()
+            self.client.run_in_turn(words)
             stage.wake_waiting()
 
     def recv(self, size: int, flags: int = 0) -> bytes:
         """Receive data, or wait for it.  With MSG_PEEK as `flags` clients check whether the connection is closed."""
         with self._stage.lock:
-            if not self._is_readable():
+            timeout_s = None if self._stage.outlasts_socket_timeout(self.client) else self._timeout_s
+            if not self._wait(0 if self._timeout_s == 0 else timeout_s):
                 if self._timeout_s == 0:
                     raise BlockingIOError(errno.EWOULDBLOCK, "nothing has been received")
-                if not self._stage.wait_until(self._is_readable, self._timeout_s):
-                    raise TimeoutError("timed out")
+                raise TimeoutError("timed out")
             data = self._unread[:size]
             if not flags:
                 self._unread = self._unread[size:]
             return data
 
     def _is_readable(self) -> bool:
-        """Whether `recv` returns at once: with data, or because the connection has ended."""
-        self._unread += self._client.received()
-        return bool(self._unread) or self._client.is_closed
+        """Whether `recv` ends at once: with data, or because the connection has ended or fails."""
+        self._unread += self.client.received()
+        return bool(self._unread) or self.client.is_closed or self._stage.is_cut
+
+    def _wait(self, timeout_s: float | None) -> bool:
+        """Wait for data or for the end of the connection, with the lock held; False after the timeout."""
+        stage = self._stage
+        if not self._is_readable() and self.client.session.gates & GATE_SUBSCRIBED:
+            stage.catch_up()  # expired keys cause messages
+        if not self._is_readable() and (timeout_s == 0 or not stage.wait_until(self._is_readable, timeout_s)):
+            return False
+        if stage.is_cut and not self._unread:
+            raise self._failure
+        return True
 
     def recv_into(self, buffer: bytearray, size: int = 0, flags: int = 0) -> int:
         data = self.recv(size or len(buffer), flags)
@@ -95,21 +107,19 @@ class MemorySocket:
         """Does nothing: `close` ends the connection."""
 
     def close(self) -> None:
-        with self._stage.lock:
-            self._client.disconnect()
-            self._stage.wake_waiting()
+        self._stage.disconnect(self.client)
 
     def take(self) -> bytes:
         """All data that is available without waiting."""
         with self._stage.lock:
-            data = self._unread + self._client.received()
+            data = self._unread + self.client.received()
             self._unread = b""
             return data
 
     def can_read(self, timeout_s: float | None = 0) -> bool:
         """Wait for data or for the end of the connection, for at most `timeout_s` seconds."""
         with self._stage.lock:
-            return self._is_readable() or (timeout_s != 0 and self._stage.wait_until(self._is_readable, timeout_s))
+            return self._wait(timeout_s)
 
 
 class MemoryBuffer:
@@ -245,7 +255,9 @@ class DirectConnection:
             return
         encode = self.encoder.encode
         try:
-            socket.send_words([word if type(word) is bytes else bytes(encode(word)) for word in args])
+            # The name of the command does not have the encoding of the client's values.
+            words = [word if type(word) is bytes else bytes(encode(word)) for word in args[1:]]
+            socket.send_words([args[0].encode(), *words])
         except OSError as problem:
             self.disconnect()  # type: ignore[attr-defined]
             raise self.failure(f"Error while writing to socket. {problem}.") from problem

@@ -8,21 +8,19 @@ another thread (or greenlet, or task) could still send what the client waits for
 from __future__ import annotations
 
 import threading
-import time
 from collections.abc import Callable
-from random import Random
+from functools import cached_property
 from typing import TYPE_CHECKING, Any, Final
 
 from miniredis import real_time
 from miniredis.app.upkeep import Upkeep
 from miniredis.config.config import Config
 from miniredis.dispatch.executor import Engine
-from miniredis.dispatch.port import Log, Port, TimeSource
-from miniredis.testing.diskless import answer_without_disk
-from miniredis.testing.memory import Build, MemoryServer
-from miniredis.testing.memory_clock import MemoryClock
+from miniredis.dispatch.port import Port
+from miniredis.testing.memory import MemoryClient, MemoryServer
+from miniredis.testing.memory_expiry import Expiry
 from miniredis.testing.plain_engine import build_plain_engine
-from miniredis.testing.spare_servers import keep_spare, take_spare
+from miniredis.testing.real_threads import are_threads_patched
 
 if TYPE_CHECKING:
     from twisted.internet.defer import Deferred
@@ -31,10 +29,14 @@ if TYPE_CHECKING:
 
 #: Threads that never use a server themselves.
 IDLE_THREADS: Final = ("miniredis reactor", "pytest_timeout")
-#: With a frozen clock, wait at most this long for other threads.
+#: Wait at most this long for other threads.
 PATIENCE_S: Final = 1.0
 #: Stop waiting after so many timers have run without a result for the client.
 MOST_MOMENTS: Final = 10_000
+
+
+class StartFailed(RuntimeError):
+    """The server cannot load its files."""
 
 
 class Stage:
@@ -68,21 +70,12 @@ class Stage:
 class MemoryStage(Stage):
     """A server in memory.  `start_s` is the initial wall clock as Unix time; None means now.
 
-    `follows_program`: the clock runs, and the wall clock is the one of the tested program, even if a test has frozen
-    that.  `is_plain`: the configuration is the default, so that another test can use the server again.
+    `is_plain`: the configuration is the default, so that commands can be imported at their first use.
     """
 
-    def __init__(
-        self,
-        config: Config,
-        seed: int,
-        start_s: float | None = None,
-        follows_program: bool = False,
-        is_plain: bool = False,
-    ) -> None:
+    def __init__(self, config: Config, seed: int, start_s: float | None = None, is_plain: bool = False) -> None:
         self.config = config
         self._is_plain = is_plain
-        self.follows_program = follows_program
         #: Set while clients can neither connect nor send.
         self.is_cut = False
         self._seed = seed
@@ -93,24 +86,22 @@ class MemoryStage(Stage):
         #: The threads that have used the server, and those of them that are waiting.
         self._users: set[int] = set()
         self._waiting: list[int] = []
+        #: Connections that were closed in the middle of a turn.
+        self._abandoned: list[MemoryClient] = []
 
     def start(self, then: Callable[[], None]) -> None:
-        build: Build | None = build_plain_engine if self._is_plain else None
-        if self.follows_program:
-            build = _build_diskless if self._is_plain else None
-            spare = take_spare(self._seed) if self._is_plain else None
-            clock_here = MemoryClock(runs=True)
-            self.server = spare or MemoryServer(self.config, self._seed, 0, clock_here, _program_us, build)
-        else:
-            start_ms = real_time.steady_wall_ns() // 1_000_000 if self._start_s is None else round(self._start_s * 1000)
-            self.server = MemoryServer(self.config, self._seed, start_ms, build=build)
+        self.server = self._new_server()
         self.engine = self.server.engine
-        self._upkeep = Upkeep(self.engine, self.engine.own_session(Port()))
+        self.expiry = Expiry(self.engine)
         self.call(then)
 
-    def __del__(self) -> None:
-        if self._is_plain and self.follows_program and hasattr(self, "server"):
-            keep_spare(self.server)
+    def _new_server(self) -> MemoryServer:
+        start_ms = real_time.steady_wall_ns() // 1_000_000 if self._start_s is None else round(self._start_s * 1000)
+        return MemoryServer(self.config, self._seed, start_ms, build=build_plain_engine if self._is_plain else None)
+
+    @cached_property
+    def _upkeep(self) -> Upkeep:
+        return Upkeep(self.engine, self.engine.own_session(Port()))
 
     def stop(self) -> None:
         with self.lock:
@@ -120,7 +111,7 @@ class MemoryStage(Stage):
 
     def call(self, function: Callable[[], Any]) -> Any:
         with self.lock:
-            self.engine.begin_turn()
+            self.catch_up()
             result = function()
             self.server.run_woken()
             self.server.end_turn()
@@ -131,6 +122,7 @@ class MemoryStage(Stage):
         """Move the time forward, and delete expired keys at the end."""
         with self.lock:
             self.server.advance(seconds)
+            self.expiry.delete_expired()
             self._upkeep.run()
             self.server.run_woken()
             self.wake_waiting()
@@ -144,11 +136,46 @@ class MemoryStage(Stage):
         self.lock = other.lock
         self._changed = other._changed
 
+    def catch_up(self) -> None:
+        """Begin a turn, and do what has become due since the last one.  Call it with the lock held."""
+        self.engine.begin_turn()
+        while self._abandoned:
+            self._abandoned.pop().disconnect()
+        self.expiry.keep_up()
+        if self.server.woken:
+            self.server.run_woken()
+            self.wake_waiting()
+
+    # -- connections
+
+    def connect(self) -> MemoryClient:
+        with self.lock:
+            self._users.add(threading.get_ident())
+            return self.server.connect()
+
+    def disconnect(self, client: MemoryClient) -> None:
+        """Close a connection.  The garbage collector calls this too, possibly while a command runs."""
+        if self.lock._is_owned():  # type: ignore[attr-defined]  # as threading.Condition asks
+            self._abandoned.append(client)
+            return
+        with self.lock:
+            client.disconnect()
+            self.wake_waiting()
+
+    def cut(self, is_cut: bool) -> None:
+        """Let all connections fail, also those that wait for a reply or a message; or let them work again."""
+        with self.lock:
+            self.is_cut = is_cut
+            for session in list(self.engine.sessions.values()):
+                if isinstance(session.port, MemoryClient):
+                    session.port.notify()
+            self.wake_waiting()
+
     # -- waiting for replies
 
-    def note_user(self) -> None:
-        """Record that the calling thread has connected."""
-        self._users.add(threading.get_ident())
+    def outlasts_socket_timeout(self, client: MemoryClient) -> bool:
+        """Whether this client waits for its reply regardless of the timeout of its socket."""
+        return False
 
     def wake_waiting(self) -> None:
         """Wake the waiting threads, so that they check again."""
@@ -157,12 +184,12 @@ class MemoryStage(Stage):
 
     def others_may_act(self) -> bool:
         """Whether anything but the calling thread could send data to this server."""
-        if type(threading.Lock()).__module__ != "_thread":  # patched by gevent or eventlet
+        if are_threads_patched():
             return True
         mine = threading.get_ident()
         threads = [each for each in threading.enumerate() if not each.name.startswith(IDLE_THREADS)]
         others = {each.ident for each in threads if each.ident != mine}.difference(self._waiting)
-        return bool(others if self.follows_program else others & self._users)
+        return bool(others & self._users)
 
     def wait_until(self, is_ready: Callable[[], bool], timeout_s: float | None) -> bool:
         """Wait, in the server's time, with the lock held once.
@@ -180,12 +207,10 @@ class MemoryStage(Stage):
                 return False
             due_s = time_here.wait_s()
             step_s = min([each for each in (left_s, due_s) if each is not None], default=None)
-            if self.others_may_act() and (time_here.runs or patience_s > 0):
+            if self.others_may_act() and patience_s > 0:
                 began_s = real_time.clock.monotonic()
-                self._pause(step_s if time_here.runs else patience_s)
+                self._pause(patience_s)
                 patience_s -= max(real_time.clock.monotonic() - began_s, 0.001)
-                if time_here.runs:
-                    self.advance(0)
             elif step_s is None:
                 return False
             else:
@@ -194,20 +219,11 @@ class MemoryStage(Stage):
                 return True
         return False
 
-    def _pause(self, seconds: float | None) -> None:
+    def _pause(self, seconds: float) -> None:
         mine = threading.get_ident()
         self._waiting.append(mine)
         try:
             # Wake up now and then: the last other thread may have ended.
-            self._changed.wait(PATIENCE_S if seconds is None else min(seconds, PATIENCE_S))
+            self._changed.wait(min(seconds, PATIENCE_S))
         finally:
             self._waiting.remove(mine)
-
-
-def _build_diskless(config: Config, time: TimeSource, random: Random, log: Log) -> Engine:
-    return build_plain_engine(config, time, random, log, answer_without_disk)
-
-
-def _program_us() -> int:
-    """The time that the tested program sees; reads the module's attribute, because a test may have replaced it."""
-    return int(time.time() * 1_000_000)

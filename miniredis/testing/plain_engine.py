@@ -117,7 +117,8 @@ def complete(engine: Engine) -> None:
 
     if engine.functions is not None:
         return
-    engine.commands.take_rest(declared_commands())
+    # A copy, whose subcommands are marked as shared: otherwise all servers would count their calls together.
+    engine.commands.take_rest(declared_commands().copy())
     for user in (*engine.acl.users.values(), engine.acl.default):
         for selector in user.selectors:
             selector.rebuild()

@@ -9,17 +9,20 @@
 The marker has the arguments of `MiniRedis`.  The default mode is "reactor" for tests that pytest-twisted runs in its
 reactor (`inlineCallbacks`, `ensureDeferred`, or a fixture of that kind), otherwise "thread".  Each process of
 pytest-xdist has its own servers, on ports that the system chooses.
+
+With `--replace-fakeredis`, or `replace_fakeredis = true` in pytest's configuration, `fakeredis` is `miniredis.testing`.
 """
 
 from __future__ import annotations
 
 import sys
-from collections.abc import Iterator
+from collections.abc import Generator, Iterator
 from typing import TYPE_CHECKING
 
 import pytest
 
 from miniredis import real_time  # noqa: F401 (before a test can patch the clocks)
+from miniredis.testing import replace_fakeredis
 
 if TYPE_CHECKING:
     from miniredis.testing.server import MiniRedis
@@ -28,6 +31,20 @@ MARKER = "miniredis(mode=None, *, seed=0, frozen=False, **directives): how to st
 
 #: The attribute that pytest-twisted sets on functions whose Deferreds it waits for.
 TWISTED_MARK = "_pytest_twisted_mark"
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    meaning = "let `import fakeredis` give miniredis.testing"
+    parser.getgroup("miniredis").addoption("--replace-fakeredis", action="store_true", help=meaning)
+    parser.addini("replace_fakeredis", meaning, type="bool", default=False)
+
+
+@pytest.hookimpl(hookwrapper=True)
+def pytest_load_initial_conftests(early_config: pytest.Config) -> Generator[None]:
+    """Replace fakeredis before conftest.py is imported, and before pytest-django reads the settings."""
+    if early_config.known_args_namespace.replace_fakeredis or early_config.getini("replace_fakeredis"):
+        replace_fakeredis()
+    yield
 
 
 def pytest_configure(config: pytest.Config) -> None:

@@ -82,7 +82,10 @@ class MiniRedis:
     # -- start and stop
 
     def start(self) -> MiniRedis:
-        """Start the server.  Raises `ConfigError` or `ListenFailed`."""
+        """Start the server and load its data.
+
+        Raises `ConfigError`, `ListenFailed`, or `StartFailed` if it cannot load its files.
+        """
         if self._stage is not None:
             return self
         stage = self._new_stage(configuration(self._directives, self._sentinel))
@@ -123,7 +126,8 @@ class MiniRedis:
         if stage is None:
             return
         for client in self._clients:
-            client.close()
+            # The pools of redis-py 4 have no `close`.
+            (client.close if hasattr(client, "close") else client.disconnect)()
         self._clients = []
         stage.stop()
 

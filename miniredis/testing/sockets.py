@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from redis import ConnectionError
-from redis.connection import AbstractConnection, ConnectionPool
+from redis.connection import Connection, ConnectionPool
 
 try:
     from redis._parsers import _RESP2Parser as PlainParser
@@ -18,7 +18,7 @@ from miniredis.testing.memory_stage import MemoryStage
 __all__ = ["MemoryConnection", "PlainParser", "memory_pool"]
 
 
-class MemoryConnection(DirectConnection, AbstractConnection):
+class MemoryConnection(DirectConnection, Connection):
     """A connection of redis-py to a server in memory."""
 
     failure = ConnectionError
@@ -27,9 +27,7 @@ class MemoryConnection(DirectConnection, AbstractConnection):
         self._stage = stage
         # hiredis would poll a file descriptor.
         options["parser_class"] = PlainParser
-        for name in ("host", "port"):
-            options.pop(name, None)
-        super().__init__(**options)
+        super().__init__(**{**options, "host": HOST})  # type: ignore[no-untyped-call]
 
     def repr_pieces(self) -> list[tuple[str, Any]]:
         return [("server", HOST), ("db", self.db)]

@@ -15,12 +15,13 @@ from twisted.internet.defer import Deferred
 
 from miniredis.app.service import MiniRedisService
 from miniredis.config.config import Config
+from miniredis.dispatch.gates import GATE_LOADING
 from miniredis.scripting.runner import ScriptRunner
 from miniredis.server.listener import bind_tcp
 from miniredis.testing.background import background
 from miniredis.testing.clock import MOST_CALLS_OF_NODES, ClockReactor, MovableClock
 from miniredis.testing.disk import FullDisk
-from miniredis.testing.memory_stage import Stage
+from miniredis.testing.memory_stage import Stage, StartFailed
 
 HOST = "127.0.0.1"
 #: The cluster bus uses the node's port plus 10000.
@@ -30,12 +31,14 @@ HIGHEST_NODE_PORT = 55535
 class ReactorStage(Stage):
     """A server in the reactor that is already running; use it in that thread only."""
 
+    clock_class = MovableClock
+
     def __init__(
         self, config: Config, seed: int, frozen: bool, given: set[str], starts_at_s: float | None, reactor: Any
     ) -> None:
         """`given` has the directives that the test set, even if to their defaults."""
         self.config = config
-        self.clock = MovableClock(reactor, frozen)
+        self.clock = self.clock_class(reactor, frozen)
         if starts_at_s is not None:
             self.clock.set_wall(starts_at_s)
         self._given = given
@@ -45,6 +48,8 @@ class ReactorStage(Stage):
         #: A listening socket that the service does not own yet.
         self._opened: list[socket.socket] = []
         self._service: MiniRedisService | None = None
+        #: Why the server has stopped by itself.
+        self._failure = ""
 
     def start(self, then: Callable[[], None]) -> None:
         config = self.config
@@ -79,8 +84,19 @@ class ReactorStage(Stage):
         self.clock.on_moment.append(self.engine.begin_turn)
         service.inherited.tcp += self._opened
         self._opened = []
+        service.on_fatal = self._failed
         service.startService()
+        # A test expects the data, or the error, when `start` returns.  Only key-load-delay postpones a step.
+        while self.engine.gates & GATE_LOADING and not self._failure and self.clock.run_due():
+            pass
+        if self._failure:
+            raise StartFailed(self._failure)
         self.port = config.int("port")
+
+    def _failed(self, reason: str) -> None:
+        self._failure = reason
+        if self._service is not None and self._service.running:
+            self._service.stopService()
 
     def _free_port(self) -> socket.socket:
         """A listening socket on a port that the system has chosen."""

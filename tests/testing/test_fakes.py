@@ -122,7 +122,7 @@ def test_blocking_commands_return_at_once_if_no_other_client_exists(client: Any)
     began = time.monotonic()
     assert client.blpop("queue", timeout=600) is None
     assert time.monotonic() - began < 60
-    assert client.time()[0] - before >= 599
+    assert client.time()[0] - before < 60
 
 
 def test_blocking_commands_wait_for_other_threads(client: Any):

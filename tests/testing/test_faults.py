@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -11,7 +12,9 @@ import redis
 from redis.backoff import NoBackoff
 from redis.retry import Retry
 
-from miniredis.testing import MiniRedis
+from miniredis.testing import MiniRedis, StartFailed
+from miniredis.testing.memory import MemoryServer
+from miniredis.testing.server import configuration
 
 Start = Callable[..., MiniRedis]
 
@@ -231,8 +234,6 @@ def test_the_fault_command_refuses_invalid_arguments(words: str):
 
 
 def test_the_fault_command_exists_only_in_test_servers():
-    from miniredis.testing.memory import MemoryServer
-
     assert MemoryServer().connect().call(b"FAULT", b"LIST").startswith(b"-ERR unknown command")
 
 
@@ -285,3 +286,27 @@ def wait_for(holds: Callable[[], bool]) -> None:
     end = time.monotonic() + 30
     while not holds():
         assert time.monotonic() < end
+
+
+def test_a_server_has_the_fault_command_while_it_has_the_module():
+    client = MemoryServer(configuration({"enable_module_command": "yes"})).connect()
+    assert client.call(b"MODULE", b"LOAD", b"miniredis.testing.fault_module") == b"+OK\r\n"
+    assert client.call(b"FAULT", b"ADD", b"ERROR", b"LOADING soon", b"COMMAND", b"GET", b"TIMES", b"0") == b":1\r\n"
+    assert client.call(b"GET", b"key") == b"-LOADING soon\r\n"
+    assert client.call(b"MODULE", b"UNLOAD", b"faults") == b"+OK\r\n"
+    assert client.call(b"GET", b"key") == b"$-1\r\n"
+
+
+@pytest.mark.parametrize("frozen", [False, True])
+def test_start_returns_with_the_data_or_fails(tmp_path: Path, frozen: bool):
+    with MiniRedis("thread", dir=tmp_path) as server:
+        server.command("DEBUG", "POPULATE", 3000)
+        server.command("SAVE")
+    with MiniRedis("thread", dir=tmp_path, frozen=frozen) as server:
+        assert len(server.db[0]) == 3000
+    dump = tmp_path / "dump.rdb"
+    damaged = dump.read_bytes()[:-100]
+    dump.write_bytes(damaged)
+    with pytest.raises(StartFailed, match=r"dump\.rdb"):
+        MiniRedis("thread", dir=tmp_path, frozen=frozen, save="3600 1").start()
+    assert dump.read_bytes() == damaged

@@ -206,7 +206,7 @@ def test_the_port_of_a_cluster_node_leaves_room_for_its_bus_port(monkeypatch: py
 
 
 def test_miniredis_testing_exports_only_the_documented_names():
-    assert miniredis.testing.__all__ == ["MiniRedis", "Scores"]
+    assert miniredis.testing.__all__ == [*miniredis.testing.PLACES, "replace_fakeredis"]
     with pytest.raises(AttributeError):
         _ = miniredis.testing.nothing
 

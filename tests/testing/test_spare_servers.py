@@ -29,6 +29,7 @@ def no_spare_servers(monkeypatch: pytest.MonkeyPatch) -> None:
     """
     gc.collect()
     monkeypatch.setattr(spare_servers, "_spare", [])
+    monkeypatch.setattr(spare_servers, "_spare_with_lua", [])
 
 
 def differences(one: Any, other: Any, path: str = "", seen: set[int] | None = None) -> list[str]:
@@ -121,7 +122,7 @@ def test_a_reused_server_equals_a_new_one():
     [
         ["CONFIG", "SET", "maxmemory", "5mb"],
         ["ACL", "SETUSER", "ann", "on"],
-        ["EVAL", "return 1", "0"],
+        ["EVAL", "return redis.call('PUBLISH', 'news', 'hello')", "0"],
         ["FUNCTION", "FLUSH"],
         ["CLIENT", "PAUSE", "10"],
         ["FAULT", "ADD", "DROP"],
@@ -135,7 +136,7 @@ def test_a_server_is_not_reused_after_commands_with_lasting_effects(words: list[
     client.execute_command(*words)
     del client
     gc.collect()
-    assert spare_servers._spare == []
+    assert spare_servers._spare == spare_servers._spare_with_lua == []
 
 
 def test_a_server_is_not_reused_while_its_data_or_calls_are_referenced():
@@ -155,3 +156,19 @@ def test_a_server_with_a_changed_clock_is_not_reused():
     del server
     gc.collect()
     assert spare_servers._spare == []
+
+
+def test_a_server_that_ran_scripts_is_reused_without_their_traces():
+    script = "redis.call('SET', 'key', 1) return math.random(1000000)"
+    client = FakeRedis(version=7)
+    drawn = client.register_script(script)()
+    before = client.connection_pool.connection_kwargs["server"].stage.server
+    del client
+    gc.collect()
+    assert FakeServer(version=6).stage.server is not before  # type: ignore[attr-defined]
+    server = FakeServer(version=7)
+    assert server.stage.server is before  # type: ignore[attr-defined]
+    client = FakeRedis(server=server)
+    assert client.info("commandstats").keys() <= {"cmdstat_hello"}
+    assert (client.dbsize(), client.info("memory")["number_of_cached_scripts"]) == (0, 0)
+    assert client.eval(script, 0) == drawn
