@@ -1,0 +1,40 @@
+"""The classes that replace fakeredis, with old and new versions of redis-py, and under pytest-asyncio and FastAPI."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from system.conftest import program
+from system.environments import python_environment
+
+USERS = Path(__file__).with_name("users")
+
+
+def run(environment: str, folder: Path, *words: str) -> str:
+    """Run the Python in which the wheel is installed, with the packages of an environment; return its output."""
+    packages = next(python_environment(environment).parent.glob("lib/python*/site-packages"))
+    done = subprocess.run(
+        [program("python"), "-P", *words],
+        cwd=folder,
+        env={**os.environ, "PYTHONPATH": str(packages), "PYTEST_ADDOPTS": ""},
+        capture_output=True,
+        text=True,
+        timeout=100,
+    )
+    assert done.returncode == 0, done.stdout + done.stderr
+    return done.stdout
+
+
+@pytest.mark.parametrize("environment", ["redis-4", "redis-5", "redis-6", "redis-7", "redis"])
+def test_servers_in_memory_work_with_each_major_version_of_redis_py(environment: str, tmp_path: Path) -> None:
+    version = run(environment, tmp_path, str(USERS / "fake_clients.py"))
+    assert version.startswith(environment.partition("-")[2])
+
+
+def test_a_suite_for_fakeredis_passes_without_a_change(tmp_path: Path) -> None:
+    (tmp_path / "test_app.py").write_text((USERS / "fakeredis_suite.py").read_text())
+    assert "6 passed" in run("fastapi", tmp_path, "-m", "pytest", "-q", "--replace-fakeredis")
