@@ -9,6 +9,7 @@ from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.commands.key_specs import CHANGE_KEY, READ_KEY
 from miniredis.commands.lookup import edit_string, read_string, write_string
+from miniredis.commands.string_edits import length_limit
 from miniredis.datatypes.bitmaps import (
     bits_and,
     bits_in_one,
@@ -38,7 +39,7 @@ def bad_offset() -> ReplyError:
 
 def check_bit_offset(ctx: Context, offset: int) -> int:
     """Return the offset if a string may be long enough for it."""
-    if offset < 0 or (offset >= _ALWAYS_ALLOWED_BITS and offset >> 3 >= ctx.server.config.int("proto-max-bulk-len")):
+    if offset < 0 or (offset >= _ALWAYS_ALLOWED_BITS and offset >> 3 >= length_limit(ctx)):
         raise bad_offset()
     return offset
 

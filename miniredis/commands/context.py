@@ -43,6 +43,8 @@ class Client:
         self.user_name = b"default"
         #: Its commands are replayed, from the primary or the AOF: they do not repeat checks that were made there.
         self.is_replaying = False
+        #: The commands that it replays were logged by miniredis 0.1; see formats/first_release.py.
+        self.replays_first_release = False
 
 
 @mypyc_attr(allow_interpreted_subclasses=True)

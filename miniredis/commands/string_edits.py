@@ -18,11 +18,18 @@ group = CommandGroup("string")
 
 #: The lowest `proto-max-bulk-len`: shorter strings are valid whatever the configuration.
 _ALWAYS_ALLOWED: Final = 1 << 20
+_LONGEST_REPLAYED: Final = 1 << 34
+
+
+def length_limit(ctx: Context) -> int:
+    """`proto-max-bulk-len`; a replayed command may come from a time or a server with a higher one."""
+    limit = ctx.server.config.int("proto-max-bulk-len")
+    return max(limit, _LONGEST_REPLAYED) if ctx.client.is_replaying else limit
 
 
 def check_length(ctx: Context, length: int) -> None:
     """Raise an error if a string of this length would exceed `proto-max-bulk-len`."""
-    if length > _ALWAYS_ALLOWED and length > ctx.server.config.int("proto-max-bulk-len"):
+    if length > _ALWAYS_ALLOWED and length > length_limit(ctx):
         raise error(b"string exceeds maximum allowed size (proto-max-bulk-len)")
 
 

@@ -35,6 +35,10 @@ class Value:
         """Whether a search index can contain this value."""
         return False
 
+    def dependent_keys(self) -> list[bytes]:
+        """Other keys that a write to this value changes too, such as the targets of a time series' rules."""
+        return []
+
     def has_expiries(self) -> bool:
         """Whether any field of a hash or member of a set has an expiry, even one that has passed."""
         return False

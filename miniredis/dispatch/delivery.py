@@ -20,6 +20,7 @@ from miniredis.config.config import Config
 from miniredis.dispatch.blocking import Waiter
 from miniredis.dispatch.call_timer import CallTimer
 from miniredis.dispatch.command_log import SLOW, CommandLog
+from miniredis.dispatch.failed_writes import after_defect
 from miniredis.dispatch.freeing import Freeing
 from miniredis.dispatch.gates import GATE_ACL
 from miniredis.dispatch.latency import LatencyMonitor
@@ -297,6 +298,8 @@ class Delivery(ServerState):
         except Exception as defect:
             self.counters.unexpected_errors += 1
             self.log_failure("a command that waited failed", defect, session.id)
+            if session.last_command is not None:
+                after_defect(self, session.context, session.last_command, waiter.argv, effects.dirty != dirty)
             reply = internal_error()
         self._deliver(session, waiter.argv, effects.dirty != dirty)
         self._nesting -= 1

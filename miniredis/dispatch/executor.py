@@ -25,6 +25,7 @@ from miniredis.dispatch.call_timer import RUN_ARGUMENTS
 from miniredis.dispatch.client_limits import ClientLimits
 from miniredis.dispatch.command_log import LARGE_REQUEST, SmallRequests
 from miniredis.dispatch.delivery import Delivery
+from miniredis.dispatch.failed_writes import after_defect, after_refusal
 from miniredis.dispatch.gates import (
     AFTER_REPLY,
     GATE_ACL,
@@ -345,9 +346,11 @@ class Engine(Delivery):
         except ReplyError as problem:
             command.failed += 1
             self.count_error(problem.message)
+            after_refusal(self, session.context, command, argv, problem, effects.dirty != dirty)
             reply = problem
         except Exception as defect:
             command.failed += 1
+            after_defect(self, session.context, command, argv, effects.dirty != dirty)
             reply = self._internal_error(session, command, defect)
         if self.on_call:
             self._announce(session, command, argv)

@@ -2,13 +2,20 @@
 
 from __future__ import annotations
 
+from typing import Final
+
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_PRIMARY_LINK
 from miniredis.dispatch.port import Port
 from miniredis.dispatch.session import Session
 from miniredis.formats.aof import COMMAND, AofReader
 from miniredis.formats.errors import FormatError
-from miniredis.resp.errors import ReplyError
+from miniredis.formats.first_release import NEXT_IS_FIRST_RELEASE, with_default_arguments
+from miniredis.resp.errors import ReplyError, internal_error
+
+#: Further failures are only counted.
+FAILURES_LOGGED: Final = 20
+LONGEST_WORD: Final = 64
 
 
 class LogReplay:
@@ -16,6 +23,9 @@ class LogReplay:
 
     def __init__(self, engine: Engine) -> None:
         self.commands: int = 0
+        self.failures: int = 0
+        #: The offset in the file up to which miniredis 0.1 wrote it.
+        self.first_release_end: int = 0
         self._engine: Engine = engine
         self._session: Session = engine.own_session(Port())
         self._session.gates |= GATE_PRIMARY_LINK
@@ -26,15 +36,19 @@ class LogReplay:
     def begin(self) -> None:
         """Start a new file: database 0, no transaction."""
         self._session.context.db = self._engine.keyspace.databases[0]
+        self._session.replays_first_release = False
         self._block = None
 
     def run(self, log: AofReader, most: int) -> int:
         """Run up to `most` commands; return COMMAND if there may be more, else the reader's event that ended it."""
+        session = self._session
         while most > 0:
             event = log.next_event()
             if event != COMMAND:
                 return event
             most -= 1
+            if self.first_release_end > 0:
+                session.replays_first_release = log.offset() <= self.first_release_end
             self._take(log.argv)
         return COMMAND
 
@@ -46,24 +60,42 @@ class LogReplay:
         elif length == 4 and self._block is not None and name.upper() == b"EXEC":
             block = self._block
             self._block = None
-            for each in block:
-                self._run(each)
+            self._run_block(block)
         elif self._block is not None:
             self._block.append(argv)
         else:
             self._run(argv)
 
+    def _run_block(self, block: list[list[bytes]]) -> None:
+        session = self._session
+        is_first_release = session.replays_first_release
+        for argv in block:
+            self._run(argv)
+            session.replays_first_release = is_first_release or (len(argv) == 2 and argv == NEXT_IS_FIRST_RELEASE)
+        session.replays_first_release = is_first_release
+
     def _run(self, argv: list[bytes]) -> None:
         self.commands += 1
+        if self._session.replays_first_release:
+            argv = with_default_arguments(argv)
         reply = self._engine.execute(self._session, argv)
         if isinstance(reply, ReplyError):
-            self._check_failure(argv)
+            self._check_failure(argv, reply)
 
-    def _check_failure(self, argv: list[bytes]) -> None:
-        """Raise FormatError for an invalid command; ignore the error of a valid one, which may have failed before."""
+    def _check_failure(self, argv: list[bytes], reply: ReplyError) -> None:
+        """Raise FormatError if the rest cannot be replayed; else log the error, so that the other data is loaded."""
         name = argv[0].decode("latin-1")
         command = self._engine.commands.look_up(argv)
         if command is None:
             raise FormatError(f"Unknown command '{name}' reading the append only file")
         if not command.min_arguments <= len(argv) <= command.max_arguments:
             raise FormatError(f"Wrong number of arguments of '{name}' reading the append only file")
+        shown = f"{name} {argv[1][:LONGEST_WORD]!r}" if len(argv) > 1 else name
+        reason = reply.message.decode("utf-8", "replace")
+        if command.name == b"select":  # the next commands would change another database
+            raise FormatError(f"{shown} fails reading the append only file: {reason}")
+        self.failures += 1
+        if reply.message != internal_error().message:  # the engine has counted that
+            self._engine.counters.unexpected_errors += 1
+        if self.failures <= FAILURES_LOGGED:
+            self._engine.log("warning", f"== CRITICAL == A command of the append only file failed: {shown}: {reason}")

@@ -228,6 +228,8 @@ class ServerState(Server):
         self.log_larger_bytes: int = -1  # threshold of the log of large requests; -1: off
         #: Called after a primary's data has replaced ours, with the source code of its function libraries.
         self.on_data_replaced: list[Callable[[list[bytes]], None]] = []
+        #: Called when data may have changed in a way that the log and the replicas were not told.
+        self.on_unlogged_change: list[Callable[[], None]] = []
         #: Called after FLUSHALL, before its reply.
         self.on_flush_all: list[Callable[[], None]] = []
         self.large_reply_bytes: int = 1 << 62  # threshold of the log of large replies

@@ -14,11 +14,13 @@ from __future__ import annotations
 import importlib
 from collections.abc import Callable
 
+from miniredis.commands.context import Context
 from miniredis.commands.declaration import Command, add_category
 from miniredis.config.config import SetFailed, may_be_of_module
 from miniredis.config.module_libraries import is_known_library, library_name, read_arguments
 from miniredis.config.reader import ConfigError, name_of
 from miniredis.dispatch.executor import Engine
+from miniredis.formats.first_release import NEXT_IS_FIRST_RELEASE
 from miniredis.modules.api import GuardedCode, LoadRefused, Module, ModuleServer, ModuleServers
 from miniredis.modules.builtin import BUILT_IN, BuiltIn
 from miniredis.modules.files import import_file, is_file_name
@@ -290,7 +292,7 @@ class LoadedModules(ModuleServers):
         loaded.undoing.append(lambda: self._remove_commands(loaded.name))
         declared = [command for group in loaded.module.groups for command in group.commands]
         for command in sorted(declared, key=lambda command: bool(command.container)):
-            table.add_module_command(guarded(command), loaded.name)
+            table.add_module_command(guarded(_by_release(command, loaded.module)), loaded.name)
         self._rebuild_permissions()
 
     def _remove_commands(self, name: bytes) -> None:
@@ -382,6 +384,25 @@ class LoadedModules(ModuleServers):
             )
             for name, version, path, types, _ in self._modules()
         ]
+
+
+def _by_release(command: Command, module: Module) -> Command:
+    """The command, with other code for replays from the first release if its rules have changed since."""
+    old, new = module.first_release.get(command.full_name), command.code
+    if old is None or new is None:
+        return command
+
+    def code(ctx: Context, argv: list[bytes]) -> object:
+        if not ctx.client.replays_first_release:
+            return new(ctx, argv)
+        reply = old(ctx, argv)
+        ctx.replay_as(NEXT_IS_FIRST_RELEASE)
+        ctx.replay_as(argv)
+        return reply
+
+    twin = command.copy()
+    twin.code = code
+    return twin
 
 
 def guarded(command: Command) -> Command:

@@ -15,6 +15,7 @@ from miniredis.formats import aof
 from miniredis.formats.aof import AofReader
 from miniredis.formats.crc64 import crc64
 from miniredis.formats.errors import FormatError
+from miniredis.formats.first_release import FirstReleaseScan, is_first_release_base
 from miniredis.keyspace.snapshot import LOADED, NEED_INPUT, SnapshotLoader
 from miniredis.persistence.disk import Disk
 from miniredis.persistence.functions import StoredFunctions
@@ -73,6 +74,11 @@ class Loading:
         self._copy: int = -1
         self._snapshot: SnapshotLoader | None = None
         self._log: AofReader | None = None
+        #: While set, the file is searched for signs of the first release, through a descriptor of its own.
+        self._scan: FirstReleaseScan | None = None
+        self._scanned: int = -1
+        #: Whether what was read so far counts as written by the first release, although it has no checksums.
+        self.is_unmarked_first_release: bool = False
         self._keys_before: int = 0
         self._replay: LogReplay = LogReplay(engine)
 
@@ -97,6 +103,8 @@ class Loading:
                 self._open(file)
             elif self._snapshot is not None:
                 self._step_snapshot(file, self._snapshot)
+            elif self._scan is not None:
+                self._step_scan(self._scan)
             else:
                 assert self._log is not None
                 self._step_log(file, self._log)
@@ -123,6 +131,7 @@ class Loading:
         if self._descriptor >= 0:
             self.disk.close(self._descriptor)
             self._descriptor = -1
+        self._end_scan()
         if self._copy >= 0:  # an incomplete copy is deleted
             self.disk.close(self._copy)
             self._copy = -1
@@ -163,6 +172,21 @@ class Loading:
         log.feed(first)
         self._log = log
         self._snapshot = None
+        self._replay.first_release_end = 0
+        if base < file.size:
+            self._scanned = self.disk.open_read(file.path)
+            self._scan = FirstReleaseScan(base, self.is_unmarked_first_release)
+
+    def _step_scan(self, scan: FirstReleaseScan) -> None:
+        if scan.feed(self.disk.read(self._scanned, CHUNK)):
+            self._replay.first_release_end = scan.end
+            self.is_unmarked_first_release = scan.is_open_ended
+            self._end_scan()
+
+    def _end_scan(self) -> None:
+        if self._scan is not None:
+            self._scan = None
+            self.disk.close(self._scanned)
 
     def _read_more(self) -> bytes:
         chunk = self.disk.read(self._descriptor, CHUNK)
@@ -183,6 +207,12 @@ class Loading:
     def _finish_file(self) -> None:
         self.close()
         self._place += 1
+        if self._place == len(self.files) and self._replay.failures:
+            self.engine.log(
+                "warning",
+                f"== CRITICAL == {self._replay.failures} commands of the append only file failed, so data may be "
+                "missing. Copy the files now: the next rewrite replaces them",
+            )
 
     # -- snapshots
 
@@ -204,6 +234,7 @@ class Loading:
             loader.replace_module_data()
             self._complete_copy(file, loader.reader.offset())
             if file.is_log:
+                self.is_unmarked_first_release = is_first_release_base(loader.aux, loader.reader.version)
                 base = loader.reader.offset()
                 self._begin_log(file, base, loader.reader.rest())
             else:

@@ -18,6 +18,7 @@ from miniredis.config.values import Refused
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_LOADING
 from miniredis.dispatch.write_refusals import LOG, SNAPSHOTS, refuse_writes
+from miniredis.formats.first_release import END_OF_FIRST_RELEASE
 from miniredis.formats.manifest import ManifestEntry
 from miniredis.keyspace.database import EXPIRE_DELETE, EXPIRE_HIDE, EXPIRE_IGNORE
 from miniredis.persistence.aof_files import FilesInUse
@@ -62,6 +63,7 @@ class Persistence(Rewriting):
         engine.config.follow(["stop-writes-on-bgsave-error", "save"], self._check_snapshots)
         engine.on_data_replaced.append(self._data_replaced)
         engine.on_flush_all.append(self._flushed)
+        engine.on_unlogged_change.append(self._schedule_rewrite)
 
     # -- start
 
@@ -109,6 +111,8 @@ class Persistence(Rewriting):
         if engine.config.flag("appendonly"):
             try:
                 self._open_log(loading.files)
+                if loading.is_unmarked_first_release and self.log is not None:
+                    self.log.append(0, END_OF_FIRST_RELEASE, None)
             except OSError as problem:
                 raise LoadError(f"{self.files.folder()}: {problem.strerror}") from None
 
@@ -280,6 +284,10 @@ class Persistence(Rewriting):
     def _release_unused_files(self) -> None:
         if self.log is None and not self.is_rewriting():
             self.files.release()
+
+    def _schedule_rewrite(self) -> None:
+        if self.log is not None:
+            self.is_rewrite_scheduled = True
 
     def _flushed(self) -> None:
         if self.loading is None and not self._is_reloading:  # not for a FLUSHALL in the log

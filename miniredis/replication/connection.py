@@ -61,11 +61,13 @@ class PrimaryConnection(ConnectionUser):
         #: Whether PSYNC contains FAILOVER: our replica is to take over, and we become its replica.
         self.asks_failover: bool = False
         self.failover_refused: Callable[[], None] = _nothing
+        #: Whether the stream comes from miniredis 0.1; see formats/first_release.py.
+        self.follows_first_release: bool = False
+        #: Whether clients may have changed the data of this replica.
+        self.may_differ: Callable[[], bool] = lambda: False
         #: Callbacks for the other parts of replication.
         self.on_link_changed: Callable[[], None] = _nothing
         self.on_new_history: Callable[[], None] = _nothing  # our replicas must synchronise again
-        #: Whether clients may have changed the data of this replica.
-        self.may_differ: Callable[[], bool] = lambda: False
         self.on_renamed: Callable[[], None] = _nothing
         self.on_replaced: Callable[[dict[bytes, bytes], list[bytes]], None] = _take_nothing
         self.durable_offset: Callable[[], int] = _unknown

@@ -7,6 +7,7 @@ from typing import Final
 from miniredis.dispatch.gates import GATE_BUSY
 from miniredis.dispatch.session import Session
 from miniredis.formats.errors import FormatError
+from miniredis.formats.first_release import is_first_release_sync
 from miniredis.replication.connection import CONNECTED, HANDSHAKE, TRANSFER, PrimaryConnection
 from miniredis.replication.handshake import CONTINUE, FULL, LATER, PLAIN, introduce
 from miniredis.replication.incoming import Incoming, announced_payload
@@ -119,6 +120,10 @@ class Following(PrimaryConnection):
         """Continue after +CONTINUE: the primary has our history and sends what we lack."""
         history = self.history
         self.asks_failover = False
+        if self.follows_first_release and replication_id and replication_id != history.id:
+            history.is_whole = False
+            self.retry("Another master continues the stream of miniredis 0.1: only a full sync shows its version.")
+            return
         self.engine.log("notice", "Successful partial resynchronization with master.")
         if replication_id and replication_id != history.id:
             history.rename(replication_id)
@@ -129,6 +134,7 @@ class Following(PrimaryConnection):
 
     def _begin_stream(self) -> None:
         session = self._new_session()
+        session.replays_first_release = self.follows_first_release
         databases = self.engine.keyspace.databases
         session.context.db = databases[self.db_index if self.db_index < len(databases) else 0]
         self.stream = PrimaryStream(self.engine, session, self.history.offset(), self.history.write, self.acknowledge)
@@ -224,6 +230,7 @@ class Following(PrimaryConnection):
         self.on_new_history()
         history = self.history
         aux = incoming.aux()
+        self.follows_first_release = is_first_release_sync(aux)
         target = self._target_id or aux.get(b"repl-id", b"")
         offset = self._target_offset if self._target_offset >= 0 else (parse_int64(aux.get(b"repl-offset", b"")) or 0)
         history.take_over(target or history.id, offset)

@@ -13,6 +13,7 @@ from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_BUSY, GATE_REPLICA, GATE_STALE
 from miniredis.dispatch.roles import ReplicaStatus, Replication
 from miniredis.formats.errors import FormatError
+from miniredis.formats.first_release import FOLLOWS_FIRST_RELEASE, is_first_release_file
 from miniredis.keyspace.database import EXPIRE_DELETE, EXPIRE_HIDE
 from miniredis.replication.failover import Failover
 from miniredis.replication.following import Following
@@ -56,6 +57,7 @@ class ServerReplication(Replication):
         following.take_libraries = self._take_libraries
         engine.replication = self
         engine.parts.add(self)
+        engine.on_unlogged_change.append(self._resynchronise_replicas)
         config = engine.config
         config.follow(["replica-read-only", "replica-serve-stale-data"], self._choose_gates)
         config.follow(["repl-backlog-size"], self._resize)
@@ -114,6 +116,7 @@ class ServerReplication(Replication):
             return
         history = self.history
         self.following.stop()
+        self.following.follows_first_release = False
         if history.is_whole:
             history.part()
         else:
@@ -169,6 +172,11 @@ class ServerReplication(Replication):
         """Disconnect our replicas, which must synchronise again because our data is replaced."""
         self.primary.cut_all()
         self.history.close_backlog()
+
+    def _resynchronise_replicas(self) -> None:
+        if not self.engine.is_replica:
+            self.history.begin_new()
+            self.primary.cut_all()
 
     def _replaced(self, aux: dict[bytes, bytes], functions: list[bytes]) -> None:
         engine = self.engine
@@ -287,6 +295,7 @@ class ServerReplication(Replication):
             (b"repl-stream-db", b"%d" % db_index),
             (b"repl-id", history.id),
             (b"repl-offset", b"%d" % history.offset()),
+            *([(FOLLOWS_FIRST_RELEASE, b"1")] if self.following.follows_first_release else []),
         ]
 
     def take_origin(self, aux: dict[bytes, bytes]) -> None:
@@ -294,6 +303,10 @@ class ServerReplication(Replication):
         offset = aux.get(b"repl-offset", b"")
         if len(replication_id) != 40 or not offset.isdigit():
             return
+        if self.engine.is_replica:
+            if is_first_release_file(aux):
+                return  # it does not say which release the primary is; a full synchronisation does
+            self.following.follows_first_release = FOLLOWS_FIRST_RELEASE in aux
         self.history.restore(replication_id, int(offset), not self.engine.is_replica)
         self.history.open_backlog()
         db_index = aux.get(b"repl-stream-db", b"0")

@@ -16,6 +16,7 @@ from miniredis.dispatch.gates import GATE_PRIMARY_LINK, GATE_WRITES_REFUSED
 from miniredis.dispatch.port import Port
 from miniredis.dispatch.session import REPLY_OFF, Session
 from miniredis.dispatch.write_refusals import disk_refuses_writes
+from miniredis.formats.first_release import with_default_arguments
 from miniredis.keyspace.database import EXPIRE_HIDE, EXPIRE_IGNORE
 from miniredis.resp.errors import ReplyError, internal_error
 
@@ -170,9 +171,12 @@ class PrimaryStream:
         return command is not None and bool(command.flags & WRITE)
 
     def _run(self, argv: list[bytes]) -> None:
+        if self.session.replays_first_release:
+            argv = with_default_arguments(argv)
+        dirty = self.engine.effects.dirty
         reply = self.engine.execute(self.session, argv)
         if isinstance(reply, ReplyError):
-            self._note_failure(argv, reply)
+            self._note_failure(argv, reply, self.engine.effects.dirty != dirty)
 
     def _run_block(self, block: list[list[bytes]]) -> None:
         self.engine.begin_block()
@@ -191,13 +195,15 @@ class PrimaryStream:
             self._forward()
             self.ask()
 
-    def _note_failure(self, argv: list[bytes], reply: ReplyError) -> None:
+    def _note_failure(self, argv: list[bytes], reply: ReplyError, has_changed: bool) -> None:
         self.failed_commands += 1
         self.last_failure = reply.message.decode("utf-8", "replace")
         name = argv[0][:LONGEST_NAME].decode("utf-8", "replace")
-        if reply.message != internal_error().message:  # the engine has counted that
+        is_defect = reply.message == internal_error().message
+        if not is_defect:  # the engine has counted that
             self.engine.counters.unexpected_errors += 1
-        if not self._may_fail(argv):
+        # Earlier releases sent a command that was refused halfway as it was, for the changes before its error.
+        if not self._may_fail(argv) and (is_defect or not has_changed):
             self.failure = f"the primary's command {name!r} fails here: {self.last_failure}"
         elif self.failed_commands <= FAILURES_LOGGED:
             self.engine.log(

@@ -121,8 +121,10 @@ def test_nesting_is_limited_to_127_levels(client: MemoryClient):
     assert client.call(b"JSON.ARRAPPEND", b"d", b"$.b", deep) == refused
     assert client.call(b"JSON.MSET", b"d", b"$.a", deep) == refused
     assert client.call(b"JSON.MERGE", b"d", b"$.c.a", b'{"x":' * 127 + b"1" + b"}" * 127) == refused
+    # The first release allowed one level more.
+    assert depth_of(JsonValue.load(ItemReader([(5, b"[" + deep + b"]")]), 3).root) == 128
     with pytest.raises(FormatError):
-        JsonValue.load(ItemReader([(5, b"[" + deep + b"]")]), 3)
+        JsonValue.load(ItemReader([(5, b"[[" + deep + b"]]")]), 3)
 
 
 def test_length_and_visits_of_a_path_are_limited(monkeypatch: pytest.MonkeyPatch, client: MemoryClient):

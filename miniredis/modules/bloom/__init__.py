@@ -4,6 +4,7 @@ The code of the sketches is in the package `sketches`.
 """
 
 from miniredis.modules.api import Module
+from miniredis.modules.bloom import first_release
 from miniredis.modules.bloom.bloom_filter import BloomFilter
 from miniredis.modules.bloom.commands import bf
 from miniredis.modules.bloom.cuckoo_commands import cf
@@ -26,3 +27,4 @@ module = Module(
     types=[OldBloomFilter, BloomFilter, OldCuckooFilter, CuckooFilter, CountMinSketch, SizedSketch, TopK, Digest],
     categories=["bloom", "cuckoo", "cms", "topk", "tdigest"],
 )
+module.first_release = first_release.COMMANDS

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from miniredis.commands.key_specs import CHANGE_KEY, READ_KEY
+from miniredis.commands.serialization import replay_as_restore
 from miniredis.formats.errors import FormatError
 from miniredis.modules.api import NOTIFY_MODULE, CommandGroup, Context, read_value, write_value
 from miniredis.modules.bloom.bloom_filter import TIGHTENING, BloomFilter, FilterFull, bytes_needed
@@ -25,6 +26,8 @@ from miniredis.resp.replies import OK
 
 bf = CommandGroup("module")
 
+DEFAULT_GROWTH = 2
+
 
 class _FilterSettings:
     """The settings of a new filter; the defaults are those of the configuration."""
@@ -44,6 +47,9 @@ class _FilterSettings:
             raise too_large()
         found = BloomFilter(self.capacity, self.rate, self.growth, self.is_fixed)
         ctx.db.put(key, found)
+        if self.is_fixed and self.growth != DEFAULT_GROWTH:
+            replay_as_restore(ctx, ctx.db, key, found)  # it is saved, but BF.RESERVE refuses it beside NONSCALING
+            return found
         words = [b"BF.RESERVE", key, repr(self.rate).encode(), b"%d" % self.capacity]
         ctx.replay_as([*words, b"NONSCALING"] if self.is_fixed else [*words, b"EXPANSION", b"%d" % self.growth])
         return found
@@ -77,10 +83,13 @@ def bf_reserve(ctx: Context, argv: list[bytes]) -> object:
         at = words.index(b"EXPANSION") + 5
         if at == len(argv):
             raise error(b"no expansion")
-        if settings.is_fixed:
+        if b"NONSCALING" in words or (settings.is_fixed and not ctx.client.is_replaying):
             raise plain_error(b"Nonscaling filters cannot expand")
         settings.growth = integer(argv[at], b"ERR bad expansion")
-        if settings.growth < 1:
+        settings.is_fixed = False
+        if settings.growth == 0 and ctx.client.is_replaying:
+            settings.is_fixed = True  # as miniredis 0.1 logged NONSCALING
+        elif settings.growth < 1:
             raise error(b"expansion should be greater or equal to 1")
     if write_value(ctx, argv[1], BloomFilter) is not None:
         raise item_exists()

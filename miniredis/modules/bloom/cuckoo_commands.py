@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from miniredis.commands.key_specs import CHANGE_KEY, READ_KEY
+from miniredis.dispatch.contexts import engine_of
 from miniredis.formats.errors import FormatError
 from miniredis.modules.api import NOTIFY_MODULE, CommandGroup, Context, read_value, write_value
 from miniredis.modules.bloom.cuckoo_filter import CuckooFilter
@@ -45,6 +46,7 @@ class _FilterSettings:
         self.iterations = config.int(CUCKOO_ITERATIONS.name)
         self.expansion = config.int(CUCKOO_EXPANSION.name)
         self.may_create = True
+        self._is_replaying = ctx.client.is_replaying
 
     def make(self, ctx: Context, key: bytes) -> CuckooFilter:
         """Create a filter at `key`, replicated as a CF.RESERVE with all its settings."""
@@ -59,7 +61,7 @@ class _FilterSettings:
         return found
 
     def demand_capacity(self) -> None:
-        if self.bucket_size * 2 > self.capacity:
+        if self.bucket_size * 2 > self.capacity and not (self._is_replaying and self.capacity > 0):
             raise plain_error(b"Capacity must be at least (BucketSize * 2)")
 
 
@@ -107,15 +109,20 @@ def _insert(ctx: Context, key: bytes, items: list[bytes], only_new: bool, settin
         if not settings.may_create:
             raise not_found()
         found = settings.make(ctx, key)
-    elif len(found.layers) >= ctx.server.config.int(CUCKOO_EXPANSIONS.name):
+    elif len(found.layers) >= ctx.server.config.int(CUCKOO_EXPANSIONS.name) and not ctx.client.is_replaying:
         raise plain_error(b"Maximum expansions reached")
     limit = most_bytes(ctx)
     replies: list[int] = []
     for item in items:
         if only_new and found.has(item):
             replies.append(0)
+        elif found.add(item, limit):
+            replies.append(1)
+        elif isinstance(found, OldCuckooFilter) and ctx.client.is_replaying:
+            found.add_in_new_layer(item)
+            replies.append(1)
         else:
-            replies.append(1 if found.add(item, limit) else -1)
+            replies.append(-1)
     added = [item for item, reply in zip(items, replies, strict=True) if reply > 0]
     if is_new or added:
         ctx.db.put(key, found)
@@ -292,6 +299,9 @@ def cf_compact(ctx: Context, argv: list[bytes]) -> object:
     if not isinstance(found, CuckooFilter):
         raise plain_error(b"Cuckoo filter was not found")
     found.compact(True)
+    ctx.db.put(argv[1], found)
+    if not engine_of(ctx).is_replica or ctx.client.is_replaying:
+        ctx.dirty(1)  # later items find room, or none, by the same layers everywhere
     return OK
 
 

@@ -143,6 +143,13 @@ class CuckooFilter(ModuleValue):
 
     def remove(self, item: bytes) -> bool:
         """Remove one occurrence of an item; return whether it was present."""
+        if not self._remove_mark(item):
+            return False
+        if len(self.layers) > 1 and self.deleted > self.items * COMPACTED_AT:
+            self.compact(False)
+        return True
+
+    def _remove_mark(self, item: bytes) -> bool:
         place, mark = self.mark_of(item)
         for layer in reversed(self.layers):
             for begin in self.places(layer, place, mark):
@@ -151,8 +158,6 @@ class CuckooFilter(ModuleValue):
                     layer[found] = 0
                     self.items = max(self.items - 1, 0)  # loaded data may have too low a count
                     self.deleted += 1
-                    if len(self.layers) > 1 and self.deleted > self.items * COMPACTED_AT:
-                        self.compact(False)
                     return True
         return False
 

@@ -14,8 +14,9 @@ from miniredis.formats.errors import FormatError
 from miniredis.formats.module_items import MODULE_END
 from miniredis.formats.rdb_primitives import RdbSink, RdbSource
 from miniredis.modules.bloom.bloom_filter import BloomFilter, SubFilter
-from miniredis.modules.bloom.cuckoo_filter import CuckooFilter
-from miniredis.modules.items import Item, ItemReader, ItemWriter, read_item
+from miniredis.modules.bloom.cuckoo_filter import MOST_LAYERS as MOST_CUCKOO_LAYERS
+from miniredis.modules.bloom.cuckoo_filter import CuckooFilter, other_place, power_above
+from miniredis.modules.items import MAX_LOADED_COUNT, Item, ItemReader, ItemWriter, read_item
 
 OLD_ENCODING: Final = 600
 LN2: Final = log(2)
@@ -130,13 +131,62 @@ class OldCuckooFilter(CuckooFilter):
     ENCODING = OLD_ENCODING
     OLDEST_ENCODING = OLD_ENCODING
 
+    #: Counts the moves of fingerprints, and so chooses the next one to move.
+    moves = 0
+
+    def __init__(self, capacity: int, bucket_size: int, max_iterations: int, expansion: int) -> None:
+        super().__init__(capacity, bucket_size, max_iterations, expansion)
+        self.expansion = expansion
+
+    @staticmethod
+    def buckets_for(capacity: int, bucket_size: int) -> int:
+        return power_above(-(-capacity // bucket_size))
+
+    def _move(self, layer: bytearray, place: int, mark: int) -> bool:
+        size = self.bucket_size
+        count = len(layer) // size
+        undone: list[tuple[int, int]] = []
+        bucket = place % count
+        for moves in range(self.moves + 1, self.moves + 1 + self.max_iterations):
+            victim = bucket * size + moves % size
+            undone.append((victim, layer[victim]))
+            layer[victim], mark = mark, layer[victim]
+            bucket = other_place(bucket, mark) % count
+            free = layer.find(0, bucket * size, (bucket + 1) * size)
+            if free >= 0:
+                layer[free], self.moves = mark, moves
+                return True
+        for victim, mark in reversed(undone):
+            layer[victim] = mark
+        return False
+
+    def _grow(self, most_bytes: int) -> bool:
+        size = len(self.layers[-1]) * power_above(self.expansion)
+        if not size or len(self.layers) >= MOST_LAYERS or self.slot_bytes() + size > most_bytes:
+            return False
+        self.layers.append(bytearray(size))
+        return True
+
+    def add_in_new_layer(self, item: bytes) -> None:
+        """Add a replayed item to a full filter: the release that logged it moved other fingerprints and found room."""
+        self.layers.append(bytearray(len(self.layers[-1])))
+        self.add(item, 0)
+
+    def remove(self, item: bytes) -> bool:
+        return self._remove_mark(item)
+
+    def copy(self) -> CuckooFilter:
+        twin = super().copy()
+        assert isinstance(twin, OldCuckooFilter)
+        twin.moves = self.moves
+        return twin
+
     def mark_of(self, item: bytes) -> tuple[int, int]:
         digest = blake2b(item, digest_size=9).digest()
         return int.from_bytes(digest[:8], "little"), digest[8] % 255 + 1
 
     def _write_head(self, items: ItemWriter) -> None:
-        # The last 0 replaces a counter of moves, which is no longer used.
-        for number in (self.bucket_size, self.max_iterations, self.expansion, self.items, self.deleted, 0):
+        for number in (self.bucket_size, self.max_iterations, self.expansion, self.items, self.deleted, self.moves):
             items.unsigned(number)
         items.unsigned(len(self.layers))
         for layer in self.layers:
@@ -176,13 +226,13 @@ class OldCuckooFilter(CuckooFilter):
         found = cls._bare(bucket_size, iterations, expansion)
         assert isinstance(found, OldCuckooFilter)
         found.take_counts(items.unsigned(), items.unsigned())
-        items.unsigned()
+        found.moves = min(items.unsigned(), MAX_LOADED_COUNT)
         sizes = [items.unsigned() for _ in range(items.count())]
         for size in sizes:
             buckets, rest = divmod(size, bucket_size)
             if rest or buckets < 1 or buckets & (buckets - 1):
                 raise FormatError("a cuckoo filter whose buckets are no power of two")
-        if not 1 <= len(sizes) <= MOST_LAYERS:
+        if not 1 <= len(sizes) <= MOST_CUCKOO_LAYERS:
             raise FormatError("a cuckoo filter without buckets")
         found.buckets = sizes[0] // bucket_size
         return found, sizes

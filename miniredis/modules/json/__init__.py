@@ -2,6 +2,7 @@
 
 from miniredis.modules.api import Module
 from miniredis.modules.builtin import VERSION
+from miniredis.modules.json import first_release
 from miniredis.modules.json.arrays import arrays
 from miniredis.modules.json.commands import documents
 from miniredis.modules.json.reading import reading
@@ -11,3 +12,4 @@ from miniredis.modules.json.text import JsonValue
 __all__ = ["module"]
 
 module = Module("ReJSON", VERSION, groups=[documents, reading, arrays, scalars], types=[JsonValue], categories=["json"])
+module.first_release = first_release.COMMANDS

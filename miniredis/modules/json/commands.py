@@ -24,7 +24,7 @@ from miniredis.modules.json.documents import (
 from miniredis.modules.json.half_floats import CONVERSIONS, with_floats
 from miniredis.modules.json.path import Path
 from miniredis.modules.json.query import Names, Walk
-from miniredis.modules.json.text import DEEPEST, Json, JsonValue, copy_of, depth_of, parse, too_deep
+from miniredis.modules.json.text import DEEPEST, DEEPEST_STORED, Json, JsonValue, copy_of, depth_of, parse, too_deep
 from miniredis.resp.errors import ReplyError, error, syntax_error, wrong_number_of_arguments
 from miniredis.resp.replies import OK
 
@@ -62,8 +62,9 @@ class _Options:
                     raise error(b"wrong format")
             at += 1
 
-    def value_of(self, text: bytes) -> Json:
-        node = parse_bson(text) if self._form == b"BSON" else parse(text)
+    def value_of(self, ctx: Context, text: bytes) -> Json:
+        deepest = DEEPEST_STORED if ctx.client.is_replaying else DEEPEST
+        node = parse_bson(text) if self._form == b"BSON" else parse(text, deepest=deepest)
         return with_floats(node, self.floats, text) if self.floats else node
 
 
@@ -128,7 +129,7 @@ def _write(
     """
     missing: list[Missing] = []
     targets: list[_Target] = []
-    places = find_or_plan(path, document.root) if condition != b"XX" and creates_paths(ctx) else []
+    places = find_or_plan(path, document.root) if condition != b"XX" and creates_paths(ctx, path) else []
     for place in places:
         if isinstance(place, Missing):
             missing.append(place)
@@ -148,7 +149,7 @@ def _write(
 
 def _new_document(ctx: Context, path: Path) -> JsonValue:
     """The document for a path below the root of a key that does not exist."""
-    if not creates_paths(ctx) or len(names_at_end(path)) != len(path.steps):
+    if not creates_paths(ctx, path) or len(names_at_end(path)) != len(path.steps):
         raise error(NOT_AT_ROOT)
     return JsonValue({})
 
@@ -188,7 +189,7 @@ def json_set(ctx: Context, argv: list[bytes]) -> object:
     key = argv[1]
     options = _Options(argv[4:], (b"NX", b"XX", b"FPHA", b"FORMAT"))
     document = write_document(ctx, key)
-    node = options.value_of(argv[3])
+    node = options.value_of(ctx, argv[3])
     if document is None and options.condition == b"XX":
         return None
     path = Path(argv[2])
@@ -279,7 +280,7 @@ def json_merge(ctx: Context, argv: list[bytes]) -> object:
     key = argv[1]
     options = _Options(argv[4:], (b"FORMAT",))
     document = write_document(ctx, key)
-    patch = options.value_of(argv[3])
+    patch = options.value_of(ctx, argv[3])
     path = Path(argv[2])
     if document is None and path.is_root():
         document = JsonValue(patch)

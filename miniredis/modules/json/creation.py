@@ -37,7 +37,10 @@ class Missing(NamedTuple):
         return found
 
 
-def creates_paths(ctx: Context) -> bool:
+def creates_paths(ctx: Context, path: Path | None = None) -> bool:
+    # A command is logged only if it changed something: if its one place is missing, the setting was on then.
+    if ctx.client.is_replaying and path is not None and path.is_static():
+        return True
     return ctx.server.config.flag(CREATES_PATHS.name)
 
 

@@ -51,7 +51,7 @@ def wrong_node(wanted: bytes, found: bytes) -> ReplyError:
 
 def demand_room(ctx: Context, places: int, size: int) -> None:
     """Raise an error if `places` copies of `size` bytes exceed proto-max-bulk-len."""
-    if places * size > ctx.server.config.int("proto-max-bulk-len"):
+    if places * size > ctx.server.config.int("proto-max-bulk-len") and not ctx.client.is_replaying:
         raise error(b"the document would become too large")
 
 
@@ -162,7 +162,7 @@ class Change:
             raise no_document()
         self._document = document
         self._missing: list[tuple[Missing, Json]] = []
-        if start is None or not creates_paths(ctx):
+        if start is None or not creates_paths(ctx, path):
             self.found = path.find(document.root)
             return
         self.found = []

@@ -6,6 +6,7 @@ from collections.abc import Callable
 from math import isfinite
 
 from miniredis.commands.key_specs import CHANGE_KEY, READ_KEY
+from miniredis.commands.string_edits import length_limit
 from miniredis.modules.api import CommandGroup, Context
 from miniredis.modules.json.documents import (
     BOOLEAN,
@@ -139,7 +140,7 @@ def json_strappend(ctx: Context, argv: list[bytes]) -> object:
     if not isinstance(more, str):
         raise wrong_node(STRING.name, text.replace(b"\r", b" ").replace(b"\n", b" "))
     demand_room(ctx, change.places(), len(text))
-    most = ctx.server.config.int("proto-max-bulk-len")
+    most = length_limit(ctx)
 
     def append(place: Place) -> object:
         longer = str(place.node) + more

@@ -21,6 +21,8 @@ from miniredis.resp.errors import ReplyError, error
 Json: TypeAlias = "dict[str, Json] | list[Json] | str | int | float | bool | None"
 
 DEEPEST: Final = DEPTH_LIMIT - 1
+#: miniredis 0.1 allowed one level more, so files and logs may have it.
+DEEPEST_STORED: Final = DEPTH_LIMIT
 COMPACT: Final = (",", ":")
 LEAST_INTEGER: Final = -(1 << 63)
 MOST_INTEGER: Final = 1 << 64
@@ -78,7 +80,7 @@ def depth_of(document: Json) -> int:
     return deepest
 
 
-def parse(text: bytes, code: bytes = b"", is_whole: bool = False) -> Json:
+def parse(text: bytes, code: bytes = b"", is_whole: bool = False, deepest: int = DEEPEST) -> Json:
     """Parse a JSON text.  Raises an error reply that begins with `code`.
 
     Text after the value is ignored unless `is_whole` is set, as in Redis.
@@ -97,7 +99,7 @@ def parse(text: bytes, code: bytes = b"", is_whole: bool = False) -> Json:
     except (ValueError, RecursionError) as problem:
         reason = describe_json_error(text, is_whole) or str(problem)
         raise ReplyError(code + one_line(reason)) from None
-    if text.count(b"[") + text.count(b"{") > DEEPEST and depth_of(document) > DEEPEST:
+    if text.count(b"[") + text.count(b"{") > deepest and depth_of(document) > deepest:
         raise ReplyError(code + one_line(describe_json_error(text, is_whole)))
     return document
 
@@ -250,7 +252,7 @@ class JsonValue(ModuleValue):
             items.string()
             items.string()
         try:
-            return cls(parse(text))
+            return cls(parse(text, deepest=DEEPEST_STORED))
         except ReplyError as problem:
             raise FormatError(problem.message.decode("latin-1")) from problem
 

@@ -87,7 +87,7 @@ def cms_initbyprob(ctx: Context, argv: list[bytes]) -> object:
     excess = _share(argv[2], b"CMS: invalid overestimation value")
     probability = _share(argv[3], b"CMS: invalid prob value")
     depth = ceil(_single(_single(log10(probability)) / _single(log10(0.5))))
-    return _create(ctx, argv[1], ceil(2 / excess), depth, argv[4:])
+    return _create(ctx, argv[1], ceil(min(2 / excess, 2.0**64)), depth, argv[4:])
 
 
 def _increment(text: bytes) -> int:

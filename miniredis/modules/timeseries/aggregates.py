@@ -30,7 +30,9 @@ def _variance(values: Sequence[float]) -> float:
     count = float(len(values))
     total = _added(values)
     squares = _added([value * value for value in values])
-    return (squares - 2 * total * total / count + (total / count) ** 2 * count) / count
+    mean = total / count
+    # A product that is too large is infinite, whereas ** raises an exception.
+    return (squares - 2 * total * total / count + mean * mean * count) / count
 
 
 def _sample_variance(values: Sequence[float]) -> float:

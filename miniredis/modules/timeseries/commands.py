@@ -11,10 +11,13 @@ from miniredis.commands.key_specs import CHANGE_KEY
 from miniredis.keyspace.effects import NOTIFY_GENERIC
 from miniredis.modules.api import NOTIFY_MODULE, CommandGroup, Context, Module
 from miniredis.modules.builtin import VERSION
+from miniredis.modules.timeseries import first_release
 from miniredis.modules.timeseries.compaction import clean, compact, make_rules, rewrite_buckets
 from miniredis.modules.timeseries.options import (
     SeriesOptions,
     Words,
+    apply_in_order,
+    is_logged_form,
     policy_after,
     refuse,
     time_of,
@@ -52,10 +55,13 @@ OPTIONS: Final = (
     acl="only timeseries write fast",
 )
 def ts_create(ctx: Context, argv: list[bytes]) -> object:
-    options = SeriesOptions(argv)
+    if ctx.client.is_replaying and is_logged_form(argv):
+        series = Series()
+        apply_in_order(series, argv[2:])
+    else:
+        series = SeriesOptions(argv).make(ctx)
     if ctx.db.lookup_write(argv[1]) is not None:
         raise problem(b"key already exists")
-    series = options.make(ctx)
     series.name = argv[1]
     ctx.db.put(argv[1], series)
     ctx.replay_as([b"TS.CREATE", argv[1], *words_for(series)])
@@ -134,13 +140,13 @@ def _made(ctx: Context, argv: list[bytes]) -> Series:
 )
 def ts_add(ctx: Context, argv: list[bytes]) -> object:
     key = argv[1]
-    value, time_ms = value_of(argv[3]), _time(ctx, argv[2])
+    value, time_ms = value_of(argv[3], ctx.client.is_replaying), _time(ctx, argv[2])
     series = ctx.db.lookup_write(key)
     policy: bytes | None = None
     if series is None:
         series = _made(ctx, argv)
     elif isinstance(series, Series):
-        policy = policy_after(Words(argv), b"ON_DUPLICATE") if len(argv) > 4 else None
+        policy = policy_after(Words([argv[0], *argv[2:]]), b"ON_DUPLICATE") if len(argv) > 4 else None
     else:
         raise problem(b"the key is not a TSDB key")
     reply = _add(ctx, key, series, time_ms, value, policy or _policy(ctx, series))
@@ -185,7 +191,7 @@ def _increase(ctx: Context, argv: list[bytes], sign: int) -> object:
     amount = parse_double(argv[2])
     if amount is None or amount != amount:
         raise problem(b"invalid increase/decrease value")
-    given = Words(argv).after(b"TIMESTAMP")
+    given = Words([argv[0], *argv[2:]]).after(b"TIMESTAMP")
     if given is not None and not given:
         raise wrong_number_of_arguments(argv[0].lower())
     time_ms = parse_int64(given[0]) if given and given[0] != b"*" else ctx.now_ms
@@ -267,3 +273,4 @@ module = Module(
     types=[Series],
     categories=["timeseries"],
 )
+module.first_release = first_release.COMMANDS

@@ -68,7 +68,7 @@ def _write_bucket(ctx: Context, series: Series, rule: Rule, begin_ms: int) -> No
     if not isinstance(target, Series):
         return
     value = series.bucket_value(rule, begin_ms)
-    if value == value:
+    if value is not None:
         try:
             target.put(begin_ms, value, b"last")
         except ReplyError:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from contextlib import suppress
 from math import isnan
 from typing import Final, NoReturn
 
@@ -35,11 +36,15 @@ def time_of(text: bytes) -> int:
     return time_ms
 
 
-def value_of(text: bytes) -> float:
+def value_of(text: bytes, is_replayed: bool = False) -> float:
+    """The value of a sample.  Only a replayed one may be infinite, as the result of TS.INCRBY."""
+    if is_replayed and text in (b"inf", b"-inf"):
+        return float(text)
     if NUMBER.fullmatch(text):
-        value = float(int(text, 16)) if b"x" in text.lower() else float(text)
-        if abs(value) != float("inf"):
-            return value
+        with suppress(OverflowError):
+            value = float(int(text, 16)) if b"x" in text.lower() else float(text)
+            if abs(value) != float("inf"):
+                return value
     raise problem(b"invalid value")
 
 
@@ -72,7 +77,7 @@ class SeriesOptions:
     """The options of a series, such as RETENTION, CHUNK_SIZE and LABELS; None for those not given."""
 
     def __init__(self, argv: list[bytes]) -> None:
-        words = Words(argv)
+        words = Words([argv[0], *argv[2:]])  # the key may be spelt like an option
         self.labels = _labels(words)
         self.retention_ms = _retention(words)
         self.chunk_bytes = _chunk_bytes(words)
@@ -190,6 +195,30 @@ def words_for(series: Series) -> list[bytes]:
     for name, value in series.labels.items():
         words += [name, value]
     return words
+
+
+def is_logged_form(argv: list[bytes]) -> bool:
+    """Whether a TS.CREATE has the options of `words_for`."""
+    return argv[2:7:2] == [b"RETENTION", b"CHUNK_SIZE", b"ENCODING"] and b"LABELS" in argv[8:14]
+
+
+def apply_in_order(series: Series, words: list[bytes]) -> None:
+    """Apply logged options one after the other: labels may be spelt like options, and need no check."""
+    rest = iter(words)
+    for word in rest:
+        name = word.upper()
+        if name == b"LABELS":
+            series.labels = dict(zip(rest, rest, strict=False))
+        elif name == b"IGNORE":
+            series.ignore_ms, series.ignore_difference = int(next(rest, b"")), float(next(rest, b""))
+        elif name == b"RETENTION":
+            series.retention_ms = int(next(rest, b""))
+        elif name == b"CHUNK_SIZE":
+            series.chunk_bytes = int(next(rest, b""))
+        elif name == b"ENCODING":
+            series.encoding_name = next(rest, b"").lower()
+        elif name == b"DUPLICATE_POLICY":
+            series.policy = next(rest, b"").lower()
 
 
 def no_series() -> ReplyError:

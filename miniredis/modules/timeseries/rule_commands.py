@@ -32,7 +32,8 @@ NEW_RULE_KEYS: Final = RULE_KEYS.replace("[RW+update]", "[RW+access+update]", 1)
     acl="only timeseries write",
 )
 def ts_createrule(ctx: Context, argv: list[bytes]) -> object:
-    place = Words(argv).place(b"AGGREGATION")
+    # Either key may be spelt like the option.
+    place = 3 if argv[3].upper() == b"AGGREGATION" else Words(argv).place(b"AGGREGATION")
     if len(argv) not in (6, 7) or not place:
         raise wrong_number_of_arguments(b"ts.createrule")
     given = argv[place + 1 :]
@@ -82,8 +83,8 @@ def ts_deleterule(ctx: Context, argv: list[bytes]) -> object:
     kept = [rule for rule in source.rules if rule.target != argv[2]]
     if len(kept) == len(source.rules):
         raise problem(b"compaction rule does not exist")
-    source.rules = kept
     changing(ctx, argv[2]).source = b""
+    source.rules = kept
     ctx.changed(NOTIFY_MODULE, b"ts.deleterule:src", argv[1])
     ctx.changed(NOTIFY_MODULE, b"ts.deleterule:dest", argv[2])
     return OK

@@ -13,7 +13,7 @@ from __future__ import annotations
 
 from array import array
 from bisect import bisect_left
-from math import isnan, isqrt, nan
+from math import isnan, isqrt
 from typing import Final
 
 from miniredis.modules.items import ItemReader, ItemWriter
@@ -91,8 +91,8 @@ class Series(saving.SavedSeries):
         if len(late.times) > LATE_FACTOR * isqrt(len(self.main.times)):
             self.merge_late()
 
-    def trim(self) -> None:
-        """Remove samples older than the retention if there are many, except those that a rule still needs."""
+    def trim(self, at_once: bool = False) -> None:
+        """Remove samples older than the retention if there are many or `at_once`, except those that a rule needs."""
         times = self.main.times
         if not self.retention_ms or not times:
             return
@@ -102,7 +102,7 @@ class Series(saving.SavedSeries):
         for rule in self.rules:
             oldest_ms = min(oldest_ms, rule.bucket_of(times[-1]))
         gone = bisect_left(times, oldest_ms) + (bisect_left(self.late.times, oldest_ms) if self.late else 0)
-        if gone > max(MOST_HIDDEN, self.count() // 4):
+        if gone > (0 if at_once else max(MOST_HIDDEN, self.count() // 4)):
             del self.times[:gone]
             del self.values[:gone]
             self.packed.changed(0)
@@ -132,8 +132,11 @@ class Series(saving.SavedSeries):
 
     # -- buckets
 
-    def bucket_value(self, rule: Rule, begin_ms: int) -> float:
-        """The aggregate of a bucket for a rule; nan if it is undefined."""
+    def dependent_keys(self) -> list[bytes]:
+        return [rule.target for rule in self.rules]
+
+    def bucket_value(self, rule: Rule, begin_ms: int) -> float | None:
+        """The aggregate of a bucket for a rule, which may be NaN; None if the bucket has no samples."""
         end_ms = rule.end_of(begin_ms)
         first_ms = max(begin_ms, rule.since_ms) if begin_ms == rule.open_ms else begin_ms
         if self.late is not None and rule.aggregate != TWA:
@@ -141,12 +144,12 @@ class Series(saving.SavedSeries):
             bucket = self.main.between(first_ms, end_ms)
             bucket.merge(self.late.between(first_ms, end_ms))
             if not has_samples(bucket.values, rule.aggregate):
-                return nan
+                return None
             samples = Samples(bucket.times, bucket.values)
             return samples.aggregate(rule.aggregate, 0, len(bucket.times), begin_ms, end_ms)
         first, end = bisect_left(self.times, first_ms), bisect_left(self.times, end_ms)
         if not has_samples(self.values[first:end], rule.aggregate):
-            return nan
+            return None
         if begin_ms == rule.open_ms and rule.since_ms:
             # Samples before the start of the rule do not count as neighbours either.
             return Samples(self.times[first:], self.values[first:]).aggregate(
@@ -159,7 +162,7 @@ class Series(saving.SavedSeries):
         if rule.open_ms < 0:
             return None
         value = self.bucket_value(rule, rule.open_ms)
-        return None if isnan(value) else (rule.open_ms, value)
+        return None if value is None else (rule.open_ms, value)
 
     # -- copying and saving
 

@@ -1,0 +1,99 @@
+"""Keeps the log and the replicas equal to memory after a command has failed halfway.
+
+Nobody knows how much of such a command was done, and running it again elsewhere would fail too.  So what is replayed is
+the present state of its keys: RESTORE for each, or DEL.  If the keys do not describe all that it may have changed, the
+log is rewritten and the replicas synchronise again.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from miniredis.commands.context import Context
+from miniredis.commands.declaration import WRITE, Command
+from miniredis.commands.serialization import replay_as_restore
+from miniredis.datatypes.value import Value
+from miniredis.dispatch.state import ServerState
+
+#: These change keys that their key specifications do not name, or name in another database.
+BEYOND_KEYS: Final = (b"move", b"copy")
+#: Types whose key is deleted with the last element.
+NEVER_EMPTY: Final = (b"list", b"set", b"zset", b"hash")
+
+
+def after_refusal(
+    state: ServerState, ctx: Context, command: Command, argv: list[bytes], refusal: Exception, is_dirty: bool
+) -> None:
+    """A command has raised an error reply; usually it has changed nothing, or has said what to replay."""
+    if not state.effects.replaying:
+        return
+    if is_dirty:
+        if state.effects.replay is None and command.may_have_keys():
+            _replay_keys(state, ctx, command, argv)
+    elif command.flags & WRITE and isinstance(refusal.__cause__, ValueError) and command.may_have_keys():
+        # A module did not catch this: it may come from an argument, or from the middle of a change.
+        _replay_keys(state, ctx, command, argv)
+
+
+def after_defect(state: ServerState, ctx: Context, command: Command, argv: list[bytes], is_dirty: bool) -> None:
+    """A command has raised an unexpected exception."""
+    effects = state.effects
+    if not command.flags & WRITE and (not is_dirty or effects.replay is not None):
+        return
+    effects.dirty += 1
+    for key in _replay_keys(state, ctx, command, argv):
+        effects.touch(ctx.db.index, key)
+
+
+def _replay_keys(state: ServerState, ctx: Context, command: Command, argv: list[bytes]) -> list[bytes]:
+    """Replay the state of the keys that the command may have changed, and return them."""
+    if state.effects.replay is None:
+        ctx.replay_nothing()
+    keys: list[bytes] = []
+    is_complete = False
+    try:
+        keys = _changed_keys(ctx, command, argv)
+        fitting = [_replay_key(state, ctx, key) for key in keys]
+        is_complete = len(keys) > 0 and all(fitting) and command.name not in BEYOND_KEYS
+    except Exception as defect:
+        state.log_failure("a value cannot be saved after its command failed", defect)
+    if not is_complete and state.effects.replaying and not ctx.client.is_replaying:
+        name = command.full_name.decode()
+        state.log("warning", f"{name} failed halfway: the append only file and the replicas get all data again")
+        for listener in state.on_unlogged_change:
+            listener()
+    return keys
+
+
+def _changed_keys(ctx: Context, command: Command, argv: list[bytes]) -> list[bytes]:
+    keys = [argv[position] for position, flags in command.keys_with_flags(argv) if "RO" not in flags]
+    for key in list(keys):
+        value = ctx.db.table.get(key)
+        if isinstance(value, Value):
+            keys += value.dependent_keys()
+    return list(dict.fromkeys(keys))
+
+
+def _replay_key(state: ServerState, ctx: Context, key: bytes) -> bool:
+    """Replay the state of one key; False if it is too large for a request."""
+    database = ctx.db
+    value = database.table.get(key)
+    if isinstance(value, Value):
+        value.show_hidden()
+        if value.size() == 0 and value.type_name() in NEVER_EMPTY:
+            database.remove(key)
+            value = None
+    if value is None:
+        ctx.replay_as([b"DEL", key])
+        return True
+    database.put(key, value)  # counts its memory again
+    if not state.effects.replaying:
+        return True
+    replay_as_restore(ctx, database, key, value)
+    replay = state.effects.replay
+    if replay is not None and len(replay[-1][3]) > state.max_bulk:
+        replay.pop()
+        return False
+    if database.kept.contains(key):
+        ctx.replay_as([b"BLESS", b"SET", key, b"NO-EVICT"])
+    return True

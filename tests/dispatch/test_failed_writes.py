@@ -1,0 +1,238 @@
+"""Whether a command succeeds, is refused or fails halfway, a replay of what it logged gives the data in memory."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from pathlib import Path
+from random import Random
+
+import pytest
+
+from dispatch.extreme_writes import SETUP, Calls, Words
+from miniredis.commands.context import Context
+from miniredis.commands.declaration import WRITE, CommandGroup
+from miniredis.commands.key_specs import CHANGE_KEY
+from miniredis.config.config import Config
+from miniredis.dispatch.log_buffer import LogBuffer
+from miniredis.dispatch.port import Port
+from miniredis.dispatch.registry import with_subcommands
+from miniredis.formats.aof import encode_command
+from miniredis.modules.api import GuardedCode
+from miniredis.replication.stream import PrimaryStream
+from miniredis.testing.memory import MemoryServer
+from persistence.harness import DiskServer
+from replication.world import World
+
+#: MIGRATE connects to the address in its arguments.
+NOT_CALLED = (b"migrate",)
+CALLS_A_COMMAND = 12
+
+
+class Pair:
+    """A server, and a replica that gets its log."""
+
+    def __init__(self) -> None:
+        self.primary, self.replica = (self._server() for _ in range(2))
+        self.client = self.primary.connect()
+        self.client.session.context.may_block = False
+        self._reader = self.replica.connect()
+        self._log = LogBuffer()
+        self.primary.engine.log_sinks.append(self._log)
+        self.primary.engine.refresh_listening()
+        self.resyncs = 0
+        self.primary.engine.on_unlogged_change.append(self._count_resync)
+        engine = self.replica.engine
+        engine.is_replica = True
+        self.stream = PrimaryStream(engine, engine.connect(Port()), 0, lambda data: None, lambda: None)
+
+    @staticmethod
+    def _server() -> MemoryServer:
+        config = Config()
+        for name, text in ("enable-debug-command", b"yes"), ("proto-max-bulk-len", b"1mb"), ("databases", b"2"):
+            config.assign(name, text)
+        return MemoryServer(config)
+
+    def _count_resync(self) -> None:
+        self.resyncs += 1
+
+    def call(self, text: str) -> bytes:
+        return self.client.call(*text.encode().split())
+
+    def difference(self) -> str:
+        """Replay the log; empty if the replica has the same data then."""
+        self.stream.feed(self._log.take())
+        while self.stream.proceed(1000):
+            pass
+        if self.stream.failure:
+            return self.stream.failure
+        for question in ((b"DEBUG", b"DIGEST"), (b"FT._LIST",)):
+            if self.client.call(*question) != self._reader.call(*question):
+                return f"{question} differs"
+        return ""
+
+    def add_command(self, code: Callable[[Context, Words], object], **options: str) -> None:
+        """Add the command BREAK, to the primary only."""
+        group = CommandGroup("module")
+        group.command("BREAK", arity=-1, summary="Fails.", **{"flags": "write", "keys": CHANGE_KEY, **options})(
+            GuardedCode(code)
+        )
+        self.primary.engine.commands.add_module_command(group.commands[0], b"test")
+
+
+@pytest.fixture
+def pair() -> Pair:
+    return Pair()
+
+
+def walk(pair: Pair, seed: int, calls: int) -> list[str]:
+    """Call each write command; return what went wrong."""
+    generator = Calls(Random(seed))
+    problems: list[str] = []
+    for command in with_subcommands(pair.primary.engine.commands.every()):
+        if not command.flags & WRITE or command.name in NOT_CALLED:
+            continue
+        name = command.full_name.decode().upper().replace("|", " ")
+        drawn = [generator.draw(name, command.syntax) for _ in range(calls)]
+        used = {word[:-1] for words in drawn for word in words if word.endswith((b"1", b"2"))}
+        used |= {b"inde"} if name.startswith("FT.") else {b"target"} if name.startswith("TS.") else set()
+        setup = [words for words in SETUP if any(word[:-1] in used for word in words[1:3] if len(word) > 3)]
+        for words in [[b"FLUSHALL"], *setup, *drawn]:
+            if b"internal error" in pair.client.call(*words):
+                problems.append(f"{words}: {pair.primary.logged[-1][1][-300:]}")
+        if difference := pair.difference():
+            problems.append(f"{difference}: {drawn}")
+            if pair.stream.failure:
+                break
+    return problems
+
+
+@pytest.mark.parametrize("seed", [1, 2])
+def test_every_write_command_logs_what_it_did_with_extreme_values(pair: Pair, seed: int) -> None:
+    assert walk(pair, seed, CALLS_A_COMMAND) == []
+
+
+def test_a_bucket_whose_deviation_overflows_is_nan(pair: Pair) -> None:
+    for line in ("TS.CREATE a", "TS.CREATE b", "TS.CREATERULE a b AGGREGATION std.p 10", "TS.ADD a 1 1e200"):
+        pair.call(line)
+    assert pair.call("TS.ADD a 15 1") == b":15\r\n"
+    assert b"nan" in pair.call("TS.RANGE b - +").lower()
+    assert pair.difference() == ""
+
+
+def test_a_command_that_is_refused_halfway_does_not_stop_a_replica(pair: Pair) -> None:
+    pair.call("JSON.SET k $ [1,1e308]")
+    assert pair.call("JSON.NUMMULTBY k $[*] 10").startswith(b"-")
+    assert pair.difference() == "" and pair.stream.failed_commands == 0
+    # Earlier releases sent the command itself.
+    pair.stream.feed(encode_command(b"JSON.NUMMULTBY k $[*] 10".split()))
+    pair.stream.proceed(1)
+    assert not pair.stream.failure and pair.stream.failed_commands == 1
+
+
+def test_compacting_a_cuckoo_filter_is_replicated(pair: Pair) -> None:
+    for line in ("CF.RESERVE k 4", "CF.INSERT k ITEMS " + " ".join(map(str, range(40))), "CF.DEL k 0", "CF.COMPACT k"):
+        pair.call(line)
+    assert pair.difference() == ""
+
+
+def failing_after(pair: Pair, line: str, problem: Exception) -> Callable[[Context, Words], object]:
+    """Code that does what a command does, forgets to log it, and fails."""
+
+    def code(ctx: Context, argv: Words) -> object:
+        words = line.encode().split()
+        dirty = ctx.effects.dirty
+        pair.primary.engine.commands.find(words).run(ctx, words)
+        ctx.effects.dirty, ctx.effects.replay = dirty, None
+        raise problem
+
+    return code
+
+
+@pytest.mark.parametrize("problem", [ZeroDivisionError(), ValueError("math domain error")])
+@pytest.mark.parametrize("wrapping", ["%", "MULTI;SET a 1;%;EXEC", "EVAL redis.pcall('BREAK',KEYS[1]) 1 k"])
+@pytest.mark.parametrize(
+    ("before", "change"),
+    [
+        ("PING", "RPUSH k a"),
+        ("SET k v", "DEL k"),
+        ("SET k v EX 100;BLESS SET k NO-EVICT", "APPEND k w"),
+        ("HSETEX k EX 100 FIELDS 1 f v", "HSET k g w"),
+        ("TS.CREATE k;TS.CREATE sum;TS.CREATERULE k sum AGGREGATION sum 10;TS.ADD k 1 1", "TS.ADD k 15 1"),
+    ],
+)
+def test_the_keys_of_a_command_that_fails_after_a_change_are_replayed(
+    pair: Pair, before: str, change: str, wrapping: str, problem: Exception
+) -> None:
+    pair.add_command(failing_after(pair, change, problem))
+    for line in f"{before};{wrapping}".replace("%", "BREAK k").split(";"):
+        pair.call(line)
+    assert pair.difference() == "" and pair.resyncs == 0
+    assert pair.replica.engine.keyspace.databases[0].kept.size() == ("BLESS" in before)
+
+
+def test_a_defect_counts_as_a_change_and_leaves_no_empty_collection() -> None:
+    def empty_and_fail(ctx: Context, argv: Words) -> object:
+        ctx.db.table.get(b"k").pop_left()
+        raise KeyError
+
+    pair = Pair()
+    pair.add_command(empty_and_fail)
+    for line in ("RPUSH k a", "WATCH k", "BREAK k", "MULTI"):
+        pair.call(line)
+    assert pair.call("EXEC") == b"*-1\r\n"
+    assert pair.call("EXISTS k") == b":0\r\n" and pair.difference() == ""
+
+
+def test_a_defect_without_a_log_keeps_the_value() -> None:
+    pair = Pair()
+    pair.primary.engine.log_sinks.clear()
+    pair.primary.engine.refresh_listening()
+    pair.add_command(failing_after(pair, "SET k v", KeyError()))
+    assert b"internal error" in pair.call("BREAK k") and pair.call("GET k") == b"$1\r\nv\r\n"
+
+
+def test_a_defect_of_a_command_that_only_reads_logs_nothing() -> None:
+    pair = Pair()
+    pair.add_command(failing_after(pair, "GET k", KeyError()), flags="readonly")
+    pair.call("BREAK k")
+    assert pair.primary.engine.effects.dirty == 0 and pair.resyncs == 0
+
+
+def test_a_defect_while_a_blocked_client_is_served_is_replayed() -> None:
+    pair = Pair()
+    serve = failing_after(pair, "LPOP k", KeyError())
+    pair.add_command(lambda ctx, argv: ctx.wait_for_keys([b"k"], 0, lambda ctx, key: serve(ctx, [key]), None))
+    waiting = pair.primary.connect()
+    waiting.call(b"BREAK", b"k")
+    pair.call("RPUSH k a b")
+    assert pair.call("LLEN k") == b":1\r\n" and pair.difference() == ""
+
+
+@pytest.mark.parametrize("reason", ["no keys", "too large", "cannot be saved"])
+def test_all_data_is_sent_again_if_the_keys_cannot_describe_the_change(reason: str) -> None:
+    def code(ctx: Context, argv: Words) -> object:
+        ctx.db.put(b"k", Random(0).randbytes(2000) if reason == "too large" else object())
+        raise KeyError
+
+    pair = Pair()
+    pair.primary.engine.max_bulk = 1000
+    pair.add_command(code, **({"keys": ""} if reason == "no keys" else {}))
+    pair.call("BREAK k")
+    assert pair.resyncs == 1
+
+
+def test_a_change_that_was_not_logged_leads_to_a_full_sync_and_a_rewrite(tmp_path: Path) -> None:
+    world = World()
+    primary, replica = world.add(7001).start(), world.add(7002).start()
+    replica.follow(primary)
+    world.run_until(replica.is_in_step)
+    stored = DiskServer(tmp_path, appendonly="yes").load()
+    for server in (primary, stored):
+        server.engine.keyspace.databases[0].put(b"k", b"v")
+        for listener in server.engine.on_unlogged_change:
+            listener()
+    world.run_until(lambda: replica.call("EXISTS", "k") == b":1\r\n")
+    stored.poll()
+    stored.wait_for_child()
+    assert stored.persistence.stop(False)
+    assert DiskServer(tmp_path, save="1 1").load().digest() == stored.digest()
