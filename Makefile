@@ -24,7 +24,7 @@ TEST_VENV := build/venv
 PY := $(TEST_VENV)/bin/python
 # Written from the declarations of the commands.
 CLIENT_METHODS := miniredis/client/methods.py
-SOURCES := setup.py setup.cfg pyproject.toml $(filter-out $(CLIENT_METHODS) miniredis/client/table.py,\
+SOURCES := setup.py setup.cfg pyproject.toml tools/compiler/hot_functions.txt $(filter-out $(CLIENT_METHODS) miniredis/client/table.py,\
 $(shell find miniredis twisted native tools -name '*.py' -o -name '*.[ch]'))
 TYPED := miniredis twisted/plugins setup.py tools $(filter-out docs/conf.py,$(wildcard docs/*.py))
 # $(call tier,NAME): the tests that tests/tiers.py sorts into this tier.  ARGS may leave a tier without tests (status 5).
@@ -38,17 +38,14 @@ pip = $(1) -m pip --disable-pip-version-check -qq --log build/pip.log $(2) \
 
 .PHONY: test lint types types-macos quick extended coverage unit compiled system simulations processes alone thorough targets
 .PHONY: clients serial
-.PHONY: run crash fuzz soak long bench docs dist news newest lowest pins clean
+.PHONY: run sanitize profile crash fuzz soak long bench docs dist news newest lowest pins clean
 
 ## run: serve on 127.0.0.1:6379 from an environment in .venv
 run: $(RUN_VENV)/installed
 	@exec $(RUN_VENV)/bin/miniredis-server --bind $(BIND) --port $(PORT)
 
 $(RUN_VENV)/installed: $(SOURCES) tests/constraints.txt
-	@test -x $(RUN_VENV)/bin/python || { echo "making the virtual environment $(RUN_VENV)"; $(PYTHON) -m venv $(RUN_VENV); }
-	@echo "installing miniredis and what it needs (compiling takes up to 15 minutes; MINIREDIS_COMPILE=0 skips it)"
-	@rm -rf build/lib* build/temp*
-	@$(call pip,$(RUN_VENV)/bin/python,install .)
+	@$(PYTHON) tools/install.py $(RUN_VENV)
 	@touch $@
 
 ## test: lint, types and the quick tests; needs only Python and pip
@@ -65,9 +62,10 @@ lint: $(TEST_VENV)/installed
 types: $(CLIENT_METHODS)
 	@$(TEST_VENV)/bin/mypy $(TYPED)
 
-## types-macos: the same for macOS, which lacks some names of Linux; it has a cache of its own
+## types-macos: the same for macOS, which lacks some names of Linux, and mypyc's translation to C for it
 types-macos: $(CLIENT_METHODS)
 	@$(TEST_VENV)/bin/mypy --platform darwin --cache-dir build/mypy-macos miniredis twisted/plugins
+	@$(PY) -m tools.compiler.translate build/mypyc-macos --platform darwin
 
 ## quick: the tests that take little time and need no other program, interpreted
 quick: $(CLIENT_METHODS)
@@ -140,6 +138,7 @@ serial:
 	@$(MAKE) extended COVERAGE=1
 	@$(MAKE) coverage
 	@$(MAKE) compiled
+	@$(MAKE) sanitize
 	@$(MAKE) clients
 
 # These only compute: at the lowest priority they use the time in which the other tests wait.
@@ -154,13 +153,22 @@ alone: build/dist/installed $(TEST_VENV)/system
 
 # The wheel as a user gets it, in an environment of its own.
 build/dist/installed: $(TEST_VENV)/installed $(SOURCES)
-	@echo "compiling with mypyc, fully optimised: the wheel that users get"
-	@rm -rf build/dist build/lib* build/temp* && mkdir -p build/dist
+	@echo "compiling the wheel that users get"
+	@rm -rf build/dist && mkdir -p build/dist
 	@MINIREDIS_COMPILE=1 $(call pip,$(PY),wheel --no-deps --no-build-isolation -w build/dist .)
 	@test -x build/system-venv/bin/python || $(PYTHON) -m venv build/system-venv
 	@$(call pip,build/system-venv/bin/python,install --force-reinstall --no-deps build/dist/*.whl)
 	@$(call pip,build/system-venv/bin/python,install build/dist/*.whl)
 	@touch $@
+
+## sanitize: the tests of the C code and the fuzz targets with ASan and UBSan; fails if a C function is never called
+sanitize: $(CLIENT_METHODS) $(TEST_VENV)/complete
+	@MAKEFLAGS= PYTHONPATH=. $(PY) tests/sanitize.py --no-skips -q $(PARALLEL) $(ARGS) \
+	$$(grep -rl --include='test_*.py' 'import.* build_native' tests) tests/scripting tests/fuzz
+
+## profile: find the functions that the C compiler is to optimise fully; writes tools/compiler/hot_functions.txt
+profile: build/compiled/installed
+	@PYTHONPATH=. $(PY) -m tools.compiler.profiling build/compiled
 
 ## crash: many rounds of kill -9, torn logs and flipped bits; prints what was acknowledged and survived
 crash: build/dist/installed

@@ -5,11 +5,10 @@
 set -eu
 python=$1
 build=$2
-rm -rf dist build/lib* build/temp* build/try
+rm -rf dist build/try
 mkdir -p dist build/try
 "$build" -c 'from setuptools import build_meta; build_meta.build_sdist("dist")' >build/sdist.log 2>&1
 MINIREDIS_COMPILE=1 "$build" -m pip wheel -qq --no-deps --no-build-isolation -w dist .
-rm -rf build/lib* build/temp*
 MINIREDIS_COMPILE=0 "$build" -m pip wheel -qq --no-deps --no-build-isolation -w dist .
 for file in dist/*; do
     venv=build/try/$(basename "$file")

@@ -9,6 +9,7 @@ import sys
 from collections.abc import Callable
 from contextlib import suppress
 
+import miniredis
 from miniredis import operating_system
 from miniredis.dispatch import executor
 from miniredis.dispatch.port import Platform
@@ -17,6 +18,15 @@ from miniredis.dispatch.port import Platform
 def is_compiled() -> bool:
     """Whether the inner packages are compiled."""
     return not (executor.__file__ or "").endswith(".py")
+
+
+def build_warning() -> str | None:
+    """A line for the log if the installation tried to compile and could not: pip hides the message of the build."""
+    try:
+        with open(os.path.join(os.path.dirname(miniredis.__file__), "not_compiled.txt"), encoding="utf-8") as file:
+            return f"This installation is plain Python, which is slower: {file.read()}"
+    except OSError:
+        return None
 
 
 def last_known(read: Callable[[], int]) -> Callable[[], int]:

@@ -29,6 +29,7 @@ from miniredis.app.log import LogFile, ServerLog
 from miniredis.app.memory import WORTH_BYTES, Allocator, growth_switch, release_code_pages
 from miniredis.app.open_files import ClientCapacity, TooFewFiles
 from miniredis.app.options import Start, fatal, find_files, read_file
+from miniredis.app.platform import build_warning
 from miniredis.app.service import ListenFailed, MiniRedisService
 from miniredis.app.supervisor import Supervisor
 from miniredis.config.reader import ConfigError
@@ -195,7 +196,7 @@ class ServerProcess(Service):
     def privilegedStartService(self) -> None:
         for line in self.server.banner():
             self.server.log("notice", line)
-        for line in self.start.warnings:
+        for line in filter(None, [build_warning(), *self.start.warnings]):
             self.server.log("warning", line)
         self._check_folder()
         try:

@@ -1,0 +1,72 @@
+"""The translation units, from code in the form that mypyc generates."""
+
+from __future__ import annotations
+
+from tools.compiler.units import Declarations, arrange
+
+STRUCTS = """#include <CPy.h>
+#ifndef MYPYC_DECLARED_tuple_T2IO
+#define MYPYC_DECLARED_tuple_T2IO
+typedef struct tuple_T2IO {
+    CPyTagged f0;
+} tuple_T2IO;
+#endif
+
+typedef struct {
+    PyObject_HEAD
+    tuple_T2IO _pair;
+} miniredis___store___table___TableObject;
+"""
+FUNCTIONS = """#include <CPy.h>
+#include "__native_miniredis.h"
+extern PyObject *CPyStatics[%d];
+extern PyObject *CPyDef_table___Table___get(PyObject *cpy_r_self);
+extern char CPyDef_table___forget(void);
+extern char CPyDef_log___write(void);
+"""
+TABLE = """#include "__native_miniredis.h"
+PyObject *CPyDef_table___Table___get(PyObject *cpy_r_self) {
+    if (((miniredis___store___table___TableObject *)cpy_r_self)->_pair.f0) {
+        goto __LL%d;
+    }
+    return CPyStatics[%d]; /* '}' */
+}
+
+char CPyDef_table___forget(void) {
+    return CPyDef_log___write();
+}
+"""
+LOG = "char CPyDef_log___write(void) {\n    return %s != NULL;\n}\n"
+
+
+def units_of(*, hot=(), log="CPyStatics[0]", first_number=1):
+    modules = {"miniredis.disk.log": LOG % log, "miniredis.store.table": TABLE % (first_number, first_number)}
+    declarations = Declarations(STRUCTS, FUNCTIONS % (first_number + 1))
+    units = arrange(modules, "PyObject *CPyStatics[2];\n", declarations, {"miniredis.store.table": set(hot)})
+    return {unit.name: unit for unit in units}
+
+
+def test_only_a_hot_function_moves_to_the_optimised_unit():
+    units = units_of(hot=["Table.get", "get_missing"])
+    assert [name for name, unit in units.items() if unit.is_hot] == ["store_hot"]
+    assert "Table___get(PyObject *cpy_r_self) {" in units["store_hot"].text
+    assert units["store_hot"].text.endswith("/* '}' */\n}\n")
+    assert "forget" not in units["store_hot"].text
+    assert "Table___get" not in units["store_0"].text
+    assert "forget(void) {" in units["store_0"].text
+
+
+def test_a_unit_has_the_declarations_that_it_needs_in_order():
+    units = units_of()
+    text = units["store_0"].text
+    assert text.index("} tuple_T2IO;\n#endif") < text.index("} miniredis___store___table___TableObject;")
+    assert "extern char CPyDef_log___write(void);" in text
+    assert "table" not in units["disk_0"].text
+
+
+def test_a_new_literal_in_one_module_does_not_change_the_unit_of_another():
+    before, after = units_of(), units_of(log="CPyStatics[0] + CPyStatics[1]", first_number=2)
+    assert before["disk_0"] != after["disk_0"]
+    assert before["store_0"] == after["store_0"]
+    assert "COPY(literals_of_store_0, 1);" in before["shared"].text
+    assert "COPY(literals_of_store_0, 2);" in after["shared"].text

@@ -1,0 +1,94 @@
+"""What the build compiles: Python modules by mypyc, their hot functions with full optimisation, and modules in C.
+
+`make profile` (profiling.py) writes hot_functions.txt, and names the modules for which the lists below look wrong.
+"""
+
+from __future__ import annotations
+
+from fnmatch import fnmatch
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+HOT_FUNCTIONS = Path(__file__).with_name("hot_functions.txt")
+
+#: The modules that run for requests.  They are compiled together, which makes calls between them direct.
+COMPILED = """
+    resp.* datatypes.* formats.* keyspace.* search.* commands.* dispatch.* scripting.*
+    config.config
+    server_commands.connection server_commands.pubsub_commands server_commands.transactions
+    server.*_loop
+    persistence.aof_log
+    replication.backlog replication.follower replication.stream
+    modules.search.catalog modules.search.following modules.search.formatting modules.search.index_access
+    modules.search.opening modules.search.queries modules.search.request modules.search.row_loading
+    modules.search.row_writing modules.search.search_replies modules.search.searching modules.search.slices
+    modules.search.sources
+""".split()  # noqa: SIM905
+#: Exceptions from COMPILED: they run at the start, for an administrator or for the files of other servers, or they
+#: leave their work to a library or a twin in C.
+INTERPRETED = """
+    commands.bless commands.hash_import commands.help commands.stream_info commands.syntax
+    datatypes.graph_search datatypes.layouts datatypes.vector_graph
+    dispatch.acl_log dispatch.acl_rules dispatch.load_delay
+    formats.bitmap_loader formats.manifest formats.module_aux formats.ziplist formats.zipmap
+    scripting.lua_api scripting.lua_base scripting.lua_json scripting.lua_libraries
+    scripting.lua_msgpack scripting.lua_replies
+    search.calendar search.explain search.shapes
+""".split()  # noqa: SIM905
+#: All functions of these modules are hot: they need a replica or a cluster, which the profile does not have.
+ALL_HOT = ["dispatch.routing", "keyspace.slots", "replication.*"]
+#: The packages of the modules written in C: native/NAME.c becomes the module _NAME of its package.
+NATIVE = {
+    "batches": "search",
+    "bits": "datatypes",
+    "bytework": "resp",
+    "entries": "datatypes",
+    "filters": "modules.vectors",
+    "growth": "app",
+    "lua_bridge": "scripting",
+    "lzf": "formats",
+    "marking": "search",
+    "positions": "datatypes",
+    "rdb_items": "formats",
+    "samples": "modules.timeseries",
+    "shards": "datatypes",
+    "sorting": "datatypes",
+    "terms": "search",
+    "tls": "server",
+    "vectors": "datatypes",
+}
+
+
+def module_name(path: Path) -> str:
+    """The dotted name of a source file of the package."""
+    return ".".join(path.relative_to(ROOT).with_suffix("").parts)
+
+
+def source_path(module: str) -> str:
+    """The source file of a module, relative to the project."""
+    return module.replace(".", "/") + ".py"
+
+
+def _matches(module: str, patterns: list[str]) -> bool:
+    return any(fnmatch(module, f"miniredis.{pattern}") for pattern in patterns)
+
+
+def compiled_modules() -> list[str]:
+    """The names of the modules for mypyc, sorted."""
+    names = [module_name(path) for path in (ROOT / "miniredis").rglob("*.py") if path.stem != "__init__"]
+    return sorted(name for name in names if _matches(name, COMPILED) and not _matches(name, INTERPRETED))
+
+
+def native_modules() -> dict[str, str]:
+    """The names of the modules written in C, and their source files."""
+    return {f"miniredis.{package}._{name}": f"native/{name}.c" for name, package in NATIVE.items()}
+
+
+def hot_functions() -> dict[str, set[str]]:
+    """The qualified names of the hot functions of each module; "*" stands for all."""
+    found = {module: {"*"} for module in compiled_modules() if _matches(module, ALL_HOT)}
+    for line in HOT_FUNCTIONS.read_text().splitlines():
+        if line and not line.startswith("#"):
+            module, _, names = line.partition(":")
+            found.setdefault(module, set()).update(names.split())
+    return found

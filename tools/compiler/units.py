@@ -1,0 +1,171 @@
+"""Rearranges the C files of mypyc into translation units that compile quickly and seldom change.
+
+mypyc writes one file for each module, and two headers that declare everything.  Compiling them as they are has three
+costs, which the units avoid:
+
+- Most functions run seldom, and optimising them takes three times as long as compiling them plainly.  The hot functions
+  of a package are therefore moved to a unit of their own, and only that is optimised.
+- Each file parses Python.h and both headers.  A unit joins several modules and has only the declarations that it uses.
+- Literals and labels are numbered through all modules, so one new string changes every file.  A unit numbers its own.
+
+This relies on the form of the generated code, so pyproject.toml fixes the version of mypyc.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Mapping
+from dataclasses import dataclass
+
+#: A larger unit shares the time for Python.h among more modules; a smaller one is compiled sooner after a change.
+MODULES_PER_UNIT = 8
+
+_GENERATED_NAME = re.compile(r"\b(?:CPy\w+|\w+_free_instance|miniredis___\w+|tuple_T\w+)")
+#: The struct of a tuple has an include guard, because mypyc's runtime declares some of them too.
+_STRUCT = re.compile(
+    r"^(?:#ifndef .*\n#define .*\n)?typedef struct.*\n(?:    .*\n)*\} (\w+);\n(?:#endif\n)?", re.MULTILINE
+)
+_DECLARATION = re.compile(r"^(?:extern |int )[^(\[;\n]*?(\w+)[(\[;][^\n]*\n", re.MULTILINE)
+_INCLUDE = re.compile(r'^#include [<"](?!__native)[^\n]*\n', re.MULTILINE)
+_OWN_INCLUDE = re.compile(r'^#include "__native[^\n]*\n', re.MULTILINE)
+#: The first line of the translation of a Python function.
+_FUNCTION = re.compile(r"^( *)\w+ \*?CPyDef_(\w+)\([^\n]*\) \{\n", re.MULTILINE)
+_LITERAL = re.compile(r"\bCPyStatics\[(\d+)\]")
+_LABEL = re.compile(r"\b__LL(\d+)\b")
+
+
+@dataclass(frozen=True)
+class Unit:
+    name: str
+    text: str
+    is_hot: bool
+
+
+class Declarations:
+    """The declarations in mypyc's headers, by name."""
+
+    def __init__(self, structs_header: str, functions_header: str) -> None:
+        self._includes = "".join(_INCLUDE.findall(functions_header))
+        found = [*_STRUCT.finditer(structs_header), *_DECLARATION.finditer(functions_header)]
+        self._texts = {match[1]: match[0] for match in found}
+
+    def needed_by(self, code: str) -> str:
+        """The declarations that `code` uses, each after those that it uses itself."""
+        done: set[str] = set()
+        texts: list[str] = []
+
+        def add_names_in(text: str) -> None:
+            for name in sorted(set(_GENERATED_NAME.findall(text))):
+                if name in self._texts and name not in done:
+                    done.add(name)
+                    add_names_in(self._texts[name])
+                    texts.append(self._texts[name])
+
+        add_names_in(code)
+        # A hidden variable is addressed directly, and not through the global offset table.
+        return f"{self._includes}#pragma GCC visibility push(hidden)\n{''.join(texts)}#pragma GCC visibility pop\n"
+
+
+def split_hot(code: str, hot: Collection[str]) -> tuple[str, str]:
+    """The code of a module without the functions that have these qualified names, and those functions."""
+    # In C, `Engine.call` is `executor___Engine___call`, and the setter of a property has a prefix of its own.
+    endings = tuple(
+        "___" + name.replace(".", separator) for name in hot for separator in ("___", "_____mypyc_setter__")
+    )
+    kept, moved, position = [], [], 0
+    for match in _FUNCTION.finditer(code):
+        if match[2].endswith(endings) or ("*" in hot and not match[2].endswith("__top_level__")):
+            closing = f"\n{match[1]}}}\n"
+            end = code.index(closing, match.start()) + len(closing)
+            kept.append(code[position : match.start()])
+            moved.append(code[match.start() : end])
+            position = end
+    return "".join([*kept, code[position:]]), "".join(moved)
+
+
+def _renumber(pattern: re.Pattern[str], template: str, code: str) -> tuple[str, list[str]]:
+    """Replace the numbers that `pattern` finds by 0, 1, 2 in the order of first use; also returns the old ones."""
+    numbers: dict[str, int] = {}
+    renumbered = pattern.sub(lambda match: template % numbers.setdefault(match[1], len(numbers)), code)
+    return renumbered, list(numbers)
+
+
+def _group(modules: Mapping[str, str], hot: Mapping[str, set[str]]) -> Iterable[Unit]:
+    """Units without declarations; no unit has code of two packages."""
+    packages: defaultdict[str, list[tuple[str, str]]] = defaultdict(list)
+    for module, code in sorted(modules.items()):
+        package = module.rpartition(".")[0].removeprefix("miniredis.").replace(".", "_")
+        packages[package].append(split_hot(_OWN_INCLUDE.sub("", code), hot.get(module, ())))
+    for package, parts in packages.items():
+        for number, first in enumerate(range(0, len(parts), MODULES_PER_UNIT)):
+            code = "".join(rest for rest, _ in parts[first : first + MODULES_PER_UNIT])
+            yield Unit(f"{package}_{number}", code, is_hot=False)
+        if code := "".join(functions for _, functions in parts):
+            yield Unit(f"{package}_hot", code, is_hot=True)
+
+
+def arrange(
+    modules: Mapping[str, str], shared: str, declarations: Declarations, hot: Mapping[str, set[str]]
+) -> list[Unit]:
+    """The units for the code of these modules and for `shared`, mypyc's file with the literals and the entry point."""
+    units: list[Unit] = []
+    tables, copies = [], []
+    for unit in _group(modules, hot):
+        table = f"literals_of_{unit.name}"
+        code, literals = _renumber(_LITERAL, table + "[%d]", unit.text)
+        code, _ = _renumber(_LABEL, "__LL%d", code)
+        definition = f"PyObject *{table}[{len(literals) or 1}];\n"
+        units.append(Unit(unit.name, declarations.needed_by(code) + definition + code, unit.is_hot))
+        tables.append(f"extern PyObject *{table}[];\n")
+        if literals:
+            copies.append(f"    COPY({table}, {', '.join(literals)});\n")
+    shared = _OWN_INCLUDE.sub("", shared)
+    copying = _COPYING % ("".join(tables), "".join(copies))
+    return [*units, Unit("shared", declarations.needed_by(shared) + copying + shared, is_hot=False)]
+
+
+#: Fills the table of each unit, as soon as mypyc's code has created the literals.
+_COPYING = r"""%s
+#define COPY(table, ...) do { \
+    static const int numbers[] = {__VA_ARGS__}; \
+    for (size_t at = 0; at < sizeof(numbers) / sizeof(*numbers); at++) \
+        table[at] = CPyStatics[numbers[at]]; \
+} while (0)
+
+static int
+copy_literals(void)
+{
+%s    return 0;
+}
+
+#define CPyStatics_Initialize(...) (CPyStatics_Initialize(__VA_ARGS__) < 0 ? -1 : copy_literals())
+"""
+
+
+def importer(library: str, modules: Iterable[str]) -> str:
+    """The code of a small library that Python can import as any of these modules of one package.
+
+    All compiled code is in `library`, which offers the function that creates a module as a capsule.  mypyc would build
+    one such importer for each module; one for a package, copied under each name, takes a twentieth of the time.
+    """
+    entries = [
+        f'PyMODINIT_FUNC PyInit_{name.rpartition(".")[2]}(void) {{ return create("{name.replace(".", "___")}"); }}\n'
+        for name in modules
+    ]
+    return _IMPORTER.replace("LIBRARY", library) + "".join(entries)
+
+
+_IMPORTER = """#include <Python.h>
+
+static PyObject *
+create(const char *module)
+{
+    char capsule[256];
+    void *function;
+    PyOS_snprintf(capsule, sizeof(capsule), "LIBRARY.init_%s", module);
+    function = PyCapsule_Import(capsule, 0);
+    return function == NULL ? NULL : ((PyObject *(*)(void))function)();
+}
+
+"""
