@@ -38,26 +38,27 @@ jobs:
           path: dist/*
 
   wheels:
+    # One wheel for each job: a few minutes.  Linux without glibc gets the pure wheel.
     strategy:
       fail-fast: false
       matrix:
         os: [ubuntu-latest, ubuntu-24.04-arm, macos-latest, macos-15-intel]
+        python: [cp311, cp312, cp313, cp314]
     runs-on: ${{ matrix.os }}
-    timeout-minutes: 120
+    timeout-minutes: 40
     steps:
       - uses: actions/checkout@v4
-      - uses: pypa/cibuildwheel@v3.1
+      - uses: pypa/cibuildwheel@v4.4.0
         env:
-          CIBW_BUILD: "cp311-* cp312-* cp313-* cp314-*"
-          CIBW_SKIP: "*-musllinux_i686 *-manylinux_i686 cp314t-*"
+          CIBW_BUILD: ${{ matrix.python }}-*
+          CIBW_SKIP: "*-musllinux_*"
           CIBW_ENVIRONMENT: MINIREDIS_COMPILE=1
-          # The compiler that the tests were run with, not the newest one.
-          CIBW_BEFORE_BUILD: pip install -c {project}/tests/constraints.txt setuptools wheel "mypy[mypyc]"
-          CIBW_BUILD_FRONTEND: "build; args: --no-isolation"
-          CIBW_TEST_COMMAND: sh -c 'python {project}/tests/smoke.py "$(command -v miniredis-server)"'
+          # It installs what pyproject.toml requires into an environment of its own.
+          CIBW_BUILD_FRONTEND: build
+          CIBW_TEST_COMMAND: python {project}/tests/smoke.py "$(command -v miniredis-server)"
       - uses: actions/upload-artifact@v4
         with:
-          name: dist-${{ matrix.os }}
+          name: dist-${{ matrix.os }}-${{ matrix.python }}
           path: wheelhouse/*.whl
 
   publish:
