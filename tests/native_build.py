@@ -3,22 +3,37 @@
 from __future__ import annotations
 
 import importlib.util
+import os
+import shutil
 import subprocess
 import sysconfig
+from collections.abc import Sequence
 from pathlib import Path
 from types import ModuleType
 
 SOURCES = Path(__file__).resolve().parent.parent / "native"
+COMPILER = (sysconfig.get_config_var("CC") or "cc").split()
+
+
+def _file_name(name: str) -> str:
+    return f"_{name}{sysconfig.get_config_var('EXT_SUFFIX')}"
+
+
+def compile_native(name: str, folder: Path, more_flags: Sequence[str] = ()) -> Path:
+    """Compile native/NAME.c to an extension module in `folder`."""
+    library = folder / _file_name(name)
+    flags = ["-shared", "-fPIC", "-O1", "-Wall", "-Wextra", "-Wno-unused-parameter", "-Wno-cast-function-type"]
+    flags += ["-Wno-missing-field-initializers", "-Werror", "-I", sysconfig.get_paths()["include"], *more_flags]
+    subprocess.run([*COMPILER, *flags, str(SOURCES / f"{name}.c"), "-o", str(library)], check=True)
+    return library
 
 
 def build_native(name: str, folder: Path) -> ModuleType:
-    """Compile native/NAME.c into `folder` and import it."""
-    library = folder / f"_{name}{sysconfig.get_config_var('EXT_SUFFIX')}"
-    compiler = (sysconfig.get_config_var("CC") or "cc").split()
-    flags = ["-shared", "-fPIC", "-O1", "-Wall", "-Wextra", "-Wno-unused-parameter", "-Wno-cast-function-type"]
-    flags += ["-Wno-missing-field-initializers", "-Werror", "-I", sysconfig.get_paths()["include"]]
-    subprocess.run([*compiler, *flags, str(SOURCES / f"{name}.c"), "-o", str(library)], check=True)
-    return load_native(library)
+    """Import a new copy of native/NAME.c from `folder`; `make sanitize` has built it already."""
+    built = os.environ.get("MINIREDIS_NATIVE_FOLDER")
+    if built:
+        return load_native(Path(shutil.copy(Path(built, _file_name(name)), folder)))
+    return load_native(compile_native(name, folder))
 
 
 def load_native(library: Path) -> ModuleType:

@@ -25,6 +25,7 @@ from miniredis.modules.timeseries.series import Series
 from miniredis.testing.memory import MemoryClient
 from modules import released_values
 from modules.servers import call, serving
+from native_build import build_native
 
 TIMESERIES = b"miniredis.modules.timeseries"
 
@@ -417,11 +418,16 @@ def test_packing_keeps_all_samples(samples: dict[int, float], size: int):
     assert series.packed.of(series) == PackedChunks().of(series)
 
 
+@pytest.fixture(scope="module")
+def native(tmp_path_factory: pytest.TempPathFactory):
+    return build_native("samples", tmp_path_factory.mktemp("native"))
+
+
 @settings(max_examples=200, deadline=None)
 @given(st.binary(max_size=64), st.integers(-1, 300), st.integers(0, 1 << 63), st.integers(0, (1 << 64) - 1))
-def test_c_and_python_unpack_the_same_samples(data: bytes, count: int, time_ms: int, value: int):
+def test_c_and_python_unpack_the_same_samples(native, data: bytes, count: int, time_ms: int, value: int):
     found: list[object] = []
-    for twin in (gorilla.unpack_samples, gorilla.unpack_in_python):
+    for twin in (native.unpack_samples, gorilla.unpack_in_python):
         try:
             found.append(twin(data, count, time_ms, value))
         except ValueError:
@@ -435,9 +441,9 @@ def test_c_and_python_unpack_the_same_samples(data: bytes, count: int, time_ms: 
     st.lists(st.integers(0, (1 << 64) - 1) | st.sampled_from([0, 1, 1 << 62, 0x7FF8000000000001]), min_size=40),
     st.sampled_from([48, 64, 200]),
 )
-def test_c_and_python_pack_the_same_bytes(times: list[int], values: list[int], size: int):
+def test_c_and_python_pack_the_same_bytes(native, times: list[int], values: list[int], size: int):
     words = array("q", sorted(times)), array("Q", values[: len(times)])
-    assert gorilla.pack_samples(*words, 0, size) == gorilla.pack_in_python(*words, 0, size)
+    assert native.pack_samples(*words, 0, size) == gorilla.pack_in_python(*words, 0, size)
 
 
 def test_series_of_miniredis_0_1_can_be_restored(client: MemoryClient):

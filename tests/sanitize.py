@@ -1,0 +1,84 @@
+"""`make sanitize`: runs the tests of the C code and the fuzz targets with AddressSanitizer and UBSan.
+
+It builds all of native/ into a copy of the package, in build/sanitized.  The build also counts calls, and the run fails
+if a C function was never called: a test that compares Python with itself cannot pass for a test of C.
+Further words go to pytest.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import shutil
+import subprocess
+import sys
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+from native_build import COMPILER, compile_native
+from tools.compiler.selection import ROOT, native_modules
+
+FOLDER = ROOT / "build" / "sanitized"
+FLAGS = ["-g", "-fsanitize=address,undefined", "-fno-sanitize-recover=all", "-fno-omit-frame-pointer", "--coverage"]
+#: Functions that no test can call, and the reason.
+NEVER_CALLED: dict[str, str] = {}
+
+
+def build_module(module: str, source: str) -> None:
+    library = compile_native(Path(source).stem, FOLDER / "native", FLAGS)
+    shutil.copy(library, FOLDER.joinpath(*module.split(".")[:-1]))
+
+
+def build() -> None:
+    shutil.rmtree(FOLDER, ignore_errors=True)
+    shutil.copytree(ROOT / "miniredis", FOLDER / "miniredis")
+    (FOLDER / "native").mkdir()
+    with ThreadPoolExecutor(os.cpu_count()) as pool:
+        list(pool.map(build_module, *zip(*native_modules().items(), strict=True)))
+
+
+def run_tests(words: list[str]) -> int:
+    runtime = subprocess.check_output([*COMPILER, "-print-file-name=libasan.so"], text=True).strip()
+    environment = {
+        **os.environ,
+        "PYTHONPATH": str(FOLDER),
+        "MINIREDIS_NATIVE_FOLDER": str(FOLDER / "native"),
+        # Python itself is not built with the sanitizers.  Libraries in C++ need their runtime loaded as early.
+        "LD_PRELOAD": f"{runtime} libstdc++.so.6",
+        # Each object gets an allocation of its own, so that its bounds are checked.
+        "PYTHONMALLOC": "malloc",
+        # Python frees little at its exit, and tests ask for more memory than there is.
+        "ASAN_OPTIONS": "detect_leaks=0:allocator_may_return_null=1:malloc_context_size=0",
+        "UBSAN_OPTIONS": "print_stacktrace=1",
+    }
+    # A report ends the process, so pytest must not capture it.
+    command = [sys.executable, "-P", "-m", "pytest", "--capture=sys", "-p", "no:cacheprovider", *words]
+    return subprocess.run(command, env=environment, check=False).returncode
+
+
+def calls() -> dict[str, int]:
+    """How often each function of native/ was called, in all modules that include it."""
+    found: dict[str, int] = {}
+    for notes in (FOLDER / "native").glob("*.gcno"):
+        report = subprocess.run(["gcov", "--json-format", "--stdout", notes], capture_output=True, check=True)
+        for entry in json.loads(report.stdout)["files"]:
+            path = Path(entry["file"])
+            for function in entry["functions"] if path.is_relative_to(ROOT / "native") else ():
+                name = f"{path.name}:{function['name']}"
+                found[name] = found.get(name, 0) + function["execution_count"]
+    return found
+
+
+def main() -> int:
+    build()
+    status = run_tests(sys.argv[1:])
+    counts = calls()
+    missed = sorted(name for name, count in counts.items() if not count and name not in NEVER_CALLED)
+    print(f"{sum(map(bool, counts.values()))} of {len(counts)} C functions were called")
+    if missed:
+        print("no test calls:", *missed, sep="\n  ")
+    return status or int(bool(missed) or not counts)
+
+
+if __name__ == "__main__":
+    sys.exit(main())
