@@ -353,7 +353,8 @@ class MiniRedisService(Service):
                 self.log("warning", f"Failed listening on port {port} ({kind}), aborting.")
                 close()
                 raise ListenFailed(f"Failed listening on port {port} ({kind})") from problem
-        if bound == 0:
+        # Without any address, the server needs open connections or a Unix socket to be of use.
+        if bound == 0 and (self.config.words("bind") or not (self.running or self.config.text("unixsocket"))):
             self.log("warning", f"Failed listening on port {port} ({kind}), aborting.")
             raise ListenFailed(f"Failed listening on port {port} ({kind})")
 

@@ -104,7 +104,7 @@ class ClusterService:
                 "Cluster bus port number too high: the port for clients must be 55535 or less, or cluster-port be set."
             )
         bound = 0
-        words = [word.decode() for word in self.engine.config.words("bind")] or ["*"]
+        words = [word.decode() for word in self.engine.config.words("bind")]
         for word in words:
             host = word.removeprefix("-")
             try:

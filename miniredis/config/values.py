@@ -332,7 +332,8 @@ class Words(Kind):
     def parse(self, words: list[bytes], current: object) -> object:
         if len(words) > self.most:
             raise Refused(self.too_many)
-        return tuple(words)
+        # `bind ""` means no address; an empty address would mean all of them to a socket.
+        return tuple([word for word in words if word])
 
     def render(self, value: object) -> bytes:
         assert isinstance(value, tuple)

@@ -542,6 +542,27 @@ def test_config_set_refuses_a_port_in_use_and_keeps_the_old_one(start: Start) ->
     socket.create_connection(("127.0.0.1", port)).close()
 
 
+def test_an_empty_bind_stops_listening_on_tcp(start: Start) -> None:
+    process = start("--port-file", "port")
+    process.privilegedStartService()
+    process.startService()
+    process.config.set_many([(b"bind", b"")])
+    assert process.server._tcp_ports == []
+    process.config.set_many([(b"bind", b"127.0.0.1")])
+    assert [port.getHost().host for port in process.server._tcp_ports] == ["127.0.0.1"]
+
+
+def test_an_empty_bind_at_the_start_opens_only_the_unix_socket(start: Start) -> None:
+    process, without_socket = start("--port-file", "port", "--unixsocket", "s"), start("--port-file", "port")
+    for each in (process, without_socket):
+        each.config.assign("bind", b"")
+    process.privilegedStartService()
+    process.startService()
+    assert process.server._tcp_ports == []
+    with pytest.raises(SystemExit):
+        without_socket.privilegedStartService()
+
+
 def test_config_set_applies_hz_and_keepalive_immediately(start: Start) -> None:
     process = start("--port-file", "port")
     process.privilegedStartService()

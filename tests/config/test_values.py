@@ -289,6 +289,7 @@ def test_each_line_of_a_cumulative_directive_is_kept() -> None:
 
 def test_empty_values_are_written_as_an_empty_word() -> None:
     assert Words("a").lines(()) == [[b""]]
+    assert Words("a").parse([b""], ()) == ()
     assert Percentiles().lines(()) == [[b""]]
     assert SHUTDOWN.lines(()) == [[b"default"]]
     assert OomScores().lines((1, 2, 3)) == [[b"1", b"2", b"3"]]
