@@ -62,6 +62,7 @@ class Upkeep:
             except Exception as defect:
                 self.engine.counters.unexpected_errors += 1
                 self.engine.log_failure("periodic work failed", defect)
+        self.engine.counters.periodic_ns += self.engine.time.monotonic_ns() - began_ns
         self.engine.note_turn(began_ns)
         self.engine.counters.periodic_turns += 1
 
@@ -72,7 +73,9 @@ class Upkeep:
         begun_ns = self.engine.time.monotonic_ns()
         self._deadline_ns = begun_ns + 1_000_000_000 // config.int("hz") * share // 100
         self.engine.active_expiry.run(self._time_is_left)
-        self.engine.counters.expiry_ns += self.engine.time.monotonic_ns() - begun_ns
+        spent_ns = self.engine.time.monotonic_ns() - begun_ns
+        self.engine.counters.expiry_ns += spent_ns
+        self.engine.note_latency(b"expire-cycle", spent_ns)
         self.engine.deliver_background(self.own_session)
 
     def _time_is_left(self) -> bool:

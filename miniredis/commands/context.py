@@ -60,6 +60,10 @@ class Server:
         """Unix time in microseconds, read from the clock at each call."""
         raise AssertionError("only a running server has a clock")
 
+    def command_wall_us(self) -> int:
+        """Unix time in microseconds; all commands of a transaction or a script get the same."""
+        raise AssertionError("only a running server has a clock")
+
     def help_of(self, container: bytes) -> object:
         """The reply of HELP for a command with subcommands."""
         raise AssertionError("only a running server knows all commands")

@@ -230,7 +230,7 @@ class Command:
         """Derive the other attributes from the declaration; call it when all subcommands are known."""
         self.is_finished = True
         self.categories = self._derive_categories()
-        self.is_brief = self.flags & FAST != 0 or self.full_name == b"set"
+        self.is_brief = self.flags & (FAST | BLOCKING) == FAST or self.full_name == b"set"
         for spec in self.key_specs:
             if spec.begin_kind == INDEX and spec.find_kind == RANGE:
                 if self.first_key == 0 or spec.index < self.first_key:

@@ -84,10 +84,14 @@ def exists(ctx: Context, argv: list[bytes]) -> object:
     tips="request_policy:multi_shard response_policy:agg_sum",
 )
 def touch(ctx: Context, argv: list[bytes]) -> object:
+    clock = ctx.keyspace.clock
+    is_no_touch = clock.is_no_touch
+    clock.is_no_touch = False  # TOUCH counts even with CLIENT NO-TOUCH
     count = 0
     for index in range(1, len(argv)):
         if ctx.db.lookup(argv[index]) is not None:
             count += 1
+    clock.is_no_touch = is_no_touch
     return count
 
 

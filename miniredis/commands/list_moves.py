@@ -10,7 +10,7 @@ from miniredis.commands.list_pops import MOVE_KEYS, parse_side, popped
 from miniredis.datatypes.lists import ListValue
 from miniredis.keyspace.effects import NOTIFY_LIST
 from miniredis.resp.errors import error, syntax_error
-from miniredis.resp.replies import EMPTY_ARRAY, NULL_ARRAY
+from miniredis.resp.replies import NULL_ARRAY
 
 group = CommandGroup("list")
 
@@ -94,9 +94,7 @@ class ManyMove:
 def lmovem(ctx: Context, argv: list[bytes]) -> object:
     move = ManyMove(argv, 5)
     moved = move.take(ctx, argv[1])
-    if moved is None:
-        return NULL_ARRAY if move.exactly else EMPTY_ARRAY
-    return moved
+    return NULL_ARRAY if moved is None else moved
 
 
 @group.command(

@@ -109,7 +109,7 @@ def swapdb(ctx: Context, argv: list[bytes]) -> object:
     tips="nondeterministic_output",
 )
 def time(ctx: Context, argv: list[bytes]) -> object:
-    now_us = ctx.server.wall_us()
+    now_us = ctx.server.command_wall_us()
     return [b"%d" % (now_us // 1_000_000), b"%d" % (now_us % 1_000_000)]
 
 

@@ -221,6 +221,8 @@ class AccessControl(Rule):
         context = self._context(session)
         position = denial >> REASON_BITS
         shown = argv[position] if position > 0 else command.full_name
+        if not session.access_context:  # otherwise the client's own command is EXEC or a script
+            session.last_command = command
         self._note(session, REASONS[reason], context, shown, session.user_name)
         if reason == DENIED_COMMAND:
             text = b"User " + session.user_name + b" has no permissions to run the '" + command.full_name + b"' command"

@@ -239,8 +239,7 @@ class Selector:
         return b"&*" if self.all_channels else b" ".join([b"&" + channel for channel in self.channels])
 
     def describe_databases(self) -> bytes:
-        if self.all_databases:
-            return b"alldbs"
+        """The rule for a selector that does not allow all databases."""
         return b"db=" + b",".join([b"%d" % number for number in self.databases]) if self.databases else b""
 
     def describe(self) -> bytes:

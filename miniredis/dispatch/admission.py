@@ -76,7 +76,7 @@ def admit_queued(state: ServerState, session: Session, command: Command, argv: l
     if gates & GATE_ACL:
         state.rules[GATE_ACL].apply(session, command, argv)
     if gates & GATE_NO_TOUCH:
-        state.keyspace.clock.is_no_touch = command.name != b"touch"
+        state.keyspace.clock.is_no_touch = True
     if gates & GATE_CLUSTER and not gates & GATE_PRIMARY_LINK:
         return state.rules[GATE_CLUSTER].apply(session, command, argv)
     return None
@@ -122,7 +122,7 @@ def admit(state: ServerState, session: Session, command: Command, argv: list[byt
         raise ReplyError(b"ERR Replica can't interact with the keyspace")
     if gates & GATE_NO_TOUCH:
         # `is_no_touch` stays set until the reply is written.
-        state.keyspace.clock.is_no_touch = command.name != b"touch"
+        state.keyspace.clock.is_no_touch = True
     if gates & GATE_IMPORT:
         state.keyspace.show_expired(True)
     if gates & GATE_MULTI and command.full_name not in NEVER_QUEUED:

@@ -47,9 +47,6 @@ class WaitingClients:
     def is_empty(self) -> bool:
         return len(self.waiters) == 0
 
-    def count(self) -> int:
-        return len(self.waiters)
-
     def keys_waited_for(self) -> int:
         return len(self._by_key)
 

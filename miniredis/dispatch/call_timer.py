@@ -27,15 +27,20 @@ NOTHING: Final[list[bytes]] = []
 
 
 class CallTimer:
-    """Calls `note_slow` for each command or series that took at least `slow_ns`; for a series, the reply is None."""
+    """Calls `note_slow` for each command or series that took at least `slow_ns`; for a series, the reply is None.
+
+    A command that has blocked its client is not counted here, but passed to `note_blocked`.
+    """
 
     def __init__(
         self,
         monotonic_ns: Callable[[], int],
         note_slow: Callable[[Session, Command, list[bytes], int, object], None],
+        note_blocked: Callable[[Session, Command, list[bytes], int, object], None],
     ) -> None:
         self._monotonic_ns = monotonic_ns
         self._note_slow = note_slow
+        self._note_blocked = note_blocked
         self.slow_ns: i64 = 1 << 62
         self.tracks_latency = True
         #: When the previous measurement ended.
@@ -47,6 +52,8 @@ class CallTimer:
         self.run_length: i64 = 0
         self.session: Session | None = None
         self.argv: list[bytes] = NOTHING
+        #: Whether the running command, which is measured alone, has blocked its client.
+        self.has_blocked = False
 
     def begin(self) -> None:
         """Start measuring at the beginning of a client's turn."""
@@ -78,7 +85,11 @@ class CallTimer:
             now_ns = self._monotonic_ns()
         spent_ns = now_ns - started_ns
         self.mark_ns = now_ns
-        self._account(command, 1, spent_ns)
+        if self.has_blocked:
+            self.has_blocked = False
+            self._note_blocked(session, command, argv, spent_ns, reply)
+            return
+        self.account(command, 1, spent_ns)
         if spent_ns >= self.slow_ns:
             self._note_slow(session, command, argv, spent_ns, reply)
 
@@ -90,7 +101,7 @@ class CallTimer:
         now_ns: i64 = self._monotonic_ns()
         spent_ns = now_ns - self.mark_ns
         self.mark_ns = now_ns
-        self._account(command, self.run_length, spent_ns)
+        self.account(command, self.run_length, spent_ns)
         if spent_ns >= self.slow_ns:
             self._note_slow(session, command, self.argv, spent_ns, None)
         self.run_of = None
@@ -98,7 +109,8 @@ class CallTimer:
         self.session = None
         self.argv = NOTHING
 
-    def _account(self, command: Command, calls: i64, spent_ns: i64) -> None:
+    def account(self, command: Command, calls: i64, spent_ns: i64) -> None:
+        """Add calls and their time to the statistics of a command."""
         command.calls += calls
         command.nanoseconds += spent_ns
         latencies = command.latencies

@@ -44,7 +44,7 @@ class Delivery(ServerState):
         self, keyspace: Keyspace, config: Config, commands: CommandTable, random: Random, time: TimeSource, log: Log
     ) -> None:
         super().__init__(keyspace, config, commands, random, time, log)
-        self.timer = CallTimer(time.monotonic_ns, self._note_slow)
+        self.timer = CallTimer(time.monotonic_ns, self._note_slow, self._note_blocked)
         self.command_log = CommandLog()
         self.latency = LatencyMonitor()
         self.freeing = Freeing(time)
@@ -55,14 +55,39 @@ class Delivery(ServerState):
         self._open_blocks: i64 = 0
         self._block_mark_ns: i64 = 0  # start time of the innermost open block
         self._outer_marks: list[int] = []  # those of the blocks around it
+        self._block_wall_us: i64 = 0  # the time of day that the open block has read, or 0
 
     def _note_slow(self, session: Session, command: Command, argv: list[bytes], spent_ns: int, reply: object) -> None:
+        self._log_slow(session, command, argv, spent_ns)
+        for listener in self.on_timed:
+            listener(session, command, argv, spent_ns, reply)
+
+    def _note_blocked(
+        self, session: Session, command: Command, argv: list[bytes], spent_ns: int, reply: object
+    ) -> None:
+        """Count and log a command that has blocked its client only when it ends, as Redis does."""
+        for listener in self.on_timed:
+            listener(session, command, argv, spent_ns, reply)
+        waiter = self.waiting.waiters.get(session.id)
+        if waiter is not None:
+            waiter.deferred.addBoth(self._note_unblocked, session, command, argv, spent_ns)
+
+    def _note_unblocked(
+        self, reply: object, session: Session, command: Command, argv: list[bytes], spent_ns: int
+    ) -> object:
+        self.timer.account(command, 1, spent_ns)
+        self._log_slow(session, command, argv, spent_ns)
+        return reply
+
+    def _log_slow(self, session: Session, command: Command, argv: list[bytes], spent_ns: int) -> None:
         if 0 <= self.log_slower_ns <= spent_ns and not session.is_console:
             self.command_log.note(SLOW, session, command, argv, spent_ns // 1000)
         name = b"fast-command" if command.flags & FAST else b"command"
-        self.latency.note(name, session.context.now_ms // 1000, spent_ns // 1_000_000)
-        for listener in self.on_timed:
-            listener(session, command, argv, spent_ns, reply)
+        self.note_latency(name, spent_ns)
+
+    def note_latency(self, event: bytes, spent_ns: int) -> None:
+        """Report the duration of an event to the latency monitor."""
+        self.latency.note(event, self.keyspace.clock.now_ms // 1000, spent_ns // 1_000_000)
 
     def refresh_timing(self) -> None:
         """Set the timer's threshold to what the slow log, the latency monitor and the listeners need."""
@@ -177,6 +202,13 @@ class Delivery(ServerState):
         for listener in self.on_flush_all:
             listener()
 
+    def command_wall_us(self) -> int:
+        if self._open_blocks == 0:
+            return self.time.wall_us()
+        if self._block_wall_us == 0:
+            self._block_wall_us = self.time.wall_us()
+        return self._block_wall_us
+
     def block_started_ns(self) -> int:
         """When the innermost open block started."""
         return self._block_mark_ns
@@ -192,6 +224,7 @@ class Delivery(ServerState):
         self._block_mark_ns = self._outer_marks.pop() if self._open_blocks > 0 else 0
         self._nesting -= 1
         if self._nesting == 0:
+            self._block_wall_us = 0
             self._close_block()
         # Log the commands of the block, not the command that ran them (EXEC, EVAL).  This must come last, because
         # serving blocked clients clears the effects.
@@ -219,6 +252,7 @@ class Delivery(ServerState):
         session = self.sessions[ctx.client.id]
         waiter = Waiter(session, ctx.db.index, keys, serve, timeout_reply, on_removal)
         self.waiting.add(waiter)
+        self.timer.has_blocked = self.timer.run_of is None
         if timeout_ms > 0:
             waiter.timeout = self.time.call_later(timeout_ms / 1000, lambda: self.release(waiter, timeout_reply))
         if retry_after is not None:
@@ -234,7 +268,6 @@ class Delivery(ServerState):
 
     def _retry(self, waiter: Waiter, retry_after: RetryAfter) -> None:
         if self._nesting == 0:  # not while a script or transaction runs
-            self.keyspace.clock.now_ms = self.time.wall_ms()
             for key in waiter.keys:
                 self.waiting.key_changed(waiter.db_index, key)
             self._serve_waiting()
@@ -260,6 +293,7 @@ class Delivery(ServerState):
 
     def _serve_waiting(self) -> None:
         """Retry the clients blocked on changed keys, longest waiting first, until no more keys change."""
+        self.keyspace.clock.now_ms = self.time.wall_ms()  # a key may have expired while a transaction or script ran
         while self.waiting.has_ready():
             for db_index, key in self.waiting.take_ready():
                 self._serve_key(db_index, key)

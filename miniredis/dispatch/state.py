@@ -57,8 +57,12 @@ class ServerCounters:
         self.turn_ns: int = 0
         #: The part of `turns` that ran periodic tasks.
         self.periodic_turns: int = 0
-        #: The part of `turn_ns` spent on requests.
+        #: The parts of `turn_ns` spent on requests and on periodic work.
         self.request_ns: int = 0
+        self.periodic_ns: int = 0
+        self.longest_turn_ns: int = 0
+        #: Whether there were too many kinds of errors to count each.
+        self.has_too_many_error_codes = False
         #: Bytes received from our primary, and bytes sent to replicas that are now disconnected.
         self.replication_bytes_in: int = 0
         self.replication_bytes_out: int = 0
@@ -86,6 +90,8 @@ InfoSource = Callable[[], list[tuple[str, object]]]
 #: What a server without data and clients counts as used_memory.  The program itself is left out, so that a limit of
 #: some megabytes has room for data.
 EMPTY_BYTES: Final = 1024
+
+MAX_ERROR_CODES: Final = 128
 
 #: Number of samples over which a rate is averaged.
 RATE_SAMPLES: Final = 16
@@ -252,11 +258,19 @@ class ServerState(Server):
         return client_id
 
     def count_error(self, message: bytes) -> None:
-        """Count an error reply by its code, as INFO errorstats does; after 128 codes, new ones are not counted."""
+        """Count an error reply by its code, for INFO errorstats.  Scripts can invent any number of codes."""
         self.counters.errors += 1
         code = message.split(b" ", 1)[0]
-        if code in self.error_counts or len(self.error_counts) < 128:
+        if self.counters.has_too_many_error_codes:
+            return
+        if code in self.error_counts or len(self.error_counts) < MAX_ERROR_CODES:
             self.error_counts[code] = self.error_counts.get(code, 0) + 1
+            return
+        self.log(
+            "warning", f"INFO errorstats is off until CONFIG RESETSTAT: there are over {MAX_ERROR_CODES} error codes."
+        )
+        self.counters.has_too_many_error_codes = True
+        self.error_counts = {b"ERRORSTATS_DISABLED": 1}
 
     def total_commands(self) -> int:
         """Commands run since the start or CONFIG RESETSTAT."""
@@ -281,8 +295,12 @@ class ServerState(Server):
 
     def note_turn(self, began_ns: int) -> None:
         """Record a turn of the event loop that started at `began_ns`."""
-        self.counters.turns += 1
-        self.counters.turn_ns += self.time.monotonic_ns() - began_ns
+        counters = self.counters
+        spent_ns = self.time.monotonic_ns() - began_ns
+        counters.turns += 1
+        counters.turn_ns += spent_ns
+        if spent_ns > counters.longest_turn_ns:
+            counters.longest_turn_ns = spent_ns
 
     def sample_rates(self) -> None:
         """Sample the rates for INFO up to ten times a second; more frequent calls have no effect."""

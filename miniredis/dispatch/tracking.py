@@ -135,7 +135,7 @@ class Tracking(EventSink):
             return
         if command.has_one_key:
             self._note_reader(argv[1], session.id)
-        else:
+        elif command.group != "scripting":  # the commands of a script have recorded the keys that it really read
             for position in command.key_positions(argv):
                 self._note_reader(argv[position], session.id)
         while self.is_too_large():

@@ -29,13 +29,16 @@ class WatchedKeys:
         return len(self._by_key)
 
     def watch(self, session: Session, key: bytes) -> None:
-        db = session.context.db
-        place = (db.index, key)
+        place = (session.context.db.index, key)
         if place in session.watched:
             return
-        session.watched[place] = EXPIRED if db.is_expired(key) else PRESENT if db.table.contains(key) else MISSING
+        session.watched[place] = self._state_of(place[0], key)
         self._by_key.setdefault(place, {})[session] = None
         session.count(REGISTRATION_BYTES + len(key))
+
+    def _state_of(self, db_index: int, key: bytes) -> int:
+        db = self.keyspace.databases[db_index]
+        return EXPIRED if db.is_expired(key) else PRESENT if db.table.contains(key) else MISSING
 
     def unwatch(self, session: Session) -> None:
         self._forget_keys(session)
@@ -66,12 +69,8 @@ class WatchedKeys:
                     self._break_by_flush(db_index, key)
         for first, second in effects.swapped:
             for db_index, key in list(self._by_key):
-                other = second if db_index == first else first
-                if db_index in (first, second) and (
-                    self.keyspace.databases[db_index].table.contains(key)
-                    or self.keyspace.databases[other].table.contains(key)
-                ):
-                    self._break(db_index, key)
+                if db_index in (first, second):
+                    self._break_by_swap(db_index, key)
 
     def _break(self, db_index: int, key: bytes) -> None:
         for session in list(self._by_key.get((db_index, key), ())):
@@ -87,6 +86,15 @@ class WatchedKeys:
         for session in list(self._by_key.get((db_index, key), ())):
             if session.watched[(db_index, key)] == PRESENT:
                 self._fail(session)
+
+    def _break_by_swap(self, db_index: int, key: bytes) -> None:
+        """Mark the transactions that watch this key, unless it was missing or expired and now is so too."""
+        state = self._state_of(db_index, key)
+        for session in list(self._by_key.get((db_index, key), ())):
+            if state == PRESENT or session.watched[(db_index, key)] == PRESENT:
+                self._fail(session)
+            else:
+                session.watched[(db_index, key)] = state
 
     def expired_since(self, session: Session) -> bool:
         """Whether a watched key has expired since WATCH, even if it is not deleted yet."""

@@ -11,7 +11,7 @@ from typing import Final
 from miniredis.datatypes.sets import SetValue
 from miniredis.datatypes.value import Value
 from miniredis.keyspace.database import EXPIRE_DELETE, EXPIRE_IGNORE, Database
-from miniredis.keyspace.effects import NOTIFY_EXPIRED, NOTIFY_GENERIC
+from miniredis.keyspace.effects import NOTIFY_EXPIRED, NOTIFY_GENERIC, NOTIFY_HASH, NOTIFY_SET
 
 ALL_DUE: Final = 1 << 62
 
@@ -43,7 +43,9 @@ def delete_due_fields(database: Database, key: bytes, value: Value, limit: int) 
         database.statistics.expired_fields += len(due)
     effects.replay_before(database.index, [b"SREM" if is_set else b"HDEL", key, *due])
     if effects.listening:
-        effects.changed_event(database.index, NOTIFY_EXPIRED, b"sexpired" if is_set else b"hexpired", key)
+        # Redis has the class of the type for this event, and Valkey that of expiry: listeners of either get it.
+        kind = NOTIFY_EXPIRED | (NOTIFY_SET if is_set else NOTIFY_HASH)
+        effects.changed_event(database.index, kind, b"sexpired" if is_set else b"hexpired", key)
         if effects.names_fields and not is_set:
             effects.name_fields(due)
     if value.size() == 0:

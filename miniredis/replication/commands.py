@@ -5,7 +5,7 @@ For users: REPLICAOF, SLAVEOF, ROLE, FAILOVER, WAIT and WAITAOF.  For replicas: 
 
 from __future__ import annotations
 
-from miniredis.commands.arguments import parse_int
+from miniredis.commands.arguments import parse_int, parse_milliseconds
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.dispatch.contexts import engine_of, session_of
@@ -17,8 +17,6 @@ from miniredis.resp.errors import (
     error,
     out_of_range_between,
     syntax_error,
-    timeout_negative,
-    timeout_not_an_integer,
 )
 from miniredis.resp.numbers import parse_int64
 from miniredis.resp.replies import NO_REPLY, OK, Status
@@ -287,15 +285,6 @@ def _version(text: bytes) -> tuple[int, int, int]:
 # -- waiting for replicas
 
 
-def _timeout(text: bytes) -> int:
-    timeout_ms = parse_int64(text)
-    if timeout_ms is None:
-        raise timeout_not_an_integer()
-    if timeout_ms < 0:
-        raise timeout_negative()
-    return timeout_ms
-
-
 @group.command(
     "WAIT",
     flags="blocking",
@@ -315,7 +304,7 @@ def wait(ctx: Context, argv: list[bytes]) -> object:
             b"propagated."
         )
     count = parse_int(argv[1])
-    timeout_ms = _timeout(argv[2])
+    timeout_ms = parse_milliseconds(argv[2], ctx.now_ms)
     primary = replication.primary
     offset = replication.offset()
 
@@ -351,7 +340,7 @@ def waitaof(ctx: Context, argv: list[bytes]) -> object:
     count = parse_int64(argv[2])
     if count is None or count < 0:
         raise error(b"value is out of range, must be positive")
-    timeout_ms = _timeout(argv[3])
+    timeout_ms = parse_milliseconds(argv[3], ctx.now_ms)
     if engine.is_replica:
         raise error(
             b"WAITAOF cannot be used with replica instances. Please also note that writes to replicas are just local "

@@ -173,10 +173,14 @@ end
 -- Lua 5.1 computes j-i+1 in an int; when that overflows it writes past its stack.
 function base.unpack(t, i, j)
   if type(t) ~= "table" then bad_argument(1, "unpack", "table", t) end
+  local has_first, has_last = i ~= nil, j ~= nil
   i, j = i == nil and 1 or tonumber(i), j == nil and #t or tonumber(j)
   if type(i) ~= "number" or type(j) ~= "number" then raise("bad argument to 'unpack' (number expected)", 2) end
   if not (j - i < 7999) or i < -2147483648 or j > 2147483647 then raise("too many results to unpack", 2) end
-  return raw_unpack(t, i, j)
+  -- The arguments and the results share 8,000 places on the stack, so pass no more arguments than were given.
+  if has_last then return raw_unpack(t, i, j) end
+  if has_first then return raw_unpack(t, i) end
+  return raw_unpack(t)
 end
 
 -- Scripts cannot stop or slow down the garbage collector: garbage would then grow up to the memory limit.

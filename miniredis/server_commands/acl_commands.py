@@ -75,16 +75,11 @@ def acl_list(ctx: Context, argv: list[bytes]) -> object:
 
 
 def _describe_selector(selector: Selector) -> list[object]:
-    return [
-        b"commands",
-        selector.describe_commands(),
-        b"keys",
-        selector.describe_keys(),
-        b"channels",
-        selector.describe_channels(),
-        b"databases",
-        selector.describe_databases(),
-    ]
+    fields: list[object] = [b"commands", selector.describe_commands(), b"keys", selector.describe_keys()]
+    fields += [b"channels", selector.describe_channels()]
+    if not selector.all_databases:  # Redis has no such field
+        fields += [b"databases", selector.describe_databases()]
+    return fields
 
 
 @group.command(

@@ -73,10 +73,11 @@ def hello(ctx: Context, argv: list[bytes]) -> object:
         resp = version
     at = 2
     name: bytes | None = None
+    credentials_at = 0
     while at < len(argv):
         option = argv[at].lower()
         if option == b"auth" and at + 2 < len(argv):
-            authenticate(engine, session, argv[at + 1], argv[at + 2])
+            credentials_at = at + 1
             at += 3
         elif option == b"setname" and at + 1 < len(argv):
             name = argv[at + 1]
@@ -84,6 +85,8 @@ def hello(ctx: Context, argv: list[bytes]) -> object:
             at += 2
         else:
             raise error(b"Syntax error in HELLO option '" + printed(argv[at]) + b"'")
+    if credentials_at:  # only now, so that a refused HELLO changes nothing
+        authenticate(engine, session, argv[credentials_at], argv[credentials_at + 1])
     if session.gates & GATE_NO_AUTH:
         raise ReplyError(
             b"NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO "

@@ -114,7 +114,7 @@ def clients_section(engine: Engine) -> Fields:
         ("maxclients", engine.config.int("maxclients")),
         ("client_recent_max_input_buffer", max([each.decoder.pending_bytes() for each in sessions], default=0)),
         ("client_recent_max_output_buffer", max([each.port.unsent_bytes() for each in sessions], default=0)),
-        ("blocked_clients", engine.waiting.count()),
+        ("blocked_clients", sum([each.waiting is not None for each in sessions])),
         ("tracking_clients", len(engine.tracking.clients)),
         ("pubsub_clients", engine.pubsub.clients()),
         ("watching_clients", sum(1 for session in sessions if session.watched)),
@@ -386,6 +386,14 @@ def keysizes_section(engine: Engine) -> Fields:
     return size_fields(engine.keyspace.databases, engine.config.flag("key-memory-histograms"))
 
 
+def debug_section(engine: Engine) -> Fields:
+    counters = engine.counters
+    return [
+        ("eventloop_duration_cron_sum", counters.periodic_ns // 1000),
+        ("eventloop_duration_max", counters.longest_turn_ns // 1000),
+    ]
+
+
 def _from_sources(engine: Engine) -> Fields:
     """A section without fields of its own: `info_sources` provides them all."""
     return []
@@ -425,13 +433,14 @@ SECTIONS: Final[list[tuple[bytes, str, Section]]] = [
     (b"scriptingengines", "Scripting Engines", _from_sources),
     (b"keyspace", "Keyspace", keyspace_section),
     (b"keysizes", "Keysizes", keysizes_section),
+    (b"debug", "Debug", debug_section),
 ]
 #: Sections that INFO shows only for "all", "everything" or their own name.
 NOT_BY_DEFAULT: Final = (b"tls", b"commandstats", b"latencystats", b"cluster_info", b"scriptingengines")
 
 
 def chosen_sections(words: list[bytes]) -> set[bytes]:
-    every = {name for name, _, _ in SECTIONS}
+    every = {name for name, _, _ in SECTIONS if name != b"debug"}  # that is shown only by its name
     default = every - set(NOT_BY_DEFAULT)
     if not words:
         return default

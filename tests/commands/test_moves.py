@@ -53,7 +53,7 @@ def test_lmovem_exactly_moves_nothing_from_a_list_that_is_too_short(client: Comm
     client.run("RPUSH a 1 2")
     assert client.run("LMOVEM a b LEFT LEFT EXACTLY 3 BULK") == b"*-1\r\n"
     assert client.resp3.run("LMOVEM a b LEFT LEFT EXACTLY 3 BULK") == b"_\r\n"
-    assert client.run("LMOVEM none b LEFT LEFT COUNT 3 BULK") == b"*0\r\n"
+    assert client.run("LMOVEM none b LEFT LEFT COUNT 3 BULK") == b"*-1\r\n"
     assert client.run("LMOVEM a b LEFT LEFT COUNT 0 BULK") == b"-ERR count should be greater than 0\r\n"
     for rest in ("COUNT 1", "OBO", "COUNT 1 X", "X 1 OBO", "COUNT 1 OBO x"):
         assert client.run(f"LMOVEM a b LEFT LEFT {rest}") == b"-ERR syntax error\r\n"

@@ -505,7 +505,7 @@ def test_replies_of_the_acl_subcommands() -> None:
     assert ask("ACL CAT nosuch") == b"-ERR Unknown category 'nosuch'\r\n"
     assert ask("ACL CAT a b").startswith(b"-ERR unknown subcommand or wrong number")
     assert ask("ACL GETUSER nobody") == b"$-1\r\n"
-    assert ask("ACL GETUSER u").endswith(b"$9\r\nselectors\r\n*1\r\n*8\r\n$8\r\ncommands\r\n$10\r\n-@all +set\r\n$4\r\nkeys\r\n$2\r\n~s\r\n$8\r\nchannels\r\n$0\r\n\r\n$9\r\ndatabases\r\n$6\r\nalldbs\r\n$9\r\ndatabases\r\n$6\r\nalldbs\r\n")  # fmt: skip  # noqa: E501
+    assert ask("ACL GETUSER u").endswith(b"$9\r\nselectors\r\n*1\r\n*6\r\n$8\r\ncommands\r\n$10\r\n-@all +set\r\n$4\r\nkeys\r\n$2\r\n~s\r\n$8\r\nchannels\r\n$0\r\n\r\n")  # fmt: skip  # noqa: E501
     assert ask("ACL DRYRUN nobody GET r") == b"-ERR User 'nobody' not found\r\n"
     assert ask("ACL DRYRUN u NOSUCH r") == b"-ERR Command 'NOSUCH' not found\r\n"
     assert ask("ACL DRYRUN u GET") == b"-ERR wrong number of arguments for 'get' command\r\n"

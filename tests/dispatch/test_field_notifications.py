@@ -95,3 +95,16 @@ def test_a_client_may_subscribe_to_one_field() -> None:
     client.run("HSET k other 1")
     client.run("HSET k wanted 1")
     assert [message.endswith(b"$4\r\nhset\r\n") for message in reader.drain()] == [True]
+
+
+@pytest.mark.parametrize(("letters", "count"), [("Kh", 1), ("Kx", 1), ("KA", 1), ("Kg", 0)])
+def test_an_expired_field_is_an_event_of_the_hash_and_of_expiry(letters: str, count: int) -> None:
+    """Redis has the first class for it, and Valkey the second."""
+    server = CommandServer()
+    client, subscriber = server.client(), server.client()
+    for command in ("HSET k a 1 b 2", "HPEXPIRE k 5 FIELDS 1 a", f"CONFIG SET notify-keyspace-events {letters}"):
+        client.run(command)
+    subscriber.run("SUBSCRIBE __keyspace@0__:k")
+    server.advance(1)
+    client.run("HLEN k")
+    assert b"".join(subscriber.drain()).count(b"hexpired") == count

@@ -68,6 +68,10 @@ DIFFERENT: Final[dict[str, str]] = {
     "Sizes are those of Python objects and of the server's own tables.": "memory|usage memory|stats",
     "The text differs, because the server does not use jemalloc.": "memory|doctor memory|malloc-stats",
     "The text differs.": "latency|doctor",
+    "The events are command, fast-command and expire-cycle.": "latency|latest latency|history latency|graph",
+    "The events hexpired and sexpired have both the class of their type, as in Redis, and the class x, as in Valkey.": (
+        "hexpire hpexpire hexpireat hpexpireat"
+    ),
     "Buffers have no unused space: qbuf-free, rbs and rbp are 0.  tot-mem is an estimate.": ("client|list client|info"),
     "Equal commands of a pipeline are timed together, unless slowlog-log-slower-than is below 10 ms.": "latency|histogram",
     "Access times and frequencies are recorded once an LRU or LFU policy is set or this command is used.  Until"
@@ -78,7 +82,7 @@ DIFFERENT: Final[dict[str, str]] = {
         "module|load module|loadex module|unload module|list"
     ),
     "There is no debugger: after YES or SYNC, EVAL replies with an error that says so and closes the connection.": "script|debug",
-    "Lua uses at most 256 MB, a pattern has at most 2,000 bytes, and unpack returns at most 8,000 values.  An"
+    "Lua uses at most 256 MB, a pattern has at most 2,000 bytes, and unpack returns at most 7,999 values.  An"
     " error in a tail call may name no line.": (
         "eval eval_ro evalsha evalsha_ro script|load fcall fcall_ro function|load function|restore"
     ),

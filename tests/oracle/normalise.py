@@ -42,13 +42,14 @@ def unordered_pairs(reply: bytes) -> bytes:
 
 def fields_in_order(reply: bytes) -> bytes:
     """The fields of ACL GETUSER sorted by name, also within selectors: new fields come last in miniredis, for clients
-    that use positions.
+    that use positions.  Only Valkey says that all databases are allowed.
     """
     header, found = elements(reply)
     is_flat_map = len(found) % 2 == 0 and b"$4\r\nkeys\r\n" in found[::2]
     if header[:1] == b"%" or is_flat_map:
         pairs = [found[at] + fields_in_order(found[at + 1]) for at in range(0, len(found), 2)]
-        return header + b"".join(sorted(pairs))
+        pairs = [pair for pair in pairs if pair != b"$9\r\ndatabases\r\n$6\r\nalldbs\r\n"]
+        return b"%b%d\r\n" % (header[:1], len(pairs)) + b"".join(sorted(pairs))
     return header + b"".join(fields_in_order(each) for each in found)
 
 

@@ -53,6 +53,11 @@ def open_log(node: Node) -> Log:
 # -- WAIT
 
 
+@pytest.mark.parametrize("words", [(b"WAIT", b"3"), (b"WAITAOF", b"0", b"3")])
+def test_a_timeout_that_overflows_the_clock_is_refused(pair: tuple[Node, Node], words):
+    assert pair[0].connect().call(*words, b"9223372036854775800") == b"-ERR timeout is out of range\r\n"
+
+
 def test_wait_ends_when_enough_replicas_have_acknowledged(world: World, pair: tuple[Node, Node]):
     primary, _ = pair
     client = primary.connect()

@@ -1,0 +1,91 @@
+"""Clients that wait: what they are served, and how the statistics count them."""
+
+from __future__ import annotations
+
+import pytest
+
+from commands.conftest import CommandServer
+
+
+@pytest.fixture
+def server():
+    server = CommandServer()
+    server.engine.config.assign("enable-debug-command", b"yes")
+    return server
+
+
+@pytest.mark.parametrize(
+    ("wait", "fill"),
+    [("BLPOP k 0", "RPUSH k a"), ("BZPOPMIN k 0", "ZADD k 1 a"), ("BLMOVE k t LEFT LEFT 0", "RPUSH k a")],
+)
+def test_a_key_that_expired_during_the_transaction_serves_nobody(server, wait, fill):
+    waiting, other = server.client(), server.client()
+    assert waiting.run(wait) == b""
+    for command in ("MULTI", fill, "PEXPIRE k 20", "DEBUG SLEEP 0.2", "EXEC"):
+        assert not other.run(command).startswith(b"-")
+    assert waiting.drain() == []
+    assert other.run("EXISTS k") == b":0\r\n"
+
+
+@pytest.mark.parametrize("slower_than", [0, 10_000])
+@pytest.mark.parametrize(
+    ("wait", "fill"), [("BRPOP k 1", "RPUSH k a"), ("BZPOPMIN k 1", "ZADD k 1 a"), ("BRPOP k 1", "")]
+)
+def test_a_blocking_command_is_counted_and_logged_when_it_ends(server, wait, fill, slower_than):
+    waiting, other = server.client(), server.client()
+    name = wait.split()[0].encode()
+    other.run(f"CONFIG SET slowlog-log-slower-than {slower_than}")
+    assert waiting.run(wait) == b""
+    assert name not in other.run("SLOWLOG GET")
+    assert name.lower() not in other.run("INFO commandstats")
+    other.run(fill) if fill else server.advance(1)
+    assert len(waiting.drain()) == 1
+    assert other.run("SLOWLOG GET").count(name) == (slower_than == 0)
+    assert b"cmdstat_%b:calls=1," % name.lower() in other.run("INFO commandstats")
+
+
+def test_a_paused_client_counts_as_blocked(server):
+    paused, other = server.client(), server.client()
+    other.run("CLIENT PAUSE 3000 WRITE")
+    assert paused.run("SET k v") == b""
+    assert b"\r\nblocked_clients:1\r\n" in other.run("INFO clients")
+    other.run("CLIENT UNPAUSE")
+    assert b"\r\nblocked_clients:0\r\n" in other.run("INFO clients")
+
+
+@pytest.mark.parametrize(
+    "command",
+    [
+        "BLPOP k 9223372036854775",
+        "BRPOPLPUSH k t 9223372036854775",
+        "BLMOVE k t LEFT LEFT 9223372036854775",
+        "BLMPOP 9223372036854775 1 k LEFT",
+        "BLMOVEM k t LEFT LEFT 9223372036854775",
+        "BZPOPMAX k 9223372036854775",
+        "BZMPOP 9223372036854775 1 k MIN",
+        "XREAD BLOCK 9223372036854775800 STREAMS k $",
+        "CLIENT PAUSE 9223372036854775800",
+    ],
+)
+def test_a_timeout_that_overflows_the_clock_is_refused(server, command):
+    assert server.client().run(command) == b"-ERR timeout is out of range\r\n"
+
+
+@pytest.mark.parametrize(
+    ("here", "there", "is_aborted"),
+    [("", "PX 1", False), ("PX 1", "", False), ("PX 1", "PX 1", False), ("", "PX 900", True), ("PX 900", "PX 1", True)],
+)
+def test_swapdb_breaks_a_watch_only_if_a_live_key_is_involved(server, here, there, is_aborted):
+    watching, other = server.client(), server.client()
+    other.run("DEBUG SET-ACTIVE-EXPIRE 0")
+    watching.run("SELECT 2")
+    for client, expiry in ((watching, here), (other, there)):
+        if expiry:
+            client.run(f"SET seat taken {expiry}")
+    server.advance(0.1)
+    watching.run("WATCH seat")
+    other.run("SWAPDB 0 2")
+    other.run("SELECT 2")
+    other.run("GET seat")  # deleting the expired key is no change either
+    watching.run("MULTI")
+    assert watching.run("EXEC") == (b"*-1\r\n" if is_aborted else b"*0\r\n")

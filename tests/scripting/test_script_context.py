@@ -1,0 +1,62 @@
+"""What the commands of a script take over from the client, and the time that they see."""
+
+from __future__ import annotations
+
+import pytest
+
+from commands.conftest import CommandServer
+
+STRLEN = b"return redis.call('strlen', KEYS[1])"
+
+
+@pytest.fixture
+def server():
+    server = CommandServer()
+    server.engine.config.assign("enable-debug-command", b"yes")
+    return server
+
+
+@pytest.mark.parametrize("name", [b"EVAL", b"EVAL_RO"])
+def test_a_script_tracks_the_keys_that_it_reads_and_no_others(server, name):
+    client, other = server.client(3), server.client()
+    client.run("CLIENT TRACKING on")
+    assert client(name, STRLEN, b"2", b"used", b"spare") == b":0\r\n"
+    other.run("SET spare 1")
+    assert client.drain() == []
+    other.run("SET used 1")
+    assert b"invalidate" in b"".join(client.drain())
+
+
+def test_time_stands_still_in_a_transaction_and_moves_after_it(server):
+    client = server.client()
+    before = client.run("TIME")
+    for command in ("MULTI", "TIME", "DEBUG SLEEP 0.5", "TIME"):
+        client.run(command)
+    assert client.run("EXEC") == b"*3\r\n" + before + b"+OK\r\n" + before
+    after = client.run("TIME")
+    assert after != before
+    assert client(b"EVAL", b"return redis.call('time')", b"0") == after
+
+
+def test_time_stands_still_in_a_script(server):
+    client = server.client()
+    client.run("DEBUG SET-DISABLE-DENY-SCRIPTS 1")
+    script = b"local a = redis.call('time') redis.call('debug', 'sleep', 2) return redis.call('time')[1] - a[1]"
+    assert client(b"EVAL", script, b"0") == b":0\r\n"
+
+
+def test_touch_in_a_script_counts_on_a_no_touch_connection(server):
+    client = server.client()
+    for command in ("CONFIG SET maxmemory-policy allkeys-lru", "MSET warm 1 cold 1", "CLIENT NO-TOUCH on"):
+        client.run(command)
+    server.advance(5)
+    client(b"EVAL", b"redis.call('touch', KEYS[1]) redis.call('get', KEYS[2])", b"2", b"warm", b"cold")
+    assert (client.run("OBJECT IDLETIME warm"), client.run("OBJECT IDLETIME cold")) == (b":0\r\n", b":5\r\n")
+
+
+@pytest.mark.parametrize(("arguments", "most"), [(b"row", 7999), (b"row, 1", 7998), (b"row, 1, #row", 7997)])
+def test_unpack_returns_as_many_values_as_in_redis(server, arguments, most):
+    client = server.client()
+    script = b"local row = {} for n = 1, ARGV[1] do row[n] = n end return select('#', unpack(%b))" % arguments
+    assert client(b"EVAL", script, b"0", b"%d" % most) == b":%d\r\n" % most
+    assert b"too many results to unpack" in client(b"EVAL", script, b"0", b"%d" % (most + 1))
