@@ -22,6 +22,7 @@ from miniredis.dispatch.acl_users import (
     DENIED_KEY,
     REASON_BITS,
     REASON_MASK,
+    KeyPattern,
     Selector,
     User,
     hash_password,
@@ -206,6 +207,15 @@ class AccessControl(Rule):
         shown = b" ".join([prefix + b"*" for prefix in prefixes])
         self._note(session, b"key", self._context(session), shown, session.user_name)
         return False
+
+    def key_patterns_for(self, session: Session, argv: list[bytes]) -> list[KeyPattern] | None:
+        """The patterns of all selectors that allow the running command; None if it may access every key."""
+        if not session.gates & GATE_ACL:
+            return None
+        selectors = self._selectors_for(session, argv)
+        if any(selector.all_keys for selector in selectors):
+            return None
+        return [pattern for selector in selectors for pattern in selector.key_patterns]
 
     def _selectors_for(self, session: Session, argv: list[bytes]) -> list[Selector]:
         """The selectors of a restricted user that allow the running command."""

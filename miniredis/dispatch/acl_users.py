@@ -50,6 +50,10 @@ class KeyPattern:
         self.access = access
         self.glob = Glob(pattern)
 
+    def covers(self, prefix: bytes, access: int) -> bool:
+        """Whether the pattern allows this access to every key with a prefix."""
+        return self.access & access == access and self.glob.covers(prefix)
+
     def describe(self) -> bytes:
         if self.access == READ | WRITE:
             return b"~" + self.pattern
@@ -217,7 +221,7 @@ class Selector:
 
     def allows_prefix(self, prefix: bytes, access: int) -> bool:
         """Whether every key with this prefix is allowed."""
-        return any(each.access & access == access and each.glob.covers(prefix) for each in self.key_patterns)
+        return any(pattern.covers(prefix, access) for pattern in self.key_patterns)
 
     def allows_channel(self, channel: bytes, is_pattern: bool) -> bool:
         """Whether the channel is allowed.  A PSUBSCRIBE pattern must be equal to an allowed pattern."""

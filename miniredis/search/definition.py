@@ -172,7 +172,7 @@ def _parse_option(definition: Definition, words: Words) -> None:
         definition.no_frequencies = True
     elif option == b"SKIPINITIALSCAN":
         definition.skip_initial_scan = True
-    elif option != b"ASYNC":
+    elif option not in (b"ASYNC", b"NOSCOREIDX"):
         raise ReplyError(b"Unknown argument `" + written + b"`")
 
 
@@ -340,16 +340,16 @@ def _parse_vector(words: Words) -> VectorOptions:
                 + name
                 + b" argument"
             )
-    check_dimension(options)
-    if algorithm == VAMANA:
-        _check_vamana(options)
+    check_vector(options)
     return options
 
 
-def check_dimension(options: VectorOptions) -> None:
-    """Raise an error reply unless an index can hold vectors of this length."""
+def check_vector(options: VectorOptions) -> None:
+    """Raise an error reply unless an index with these options can be created."""
     if not 1 <= options.dimension <= MOST_DIMENSIONS:
         raise ReplyError(b"The DIM of a vector field must be between 1 and %d" % MOST_DIMENSIONS)
+    if options.algorithm == VAMANA:
+        _check_vamana(options)
 
 
 #: The options of SVS-VAMANA.  Degree and window sizes set their HNSW counterparts: both use the same graph.

@@ -81,7 +81,7 @@ class VectorField:
         storage = STORAGE[options.data_type]
         if options.algorithm == b"FLAT":
             return FlatIndex(options.dimension, options.metric, storage)
-        links, effort = min(options.m, MAX_M), min(options.ef_construction, MAX_EF)
+        links, effort = max(min(options.m, MAX_M), 2), min(options.ef_construction, MAX_EF)
         graph = VectorIndex(options.dimension, options.metric, storage, links, effort)
         self.graph = graph
         return graph

@@ -255,3 +255,7 @@ def test_finish_may_be_called_before_reading() -> None:
     reader.finish()
     events = [reader.next_event() for _ in range(30)]
     assert events[-1] == rdb_file.END and events.count(rdb_file.KEY) == 3
+
+
+def test_module_data_needs_no_preparation_by_default() -> None:
+    assert not ModuleAux().prepare()

@@ -202,15 +202,31 @@ def test_a_node_checks_the_user_before_it_asks_other_nodes() -> None:
     cursor = cursor_of(searching.ask(*b"FT.AGGREGATE sec * LOAD 1 @t WITHCURSOR COUNT 1".split(), node=0))
     for text in ON_INDEX:
         assert is_refusal(searching.ask(*words_of(text, "sec", cursor=cursor), client=user)), text
+    searching.nodes[0].call("ACL", "SETUSER", "few", "(~* +ft.aggregate)")
     for text in ("FT.SEARCH pub * RETURN 1 t", "FT.AGGREGATE pub * LOAD 1 @t"):
         assert searching.ask(*text.encode().split(), client=user).count(b"hello") == 8
 
 
-def test_a_node_that_lacks_an_index_does_not_drop_it_elsewhere_for_a_restricted_user() -> None:
+def test_other_nodes_check_the_user_if_a_name_means_another_index_there() -> None:
     searching, user = cluster_with_areas()
-    searching.nodes[0].call("_FT.CHANGE", "FT.DROPINDEX", "sec")
-    assert searching.ask(b"FT._DROPIFX", b"sec", client=user) == b"+OK\r\n"
+    searching.nodes[0].call("FLUSHALL")
+    assert is_refusal(searching.ask(b"FT._DROPIFX", b"sec", client=user))
+    assert call(user, "_FT.CHANGE " + DATA[0].replace("X:", "pub:").replace(" X ", " sec ")) == b"+OK\r\n"
+    for text in ON_INDEX:
+        if re.match(r"FT.(SEARCH|AGGREGATE|HYBRID|PROFILE|SPELLCHECK|TAGVALS|INFO|SYNUPDATE|DROP) INDEX", text):
+            assert is_refusal(searching.ask(*words_of(text, "sec"), client=user)), text
     assert b"sec" in searching.nodes[1].call("FT._LIST")
+
+
+def test_a_node_that_does_not_know_the_rights_of_clients_is_asked_without(monkeypatch: pytest.MonkeyPatch) -> None:
+    searching, user = cluster_with_areas()
+    monkeypatch.setattr("miniredis.modules.search.shard_commands._split_rights", lambda argv: (None, argv[1:]))
+    assert searching.ask(*b"FT.SEARCH pub * LIMIT 0 0".split(), client=user) == b"*1\r\n:8\r\n"
+
+
+@pytest.mark.parametrize("rights", ["1 3 FT._LIST", "2 9 * FT._LIST", "2 3 *"])
+def test_malformed_rights_of_a_client_are_refused(rights: str) -> None:
+    assert call(serving()[1], f"_FT.SHARD KEYPATTERNS {rights}") == b"-ERR syntax error\r\n"
 
 
 # -- categories

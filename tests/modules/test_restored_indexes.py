@@ -20,6 +20,7 @@ DOCUMENTS = 100
 DEFINITIONS = (
     "FT.CREATE i PREFIX 1 d: SCHEMA t TEXT g TAG",
     "FT.CREATE j PREFIX 1 d:1 SCHEMA t TEXT",
+    "FT.ALTER j SCHEMA ADD weight NUMERIC",  # not the option WEIGHT of the field before it
     "FT.ALIASADD a i",
     "FT.SYNUPDATE i group hello hi",
     "FT.DICTADD words one",

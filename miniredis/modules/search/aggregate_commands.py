@@ -38,7 +38,7 @@ AGGREGATE_SYNTAX: Final = (
     acl="only search read",
 )
 def ft_aggregate(ctx: Context, argv: list[bytes]) -> object:
-    shards = shards_of(ctx)
+    shards = shards_of(ctx, argv)
     if shards:
         demand_waiting(ctx, argv)
         return reply_in_slices(catalog_of(ctx).engine, merged_aggregation(ctx, shards, argv), 0, ctx)

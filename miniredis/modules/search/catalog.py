@@ -7,6 +7,7 @@ from collections.abc import Callable
 from typing import Final
 
 from miniredis.datatypes.hashes import HashValue
+from miniredis.dispatch.acl_users import KeyPattern
 from miniredis.dispatch.executor import Engine
 from miniredis.keyspace.field_expiry import settle_fields
 from miniredis.keyspace.key_prefixes import KeyPrefixes
@@ -118,6 +119,8 @@ class Catalog(IndexedKeys):
         self.had_any = False
         #: The running command comes from another node of the cluster: answer it for this shard only.
         self.answers_node = False
+        #: The key patterns of that node's client, if they are limited.
+        self.client_patterns: list[KeyPattern] | None = None
         self.cursors = ReadingCursors(engine)
         self._following = Following(self)
         #: The prefixes of all indexes.

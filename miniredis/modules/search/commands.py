@@ -47,6 +47,9 @@ indexes = CommandGroup("module")
 LEAST_WAIT_S: Final = 0.1
 MAX_WAIT_S: Final = 86_400.0
 
+#: Option -> whether the documents of an index are deleted with it.  A Redis primary sends the last one.
+DROP_OPTIONS: Final = {b"DD": True, b"KEEPDOCS": False, b"_FORCEKEEPDOCS": False}
+
 CREATE_SYNTAX: Final = (
     "index [ON <HASH | JSON>] [INDEXALL ENABLE | DISABLE] [PREFIX count prefix [prefix ...]] [FILTER filter] "
     "[LANGUAGE default_lang] [LANGUAGE_FIELD lang_attribute] [SCORE default_score] [SCORE_FIELD score_attribute] "
@@ -58,11 +61,20 @@ CREATE_SYNTAX: Final = (
 )
 
 
-def _demand_libraries(ctx: Context, fields: list[Field]) -> None:
-    """Refuse a client's fields that would not work; those from a file or a primary are kept."""
-    missing = missing_libraries(fields)
-    if missing and not ctx.client.is_replaying:
-        raise error(missing[0].encode())
+def _check_fields(ctx: Context, fields: list[Field], on_json: bool) -> None:
+    """Refuse a client's fields that would not work; those from a file or another server are kept."""
+    if ctx.client.is_replaying or catalog_of(ctx).answers_node:
+        return
+    for missing in missing_libraries(fields):
+        raise error(missing.encode())
+    if on_json:
+        from miniredis.modules.json.path import path_of
+
+        for field in fields:
+            try:
+                path_of(field.path).is_static()
+            except ReplyError:
+                raise ReplyError(b"Invalid JSONPath '%s' in attribute '%s'" % (field.path, field.name)) from None
 
 
 def _create(ctx: Context, argv: list[bytes]) -> object:
@@ -75,7 +87,7 @@ def _create(ctx: Context, argv: list[bytes]) -> object:
     # A TEMPORARY index deletes its documents when it ends.
     demand_access(ctx, argv, definition, READ | WRITE if definition.temporary_seconds else READ)
     find_alias(ctx, argv, argv[1])  # the new name would hide an alias, and so take its queries
-    _demand_libraries(ctx, definition.fields)
+    _check_fields(ctx, definition.fields, definition.on_json)
     entry = catalog.add(definition)
     if not definition.skip_initial_scan:
         catalog.fill(entry)
@@ -122,14 +134,16 @@ def _alter(ctx: Context, argv: list[bytes], if_new: bool) -> object:
     if words.left() == 0:
         raise ReplyError(b"No fields provided")
     definition = entry.definition
-    if definition.field(words.words[words.at]) is not None:
+    first = argv[words.at : words.at + 3]
+    name = first[2] if len(first) == 3 and first[1].upper() == b"AS" else first[0]
+    if definition.field(name) is not None:
         if if_new:
             return OK
-        raise ReplyError(b"Duplicate field in schema - " + words.words[words.at])
+        raise ReplyError(b"Duplicate field in schema - " + name)
     fields: list[Field] = []
     while words.left() > 0:
         fields.append(parse_field(words))
-    _demand_libraries(ctx, fields)
+    _check_fields(ctx, fields, definition.on_json)
     entry.finish()
     known = len(definition.fields)
     try:
@@ -222,11 +236,7 @@ def _delete_documents(ctx: Context, keys: list[bytes]) -> None:
 
 
 def _declare_drop(name: str, by_default: bool, if_there: bool) -> None:
-    """Declare FT.DROPINDEX, which keeps the documents by default, or FT.DROP, which deletes them by default.
-
-    An unknown option is ignored: redis-py sends an empty one.
-    """
-    option = b"KEEPDOCS" if by_default else b"DD"
+    """Declare FT.DROPINDEX, which keeps the documents by default, or FT.DROP, which deletes them by default."""
 
     def drop(ctx: Context, argv: list[bytes]) -> object:
         if len(argv) > 3:
@@ -236,8 +246,10 @@ def _declare_drop(name: str, by_default: bool, if_there: bool) -> None:
             if if_there:
                 return OK
             raise ReplyError(b"Unknown Index name")
-        given = len(argv) > 2 and argv[2].upper() == option
-        deletes = given != by_default
+        option = argv[2].upper() if len(argv) > 2 else b""  # redis-py sends an empty one
+        if option and option not in DROP_OPTIONS and not ctx.client.is_replaying:
+            raise ReplyError(b"Unknown argument")
+        deletes = DROP_OPTIONS.get(option, by_default)
         if deletes:
             demand_access(ctx, argv, entry.definition, READ | WRITE)
         return _drop(ctx, entry, deletes)
@@ -371,7 +383,7 @@ def ft_info(ctx: Context, argv: list[bytes]) -> object:
     catalog = catalog_of(ctx)
     entry = readable_index(ctx, argv, b"Unknown index name")
     resp = ctx.resp
-    if shards_of(ctx):
+    if shards_of(ctx, argv):
         return info_reply(entry, catalog.cursors, resp)  # the merge of all shards needs the reply now
     return after_changes(ctx, entry, lambda: info_reply(entry, catalog.cursors, resp))
 

@@ -29,8 +29,11 @@ def _vector_words(options: VectorOptions) -> list[bytes]:
     return [options.algorithm, b"%d" % len(words), *words]
 
 
-#: Options without a value, in an order that FT.CREATE accepts.
-_PLAIN: Final = ((b"NOSTEM", "no_stem"), (b"CASESENSITIVE", "case_sensitive"), (b"WITHSUFFIXTRIE", "suffix_trie"))
+#: A field whose path is one of these words would be read as an option of the field before it.
+_OPTIONS: Final = frozenset(
+    b"NOSTEM WEIGHT PHONETIC SEPARATOR CASESENSITIVE WITHSUFFIXTRIE".split()
+    + b"SORTABLE UNF NOINDEX INDEXEMPTY INDEXMISSING".split()
+)
 
 
 def field_words(field: Field, on_json: bool) -> list[bytes]:
@@ -40,20 +43,28 @@ def field_words(field: Field, on_json: bool) -> list[bytes]:
         words += _vector_words(field.vector)
     elif field.kind == KIND_NAMES.index(b"GEOSHAPE"):
         words.append(field.coordinates)
-    words += [name for name, attribute in _PLAIN if getattr(field, attribute)]
+    # A file may have options that the type of the field does not take.
+    has_words, is_vector = field.kind in (TEXT, TAG), field.vector is not None
+    for name, given in (
+        (b"NOSTEM", field.no_stem and field.kind == TEXT),
+        (b"CASESENSITIVE", field.case_sensitive),
+        (b"WITHSUFFIXTRIE", field.suffix_trie and has_words),
+    ):
+        if given:
+            words.append(name)
     if field.kind == TEXT:
         words += [b"WEIGHT", b"%r" % field.weight]
         if field.phonetic:
             words += [b"PHONETIC", field.phonetic]
     elif field.kind == TAG and (field.has_own_separator or not on_json):
         words += [b"SEPARATOR", field.separator]
-    if field.is_sortable:
+    if field.is_sortable and not is_vector:
         words.append(b"SORTABLE")
-        if field.keeps_case and field.kind in (TEXT, TAG):
+        if field.keeps_case and has_words:
             words.append(b"UNF")
     for name, given in (
-        (b"NOINDEX", field.no_index),
-        (b"INDEXEMPTY", field.index_empty),
+        (b"NOINDEX", field.no_index and not is_vector),
+        (b"INDEXEMPTY", field.index_empty and has_words),
         (b"INDEXMISSING", field.index_missing),
     ):
         if given:
@@ -62,7 +73,7 @@ def field_words(field: Field, on_json: bool) -> list[bytes]:
 
 
 def definition_words(definition: Definition) -> list[bytes]:
-    """The arguments of FT.CREATE after the index name."""
+    """The arguments of FT.CREATE between the index name and SCHEMA."""
     prefixes = definition.prefixes
     words = [b"ON", b"JSON" if definition.on_json else b"HASH", b"PREFIX", b"%d" % len(prefixes), *prefixes]
     if definition.filter:
@@ -90,23 +101,29 @@ def definition_words(definition: Definition) -> list[bytes]:
     ):
         if given:
             words.append(name)
-    words.append(b"SCHEMA")
-    for field in definition.fields:
-        words += field_words(field, definition.on_json)
     return words
+
+
+def _creation_commands(definition: Definition) -> list[list[bytes]]:
+    commands = [[b"FT.CREATE", definition.name, *definition_words(definition), b"SCHEMA"]]
+    for field in definition.fields:
+        if field.number > 0 and field.path.upper() in _OPTIONS:
+            commands.append([b"FT.ALTER", definition.name, b"SCHEMA", b"ADD"])
+        commands[-1] += field_words(field, definition.on_json)
+    return commands
 
 
 def definition_commands(catalog: Catalog) -> list[list[bytes]]:
     """The commands that create all indexes with their aliases and synonyms, and all dictionaries."""
     commands: list[list[bytes]] = []
     for name, entry in catalog.entries.items():
-        commands.append([b"FT.CREATE", name, *definition_words(entry.definition)])
+        commands += _creation_commands(entry.definition)
         commands += [[b"FT.ALIASADD", alias, name] for alias in entry.aliases]
         updates: list[list[bytes]] = []
         for word, groups in entry.definition.synonyms.items():
             updates += [[b"FT.SYNUPDATE", name, group, b"SKIPINITIALSCAN", word] for group in groups]
         if updates:
-            updates[-1].remove(b"SKIPINITIALSCAN")  # the last one scans the documents again, with all synonyms
+            del updates[-1][3]  # the last one scans the documents again, with all synonyms
         commands += updates
     commands += [[b"FT.DICTADD", name, *sorted(terms)] for name, terms in catalog.dictionaries.items()]
     return commands

@@ -251,7 +251,7 @@ def merged_hybrid(ctx: Context, shards: list[Shard], argv: list[bytes], request:
 def ft_hybrid(ctx: Context, argv: list[bytes]) -> object:
     catalog = catalog_of(ctx)
     request = parse_hybrid(argv, ctx.server.config)
-    shards = shards_of(ctx)
+    shards = shards_of(ctx, argv)
     if shards:
         return reply_in_slices(catalog.engine, merged_hybrid(ctx, shards, argv, request), 0, ctx)
     entry = readable_index(ctx, argv)

@@ -145,6 +145,8 @@ def _set(request: HybridRequest, name: bytes, value: bytes) -> None:
             request.ef_runtime = number
     else:
         share = float(value)
+        if share != share or (share < 0 and name == b"CONSTANT"):
+            raise ValueError
         if name == b"RADIUS":
             request.radius = share
         elif name == b"EPSILON":

@@ -6,6 +6,8 @@ needs read access to all keys with its prefixes; deleting the documents needs wr
 
 from __future__ import annotations
 
+from typing import Final
+
 from miniredis.commands.context import Context
 from miniredis.commands.key_specs import READ
 from miniredis.dispatch.contexts import engine_of, session_of
@@ -14,6 +16,8 @@ from miniredis.modules.api import server_of
 from miniredis.modules.search.catalog import Catalog, Entry
 from miniredis.resp.errors import ReplyError
 from miniredis.search.schema import Definition
+
+NOT_PERMITTED: Final = b"NOPERM User does not have the required permissions to query the index"
 
 
 def catalog_of(ctx: Context) -> Catalog:
@@ -25,9 +29,19 @@ def catalog_of(ctx: Context) -> Catalog:
 
 def demand_access(ctx: Context, argv: list[bytes], definition: Definition, access: int = READ) -> None:
     """Raise an error reply unless the user has this access (READ and WRITE bits) to all keys that an index covers."""
+    _demand_access(ctx, catalog_of(ctx), argv, definition, access)
+
+
+def _demand_access(ctx: Context, catalog: Catalog, argv: list[bytes], definition: Definition, access: int) -> None:
     session = session_of(ctx)
     if session.gates & GATE_ACL and not engine_of(ctx).acl.admit_prefixes(session, argv, definition.prefixes, access):
-        raise ReplyError(b"NOPERM User does not have the required permissions to query the index")
+        raise ReplyError(NOT_PERMITTED)
+    # Another node has checked its client, but there the name may mean another index, or none.
+    patterns = catalog.client_patterns
+    if patterns is not None:
+        for prefix in definition.prefixes:
+            if not any(pattern.covers(prefix, access) for pattern in patterns):
+                raise ReplyError(NOT_PERMITTED)
 
 
 def find_index(ctx: Context, argv: list[bytes], name: bytes) -> Entry | None:
@@ -55,7 +69,7 @@ def readable_index(ctx: Context, argv: list[bytes], missing: bytes = b"") -> Ent
     entry = catalog.find(argv[1])
     if entry is None:
         raise ReplyError(missing or argv[1] + b": no such index")
-    demand_access(ctx, argv, entry.definition)
+    _demand_access(ctx, catalog, argv, entry.definition, READ)
     catalog.count_use(entry)
     return entry
 

@@ -43,5 +43,5 @@ def _joined(catalog: Catalog, cluster: Cluster, node: ClusterNode) -> None:
 def _send(catalog: Catalog, cluster: Cluster, node: ClusterNode) -> None:
     is_known = cluster.view.find(node.id) is node
     if is_known and cluster.view.myself.is_primary and (catalog.entries or catalog.dictionaries):
-        asked = ask_with_definitions(catalog.engine, catalog, node, [READ, b"FT._LIST"], ANSWER_S)
+        asked = ask_with_definitions(catalog.engine, catalog, node, [READ, b"FT._LIST"], ANSWER_S, [])
         Deferred.fromCoroutine(asked).addErrback(lambda failure: failure.trap(NotConnected, NotSent))

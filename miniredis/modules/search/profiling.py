@@ -245,7 +245,7 @@ def ft_profile(ctx: Context, argv: list[bytes]) -> object:
     if argv[at].upper() != b"QUERY":
         raise ReplyError(b"The QUERY keyword is expected")
     command = [b"FT." + kind, argv[1], *argv[at + 1 :]]
-    shards = shards_of(ctx)
+    shards = shards_of(ctx, argv)
     if not shards:
         return _profiled(ctx, command, is_limited)
     demand_waiting(ctx, argv)

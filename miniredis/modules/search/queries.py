@@ -47,7 +47,7 @@ SEARCH_SYNTAX: Final = (
     acl="only search read",
 )
 def ft_search(ctx: Context, argv: list[bytes]) -> object:
-    shards = shards_of(ctx)
+    shards = shards_of(ctx, argv)
     if shards:
         demand_waiting(ctx, argv)
         return reply_in_slices(catalog_of(ctx).engine, merged_search(ctx, shards, argv), 0, ctx)

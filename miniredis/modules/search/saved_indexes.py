@@ -6,7 +6,6 @@ Only definitions are saved.  The indexes are filled again once the keys of the f
 from __future__ import annotations
 
 import math
-from collections.abc import Sequence
 from typing import Final
 
 from miniredis.formats.errors import FormatError
@@ -14,20 +13,18 @@ from miniredis.formats.module_aux import ModuleAux
 from miniredis.modules.items import Item, ItemReader, ItemWriter
 from miniredis.modules.search.catalog import Catalog
 from miniredis.modules.search.definitions import definition_commands
+from miniredis.modules.search.saved_vectors import listed, load_vector, save_vector
 from miniredis.resp.errors import ReplyError
-from miniredis.search.definition import MAX_TEMPORARY_S, add_new_field, check_dimension
+from miniredis.search.definition import MAX_TEMPORARY_S, add_new_field
 from miniredis.search.document_filter import DocumentFilter
 from miniredis.search.schema import (
-    COMPRESSIONS,
     GEOSHAPE,
     KIND_NAMES,
     TAG,
     TEXT,
-    VAMANA,
     VECTOR,
     Definition,
     Field,
-    VectorOptions,
 )
 
 #: The format version that is written, and the oldest one that can be loaded.
@@ -36,12 +33,8 @@ OLDEST: Final = 17
 NEWEST: Final = 27
 # The versions that added items.
 WITH_PATHS: Final = 18
-WITH_VECTOR_BYTES: Final = 20
-WITH_SEVERAL_VECTORS: Final = 21
 WITH_COORDINATES: Final = 23
 WITH_INDEXALL: Final = 24
-WITH_EPSILON: Final = 25
-WITH_RERANK: Final = 27
 
 # Flags of an index.
 OFFSETS: Final = 0x1
@@ -73,18 +66,9 @@ CASE_SENSITIVE: Final = 1
 TAG_MARKS: Final = 6
 #: The types of fields: one bit each.
 KINDS: Final = {b"TEXT": 1, b"NUMERIC": 2, b"GEO": 4, b"TAG": 8, b"VECTOR": 16, b"GEOSHAPE": 32}
-DATA_TYPES: Final = (b"FLOAT32", b"FLOAT64", b"BFLOAT16", b"FLOAT16", b"INT8", b"UINT8")
-METRICS: Final = (b"L2", b"IP", b"COSINE")
-FLAT: Final = 0
-HNSW: Final = 1
-TIERED: Final = 2
-SVS: Final = 3
-USUAL_CAPACITY: Final = 1024
 NONE: Final = (1 << 64) - 1
 #: The timeout of an index that is not TEMPORARY: -1000 milliseconds as an unsigned number.
 FOREVER: Final = (1 << 64) - 1000
-#: The codes of RediSearch for COMPRESSIONS.  Before the version WITH_EPSILON, miniredis saves their positions.
-COMPRESSION_BITS: Final = (0, 0x1, 0x4, 0x8, 0x404, 0x804, 0x10804, 0x10808)
 #: Languages by their numbers.
 LANGUAGES: Final = (
     b"english arabic basque catalan chinese danish dutch finnish french german greek hindi hungarian italian "
@@ -140,28 +124,6 @@ def _index_marks(definition: Definition) -> int:
     return marks
 
 
-def _save_vector(items: ItemWriter, options: VectorOptions, has_several: bool) -> None:
-    items.unsigned(options.vector_bytes())
-    is_flat = options.algorithm == b"FLAT"
-    is_vamana = options.algorithm == VAMANA
-    if is_flat:
-        items.unsigned(FLAT)
-    else:
-        items.unsigned_many([TIERED, SVS, options.training_threshold] if is_vamana else [TIERED, HNSW, 0])
-    items.unsigned(DATA_TYPES.index(options.data_type))
-    items.unsigned(options.dimension)
-    items.unsigned(METRICS.index(options.metric))
-    items.unsigned(int(has_several))
-    items.unsigned(USUAL_CAPACITY)
-    if is_flat:
-        items.unsigned(USUAL_CAPACITY)
-    elif is_vamana:
-        items.unsigned_many([COMPRESSIONS.index(options.compression), 2 * options.m, options.ef_construction])
-        items.unsigned_many([options.reduced_dimension, options.ef_runtime])
-    else:
-        items.unsigned_many([options.m, options.ef_construction, options.ef_runtime])
-
-
 def _save_field(items: ItemWriter, field: Field, on_json: bool) -> None:
     _text(items, field.name)
     items.unsigned(int(field.path != field.name))
@@ -190,7 +152,7 @@ def _save_field(items: ItemWriter, field: Field, on_json: bool) -> None:
         items.unsigned(TAG_MARKS | int(field.case_sensitive))
         items.string(b"\0" if on_json and not field.has_own_separator else field.separator)
     elif field.vector is not None:
-        _save_vector(items, field.vector, on_json and field.has_several_places())
+        save_vector(items, field.vector, on_json and field.has_several_places())
     elif field.kind == GEOSHAPE:
         items.unsigned(int(field.coordinates != b"FLAT"))
 
@@ -231,54 +193,6 @@ def _read_texts(items: ItemReader) -> list[bytes]:
     return [_read_text(items) for _ in range(items.count())]
 
 
-def _listed(names: Sequence[bytes], number: int, what: str) -> bytes:
-    if number >= len(names):
-        raise FormatError(f"there is no {what} with the number {number}")
-    return names[number]
-
-
-def _load_vector(items: ItemReader, encoding: int) -> VectorOptions:
-    if encoding >= WITH_VECTOR_BYTES:
-        items.unsigned()
-    algorithm = items.unsigned()
-    threshold = 0
-    if algorithm == TIERED:
-        algorithm, threshold = items.unsigned_many(2)
-    if algorithm not in (FLAT, HNSW, SVS):
-        raise FormatError("a vector field has an unknown algorithm")
-    options = VectorOptions({FLAT: b"FLAT", HNSW: b"HNSW", SVS: VAMANA}[algorithm])
-    options.data_type = _listed(DATA_TYPES, items.unsigned(), "type of vectors")
-    options.dimension = items.unsigned()
-    options.metric = _listed(METRICS, items.unsigned(), "distance metric")
-    if encoding >= WITH_SEVERAL_VECTORS:
-        items.unsigned()
-    if encoding < WITH_EPSILON:
-        items.unsigned_many(2 if algorithm == FLAT else 1)  # the initial capacity, and the size of blocks
-    if algorithm == SVS:
-        options.training_threshold = threshold
-        compression, degree, options.ef_construction = items.unsigned_many(3)
-        options.reduced_dimension, options.ef_runtime = items.unsigned_many(2)
-        if encoding >= WITH_EPSILON:
-            if compression not in COMPRESSION_BITS:
-                raise FormatError("a vector field has an unknown compression")
-            compression = COMPRESSION_BITS.index(compression)
-        options.compression = _listed(COMPRESSIONS, compression, "compression")
-        options.m = (degree + 1) // 2
-    elif algorithm == HNSW:
-        options.m, options.ef_construction, options.ef_runtime = items.unsigned_many(3)
-    if algorithm != FLAT and encoding >= WITH_EPSILON:
-        options.epsilon = items.double() or options.epsilon
-    if algorithm == HNSW and encoding >= WITH_RERANK:
-        items.unsigned()
-    # For RediSearch, 0 means the default.
-    usual = VectorOptions(options.algorithm)
-    options.m = options.m or usual.m
-    options.ef_construction = options.ef_construction or usual.ef_construction
-    options.ef_runtime = options.ef_runtime or usual.ef_runtime
-    check_dimension(options)
-    return options
-
-
 def _load_field(items: ItemReader, encoding: int) -> Field:
     name = _read_text(items)
     field = Field(_read_text(items) if encoding >= WITH_PATHS and items.unsigned() else name, name)
@@ -310,7 +224,7 @@ def _load_field(items: ItemReader, encoding: int) -> Field:
         field.has_own_separator = separator != b"\0"
         field.separator = separator if field.has_own_separator else b","
     elif field.kind == VECTOR:
-        field.vector = _load_vector(items, encoding)
+        field.vector = load_vector(items, encoding)
     elif field.kind == GEOSHAPE:
         field.coordinates = b"SPHERICAL" if encoding >= WITH_COORDINATES and items.unsigned() else b"FLAT"
     return field
@@ -331,6 +245,8 @@ def load_index(items: ItemReader, name: bytes, encoding: int, is_own: bool) -> S
     definition.max_text_fields = marks & MANY_TEXTS != 0
     for _ in range(items.count()):
         add_new_field(definition, _load_field(items, encoding))
+    if not definition.fields:
+        raise FormatError("it has no fields")
     definition.on_json = _read_text(items) == b"JSON"
     definition.prefixes = _read_texts(items) or [b""]
     definition.starts = tuple(definition.prefixes)
@@ -345,7 +261,7 @@ def load_index(items: ItemReader, name: bytes, encoding: int, is_own: bool) -> S
         raise FormatError("the default score is not between 0 and 1")
     language = items.unsigned()
     languages = RELEASED_LANGUAGES if is_own and not marks & USUAL_LANGUAGES else LANGUAGES
-    definition.language = _listed(languages, language, "language")
+    definition.language = listed(languages, language, "language")
     definition.has_language = language != 0
     if encoding >= WITH_INDEXALL:
         items.unsigned()

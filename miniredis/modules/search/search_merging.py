@@ -76,7 +76,7 @@ def shared_options(request: SearchRequest) -> list[bytes]:
 
 def patience_s(timeout_ms: int) -> float:
     """How long to wait for a shard, in seconds."""
-    return timeout_ms / 1000 + LATE_S if timeout_ms else LONGEST_S
+    return timeout_ms / 1000 + LATE_S if 0 < timeout_ms < LONGEST_S * 1000 else LONGEST_S
 
 
 class Answers:

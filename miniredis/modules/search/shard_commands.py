@@ -9,17 +9,19 @@ from twisted.internet.defer import Deferred
 
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import WRITE, Command, CommandCode, CommandGroup
+from miniredis.dispatch.acl_users import KeyPattern
 from miniredis.dispatch.contexts import engine_of, session_of
 from miniredis.modules.search.aggregate_merging import aggregate_part
 from miniredis.modules.search.hybrid import hybrid_part
 from miniredis.modules.search.index_access import catalog_of
 from miniredis.modules.search.search_merging import search_part
-from miniredis.modules.search.shards import CHANGE, NO_DEFINITIONS, READ
+from miniredis.modules.search.shards import CHANGE, NO_DEFINITIONS, PATTERNS, READ
 from miniredis.modules.search.slices import in_pieces
 from miniredis.resp.drawn import PIECE_ITEMS
 from miniredis.resp.encoder import encode_reply
-from miniredis.resp.errors import ReplyError, error, wrong_number_of_arguments
+from miniredis.resp.errors import ReplyError, error, syntax_error, wrong_number_of_arguments
 from miniredis.resp.replies import Preencoded
+from miniredis.search.definition import Words
 
 for_nodes = CommandGroup("module")
 
@@ -31,6 +33,17 @@ PARTS: Final[dict[bytes, Callable[[Context, list[bytes]], object]]] = {
     b"ft.cursor|del": aggregate_part,
     b"ft.hybrid": hybrid_part,
 }
+
+
+def _split_rights(argv: list[bytes]) -> tuple[list[KeyPattern] | None, list[bytes]]:
+    """The key patterns of the other node's client, or None if they are not limited; and the requested command."""
+    words = Words(argv, 1)
+    if not words.take(PATTERNS):
+        return None, argv[1:]
+    pairs = words.several(PATTERNS)
+    if len(pairs) % 2 or not words.left() or not set(pairs[::2]) <= {b"1", b"2", b"3"}:
+        raise syntax_error()
+    return [KeyPattern(pairs[at + 1], int(pairs[at])) for at in range(0, len(pairs), 2)], argv[words.at :]
 
 
 def _parse_request(ctx: Context, argv: list[bytes], writes: bool) -> Command:
@@ -45,16 +58,20 @@ def _parse_request(ctx: Context, argv: list[bytes], writes: bool) -> Command:
     return command
 
 
-def _run_for_node(ctx: Context, command: Command, code: CommandCode, argv: list[bytes]) -> object:
+def _run_for_node(
+    ctx: Context, command: Command, code: CommandCode, argv: list[bytes], patterns: list[KeyPattern] | None
+) -> object:
     """Run a command on this node only.  Access to its index is checked as if the client had sent it directly."""
     catalog = catalog_of(ctx)
     session = session_of(ctx)
     own, session.last_command = session.last_command, command
     catalog.answers_node = True
+    catalog.client_patterns = patterns
     try:
         return code(ctx, argv)
     finally:
         catalog.answers_node = False
+        catalog.client_patterns = None
         session.last_command = own
 
 
@@ -67,7 +84,7 @@ def _run_for_node(ctx: Context, command: Command, code: CommandCode, argv: list[
     acl="search",
 )
 def ft_shard(ctx: Context, argv: list[bytes]) -> object:
-    argv = argv[1:]
+    patterns, argv = _split_rights(argv)
     command = _parse_request(ctx, argv, False)
     catalog = catalog_of(ctx)
     if not catalog.had_any and not catalog.dictionaries:
@@ -75,7 +92,7 @@ def ft_shard(ctx: Context, argv: list[bytes]) -> object:
     resp = ctx.resp
     ctx.resp = 3
     try:
-        reply = _run_for_node(ctx, command, PARTS.get(command.full_name, command.run), argv)
+        reply = _run_for_node(ctx, command, PARTS.get(command.full_name, command.run), argv, patterns)
     finally:
         ctx.resp = resp
     return reply.addCallback(_written) if isinstance(reply, Deferred) else _written(reply)
@@ -99,9 +116,9 @@ def _written(reply: object) -> object:
     acl="search",
 )
 def ft_change(ctx: Context, argv: list[bytes]) -> object:
-    argv = argv[1:]
+    patterns, argv = _split_rights(argv)
     command = _parse_request(ctx, argv, True)
-    reply = _run_for_node(ctx, command, command.run, argv)
+    reply = _run_for_node(ctx, command, command.run, argv, patterns)
     if ctx.effects.replay is None:
         ctx.replay_as(argv)
     return reply

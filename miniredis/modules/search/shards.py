@@ -15,7 +15,7 @@ from miniredis.cluster.migration import authentication
 from miniredis.cluster.moving import NotConnected, NotSent, Target, TargetLinks
 from miniredis.cluster.node import FAIL, HANDSHAKE, NOADDR, PFAIL, ClusterNode
 from miniredis.commands.context import Context
-from miniredis.dispatch.contexts import engine_of
+from miniredis.dispatch.contexts import engine_of, session_of
 from miniredis.dispatch.executor import Engine
 from miniredis.modules.search.catalog import Catalog
 from miniredis.modules.search.definitions import definition_commands
@@ -25,6 +25,8 @@ from miniredis.resp.errors import ReplyError
 #: Commands that a node runs for another one, on its own documents only.
 READ: Final = b"_FT.SHARD"
 CHANGE: Final = b"_FT.CHANGE"
+#: May follow them, with a count and that many pairs of access bits and a key pattern: the rights of the client.
+PATTERNS: Final = b"KEYPATTERNS"
 #: Timeouts for connecting, and for requests that need little time.
 CONNECT_S: Final = 2.0
 ANSWER_S: Final = 10.0
@@ -49,7 +51,10 @@ class NoAnswer(Exception):
 class Shard:
     """One shard: `nodes` are tried in order.  After an answer, `nodes` contains only the node that sent it."""
 
-    def __init__(self, engine: Engine, catalog: Catalog, nodes: list[ClusterNode], is_here: bool) -> None:
+    def __init__(
+        self, engine: Engine, catalog: Catalog, nodes: list[ClusterNode], is_here: bool, rights: list[bytes]
+    ) -> None:
+        self._rights = rights
         self.engine = engine
         self._catalog = catalog
         self.nodes = nodes
@@ -70,7 +75,7 @@ class Shard:
             if left_s <= 0:
                 break
             try:
-                reply = await ask_with_definitions(self.engine, self._catalog, node, argv, left_s)
+                reply = await ask_with_definitions(self.engine, self._catalog, node, argv, left_s, self._rights)
             except (NotConnected, NotSent):
                 continue
             if not isinstance(reply, ReplyError) or reply.code() not in TEMPORARY_ERRORS:
@@ -89,16 +94,36 @@ def _as_reply(failure: object) -> object:
 
 
 async def ask_with_definitions(
-    engine: Engine, catalog: Catalog, node: ClusterNode, argv: list[bytes], timeout_s: float
+    engine: Engine, catalog: Catalog, node: ClusterNode, argv: list[bytes], timeout_s: float, rights: list[bytes]
 ) -> object:
     """Request a reply from a node; first sends it all definitions if it has never had any."""
-    reply = await ask_node(engine, node, argv, timeout_s)
+    reply = await ask_for_client(engine, node, argv, timeout_s, rights)
     if not isinstance(reply, ReplyError) or reply.code() != NO_DEFINITIONS:
         return reply
     for command in definition_commands(catalog):
         answer = await ask_node(engine, node, [CHANGE, *command], ANSWER_S)
         if isinstance(answer, ReplyError):
             return answer
+    return await ask_for_client(engine, node, argv, timeout_s, rights)
+
+
+def client_rights(ctx: Context, argv: list[bytes]) -> list[bytes]:
+    """The words that tell other nodes which keys the client may access; none if it may access all."""
+    patterns = engine_of(ctx).acl.key_patterns_for(session_of(ctx), argv)
+    if patterns is None:
+        return []
+    pairs = [word for each in patterns for word in (b"%d" % each.access, each.pattern)]
+    return [PATTERNS, b"%d" % len(pairs), *pairs]
+
+
+async def ask_for_client(
+    engine: Engine, node: ClusterNode, argv: list[bytes], timeout_s: float, rights: list[bytes]
+) -> object:
+    """Send a request with the rights of a client; without them to a node of a release that does not know them."""
+    if rights:
+        reply = await ask_node(engine, node, [argv[0], *rights, *argv[1:]], timeout_s)
+        if not isinstance(reply, ReplyError) or not reply.message.startswith(b"ERR unknown command '%s'" % PATTERNS):
+            return reply
     return await ask_node(engine, node, argv, timeout_s)
 
 
@@ -142,7 +167,7 @@ def _cluster_of(ctx: Context) -> Cluster | None:
     return cluster
 
 
-def shards_of(ctx: Context) -> list[Shard]:
+def shards_of(ctx: Context, argv: list[bytes]) -> list[Shard]:
     """All shards, in the same order on each node; empty if this server has all documents."""
     cluster = _cluster_of(ctx)
     if cluster is None:
@@ -152,10 +177,13 @@ def shards_of(ctx: Context) -> list[Shard]:
     if [node for node in primaries if node is not view.myself.head()] == []:
         return []
     found: list[Shard] = []
+    rights = client_rights(ctx, argv)
     for primary in primaries:
         nodes = [primary, *sorted(primary.replicas, key=_id)]
         is_here = view.myself in nodes
-        found.append(Shard(cluster.engine, catalog_of(ctx), [node for node in nodes if _answers(node)], is_here))
+        found.append(
+            Shard(cluster.engine, catalog_of(ctx), [node for node in nodes if _answers(node)], is_here, rights)
+        )
     return found
 
 

@@ -88,7 +88,10 @@ class JsonSource(Source):
         return [match.node for match in path_of(path).find(self._root)]
 
     def text(self, name: bytes) -> bytes | None:
-        found = self._find(name)
+        try:
+            found = self._find(name)
+        except ReplyError:
+            return None  # the name of the score, language or payload, or one in a filter, need not be a valid path
         return None if not found or found[0] is None else _plain(found[0])
 
     def values(self, definition: Definition) -> list[Value]:

@@ -10,14 +10,14 @@ from miniredis.cluster.moving import NotConnected, NotSent
 from miniredis.cluster.node import FAIL
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandCode
-from miniredis.dispatch.contexts import engine_of, session_of
-from miniredis.dispatch.gates import GATE_ACL
+from miniredis.dispatch.contexts import engine_of
 from miniredis.modules.search.shards import (
     ANSWER_S,
     CHANGE,
     READ,
     NoAnswer,
-    ask_node,
+    ask_for_client,
+    client_rights,
     demand_waiting,
     other_primaries,
     shards_of,
@@ -41,13 +41,12 @@ def on_all_primaries(code: CommandCode) -> CommandCode:
         for node in others:
             if node.flags & FAIL:
                 raise ReplyError(b"CLUSTERDOWN %s:%d does not answer: nothing was changed" % (node.ip, node.port))
-        dirty = ctx.effects.dirty
         reply = code(ctx, argv)
-        if ctx.effects.dirty == dirty and session_of(ctx).gates & GATE_ACL:
-            # Nothing was found here to check the user against, and other nodes would act with the rights of this node.
-            return reply
+        rights = client_rights(ctx, argv)
         engine = engine_of(ctx)
-        asked = [Deferred.fromCoroutine(ask_node(engine, node, [CHANGE, *argv], ANSWER_S)) for node in others]
+        asked = [
+            Deferred.fromCoroutine(ask_for_client(engine, node, [CHANGE, *argv], ANSWER_S, rights)) for node in others
+        ]
 
         def confirm(results: list[tuple[bool, object]]) -> object:
             for (succeeded, result), node in zip(results, others, strict=True):
@@ -79,7 +78,7 @@ def of_all_shards(merge: Merge, more: tuple[bytes, ...] = ()) -> Callable[[Comma
     def decorate(code: CommandCode) -> CommandCode:
         def spread(ctx: Context, argv: list[bytes]) -> object:
             own = code(ctx, argv)
-            shards = shards_of(ctx)
+            shards = shards_of(ctx, argv)
             if not shards:
                 return own
             demand_waiting(ctx, argv)
