@@ -18,12 +18,12 @@ EXPIRY_SHARE: Final = 25
 #: Percentage points that each further step of effort adds.
 EXPIRY_SHARE_A_STEP: Final = 2
 #: A task that estimates memory pauses this many times as long as it took.
-ESTIMATE_PAUSE: Final = 400
+ESTIMATE_PAUSE: Final = 200
 #: Without maxmemory, the peak of memory is updated at most this often.
 PEAK_INTERVAL_NS: Final = 1_000_000_000
 #: The search for large values runs this long at a time, and for at most so many shards of keys.
-WALK_NS: Final = 200_000
-WALK_SHARDS: Final = 100
+WALK_NS: Final = 400_000
+WALK_SHARDS: Final = 200
 
 
 class Upkeep:

@@ -64,8 +64,9 @@ class MemoryEstimate:
         place = self._position >> shift
         if database.size() > MIN_SAMPLE_KEYS and place < len(directory):
             if not database.table.is_repeated(place):
+                least = max(database.outlier_bytes, MIN_OUTLIER_BYTES)
                 for key, value in directory[place].pairs():
-                    if _key_bytes(key, value) >= max(database.outlier_bytes, MIN_OUTLIER_BYTES):
+                    if (len(value) if isinstance(value, bytes) else _key_bytes(key, value)) >= least:
                         self.suspect(database, key)
             self._position = (place + 1) << shift
             return True
