@@ -36,6 +36,8 @@ class BlockRow(Value):
         self._blocks: list[Block] = []
         self._starts: list[int] = []
         self._size: int = 0
+        #: Length of all elements that have a block of their own: a sample of the blocks could miss a huge one.
+        self._large_bytes: int = 0
         self._is_listpack: bool = True
         untrack(self._blocks)
         untrack(self._starts)
@@ -75,6 +77,17 @@ class BlockRow(Value):
     def _forget(self, place: int) -> None:
         """Invalidate the starts after this block: its size changed, or blocks were added or removed after it."""
         del self._starts[place + 1 if place > 0 else 0 :]
+
+    def _single(self, element: bytes, large: bool) -> Block:
+        """A new block of one element, which the caller adds to the list."""
+        if large:
+            self._large_bytes += len(element)
+        return single(element, large)
+
+    def _uncount(self, block: Block) -> None:
+        """Call this before a block is removed or loses elements."""
+        if block.large is not None:
+            self._large_bytes -= len(block.large)
 
     def _add_block(self, place: int, block: Block) -> None:
         self._forget(place - 1 if place > 0 else 0)
@@ -131,6 +144,7 @@ class BlockRow(Value):
         self._blocks = []
         self._starts = []
         self._size = 0
+        self._large_bytes = 0
 
     # Changes in the middle of the list.
 
@@ -159,14 +173,14 @@ class BlockRow(Value):
                 self._compress_inner(neighbour, beside)
                 self._forget(min(place, beside))
             else:
-                self._add_block(place + 1 if at_tail else place, single(element, large))
+                self._add_block(place + 1 if at_tail else place, self._single(element, large))
                 self._compress_near(place)
         else:
             block.decompress(compressor)
             upper = block.split(offset + 1 if after else offset)
             self._add_block(place + 1, upper)
             if large:
-                self._add_block(place + 1, single(element, True))
+                self._add_block(place + 1, self._single(element, True))
             elif after:
                 upper.prepend(element)
             else:
@@ -177,16 +191,16 @@ class BlockRow(Value):
         """Replace a packed entry by an element that needs a node of its own."""
         block = self._blocks[place]
         if block.count == 1:
-            self._blocks[place] = single(element, True)
+            self._blocks[place] = self._single(element, True)
             return
         if offset == 0:
             block.delete(0, 1)
-            self._add_block(place, single(element, True))
+            self._add_block(place, self._single(element, True))
             return
         if offset < block.count - 1:
             self._add_block(place + 1, block.split(offset + 1))
         block.delete(offset, 1)
-        self._add_block(place + 1, single(element, True))
+        self._add_block(place + 1, self._single(element, True))
 
     def _merge_around(self, place: int) -> None:
         """Merge a block and its neighbours where two fit into one."""
@@ -255,5 +269,6 @@ class BlockRow(Value):
                 assert self._starts[place] == self._starts[place - 1] + self._blocks[place - 1].count
             total += block.count
         assert total == self._size
+        assert self._large_bytes == sum([len(block.large) for block in self._blocks if block.large is not None])
         assert len(self._starts) <= max(len(self._blocks), 2)
         assert not self._is_listpack or len(self._blocks) <= 1

@@ -15,7 +15,7 @@ from typing import Final
 
 from mypy_extensions import mypyc_attr
 
-from miniredis.datatypes.list_blocks import Block, NodeInfo, single
+from miniredis.datatypes.list_blocks import Block, NodeInfo
 from miniredis.datatypes.list_row import BlockRow
 from miniredis.datatypes.packed_entries import pack_entry
 
@@ -40,6 +40,7 @@ class ListValue(BlockRow):
         twin = ListValue(self.limits)
         twin._blocks = [block.copy() for block in self._blocks]
         twin._size = self._size
+        twin._large_bytes = self._large_bytes
         twin._is_listpack = self._is_listpack
         return twin
 
@@ -47,8 +48,8 @@ class ListValue(BlockRow):
         blocks = self._blocks
         step = len(blocks) // SAMPLED_BLOCKS + 1
         sampled = blocks[::step]
-        stored = sum(block.stored_bytes() for block in sampled)
-        return 120 + len(blocks) * OBJECT_BYTES + (stored * len(blocks) // len(sampled) if sampled else 0)
+        packed = sum([block.stored_bytes() for block in sampled if block.large is None])
+        return 120 + len(blocks) * OBJECT_BYTES + self._large_bytes + packed * len(blocks) // max(len(sampled), 1)
 
     # Blocks, for code that reads the whole list: persistence, digests, DEBUG.
 
@@ -75,7 +76,7 @@ class ListValue(BlockRow):
     def load_plain(self, element: bytes) -> None:
         """Append a node that is a single unpacked element in a file."""
         self._is_listpack = False
-        self._load(single(element, True))
+        self._load(self._single(element, True))
 
     def settle(self) -> None:
         """Choose the encoding after all nodes were loaded."""
@@ -116,6 +117,7 @@ class ListValue(BlockRow):
         block = self._blocks[0]
         if block.compressed is not None:
             block.decompress(self.limits.list_compressor)
+        self._uncount(block)
         element = block.pop_first()
         self._size -= 1
         if block.count == 0:
@@ -131,6 +133,7 @@ class ListValue(BlockRow):
         block = self._blocks[-1]
         if block.compressed is not None:
             block.decompress(self.limits.list_compressor)
+        self._uncount(block)
         element = block.pop_last()
         self._size -= 1
         if block.count == 0:
@@ -172,7 +175,7 @@ class ListValue(BlockRow):
                 block.shrink_to_fit()
             if len(self._starts) > 1:
                 self._starts.insert(1, self._starts[1] - block.count)
-        blocks.insert(0, single(element, self._is_large(element)))
+        blocks.insert(0, self._single(element, self._is_large(element)))
         self._compress_ends()
 
     def _push_right(self, element: bytes) -> None:
@@ -189,7 +192,7 @@ class ListValue(BlockRow):
                 block.shrink_to_fit()
             if 1 < len(self._starts) == len(blocks):
                 self._starts.append(self._starts[-1] + block.count)
-        blocks.append(single(element, self._is_large(element)))
+        blocks.append(self._single(element, self._is_large(element)))
         self._compress_ends()
 
     # Access by index.
@@ -254,7 +257,9 @@ class ListValue(BlockRow):
         block.decompress(self.limits.list_compressor)
         large = self._is_large(element)
         if block.large is not None:
+            self._uncount(block)
             if large:
+                self._large_bytes += len(element)
                 block.large = element
                 block.size = len(element)
             else:
@@ -292,6 +297,7 @@ class ListValue(BlockRow):
         while excess >= blocks[last - 1].count:
             last -= 1
             excess -= blocks[last].count
+            self._uncount(blocks[last])
         del blocks[last:]
         del self._starts[last:]
         if excess > 0:
@@ -300,6 +306,7 @@ class ListValue(BlockRow):
         first = 0
         while start >= blocks[first].count:
             start -= blocks[first].count
+            self._uncount(blocks[first])
             first += 1
         del blocks[:first]
         del self._starts[:first]
@@ -343,6 +350,7 @@ class ListValue(BlockRow):
             if len(offsets) > left:
                 offsets = offsets[:left] if count >= 0 else offsets[-left:]
             block.decompress(compressor)
+            self._uncount(block)
             block.drop(offsets)
             emptied = emptied or block.count == 0
             self._compress_inner(block, place)

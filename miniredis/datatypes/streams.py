@@ -23,13 +23,16 @@ from miniredis.datatypes.value import Value
 
 MAX_BLOCK_BYTES: Final = 1 << 30
 BLOCK_OVERHEAD: Final = 250  # bytes for a block's objects, its ID and its list entries
-SAMPLED_BLOCKS: Final = 64
 EVERYTHING: Final = (1 << 63) - 1  # as a number of entries: no limit
 
 # What happens to references from consumer groups when entries are deleted (KEEPREF, DELREF, ACKED):
 KEEP_REFERENCES: Final = 0  # they stay pending
 DROP_REFERENCES: Final = 1  # they are acknowledged
 WHEN_ACKNOWLEDGED: Final = 2  # only entries that all groups have read and acknowledged are deleted
+
+
+def _block_bytes(block: StreamBlock) -> int:
+    return BLOCK_OVERHEAD + len(block.data) + sum([len(field) for field in block.fields])
 
 
 @mypyc_attr(acyclic=True)
@@ -42,6 +45,7 @@ class StreamValue(Value):
         self._master_ids: list[int] = []
         untrack(self._blocks)
         untrack(self._master_ids)
+        self._full_bytes: int = 0  # size of all blocks but the last, which alone can grow
         self._length: int = 0
         self.first_id: int = 0
         self.last_id: int = 0
@@ -65,6 +69,7 @@ class StreamValue(Value):
         twin = StreamValue(self.limits)
         twin._blocks = [block.copy() for block in self._blocks]
         twin._master_ids = list(self._master_ids)
+        twin._full_bytes = self._full_bytes
         twin._length = self._length
         twin.first_id = self.first_id
         twin.last_id = self.last_id
@@ -78,9 +83,7 @@ class StreamValue(Value):
 
     def memory(self) -> int:
         blocks = self._blocks
-        sampled = blocks[:: len(blocks) // SAMPLED_BLOCKS + 1]
-        stored = sum(len(block.data) for block in sampled)
-        total = 250 + len(blocks) * BLOCK_OVERHEAD + (stored * len(blocks) // len(sampled) if sampled else 0)
+        total = 250 + self._full_bytes + (_block_bytes(blocks[-1]) if blocks else 0)
         if self.producers is not None:
             total += self.producers.memory()
         return total + sum(len(name) + group.memory() for name, group in self.groups.items())
@@ -139,14 +142,27 @@ class StreamValue(Value):
                 blocks[-1].shrink_to_fit()
                 if blocks[-1].fields == fields:
                     fields = blocks[-1].fields
-            blocks.append(StreamBlock(entry_id, fields))
-            self._master_ids.append(entry_id)
+            self._append_block(StreamBlock(entry_id, fields))
         blocks[-1].append(entry_id, items)
         self._length += 1
         self.entries_added += 1
         self.last_id = entry_id
         if self._length == 1:
             self.first_id = entry_id
+
+    def _append_block(self, block: StreamBlock) -> None:
+        if self._blocks:
+            self._full_bytes += _block_bytes(self._blocks[-1])
+        self._blocks.append(block)
+        self._master_ids.append(block.master_id)
+
+    def _remove_blocks(self, first: int, end: int) -> None:
+        blocks = self._blocks
+        # If the last block goes, the one before these becomes the last.
+        for block in blocks[first:end] if end < len(blocks) else blocks[max(first - 1, 0) : end - 1]:
+            self._full_bytes -= _block_bytes(block)
+        del blocks[first:end]
+        del self._master_ids[first:end]
 
     def _is_full(self, block: StreamBlock, items: list[bytes]) -> bool:
         limits = self.limits
@@ -221,8 +237,7 @@ class StreamValue(Value):
             return False
         self._length -= 1
         if self._blocks[place].count == 0:
-            del self._blocks[place]
-            del self._master_ids[place]
+            self._remove_blocks(place, place + 1)
         self.max_deleted_id = max(self.max_deleted_id, entry_id)
         if self._length == 0 or entry_id == self.first_id:
             self._find_first()
@@ -294,8 +309,7 @@ class StreamValue(Value):
                 gone += 1
                 last_gone = entry_id
             if block.count == 0:
-                del self._blocks[place]
-                del self._master_ids[place]
+                self._remove_blocks(place, place + 1)
             else:
                 place += 1
         if gone > 0:
@@ -319,8 +333,7 @@ class StreamValue(Value):
 
     def _drop_first(self, blocks: int, entries: int) -> None:
         if blocks > 0:
-            del self._blocks[:blocks]
-            del self._master_ids[:blocks]
+            self._remove_blocks(0, blocks)
         if entries > 0:
             self._length -= entries
             self._find_first()
@@ -400,8 +413,7 @@ class StreamValue(Value):
             if entry.is_deleted:
                 block.mark_place_deleted(place)
         block.shrink_to_fit()
-        self._blocks.append(block)
-        self._master_ids.append(master_id)
+        self._append_block(block)
         self._length += block.count
 
     def load_packed_block(
@@ -412,8 +424,7 @@ class StreamValue(Value):
             fields = self._blocks[-1].fields
         block = StreamBlock(master_id, fields)
         block.load(data, counts, last_id, size)
-        self._blocks.append(block)
-        self._master_ids.append(master_id)
+        self._append_block(block)
         self._length += block.count
 
     def _check(self) -> None:
@@ -426,6 +437,7 @@ class StreamValue(Value):
             previous = block.last_id
             length += block.count
         assert length == self._length
+        assert self._full_bytes == sum([_block_bytes(block) for block in self._blocks[:-1]])
         found = self.range(0, MAX_ID, 1)
         assert self.first_id == (found[0].id if found else 0)
         assert self.last_id >= self.last_living_id()

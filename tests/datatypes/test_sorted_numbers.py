@@ -4,6 +4,9 @@ from __future__ import annotations
 
 from random import Random
 
+import pytest
+
+from miniredis.datatypes.arrays import DENSE_COUNT, ArrayValue
 from miniredis.datatypes.sorted_numbers import MAX_BLOCK, SortedNumbers
 
 
@@ -24,3 +27,13 @@ def test_scattered_numbers_are_found_in_order_and_no_block_grows_beyond_its_limi
             numbers.remove(model.pop())
     assert list(numbers.between(0, 100_000)) == []
     assert list(twin.between(0, 100_000)) == everything
+
+
+@pytest.mark.parametrize("count", [3, DENSE_COUNT + 3])
+def test_the_length_of_an_array_follows_its_highest_index(count: int) -> None:
+    value = ArrayValue()
+    for index in range(count):
+        value.put(10**12 + index, b"a")
+    value.put(5, b"a")
+    assert value.length() == 10**12 + count
+    assert value.remove_range(6, 10**13) == count and value.length() == 6

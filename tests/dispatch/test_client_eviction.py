@@ -124,7 +124,7 @@ def test_buffers_count_toward_maxmemory_while_they_are_held() -> None:
     hold(holder, 1_500_000)
     server.engine.client_limits.check_clients()
     assert writer.call(b"SET", b"k", b"v").startswith(b"-OOM ")
-    holder.send(bytes(1_500_000) + b"\r\n")
+    holder.send(bytes(1_500_000) + b"\r\nPING\r\n")
     assert writer.call(b"SET", b"k", b"v") == b"+OK\r\n"
 
 

@@ -204,6 +204,20 @@ def test_one_large_element_among_many_counts_exactly(many: str, add: bytes, remo
     assert server.engine.counted_memory() == pytest.approx(before, abs=1000)
 
 
+@pytest.mark.parametrize(
+    ("add", "trim"),
+    [(b"RPUSH k %b", "LTRIM k -70 -1"), (b"XADD k * f %b", "XTRIM k MAXLEN 70")],
+    ids=["list", "stream"],
+)
+def test_one_large_element_between_many_blocks_counts_once(add: bytes, trim: str) -> None:
+    server, client = limited()
+    for size in [5000] * 71 + [10_000_000] + [5000] * 70:
+        client.call(*(add % (b"x" * size)).split())
+    assert server.engine.counted_memory() == pytest.approx(10_750_000, rel=0.01)
+    run(client, trim)
+    assert server.engine.counted_memory() < 400_000
+
+
 def test_a_table_keeps_the_length_of_its_texts_through_all_changes() -> None:
     random, table = Random(1), Table()
     table.keep_text_bytes()
