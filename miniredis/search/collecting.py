@@ -117,6 +117,9 @@ class Collect(Reducer):
         elif len(collection.records) != self.count:
             collection.records.append(record)
 
+    def stored(self, group: int) -> int:
+        return 1 + 8 * len(self._found[group])
+
     def result(self, group: int) -> object:
         while self.finish(group):
             pass

@@ -17,6 +17,8 @@ from miniredis.search.numeric_index import MOST_PAIRS, NumericIndex
 from miniredis.search.object_sizes import (
     CORNER_BYTES,
     DOCUMENT_BYTES,
+    FIELD_BYTES,
+    INDEX_BYTES,
     KEY_BYTES,
     NUMBER_BYTES,
     POSTING_BYTES,
@@ -77,6 +79,8 @@ class SearchIndex:
         self._document_bytes: int = 0
         self._term_bytes: int = 0
         self.vector_bytes: int = 0
+        #: What the server's total has of `memory`.
+        self.counted_bytes: int = 0
         #: The number of documents deleted since the last cleaning, and their memory.
         self.garbage: int = 0
         self.garbage_bytes: int = 0
@@ -109,12 +113,14 @@ class SearchIndex:
                 self.vectors[number] = VectorField(field.vector, self.definition.on_json and field.has_several_places())
 
     def memory(self) -> int:
-        """The bytes for the present documents.
+        """The bytes for the definition and the present documents.
 
         The postings of deleted ones do not count although they stay until the next cleaning: eviction must see at once
         what it has gained.
         """
-        return self._document_bytes + self._term_bytes + self.vector_bytes + self.documents.page_bytes()
+        definition = self.definition
+        size = INDEX_BYTES + FIELD_BYTES * len(definition.fields) + definition.synonym_bytes
+        return size + self._document_bytes + self._term_bytes + self.vector_bytes + self.documents.page_bytes()
 
     # -- writing
 

@@ -5,16 +5,17 @@ Indexes add them up while they change: measuring would mean visiting every objec
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import Final
 
 #: An index without documents, and each of its fields.
 INDEX_BYTES: Final = 3000
 FIELD_BYTES: Final = 800
 #: A document without its key and values, and its entry in the table of keys.
-DOCUMENT_BYTES: Final = 200
+DOCUMENT_BYTES: Final = 240
 KEY_BYTES: Final = 70
 #: A term without its text: its empty posting list, and its entries in the table and the vocabulary.
-TERM_BYTES: Final = 420
+TERM_BYTES: Final = 470
 #: A document number, a pointer to the details, and the document's pointer to the posting list.
 POSTING_BYTES: Final = 23
 #: A byte string without its content.
@@ -27,7 +28,27 @@ SHAPE_BYTES: Final = 400
 CORNER_BYTES: Final = 24
 #: A suggestion without its text, which is stored twice.
 SUGGESTION_BYTES: Final = 260
-#: A word of a dictionary or synonym group without its text.
+#: An empty dictionary, and a word of a dictionary or synonym group without its text.
+DICTIONARY_BYTES: Final = 300
 WORD_BYTES: Final = 100
-#: A value in a row that an aggregation has stored.
-ROW_VALUE_BYTES: Final = 64
+#: The query of a cursor; a row that it has stored, with its sort key or its place among the groups; a value in a row.
+CURSOR_BYTES: Final = 4000
+ROW_BYTES: Final = 300
+ROW_VALUE_BYTES: Final = 48
+
+
+def words_bytes(words: Iterable[bytes]) -> int:
+    """The bytes of words in a dictionary."""
+    return sum([WORD_BYTES + len(word) for word in words])
+
+
+def row_bytes(row: list[object]) -> int:
+    """The bytes of a stored row."""
+    size = ROW_BYTES
+    for value in row:
+        size += ROW_VALUE_BYTES
+        if isinstance(value, bytes):
+            size += len(value)
+        elif isinstance(value, list):
+            size += ROW_VALUE_BYTES * len(value)
+    return size

@@ -167,6 +167,10 @@ class Pipeline:
         """The number of rows from the source and from each step, for FT.PROFILE."""
         return [(b"Index", self._source.taken), *[(step.name(), step.given) for step in self._steps]]
 
+    def memory(self) -> int:
+        """The estimated bytes of the rows that the steps have stored."""
+        return sum([step.memory() for step in self._steps])
+
     def begin_reply(self) -> None:
         """Start counting the total again, for the next reply of a cursor."""
         self._has_total = False

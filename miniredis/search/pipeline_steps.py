@@ -17,6 +17,7 @@ from miniredis.resp.errors import ReplyError
 from miniredis.search.columns import Columns, Row, value_at
 from miniredis.search.documents import Document
 from miniredis.search.expressions import Expression
+from miniredis.search.object_sizes import ROW_VALUE_BYTES, row_bytes
 from miniredis.search.reducers import Reducer
 from miniredis.search.row_values import NULL, distinct_mark, is_true
 from miniredis.search.sort_keys import sort_part
@@ -28,6 +29,8 @@ from miniredis.search.value_hashes import GroupOrder, ValueHash
 GROUPS_AT_ONCE: Final = 256
 #: The same if results can be long.
 LONG_AT_ONCE: Final = 16
+#: The number of groups whose memory stands for that of all.
+SAMPLED_GROUPS: Final = 32
 _RETURNED: Final[list[object]] = []
 
 
@@ -63,6 +66,10 @@ class Step:
     def total(self) -> int:
         """The number of rows the step has stored; -1: the total does not change."""
         return -1
+
+    def memory(self) -> int:
+        """The bytes of the stored rows, estimated from a sample."""
+        return 0
 
     def prepare(self) -> bool:
         """Do one step of the work before the next stored rows; returns whether there is more."""
@@ -293,6 +300,14 @@ class Group(Step):
     def total(self) -> int:
         return len(self._keys)
 
+    def memory(self) -> int:
+        sample = range(0, len(self._keys), len(self._keys) // SAMPLED_GROUPS + 1)
+        size = 0
+        for group in sample:
+            values = sum([reducer.stored(group) for reducer in self._reducers])
+            size += row_bytes(self._keys[group]) + ROW_VALUE_BYTES * values
+        return size * len(self._keys) // max(len(sample), 1)
+
     def prepare(self) -> bool:
         if self._order.step():
             return True
@@ -399,11 +414,14 @@ class Sort(Step):
         #: The sort key of the last row that may be returned: rows after it are dropped.
         self._last: Any = None
         self._sorted: Iterator[tuple[Any, Row]] | None = None
+        #: The last row that was taken stands for all in `memory`.
+        self._sample: Row = []
 
     def take(self, rows: list[Row]) -> list[Row]:
         if not self._wanted:
             return []
         last = self._last
+        self._sample = rows[-1] if rows else self._sample
         for row in rows:
             self._number += 1
             if last is not None and self._keys:
@@ -442,6 +460,9 @@ class Sort(Step):
 
     def name(self) -> bytes:
         return b"Sorter"
+
+    def memory(self) -> int:
+        return self._runs.size() * row_bytes(self._sample)
 
     def part(self) -> Step:
         return Sort(self.columns, self._keys, 0, self._wanted)

@@ -246,8 +246,10 @@ def make_detail(frequency: int, mask: int, positions: list[int]) -> bytes:
     return detail
 
 
-def forget_details() -> None:
-    _known.clear()
+def forget_details(limit: int) -> None:
+    """Empty the cache of details if it has more than `limit`."""
+    if len(_known) > limit:
+        _known.clear()
 
 
 def frequency_of(detail: bytes) -> int:

@@ -72,6 +72,9 @@ class Quantile(Reducer):
         del numbers[-RUN:]
         return True
 
+    def stored(self, group: int) -> int:
+        return 1 + len(self._numbers[group])
+
     def result(self, group: int) -> object:
         runs = [*self._runs.get(group, []), sorted(self._numbers[group])]
         count = sum([len(run) for run in runs])

@@ -57,6 +57,10 @@ class Reducer:
         """Do one step of computing a long result; returns whether there is more to do."""
         return False
 
+    def stored(self, group: int) -> int:
+        """About how many values the state of a group holds, for its memory."""
+        return 1
+
     def result(self, group: int) -> object:
         raise AssertionError("each reducer has a result")
 
@@ -251,6 +255,9 @@ class CountDistinct(Reducer):
             if value is not None and value is not NULL:
                 self._known[groups[index]].put(distinct_mark(value), True)
 
+    def stored(self, group: int) -> int:
+        return 4 + 2 * self._known[group].size()
+
     def result(self, group: int) -> object:
         return float(self._known[group].size())
 
@@ -284,6 +291,9 @@ class CountRoughly(Reducer):
                 sketch.add(value)
             elif isinstance(value, bytes) and value.startswith(_SKETCH_HEADER) and len(value) == 261:
                 sketch.merge(value[5:])
+
+    def stored(self, group: int) -> int:
+        return 8
 
     def result(self, group: int) -> object:
         sketch = self._sketches[group]
@@ -319,6 +329,9 @@ class ToList(Reducer):
 
     def finish(self, group: int) -> bool:
         return self._found[group].step()
+
+    def stored(self, group: int) -> int:
+        return 12 + 5 * self._found[group].size()
 
     def result(self, group: int) -> object:
         return self._found[group].listed
@@ -416,6 +429,9 @@ class RandomSample(Reducer):
                 place = self._random.randrange(self._seen[group])
                 if place < self._size:
                     sample[place] = value
+
+    def stored(self, group: int) -> int:
+        return 1 + len(self._samples[group])
 
     def result(self, group: int) -> object:
         return list(self._samples[group])

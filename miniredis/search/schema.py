@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
+from miniredis.search.object_sizes import WORD_BYTES
 from miniredis.search.query_tree import Node
 
 TEXT: Final = 1
@@ -123,6 +124,7 @@ class Definition:
         self.stopwords: frozenset[bytes] | None = None
         #: For each word with synonyms, its synonym groups.
         self.synonyms: dict[bytes, list[bytes]] = {}
+        self.synonym_bytes: int = 0
         self.fields: list[Field] = []
         self.by_name: dict[bytes, Field] = {}
         self.text_fields: list[Field] = []
@@ -167,6 +169,7 @@ class Definition:
             groups = self.synonyms.setdefault(word, [])
             if group not in groups:
                 groups.append(group)
+                self.synonym_bytes += 2 * WORD_BYTES + len(word) + len(group)
 
     def field(self, name: bytes) -> Field | None:
         """The field that queries call `name`, or None."""

@@ -6,6 +6,7 @@ from typing import Final
 
 from miniredis.search.document_terms import FIELD_PLACES
 from miniredis.search.documents import SortValue
+from miniredis.search.object_sizes import TERM_BYTES
 from miniredis.search.postings import forget_details, make_detail
 from miniredis.search.words import forget_stems
 
@@ -58,16 +59,17 @@ def single_detail(frequency: int, occurrence: int) -> bytes:
     return detail
 
 
-def trim_caches(documents: int, terms: int) -> None:
-    """Empty the caches that are much larger than indexes with so many documents and terms need.
+def trim_caches(index_bytes: int) -> None:
+    """Empty the caches that have more entries than indexes of this size can have terms.
 
     Their objects lie between those of deleted documents, and would keep the allocator from returning that memory.
     """
-    if len(_shared) > 2 * documents:
+    limit = index_bytes // TERM_BYTES
+    if len(_shared) > limit:
         _shared.clear()
-    if len(_shared_numbers) > 2 * documents:
+    if len(_shared_numbers) > limit:
         _shared_numbers.clear()
-    forget_stems(2 * terms)
-    if not terms:
+    if len(_singles) > limit:
         _singles.clear()
-        forget_details()
+    forget_details(limit)
+    forget_stems(limit)

@@ -1,16 +1,9 @@
-"""Estimate the memory that an index uses."""
+"""Estimate the memory of each part of an index, for FT.INFO."""
 
 from __future__ import annotations
 
-from typing import Final
-
 from miniredis.search.index import SearchIndex
-
-#: For each posting: a document number (four bytes, or a pointer) and a pointer to the details.
-POSTING_BYTES: Final = 16
-TERM_BYTES: Final = 300
-DOCUMENT_BYTES: Final = 120
-SORT_VALUE_BYTES: Final = 32
+from miniredis.search.object_sizes import DOCUMENT_BYTES, KEY_BYTES, POSTING_BYTES, SORT_VALUE_BYTES, TERM_BYTES
 
 
 class IndexSizes:
@@ -25,10 +18,11 @@ class IndexSizes:
         self.terms: int = index.terms.size() * TERM_BYTES
         self.tags: int = tags * TERM_BYTES
         self.documents: int = documents * DOCUMENT_BYTES
-        self.keys: int = documents * DOCUMENT_BYTES
+        self.keys: int = documents * KEY_BYTES
         self.sort_values: int = documents * len(index.definition.sort_fields) * SORT_VALUE_BYTES
-        self.vectors: int = sum([field.index.memory() for field in index.vectors.values()])
+        self.vectors: int = index.vector_bytes
+        self._total = index.memory() - index.vector_bytes
 
     def total(self) -> int:
-        """All parts except vectors and positions."""
-        return self.inverted + self.terms + self.tags + self.documents + self.keys + self.sort_values
+        """What the index adds to used_memory, except its vectors."""
+        return self._total

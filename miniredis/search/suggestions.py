@@ -10,6 +10,7 @@ from itertools import islice
 from typing import Final
 
 from miniredis.search.cursors import single
+from miniredis.search.object_sizes import STRING_BYTES, SUGGESTION_BYTES
 from miniredis.search.vocabulary import is_alike
 
 #: The score of a text that is equal to the prefix asked for.
@@ -32,6 +33,8 @@ class Suggestions:
     def __init__(self) -> None:
         self.entries: dict[bytes, Suggestion] = {}
         self._sorted: list[tuple[str, bytes]] = []
+        #: The bytes of all entries.
+        self.size: int = 0
 
     def add(self, text: bytes, score: float, increments: bool, payload: bytes | None) -> None:
         """Add a text, or change its score; without `payload` the old one stays."""
@@ -39,15 +42,19 @@ class Suggestions:
         if entry is None:
             self.entries[text] = Suggestion(score, payload or b"")
             insort(self._sorted, (_folded(text), text))
+            self.size += _size(text, payload or b"")
             return
         entry.score = entry.score + score if increments else score
         if payload is not None:
+            self.size += _size(text, payload) - _size(text, entry.payload)
             entry.payload = payload
 
     def remove(self, text: bytes) -> bool:
         """Remove a text; returns whether it existed."""
-        if self.entries.pop(text, None) is None:
+        entry = self.entries.pop(text, None)
+        if entry is None:
             return False
+        self.size -= _size(text, entry.payload)
         del self._sorted[bisect_left(self._sorted, (_folded(text), text))]
         return True
 
@@ -81,6 +88,10 @@ class Suggestions:
         """The place after the last text with a prefix; `at`: the first one."""
         size = len(beginning)
         return bisect_right(self._sorted, beginning, at, key=lambda entry: entry[0][:size])
+
+
+def _size(text: bytes, payload: bytes) -> int:
+    return SUGGESTION_BYTES + 2 * len(text) + (STRING_BYTES + len(payload) if payload else 0)
 
 
 class SuggestionSearch:

@@ -207,6 +207,9 @@ class DistinctValues:
         self.listed: list[object] = []
         self._read: int = 0
 
+    def size(self) -> int:
+        return self._count
+
     def add(self, value: object) -> None:
         self._move()
         if self._moving < 0 and self._count >= self._chains.size:

@@ -11,6 +11,7 @@ from typing import Any
 import pytest
 
 from miniredis.datatypes.vector_graph import FlatIndexInPython, VectorIndexInPython, project_in_python
+from miniredis.datatypes.vector_numbers import Measure, Point
 from native_build import build_native
 
 
@@ -430,14 +431,33 @@ def test_a_search_in_steps_refuses_wrong_arguments(native: Any) -> None:
         graph.begin(f32(1, 2), 1, 0.0, 0.0, None).step(0)
 
 
+@pytest.mark.interpreted
 @pytest.mark.parametrize("metric", [b"L2", b"COSINE", b"IP"])
-def test_a_search_does_not_walk_through_all_copies_of_a_vector(kinds: tuple[Any, Any], metric: bytes) -> None:
-    """Adding a vector searches in the same way, so its time would grow with the number of copies."""
-    vector = f32(0.1, 0.7, 0.3)
-    index = kinds[0](3, metric, b"f32", 4, 20)
-    for label in range(600, 0, -1):
-        index.add(label, vector)
-    check_graph(index, list(range(1, 601)), 4)
-    search = index.begin(vector, 10, inf, 0.0, None)
-    assert not search.step(11)
-    assert len(search.found(0)) == 10
+def test_copies_of_a_vector_are_added_with_no_more_distances_than_different_vectors(
+    metric: bytes, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    between = Measure.between
+    counts: list[int] = []
+
+    def counted(measure: Measure, one: Point, other: Point) -> float:
+        counts[-1] += 1
+        return between(measure, one, other)
+
+    monkeypatch.setattr(Measure, "between", counted)
+    chance = random.Random(3)
+    for vectors in ([f32(0.1, 0.7, 0.3)] * 300, [f32(*[chance.gauss(0, 1) for _ in range(3)]) for _ in range(300)]):
+        counts.append(0)
+        index = VectorIndexInPython(3, metric, b"f32", 4, 10)
+        for label, vector in enumerate(vectors):
+            index.add(label, vector)
+    assert counts[0] <= counts[1]
+
+
+@pytest.mark.parametrize("metric", [b"L2", b"IP"])
+def test_copies_of_vectors_get_equal_links_in_c_and_python(native: Any, metric: bytes) -> None:
+    pair = [kind(2, metric, b"f32", 4, 10) for kind in (native.VectorIndex, VectorIndexInPython)]
+    for label in range(200):
+        for index in pair:
+            index.add(label, f32(label % 2, 2))
+    assert [pair[0].links(label) for label in range(200)] == [pair[1].links(label) for label in range(200)]
+    check_graph(pair[0], list(range(200)), 4)

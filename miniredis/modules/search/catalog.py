@@ -21,8 +21,11 @@ from miniredis.search.index import CannotIndex, Cleaning, SearchIndex
 from miniredis.search.key_scan import KeyScan
 from miniredis.search.libraries import missing_libraries
 from miniredis.search.long_documents import LongDocument, is_long
+from miniredis.search.memory_total import MemoryTotal
+from miniredis.search.object_sizes import DICTIONARY_BYTES
 from miniredis.search.row_values import parsed_number
 from miniredis.search.schema import NUMERIC, Definition
+from miniredis.search.shared_values import trim_caches
 
 #: The pause between two slices of filling or cleaning an index.
 PAUSE_SECONDS: Final = 0.002
@@ -121,7 +124,8 @@ class Catalog(IndexedKeys):
         self.answers_node = False
         #: The key patterns of that node's client, if they are limited.
         self.client_patterns: list[KeyPattern] | None = None
-        self.cursors = ReadingCursors(engine)
+        self.memory = MemoryTotal(engine.keyspace.memory.reporters)
+        self.cursors = ReadingCursors(engine, self.memory)
         self._following = Following(self)
         #: The prefixes of all indexes.
         self._prefixes = KeyPrefixes()
@@ -153,6 +157,7 @@ class Catalog(IndexedKeys):
         self.had_any = True
         entry = Entry(definition, self)
         self.entries[definition.name] = entry
+        self.memory.recount(entry.current_index)
         for prefix in _shortest_prefixes(definition):
             self._prefixes.add(prefix)
             self._by_prefix.setdefault(prefix, []).append(entry)
@@ -180,23 +185,27 @@ class Catalog(IndexedKeys):
         entry.scan = None
         entry.forget_changes()
         self.cursors.drop_index(entry.definition)
+        self.memory.forget(entry.current_index)
         self.stop_following()
 
     def altered(self, entry: Entry, rescans: bool) -> None:
         """Update an index after its definition changed; `rescans`: index all documents again."""
         entry.finish()
         entry.current_index.open_fields()
+        self.memory.recount(entry.current_index)
         if rescans:
             entry.stale_number = entry.current_index.documents.last_number
             self.fill(entry)
 
     def _follow(self) -> None:
         self.engine.set_follower(self._following, self._prefixes)
+        self.memory.start_reporting()
 
     def stop_following(self) -> None:
         """Stop listening to writes if there is neither an index nor a dictionary."""
         if not self.entries and not self.dictionaries:
             self.engine.set_follower(None, None)
+            self.memory.stop_reporting()
 
     # -- following writes
 
@@ -227,6 +236,7 @@ class Catalog(IndexedKeys):
             entry.long_document = self._index_key(entry, key)
         except Exception as defect:
             self._drop_failed(entry, key, defect)
+        self._note_change(entry)
 
     def _drop_failed(self, entry: Entry, key: bytes, defect: Exception) -> None:
         entry.long_document = None
@@ -253,9 +263,9 @@ class Catalog(IndexedKeys):
                 try:
                     if not document.step():
                         entry.long_document = None
-                        self._clean_later(entry)
                 except Exception as defect:
                     self._drop_failed(entry, document.key, defect)
+                self._note_change(entry)
             if monotonic_ns() >= end_ns:
                 break
         if entry.is_behind():
@@ -277,10 +287,12 @@ class Catalog(IndexedKeys):
                 index.remove(old)
                 if entry.definition.covers(new):
                     self._index_or_log(entry, new)
+            self._note_change(entry)
 
     def flushed(self) -> None:
         """Delete all indexes and dictionaries after FLUSHDB or FLUSHALL."""
         self.dictionaries = {}
+        self.memory.dictionaries = 0
         self._drop_all()
         self.stop_following()
 
@@ -293,11 +305,14 @@ class Catalog(IndexedKeys):
     def dictionary(self, name: bytes) -> set[bytes]:
         """The dictionary with this name; creates it if it is new."""
         self._follow()
+        if name not in self.dictionaries:
+            self.memory.dictionaries += DICTIONARY_BYTES + len(name)
         return self.dictionaries.setdefault(name, set())
 
     def restore_dictionaries(self, saved: dict[bytes, set[bytes]]) -> None:
         """Replace all dictionaries by saved ones."""
         self.dictionaries = saved
+        self.memory.recount_dictionaries(saved)
         if saved:
             self._follow()
 
@@ -316,7 +331,9 @@ class Catalog(IndexedKeys):
     def replaced(self) -> None:
         for entry in self.entries.values():
             entry.forget_changes()
+            self.memory.forget(entry.current_index)
             entry.current_index = SearchIndex(entry.definition)
+            self.memory.recount(entry.current_index)
             entry.cleaning = None
         self.rebuild(list(self.entries.values()))
 
@@ -372,10 +389,11 @@ class Catalog(IndexedKeys):
         if is_long(values):
             return LongDocument(index, key, values, score, language, payload)
         index.put(key, values, score, language, payload)
-        self._clean_later(entry)
         return None
 
-    def _clean_later(self, entry: Entry) -> None:
+    def _note_change(self, entry: Entry) -> None:
+        """Count the memory of an index again, and clean it later if that is worthwhile."""
+        self.memory.recount(entry.current_index)
         if entry.current_index.needs_cleaning() and entry.cleaning is None:
             entry.cleaning = Cleaning(entry.current_index)
             self._fill_later()
@@ -447,6 +465,8 @@ class Catalog(IndexedKeys):
             if monotonic_ns() >= end_ns:
                 return
         entry.cleaning = None
+        trim_caches(self.memory.indexes)
+        self._note_change(entry)
 
     def fill_slice(self, entry: Entry, scan: KeyScan) -> None:
         """Go on with the scan of an index for one slice, also for the others that share it."""

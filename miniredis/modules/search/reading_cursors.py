@@ -13,6 +13,8 @@ from miniredis.modules.search.slices import free_in_slices
 from miniredis.modules.search_directives import MAX_CURSORS
 from miniredis.resp.errors import ReplyError
 from miniredis.search.columns import Columns
+from miniredis.search.memory_total import MemoryTotal
+from miniredis.search.object_sizes import CURSOR_BYTES
 from miniredis.search.pipeline import Pipeline
 from miniredis.search.schema import Definition
 
@@ -55,12 +57,15 @@ class OpenCursor:
         self.gathering: RemoteRows | None = None
         #: When the cursor is deleted unless it is read.
         self.due_ns: int = 0
+        #: Its memory while it waits to be read.
+        self.size: int = 0
 
 
 class ReadingCursors:
     """All cursors of one server."""
 
-    def __init__(self, engine: Engine) -> None:
+    def __init__(self, engine: Engine, memory: MemoryTotal) -> None:
+        self._memory = memory
         self._engine = engine
         self._waiting: dict[int, OpenCursor] = {}
         #: When idle cursors are deleted next; 0: no timer runs.
@@ -88,6 +93,9 @@ class ReadingCursors:
             cursor.number = self._engine.random.randint(1, MOST_NUMBER)
         cursor.due_ns = self._engine.time.monotonic_ns() + cursor.idle_ms * 1_000_000
         self._waiting[cursor.number] = cursor
+        if cursor.size <= CURSOR_BYTES:  # rows that are stored are measured only once
+            cursor.size = CURSOR_BYTES + cursor.pipeline.memory()
+        self._memory.cursors += cursor.size
         if not self._look_ns or cursor.due_ns < self._look_ns:
             self._schedule_check(cursor.due_ns)
         return cursor.number
@@ -102,6 +110,7 @@ class ReadingCursors:
         cursor = self._waiting.pop(number, None)
         if cursor is None:
             raise ReplyError(b"Cursor not found")
+        self._memory.cursors -= cursor.size
         return cursor
 
     def drop(self, number: int) -> bool:
@@ -113,6 +122,7 @@ class ReadingCursors:
         cursor = self._waiting.pop(number, None)
         if cursor is None:
             return False
+        self._memory.cursors -= cursor.size
         if cursor.gathering is not None:
             cursor.gathering.end()
         self.free(cursor)

@@ -15,6 +15,7 @@ from miniredis.modules.search.slices import SlicedQuery, reply_in_slices
 from miniredis.resp.drawn import PIECE_ITEMS
 from miniredis.resp.errors import ReplyError
 from miniredis.resp.replies import Double
+from miniredis.search.object_sizes import SUGGESTION_BYTES
 from miniredis.search.suggestions import Suggestions, SuggestionSearch
 
 suggestions = CommandGroup("module")
@@ -57,6 +58,9 @@ class SuggestionValue(ModuleValue):
 
     def size(self) -> int:
         return max(len(self.suggestions.entries), 1)
+
+    def memory(self) -> int:
+        return SUGGESTION_BYTES + self.suggestions.size
 
     def free_effort(self) -> int:
         return len(self.suggestions.entries)

@@ -8,6 +8,7 @@ from miniredis.modules.search.index_access import catalog_of, readable_index
 from miniredis.modules.search.spreading import on_all_primaries
 from miniredis.resp.errors import ReplyError
 from miniredis.resp.replies import OK, MapReply
+from miniredis.search.object_sizes import DICTIONARY_BYTES, words_bytes
 from miniredis.search.words import small_letters
 
 words = CommandGroup("module")
@@ -68,11 +69,13 @@ def ft_synadd(ctx: Context, argv: list[bytes]) -> object:
 )
 @on_all_primaries
 def ft_dictadd(ctx: Context, argv: list[bytes]) -> object:
-    dictionary = catalog_of(ctx).dictionary(argv[1])
-    before = len(dictionary)
-    dictionary.update([term for term in argv[2:] if term])
+    catalog = catalog_of(ctx)
+    dictionary = catalog.dictionary(argv[1])
+    added = {term for term in argv[2:] if term and term not in dictionary}
+    dictionary.update(added)
+    catalog.memory.dictionaries += words_bytes(added)
     ctx.dirty(1)
-    return len(dictionary) - before
+    return len(added)
 
 
 @words.command(
@@ -86,18 +89,19 @@ def ft_dictadd(ctx: Context, argv: list[bytes]) -> object:
 )
 @on_all_primaries
 def ft_dictdel(ctx: Context, argv: list[bytes]) -> object:
-    dictionaries = catalog_of(ctx).dictionaries
-    dictionary = dictionaries.get(argv[1])
+    catalog = catalog_of(ctx)
+    dictionary = catalog.dictionaries.get(argv[1])
     if dictionary is None:
         return 0
-    before = len(dictionary)
-    dictionary.difference_update(argv[2:])
-    deleted = before - len(dictionary)
+    deleted = dictionary.intersection(argv[2:])
+    dictionary.difference_update(deleted)
+    catalog.memory.dictionaries -= words_bytes(deleted)
     if not dictionary:
-        del dictionaries[argv[1]]
-        catalog_of(ctx).stop_following()
+        del catalog.dictionaries[argv[1]]
+        catalog.memory.dictionaries -= DICTIONARY_BYTES + len(argv[1])
+        catalog.stop_following()
     ctx.dirty(1)
-    return deleted
+    return len(deleted)
 
 
 @words.command(
