@@ -24,6 +24,7 @@ from twisted.python.failure import Failure
 from miniredis import REDIS_VERSION, __version__, real_time
 from miniredis.app.acl_file import keep_users_in_file
 from miniredis.app.activation import Inherited
+from miniredis.app.arenas import ArenaRelease, release_arenas
 from miniredis.app.assembly import build_engine
 from miniredis.app.further_ports import EndpointFailed, FurtherPorts
 from miniredis.app.memory import Allocator, MemoryReturn
@@ -190,6 +191,7 @@ class MiniRedisService(Service):
             gc.freeze()
             gc.set_threshold(*GC_THRESHOLDS)
             self.engine.platform.collect_new_objects = lambda: gc.collect(1)
+            self._watch_arenas()
         self._loop.start(1 / self.config.int("hz"), now=False).addErrback(self._loop_failed)
         if self._sessions.hub is not None:
             self._sessions.hub.start()
@@ -202,6 +204,18 @@ class MiniRedisService(Service):
 
     def _log_without_effect(self, names: list[str]) -> None:
         self.log("notice", f"These settings have no effect in miniredis: {', '.join(names)}")
+
+    def _watch_arenas(self) -> None:
+        engine = self.engine
+        give_back = engine.platform.give_back_memory
+
+        def purge() -> None:
+            release_arenas(engine)
+            give_back()
+
+        engine.platform.give_back_memory = purge
+        release = ArenaRelease(engine.used_memory, engine.time.monotonic_ns, lambda: release_arenas(engine))
+        self.upkeep.rounds.append(release.check)
 
     def _ready(self) -> None:
         if not self.config.sentinel:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import traceback
+from array import array
 from collections.abc import Callable
 from random import Random
 from typing import Final
@@ -105,7 +106,8 @@ class Rate:
     """The growth of a total per second, averaged over the last RATE_SAMPLES samples."""
 
     def __init__(self) -> None:
-        self._samples: list[float] = []
+        # Not a list: its floats, made at different times, would each keep an arena of deleted data in memory.
+        self._samples = array("d")
         self._last_total = 0
         self._last_ms = 0
 

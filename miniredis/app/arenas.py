@@ -1,0 +1,78 @@
+"""Let Python's allocator return the memory of deleted data, such as a flushed search index.
+
+Small objects live in arenas of a megabyte, and an arena is returned only when it has no object left.  A few hundred
+objects that were made while the data grew can therefore keep all its memory: those in the interpreter's free lists, the
+entries of the slow log, and the counters of latencies.
+"""
+
+from __future__ import annotations
+
+import gc
+import marshal
+from collections.abc import Callable
+from typing import Any, Final
+
+from miniredis.datatypes.discarded import DISCARDED
+from miniredis.dispatch.command_log import LoggedCommand
+from miniredis.dispatch.executor import Engine
+
+#: The interval between two checks.
+EVERY_NS: Final = 2_000_000_000
+#: The used memory must have fallen by this many bytes, and by a quarter.
+MIN_FALL_BYTES: Final = 4 << 20
+#: The number of checks that release arenas after a fall: indexes free some objects later than they stop counting them.
+REPEATS: Final = 3
+#: Longer logs are left as they are: copying them would block the server.
+MAX_COPIED_ENTRIES: Final = 1024
+
+
+def release_arenas(engine: Engine) -> None:
+    """Replace the scattered objects by copies, which lie side by side, and empty the free lists."""
+    for command in engine.commands:
+        if command.latencies is not None:
+            command.latencies[:] = _copy(command.latencies)
+    for entries in engine.command_log.entries:
+        if len(entries) <= MAX_COPIED_ENTRIES:
+            fields = [
+                (each.number, each.time_s, each.amount, each.argv, each.peer, each.client_name) for each in entries
+            ]
+            entries[:] = [LoggedCommand(*each) for each in _copy(fields)]
+    # Only a full collection empties the free lists.  It takes no time while all objects are frozen.
+    gc.collect(1)
+    gc.freeze()
+    gc.collect()
+    gc.unfreeze()
+
+
+def _copy(value: Any) -> Any:
+    """Unlike `copy.deepcopy`, this also makes new numbers and byte strings."""
+    return marshal.loads(marshal.dumps(value))
+
+
+class ArenaRelease:
+    """Calls `release` after the used memory has fallen."""
+
+    def __init__(
+        self, used_bytes: Callable[[], int], monotonic_ns: Callable[[], int], release: Callable[[], None]
+    ) -> None:
+        self._used_bytes = used_bytes
+        self._monotonic_ns = monotonic_ns
+        self._release = release
+        self._next_ns = monotonic_ns() + EVERY_NS
+        self._peak_bytes = 0
+        self._repeats = 0
+
+    def check(self) -> None:
+        """Called in each round of upkeep."""
+        now_ns = self._monotonic_ns()
+        if now_ns < self._next_ns or DISCARDED.pending > 0:
+            return
+        self._next_ns = now_ns + EVERY_NS
+        used_bytes = self._used_bytes()
+        self._peak_bytes = max(self._peak_bytes, used_bytes)
+        if self._peak_bytes - used_bytes >= max(MIN_FALL_BYTES, self._peak_bytes // 4):
+            self._peak_bytes = used_bytes
+            self._repeats = REPEATS
+        if self._repeats > 0:
+            self._repeats -= 1
+            self._release()
