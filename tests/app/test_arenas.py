@@ -1,0 +1,39 @@
+"""After much data was deleted, the objects that would keep its memory are replaced by copies."""
+
+from __future__ import annotations
+
+import gc
+
+import pytest
+
+from miniredis.app.arenas import EVERY_NS, REPEATS, ArenaRelease, release_arenas
+from miniredis.datatypes.discarded import DISCARDED
+from miniredis.testing.memory import MemoryServer
+
+
+@pytest.mark.parametrize(("megabytes", "releases"), [([100, 10], REPEATS), ([100, 90], 0), ([3, 1], 0), ([1, 100], 0)])
+def test_arenas_are_released_only_after_a_large_fall(megabytes: list[int], releases: int) -> None:
+    DISCARDED.free(1 << 60)
+    now_ns = used = 0
+    calls: list[None] = []
+    release = ArenaRelease(lambda: used << 20, lambda: now_ns, lambda: calls.append(None))
+    for used in megabytes:  # noqa: B007  # the first function reads it
+        for _ in range(10):
+            now_ns += EVERY_NS // 2
+            release.check()
+    assert len(calls) == releases
+
+
+def test_the_slow_log_and_latencies_are_copied_unchanged(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(gc, "unfreeze", lambda: None)  # the tests keep their own old objects frozen
+    server = MemoryServer()
+    client = server.connect()
+    client.call(b"CONFIG", b"SET", b"slowlog-log-slower-than", b"0")
+    client.call(b"SET", b"key", b"value")
+    client.call(b"CONFIG", b"SET", b"slowlog-log-slower-than", b"-1")
+    questions = [(b"SLOWLOG", b"GET"), (b"LATENCY", b"HISTOGRAM", b"set")]
+    before = [client.call(*question) for question in questions]
+    old = server.engine.command_log.entries[0][0].argv[-1]
+    release_arenas(server.engine)
+    assert [client.call(*question) for question in questions] == before
+    assert server.engine.command_log.entries[0][0].argv[-1] is not old
