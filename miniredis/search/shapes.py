@@ -9,9 +9,10 @@ from __future__ import annotations
 
 import math
 import re
+from importlib import import_module
 from typing import Any, Final
 
-from miniredis.resp.errors import ReplyError, error
+from miniredis.resp.errors import error
 
 #: The number of shapes in a full block.
 BLOCK: Final = 1024
@@ -40,18 +41,18 @@ class NoShape(Exception):
 
 def shapely_library() -> Any:
     """Import shapely on first use: only GEOSHAPE fields need it."""
-    try:
-        import shapely
-    except ImportError as missing:
-        raise error(b"GEOSHAPE needs the Python package shapely") from missing
+    if not has_shapely():
+        raise error(b"GEOSHAPE needs the Python package shapely")
+    import shapely
+
     return shapely
 
 
 def has_shapely() -> bool:
     """Whether shapely is installed."""
     try:
-        shapely_library()
-    except ReplyError:
+        import_module("shapely")
+    except ImportError:
         return False
     return True
 

@@ -6,6 +6,7 @@ removed, so a line break does not separate words.  Letters become lower case.
 
 from __future__ import annotations
 
+from importlib import import_module
 from typing import Any, Final
 
 SEPARATORS: Final = b" \t,./(){}[]:;~!@#$%^&*-=+|'`\"<>?\x00"
@@ -123,7 +124,7 @@ class Stemmer:
 def has_stemmers() -> bool:
     """Whether the library of stemmers is installed; without it every word is its own stem."""
     try:
-        import Stemmer as library  # noqa: F401
+        import_module("Stemmer")
     except ImportError:
         return False
     return True
