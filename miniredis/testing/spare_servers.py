@@ -24,7 +24,9 @@ DATA_GROUPS: Final = (
     "string", "hash", "list", "set", "sorted_set", "stream", "bitmap", "hyperloglog", "geo", "generic", "transactions",
 )  # fmt: skip
 #: Plain commands about the connection or the server; every test server has `fault`.
-FURTHER: Final = frozenset((b"ping", b"echo", b"select", b"hello", b"flushall", b"flushdb", b"dbsize", b"fault"))
+FURTHER: Final = frozenset(
+    (b"ping", b"echo", b"select", b"hello", b"flushall", b"flushdb", b"dbsize", b"time", b"fault")
+)
 #: Data commands that affect more than the data.
 BEYOND: Final = frozenset((b"migrate", b"wait", b"waitaof", b"object", b"sort", b"sort_ro"))
 #: The maximum number of spare servers in each list; tests that need more at the same time create them.
