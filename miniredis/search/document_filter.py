@@ -5,6 +5,7 @@ from __future__ import annotations
 from miniredis.resp.errors import ReplyError
 from miniredis.search.columns import Columns
 from miniredis.search.expression_parser import parse_expression
+from miniredis.search.expressions import Expression, Logic, Operation, Operations
 from miniredis.search.row_values import is_true
 
 
@@ -31,9 +32,31 @@ class DocumentFilter:
     def takes(self, values: list[object]) -> bool:
         """Whether the expression is true for these field values; None: the document lacks the field.
 
-        A document for which the expression fails is not indexed.
+        A condition that fails, as one on a missing field does, is false; the other side of `||` can still be true.
         """
+        return is_true(_value(self._expression, values))
+
+
+def _value(expression: Expression, values: list[object]) -> object:
+    """The value of an expression; None if it fails."""
+    if not isinstance(expression, Operations):
         try:
-            return is_true(self._expression.value(values))
+            return expression.value(values)
         except ReplyError:
-            return False
+            return None
+    result = _value(expression.children[0], values)
+    for operation in expression.operations:
+        if isinstance(operation, Logic):
+            if is_true(result) != (operation.sign == b"||"):
+                result = _value(operation.right, values)
+            result = 1.0 if is_true(result) else 0.0
+        elif result is not None:
+            result = _result(operation, result, values)
+    return result
+
+
+def _result(operation: Operation, left: object, values: list[object]) -> object:
+    try:
+        return operation.result(left, values)
+    except ReplyError:
+        return None

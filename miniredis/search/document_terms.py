@@ -10,8 +10,8 @@ from miniredis.search.words import SYNONYM_MARK, Stemmer
 
 #: An occurrence is stored as one number: position * FIELD_PLACES + number of the text field.
 FIELD_PLACES: Final = 128
-#: The gap between the positions of an array's texts, so that no phrase matches across two of them.
-BETWEEN_TEXTS: Final = 100
+#: The positions left out between an array's texts, so that no phrase matches across two of them.
+BETWEEN_TEXTS: Final = 99
 _NO_GROUPS: Final[list[bytes]] = []
 
 

@@ -121,18 +121,18 @@ class Operations(Expression):
     def __init__(self, first: Expression) -> None:
         super().__init__()
         self.children = [first]
-        self._operations: list[Operation] = []
+        self.operations: list[Operation] = []
 
     def add(self, operation: Operation) -> None:
         self.children.append(operation.right)
-        self._operations.append(operation)
+        self.operations.append(operation)
 
     def name(self) -> bytes:
-        return self._operations[-1].name()
+        return self.operations[-1].name()
 
     def value(self, row: Row) -> object:
         result = self.children[0].value(row)
-        for operation in self._operations:
+        for operation in self.operations:
             result = operation.result(result, row)
         return result
 
@@ -287,7 +287,7 @@ class MatchedTerms(Expression):
 
     def value(self, row: Row) -> object:
         terms = value_at(row, self._place)
-        if not isinstance(terms, list):
+        if not isinstance(terms, list) or not terms:
             return NULL
         most = self.children[0].value(row) if self.children else None
         count = int(most) if isinstance(most, float) and 0 < most < MOST_TERMS else MOST_TERMS

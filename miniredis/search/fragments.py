@@ -112,9 +112,12 @@ class Summary:
 def summarized(
     text: bytes, fragments: list[Fragment], summary: Summary, marks: Marks | None, rarities: dict[bytes, float]
 ) -> bytes:
-    """The best fragments in text order, each with its context; without fragments, the beginning of the text."""
+    """The best fragments in text order, each with its context.
+
+    Without fragments: the beginning of the text, or with `marks` all of it, as in RediSearch.
+    """
     if not fragments:
-        return _beginning(text, summary)
+        return text if marks is not None else _beginning(text, summary)
     best = sorted(range(len(fragments)), key=lambda at: -fragments[at].score(rarities))[: summary.fragments]
     parts: list[bytes] = []
     last_end = 0
@@ -160,4 +163,4 @@ def _beginning(text: bytes, summary: Summary) -> bytes:
     end = min((summary.words * summary.fragments + 1) * WORD_LETTERS, len(text))
     while end > 1 and text[end - 1] not in SEPARATORS:
         end -= 1
-    return text[:end].rstrip() or text[:end]
+    return _blanks.sub(b" ", text[:end].rstrip() or text[:end])

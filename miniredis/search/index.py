@@ -96,6 +96,10 @@ class SearchIndex:
             for terms in [self.terms, *self.tags.values()]:
                 parts += terms.parts()
             DISCARDED.add(parts, len(parts))
+        elif self.records >= 64 * LARGE:
+            # Few long documents: their lists of terms take long to free.
+            parts = [each.postings for page in self.documents.pages() for each in page if each is not None]
+            DISCARDED.add(parts, len(parts))
 
     def open_fields(self) -> None:
         """Create the data structures that fields need; call again after adding a field."""

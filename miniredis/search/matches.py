@@ -358,9 +358,9 @@ class Matches:
         """The distances that vector queries measured for the document that `next` returned."""
         document = self._document
         assert document is not None
-        if self._nearest is not None:
-            return [(self._nearest_name, self._nearest[self._nearest_at - 1][0])]
         found: list[tuple[bytes, float]] = []
+        if self._nearest is not None:
+            found.append((self._nearest_name, self._nearest[self._nearest_at - 1][0]))
         for name, known in self._evaluation.distances.items():
             distance = known.get(document.number)
             if distance is not None:

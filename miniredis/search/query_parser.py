@@ -235,7 +235,7 @@ class QueryParser(TokenReader):
         if token.kind == PARAMETER and self.dialect >= 2:
             self.at += 1
             value = self.parameter(token.text)
-            return Word(value if is_tag else small_letters(value))
+            return Word(value if is_tag else small_letters(unescape(value)))
         if token.kind == AFFIX and not (token.is_parameter and self.dialect < 2):
             self.at += 1
             text = self.parameter(token.text) if token.is_parameter else token.text

@@ -175,6 +175,10 @@ class Definition:
         """The field that queries call `name`, or None."""
         return self.by_name.get(name)
 
+    def special_fields(self) -> list[bytes]:
+        """The fields of hashes with the language, score or payload; replies leave them out unless they are named."""
+        return [name for name in (self.language_field, self.score_field, self.payload_field) if name]
+
     def covers(self, key: bytes) -> bool:
         """Whether a key has one of the index's prefixes."""
         return key.startswith(self.starts)

@@ -201,7 +201,37 @@ FT.SEARCH i "x=>[KNN 1 @f $q]" PARAMS 2 q aaaaa NOCONTENT DIALECT 2
 FT.SEARCH i "x=>[KNN 1 @f $q]" NOCONTENT DIALECT 2
 FT.SEARCH i "x=>[KNN $k @f $q]" PARAMS 4 q aaaa k x NOCONTENT DIALECT 2
 """
+CORNERS = r"""
+FT.CREATE p PREFIX 1 p LANGUAGE_FIELD tongue SCORE_FIELD rank PAYLOAD_FIELD extra SCHEMA title TEXT body TEXT n NUMERIC
+HSET p1 title "teapot san\\ remo" body "a red  kettle on the stove" tongue french rank 0.25 extra note n 1
+FT.SEARCH p *
+FT.AGGREGATE p * LOAD *
+FT.SEARCH p * RETURN 4 __key __key AS id
+FT.SEARCH p * RETURN 4 body AS title title
+FT.SEARCH p @title:($town) PARAMS 2 town 'San\ remo' NOCONTENT DIALECT 2
+FT.SEARCH p teapot SUMMARIZE HIGHLIGHT RETURN 1 body
+FT.SEARCH p teapot SUMMARIZE RETURN 1 body
+FT.AGGREGATE p -sugar APPLY matched_terms() AS words
+FT.SPELLCHECK p @body:teapod
+FT.SPELLCHECK p @title:teapod
+FT.ADD p p2 1 REPLACE IF @n<5 FIELDS n 1
+FT.ADD p p2 1 REPLACE PARTIAL IF !exists(@body) FIELDS n 9
+FT.ADD p p2 1 REPLACE IF @n<5 FIELDS n 1
+FT.CREATE f PREFIX 1 f FILTER "@grade==3 || @years==10" SCHEMA grade NUMERIC years NUMERIC
+HSET f1 years 10
+HSET f2 grade 1 years 1
+FT.SEARCH f * NOCONTENT
+FT.CREATE j ON JSON PREFIX 1 j SCHEMA $.dishes AS dishes TEXT $make AS make TAG
+JSON.SET j1 $ {"dishes":["soup","salad"],"make":"saab"}
+FT.SEARCH j "soup salad" SLOP 99 NOCONTENT
+FT.SEARCH j "soup salad" SLOP 98 NOCONTENT
+FT.SEARCH j @make:{saab} RETURN 2 __key make
+FT.CREATE v PREFIX 1 v SCHEMA v VECTOR FLAT 6 TYPE FLOAT32 DIM 1 DISTANCE_METRIC L2
+HSET v1 v 000A
+FT.SEARCH v "(@v:[VECTOR_RANGE 99 $a]=>{$YIELD_DISTANCE_AS:near})=>[KNN 1 @v $b AS far]" PARAMS 4 a 00@A b 00PA RETURN 2 near far DIALECT 2
+"""
 SCRIPTS = {
+    "corners": CORNERS,
     "vectors": VECTORS,
     "creation": CREATION,
     "contents": CONTENTS,

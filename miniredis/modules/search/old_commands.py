@@ -10,10 +10,8 @@ from miniredis.modules.search.index_access import readable_index
 from miniredis.modules.search.spreading import of_all_shards
 from miniredis.resp.errors import ReplyError, wrong_number_of_arguments
 from miniredis.resp.replies import OK, Status
-from miniredis.search.columns import Columns
 from miniredis.search.definition import LANGUAGES, Words
-from miniredis.search.expression_parser import parse_expression
-from miniredis.search.row_values import is_true
+from miniredis.search.document_filter import DocumentFilter
 
 old_documents = CommandGroup("module")
 
@@ -27,18 +25,10 @@ def _hash_at(ctx: Context, key: bytes) -> HashValue | None:
 
 
 def _may_replace(ctx: Context, key: bytes, condition: bytes) -> bool:
-    """Whether the condition of IF is true for the document's fields."""
-    expression = parse_expression(condition)
+    """Whether the document is new, or the condition of IF is true for its fields."""
+    wanted = DocumentFilter(condition)
     value = _hash_at(ctx, key)
-    columns = Columns(None)
-    items = value.items() if value is not None else []
-    for name in items[::2]:
-        columns.place(name)
-    try:
-        expression.bind(columns)
-        return is_true(expression.value(list(items[1::2])))
-    except ReplyError:
-        return False
+    return value is None or wanted.takes([value.get(name) for name in wanted.names])
 
 
 def _add(ctx: Context, argv: list[bytes]) -> object:

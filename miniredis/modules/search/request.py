@@ -255,7 +255,7 @@ def _parse_sorting(request: SearchRequest, words: Words) -> None:
 
 
 def _parse_returned(given: list[bytes]) -> list[ShownField]:
-    found: list[ShownField] = []
+    found: dict[bytes, ShownField] = {}
     at = 0
     while at < len(given):
         path = name = given[at]
@@ -265,8 +265,8 @@ def _parse_returned(given: list[bytes]) -> list[ShownField]:
                 raise ReplyError(b"RETURN path AS name - must be accompanied with NAME")
             name = given[at + 1]
             at += 2
-        found.append(ShownField(path, name))
-    return found
+        found.setdefault(name, ShownField(path, name))
+    return list(found.values())
 
 
 def _parse_filter(words: Words) -> Node:

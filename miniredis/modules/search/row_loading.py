@@ -11,7 +11,7 @@ from miniredis.datatypes.hashes import HashValue
 from miniredis.keyspace.field_expiry import settle_fields
 from miniredis.modules.search.catalog import Catalog
 from miniredis.modules.search.shown_values import shown_as
-from miniredis.modules.search.sources import Source
+from miniredis.modules.search.sources import Source, without_fields
 from miniredis.search.columns import Columns, Row
 from miniredis.search.documents import Document
 from miniredis.search.pipeline_steps import Step
@@ -52,6 +52,8 @@ class Load(Step):
         self._catalog = catalog
         self._definition = definition
         self._dialect = dialect
+        #: What LOAD * leaves out; fields of the schema stay, since later steps may use them.
+        self._hidden = [name for name in definition.special_fields() if definition.field(name) is None]
         if columns.document_place < 0:
             columns.document_place = columns.hidden_place()
         self._has_fields = fields is not None
@@ -127,7 +129,7 @@ class Load(Step):
             if value.has_expiries() and not settle_fields(database, document.key, value):
                 continue
             if not has_fields:
-                self._set_all(row, value.items())
+                self._set_all(row, without_fields(value.items(), self._hidden))
                 continue
             if len(row) < width:
                 row += [None] * (width - len(row))

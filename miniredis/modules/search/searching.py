@@ -12,6 +12,7 @@ from miniredis.commands.context import Context
 from miniredis.modules.search.catalog import Catalog, Entry
 from miniredis.modules.search.opening import opened, query_tree
 from miniredis.modules.search.request import SearchRequest, ShownField, demand_expandable, parse_request
+from miniredis.modules.search.row_loading import KEY
 from miniredis.modules.search.row_writing import expanded_reply
 from miniredis.modules.search.search_replies import SearchReply, ShownHit
 from miniredis.modules.search.slices import SlicedQuery, reply_in_slices
@@ -81,6 +82,7 @@ class Search(SlicedQuery):
         #: For HIGHLIGHT and SUMMARIZE: the terms that each document matched, by document number.
         self._terms: dict[int, dict[bytes, float]] = {}
         self._is_bare = request.is_bare()
+        self._hidden = entry.definition.special_fields()
         self._stopwords = entry.index.stopwords
         self._stemmer = stemmer_for(request.language or entry.definition.language)
         self.matches = Matches(
@@ -251,6 +253,7 @@ class Search(SlicedQuery):
         source = self._catalog.source(self._definition, hit.document.key, self._request.dialect)
         if source is None:
             return None
+        source.hidden = self._hidden
         request = self._request
         returned = request.returned
         if request.expands:
@@ -273,7 +276,7 @@ class Search(SlicedQuery):
             if len(self._names) < len(returned):
                 self._names.update(dict.fromkeys([each.name for each in sorted(returned, key=self._rank_of_shown)]))
             for each in returned:
-                found = self._returned_text(each, distances, source)
+                found = hit.document.key if each.path == KEY else self._returned_text(each, distances, source)
                 if isinstance(found, bytes):
                     fields[each.name] = found
                 elif found is NULL:
@@ -299,7 +302,7 @@ class Search(SlicedQuery):
         flat: list[object] = []
         for each in sorted(returned, key=self._rank_of_shown):
             field = self._definition.field(each.path)
-            value: object = distances.get(each.path)
+            value: object = hit.document.key if each.path == KEY else distances.get(each.path)
             if value is None and (field is not None or each.path.startswith(b"$")):
                 value = source.computed(field, each.path if field is None else field.path)
             if value is not None:
@@ -321,8 +324,9 @@ class Search(SlicedQuery):
 
     def _rank_of_shown(self, each: ShownField) -> int:
         """The order of returned fields: distances, the sort field, all others."""
-        if each.path in self.matches.distance_names():
-            return 0
+        names = self.matches.distance_names()
+        if each.path in names:
+            return names.index(each.path) - len(names)
         return 1 if each.path == self._request.sort_by and each.name == each.path else 2
 
     def _returned_text(self, each: ShownField, distances: dict[bytes, float], source: Source) -> bytes | Null | None:

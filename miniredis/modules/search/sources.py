@@ -19,6 +19,7 @@ if TYPE_CHECKING:
 # Errors for arrays whose values do not fit the field's type.
 UNFIT_FOR_NUMBERS: Final = b"NUMERIC fields can only contain numeric or nulls"
 UNFIT_FOR_TEXTS: Final = b"TEXT/TAG fields can only contain strings or nulls"
+_NO_NAMES: Final[list[bytes]] = []
 _ARRAY_CODES: Final = {b"FLOAT32": "f", b"FLOAT64": "d", b"INT8": "b", b"UINT8": "B"}
 
 
@@ -27,6 +28,8 @@ class Source:
 
     def __init__(self, value: HashValue, now_ms: int = 0) -> None:
         self._hash = value
+        #: Fields that `names_and_values` leaves out.
+        self.hidden: list[bytes] = _NO_NAMES
         self._now_ms = now_ms if value.has_expiries() else 0
 
     def text(self, name: bytes) -> bytes | None:
@@ -50,7 +53,7 @@ class Source:
 
     def names_and_values(self) -> list[bytes]:
         """Like `everything`, but names and values in turn."""
-        return self._hash.items()
+        return without_fields(self._hash.items(), self.hidden)
 
     def shown(self, field: Field | None, path: bytes) -> bytes | Null | None:
         """The value that a reply shows for a field or path; None if the document lacks it."""
@@ -67,6 +70,13 @@ class Source:
         return _numeric(field, self._hash.get(path))
 
 
+def without_fields(items: list[bytes], names: list[bytes]) -> list[bytes]:
+    """The names and values of a hash, in turn, without some fields."""
+    if not names:
+        return items
+    return [part for at in range(0, len(items), 2) if items[at] not in names for part in items[at : at + 2]]
+
+
 def _numeric(field: Field | None, text: bytes | Null | None) -> object:
     """Convert the text of a numeric field to a number."""
     if field is None or field.kind != NUMERIC or not isinstance(text, bytes):
@@ -79,13 +89,17 @@ class JsonSource(Source):
     """A JSON document.  From dialect 3 on, replies show all values that a path matches."""
 
     def __init__(self, root: Json, dialect: int) -> None:
+        self.hidden = _NO_NAMES
         self._root = root
         self._dialect = dialect
 
     def _find(self, path: bytes) -> list[Json]:
         from miniredis.modules.json.path import path_of
 
-        return [match.node for match in path_of(path).find(self._root)]
+        found = [match.node for match in path_of(path).find(self._root)]
+        if not found and path.startswith(b"$") and path[1:2].isalpha():
+            return self._find(b"$." + path[1:])  # RediSearch reads `$name` as `$.name`
+        return found
 
     def text(self, name: bytes) -> bytes | None:
         try:

@@ -19,7 +19,7 @@ from miniredis.resp.replies import Double, MapReply, Preencoded, Status
 from miniredis.search.definition import Words
 from miniredis.search.fuzzy import FuzzySearch
 from miniredis.search.query_parser import QueryParser
-from miniredis.search.query_tree import Node, Word
+from miniredis.search.query_tree import ALL_FIELDS, Node, Word
 from miniredis.search.reducers import whole
 from miniredis.search.suggestions import is_close
 
@@ -111,14 +111,14 @@ class SpellCheck(SlicedQuery):
             if examined % NODES_AT_ONCE == 0:
                 yield
             if isinstance(node, Word) and self._is_misspelled(node.text):
-                yield from self._correct(node.text)
+                yield from self._correct(node.text, node.mask)
 
     def _is_misspelled(self, word: bytes) -> bool:
         is_known = self._index.terms.present(word) is not None
         return not is_known and not any(word in excluded for excluded in self._options.excluded)
 
-    def _correct(self, word: bytes) -> Iterator[None]:
-        """Find the corrections of a word, the most frequent first."""
+    def _correct(self, word: bytes, mask: int) -> Iterator[None]:
+        """Find the corrections of a word in the fields of `mask`, the most frequent first."""
         options = self._options
         terms = self._index.terms
         found: dict[bytes, float] = {}
@@ -129,6 +129,13 @@ class SpellCheck(SlicedQuery):
             postings = terms.present(term)
             if postings is None or term[:1] in b"+~<" or any(term in excluded for excluded in options.excluded):
                 continue
+            if mask != ALL_FIELDS:
+                for some in postings.lists(mask):
+                    yield
+                    if self._index.documents.has_any([some.matching()]):
+                        break
+                else:
+                    continue
             found[term] = float(postings.living)
         for included in options.included:
             close: list[bytes] = []
