@@ -34,8 +34,9 @@ _OVERLAP: Final = 64
 
 
 def is_first_release_base(aux: dict[bytes, bytes], rdb_version: int) -> bool:
-    """Whether it wrote this base of a log."""
-    return aux.get(b"redis-ver") == REDIS_VERSION and rdb_version != RDB_VERSION_OF_THAT_REDIS
+    """Whether it wrote this as the base of a log: a later release may have taken one of its RDB files as a base."""
+    is_base = aux.get(b"aof-base") == b"1"
+    return is_base and aux.get(b"redis-ver") == REDIS_VERSION and rdb_version != RDB_VERSION_OF_THAT_REDIS
 
 
 def is_first_release_sync(aux: dict[bytes, bytes]) -> bool:

@@ -129,6 +129,14 @@ def test_a_command_that_is_refused_halfway_does_not_stop_a_replica(pair: Pair) -
     assert not pair.stream.failure and pair.stream.failed_commands == 1
 
 
+@pytest.mark.parametrize("line", ["TS.INFO a", "TS.DEL a 100 200", "TS.DELETERULE a b", "TS.DELETERULE a other"])
+def test_a_rule_whose_target_is_away_ends_everywhere_or_nowhere(pair: Pair, line: str) -> None:
+    rule = ("TS.ADD a 1 1", "TS.CREATE b", "TS.CREATERULE a b AGGREGATION sum 10", "TS.ADD a 2 1")
+    for each in (*rule, "RENAME b away", line, "RENAME away b", "TS.ADD a 15 1"):
+        pair.call(each)
+    assert pair.difference() == ""
+
+
 def test_compacting_a_cuckoo_filter_is_replicated(pair: Pair) -> None:
     for line in ("CF.RESERVE k 4", "CF.INSERT k ITEMS " + " ".join(map(str, range(40))), "CF.DEL k 0", "CF.COMPACT k"):
         pair.call(line)

@@ -53,6 +53,27 @@ def test_the_log_is_replayed_by_the_old_rules_and_later_writes_by_the_new(folder
     assert loaded(folder, aof_checksum=checksums).digest() == server.digest()
 
 
+def test_a_log_that_starts_from_the_snapshot_follows_the_new_rules(folder: Path) -> None:
+    shutil.rmtree(folder / "appendonlydir")
+    server = loaded(folder)
+    server.client().run("BF.ADD new item")
+    assert loaded(folder).digest() == server.digest()
+
+
+@pytest.mark.parametrize(("kind", "key"), [(b"BF", b"bloom"), (b"CF", b"cuckoo")])
+def test_a_first_chunk_of_the_first_release_replaces_a_filter(folder: Path, kind: bytes, key: bytes) -> None:
+    server = loaded(folder)
+    client, digest = server.connect(), server.digest()
+    chunks, position = [], b"0"
+    while (reply := client.call(kind + b".SCANDUMP", key, position).split(b"\r\n", 3))[1] != b":0":
+        position = reply[1][1:]
+        chunks.append((position, reply[3][:-2]))
+    client.session.replays_first_release = True
+    assert client.call(kind + b".LOADCHUNK", key, b"1", b"damaged").startswith(b"-ERR")
+    assert all(client.call(kind + b".LOADCHUNK", key, *chunk) == b"+OK\r\n" for chunk in chunks)
+    assert server.digest() == digest
+
+
 @pytest.mark.parametrize("preamble", ["yes", "no"])
 def test_the_data_survives_a_rewrite(folder: Path, preamble: str) -> None:
     server = loaded(folder, aof_use_rdb_preamble=preamble)
@@ -97,7 +118,8 @@ def test_a_replica_its_own_log_and_its_replicas_follow_the_first_release(tmp_pat
 def test_snapshots_of_redis_with_the_same_version_number_are_told_apart() -> None:
     ours = {b"redis-ver": b"7.2.4", b"aof-base": b"0", b"repl-id": b"a" * 40, b"repl-offset": b"5"}
     assert is_first_release_file(ours) and not is_first_release_file(dict(reversed(ours.items())))
-    assert is_first_release_base(ours, 10) and not is_first_release_base(ours, 11)
+    base = {**ours, b"aof-base": b"1"}
+    assert is_first_release_base(base, 10) and not is_first_release_base(base, 11)
     replica = World().add(7002, replicaof="127.0.0.1 7001")
     replica.replication.prepare()
     replica.replication.take_origin(ours)

@@ -185,7 +185,7 @@ def _take_number(settings: _FilterSettings, word: bytes, text: bytes) -> None:
     elif word == b"EXPANSION":
         settings.growth = integer(text, b"Bad expansion")
         if settings.growth < 0:
-            raise plain_error(b"Bad expansion")
+            raise plain_error(b"Bad argument received")
     else:
         rate = parse_double(text)
         if rate is None:

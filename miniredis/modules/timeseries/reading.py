@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from copy import copy
 from math import nan
 from typing import Final
 
@@ -42,7 +43,12 @@ def changing(ctx: Context, key: bytes) -> Series:
     """Load the series that a command will change; raises an error reply if it does not exist."""
     ctx.db.lookup_write(key)
     series = existing(ctx, key)
+    before = (series.name, series.source, len(series.rules))
     clean(ctx, key, series)
+    if before != (series.name, series.source, len(series.rules)) and not ctx.client.is_replaying:
+        # The command may be refused and not replicated.  TS.ALTER without options cleans and trims in the same way.
+        series.trim()
+        ctx.effects.replay_before(ctx.db.index, [b"TS.ALTER", key])
     return series
 
 
@@ -304,7 +310,11 @@ def ts_read(ctx: Context, argv: list[bytes]) -> object:
 def ts_info(ctx: Context, argv: list[bytes]) -> object:
     if len(argv) > 3:
         raise wrong_number_of_arguments(b"ts.info")
-    series = existing(ctx, argv[1])
+    stored = existing(ctx, argv[1])
+    stored.merge_late()
+    # A read is not replicated, so it must not remove the rules whose target is missing now.
+    series = copy(stored)
+    series.rules = stored.rules[:]
     clean(ctx, argv[1], series)
     begin, end = series.places(0, LATEST_MS)
     chunks = chunks_of(series)
