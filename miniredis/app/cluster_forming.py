@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from contextlib import suppress
+from dataclasses import dataclass, field
 from typing import Any, Final
 
 from twisted.internet.defer import inlineCallbacks
@@ -24,6 +26,18 @@ class FormingFailed(Exception):
     """A node replied with an error, or the nodes did not agree in time."""
 
 
+@dataclass
+class Access:
+    """What the nodes' configuration changes about talking to them."""
+
+    #: The arguments of AUTH; empty without a password.
+    login: list[bytes] = field(default_factory=list)
+    #: The new names of commands, by their usual names in upper case.
+    renamed: dict[bytes, bytes] = field(default_factory=dict)
+    #: The `cluster-port` of the first node; 0 for the usual one.
+    bus_port: int = 0
+
+
 def count_primaries(nodes: int) -> int:
     return nodes if nodes < WITH_REPLICAS else nodes // 2
 
@@ -31,17 +45,19 @@ def count_primaries(nodes: int) -> int:
 class Forming:
     """Creates a cluster from the nodes on these `ports` of this machine; `wait(seconds)` returns a Deferred."""
 
-    def __init__(self, links: TargetLinks, ports: list[int], wait: Wait) -> None:
+    def __init__(self, links: TargetLinks, ports: list[int], wait: Wait, access: Access | None = None) -> None:
         self.links = links
         self.ports = ports
         self.wait = wait
+        self.access = access or Access()
         self._targets: list[Target] = []
 
     @inlineCallbacks
     def ask(self, number: int, *words: bytes) -> Any:
         """Send a command to a node and return its reply.  Fails with `FormingFailed`."""
+        argv = [self.access.renamed.get(words[0], words[0]), *words[1:]]
         try:
-            replies = yield self._targets[number].ask([list(words)], ANSWER_S)
+            replies = yield self._targets[number].ask([argv], ANSWER_S)
         except NotSent:
             raise FormingFailed(f"port {self.ports[number]}: connection lost, or no reply in time") from None
         if isinstance(replies[0], ReplyError):
@@ -58,6 +74,9 @@ class Forming:
             for number, port in enumerate(self.ports):
                 target = yield self.links.connect(b"127.0.0.1", port, ANSWER_S)
                 self._targets.append(target)
+                if self.access.login:
+                    with suppress(FormingFailed):  # the next command fails if the node does need a password
+                        yield self.ask(number, b"AUTH", *self.access.login)
                 yield self.ask(number, b"CLUSTER", b"NODES")
         except NotConnected:
             self.close()
@@ -90,13 +109,14 @@ class Forming:
     def _meet(self) -> Any:
         primaries = count_primaries(len(self.ports))
         share = SLOTS / primaries
+        bus_port = [b"%d" % self.access.bus_port] if self.access.bus_port else []
         for number in range(len(self.ports)):
             yield self.ask(number, b"CLUSTER", b"SET-CONFIG-EPOCH", b"%d" % (number + 1))
             if number < primaries:
                 first, last = round(number * share), round((number + 1) * share) - 1
                 yield self.ask(number, b"CLUSTER", b"ADDSLOTSRANGE", b"%d" % first, b"%d" % last)
             if number > 0:
-                yield self.ask(number, b"CLUSTER", b"MEET", b"127.0.0.1", b"%d" % self.ports[0])
+                yield self.ask(number, b"CLUSTER", b"MEET", b"127.0.0.1", b"%d" % self.ports[0], *bus_port)
         for number in range(len(self.ports)):
             yield self._until(number, b"NODES", b"master", len(self.ports))
 

@@ -64,12 +64,16 @@ From six nodes on, each primary has a replica. Ctrl-C stops all nodes.
 
   --port 0..65535  [30001]
       Port of the first node; the others use the next ones. The cluster bus uses the same ports plus 10000.
+      --tls-port, --cluster-port, --metrics-port and --web-port count up in the same way.
   --dir path
       Keep the nodes' files in this folder; without it they are deleted at the end.
 
 All other directives apply to each node; miniredis-server --help lists them:
 
        miniredis-cluster 6 --port 7000 --maxmemory 100mb
+
+To create the cluster it logs in with the default user's password from --requirepass or --user, or else with
+--masteruser and --masterauth.
 """
 
 

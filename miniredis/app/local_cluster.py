@@ -23,13 +23,14 @@ from twisted.internet.task import deferLater
 from twisted.logger import Logger, LogLevel
 from twisted.python.failure import Failure
 
-from miniredis.app.cluster_forming import ANSWER_S, Forming
+from miniredis.app.cluster_forming import ANSWER_S, Access, Forming
 from miniredis.app.log import ServerLog
 from miniredis.app.options import Start, find_files
 from miniredis.app.process import open_log_file
 from miniredis.cluster.link import ReactorLinks
-from miniredis.config.config import BUILT_IN_PREFIXES, Config
+from miniredis.config.config import Config
 from miniredis.config.rewriter import rewrite, written_line
+from miniredis.modules.files import is_file_name
 
 FIRST_PORT: Final = 30001
 LEAST_NODES: Final = 3
@@ -39,20 +40,58 @@ START_TRIES: Final = 600
 LOG: Final = "log"
 LAST_LINES: Final = 10
 RUN_NODE: Final = "from miniredis.app.main import run_node; run_node()"
+#: Directives that the nodes do not get; the lines of an `include` are part of the configuration already.
+OF_PARENT: Final = (
+    "cluster-local", "port", "dir", "daemonize", "pidfile", "port-file", "logfile", "supervised", "include"
+)  # fmt: skip
+#: Files that all nodes read.  Other relative paths, such as `unixsocket`, are in the folder of each node.
+SHARED_FILES: Final = (
+    "aclfile", "tls-cert-file", "tls-key-file", "tls-client-cert-file", "tls-client-key-file", "tls-ca-cert-file",
+    "tls-ca-cert-dir", "tls-dh-params-file",
+)  # fmt: skip
+#: Like `port`, these are the ports of the first node; the others use the next ones.
+FURTHER_PORTS: Final = ("tls-port", "cluster-port", "metrics-port", "web-port")
 
 
 def node_config(config: Config) -> bytes:
     """The text of a configuration file for all nodes, with the directives that the parent was started with."""
     theirs = Config()
+    folder = config.text("dir")
     for directive in config.directives():
-        if directive.file_only or config.is_default(directive.name) or directive.name in (
-            "cluster-local", "port", "dir", "daemonize", "pidfile", "port-file", "logfile", "supervised"
-        ):  # fmt: skip
+        name = directive.name
+        if config.is_default(name) or name in OF_PARENT:
             continue
-        theirs.assign(directive.name, config.render(directive.name))
-    of_modules = [line for line in config.unclaimed if line.name.startswith(BUILT_IN_PREFIXES)]
-    lines = [written_line(line.name, line.words) + b"\n" for line in of_modules]
-    return rewrite(b"", theirs, find_files) + b"".join(lines)
+        if name == "loadmodule":
+            theirs.assign_lines(name, [[_module_path(folder, path), *words] for path, *words in config.lines(name)])
+        elif directive.file_only:
+            theirs.assign_lines(name, config.lines(name))
+        elif name in SHARED_FILES:
+            theirs.assign(name, os.path.join(folder, config.text(name)))
+        else:
+            theirs.assign(name, config.render(name))
+    if config.is_default("masterauth"):
+        theirs.assign("masterauth", _default_password(config))  # or the replicas could not log in
+    of_modules = [written_line(line.name, line.words) + b"\n" for line in config.unclaimed]
+    return rewrite(b"", theirs, find_files) + b"".join(of_modules)
+
+
+def _module_path(folder: bytes, path: bytes) -> bytes:
+    return os.path.join(folder, path) if is_file_name(os.fsdecode(path)) else path
+
+
+def _default_password(config: Config) -> bytes:
+    """A password of the default user, if the configuration has one in clear text."""
+    rules = [rule for name, *rules in config.lines("user") if name == b"default" for rule in rules]
+    passwords = [rule[1:] for rule in rules if rule.startswith(b">")]
+    return passwords[-1] if passwords else config.text("requirepass")
+
+
+def access_of(config: Config) -> Access:
+    """How the parent talks to its nodes: as the default user if it knows that password, else as replicas do."""
+    password = _default_password(config)
+    login = [password] if password else [config.text("masteruser"), config.text("masterauth")]
+    renamed = {old.upper(): new for old, new in config.lines("rename-command") if new}
+    return Access([word for word in login if word], renamed, config.int("cluster-port"))
 
 
 class NodeProcess(ProcessProtocol):
@@ -128,6 +167,9 @@ class LocalCluster(Service):
         with open(path, "wb") as file:
             file.write(text)
         words = [path, "--port", str(port), "--cluster-enabled", "yes", "--dir", folder, "--logfile", LOG]
+        for name in FURTHER_PORTS:
+            if self.config.int(name):
+                words += [f"--{name}", str(self.config.int(name) + len(self.nodes))]
         node = NodeProcess(port, folder, self._node_ended)
         self.nodes.append(node)
         self.reactor.spawnProcess(
@@ -148,7 +190,8 @@ class LocalCluster(Service):
         if self._stopping or not self.running:
             return
         links = ReactorLinks(self.reactor)
-        forming = Forming(links, self.ports(), lambda seconds: deferLater(self.reactor, seconds, lambda: None))
+        access = access_of(self.config)
+        forming = Forming(links, self.ports(), lambda seconds: deferLater(self.reactor, seconds, lambda: None), access)
 
         def failed(failure: Failure) -> None:
             if tries > 0:

@@ -12,11 +12,12 @@ from twisted.internet.error import ProcessDone
 from twisted.internet.task import Clock
 from twisted.python.failure import Failure
 
-from miniredis.app.cluster_forming import Forming, FormingFailed, count_primaries
-from miniredis.app.local_cluster import LocalCluster, node_config
+from miniredis.app.cluster_forming import Access, Forming, FormingFailed, count_primaries
+from miniredis.app.local_cluster import LocalCluster, access_of, node_config
 from miniredis.app.options import Start
 from miniredis.cluster.moving import NotConnected, Replies, Target, TargetLinks
 from miniredis.config.config import Config
+from miniredis.config.reader import read_lines
 from miniredis.resp.encoder import encode_command
 from miniredis.resp.reply_parser import NEEDS_MORE, ReplyParser
 
@@ -53,13 +54,13 @@ class NodeLinks(TargetLinks):
     def give_back(self, target: Target) -> None: ...
 
 
-def form(joined: MemoryCluster) -> list[Any]:
+def form(joined: MemoryCluster, access: Access | None = None) -> list[Any]:
     def wait(seconds: float) -> Deferred[None]:
         joined.run(seconds)
         return succeed(None)
 
     outcome: list[Any] = []
-    forming = Forming(NodeLinks(joined), list(joined.nodes), wait)
+    forming = Forming(NodeLinks(joined), list(joined.nodes), wait, access)
     forming.reach().addCallback(lambda _: forming.run()).addBoth(outcome.append)
     return outcome
 
@@ -212,3 +213,62 @@ def test_nodes_inherit_the_directives_of_the_parent() -> None:
     assert b"cluster-node-timeout 777" in text
     assert b"8000" not in text
     assert b"cluster-local" not in text
+
+
+def loaded(text: bytes) -> Config:
+    config = Config()
+    config.load(read_lines(text))
+    return config
+
+
+def test_nodes_get_users_renamed_commands_modules_and_their_directives() -> None:
+    lines = b'user ann on ">a b" ~* +get\nuser bob off\nrename-command KEYS ""\nloadmodule shop a\nshop.limit 5\n'
+    theirs = loaded(node_config(loaded(lines)))
+    assert theirs.lines("user") == [[b"ann", b"on", b">a b", b"~*", b"+get"], [b"bob", b"off"]]
+    assert theirs.lines("rename-command") == [[b"KEYS", b""]]
+    assert theirs.lines("loadmodule") == [[b"shop", b"a"]]
+    assert [(line.name, line.words) for line in theirs.unclaimed] == [("shop.limit", [b"5"])]
+
+
+def test_nodes_find_the_files_that_the_parent_was_given(tmp_path: Path) -> None:
+    config = loaded(b"loadmodule shop.py a\naclfile users.acl\ntls-cert-file a.crt\ncluster-config-file own.conf\n")
+    config.assign("dir", os.fsencode(tmp_path))
+    theirs = loaded(node_config(config))
+    assert theirs.lines("loadmodule") == [[os.fsencode(tmp_path / "shop.py"), b"a"]]
+    assert theirs.string("aclfile") == str(tmp_path / "users.acl")
+    assert theirs.string("tls-cert-file") == str(tmp_path / "a.crt")
+    assert theirs.string("cluster-config-file") == "own.conf"
+
+
+def test_each_node_has_its_own_further_ports(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+    parent, reactor = local(monkeypatch, tmp_path)
+    parent.config.assign("metrics-port", b"9121")
+    parent.startService()
+    assert [args[args.index("--metrics-port") + 1] for _, args in reactor.spawned] == ["9121", "9122", "9123", "9124"]
+    assert "--web-port" not in reactor.spawned[0][1]
+
+
+@pytest.mark.parametrize(
+    ("lines", "login"),
+    [
+        (b"", []),
+        (b"requirepass a", [b"a"]),
+        (b"user default on >a ~* +@all", [b"a"]),
+        (b"user default off\nmasteruser ann\nmasterauth b", [b"ann", b"b"]),
+    ],
+)
+def test_the_parent_and_the_replicas_log_in_with_the_configured_password(lines: bytes, login: list[bytes]) -> None:
+    assert access_of(loaded(lines)).login == login
+    assert loaded(node_config(loaded(lines))).text("masterauth") == b"".join(login[-1:])
+
+
+def test_nodes_with_a_password_form_a_cluster() -> None:
+    joined = MemoryCluster()
+    for _ in range(3):
+        joined.add().call("CONFIG", "SET", "requirepass", "a")
+    assert form(joined, access_of(loaded(b"requirepass a"))) == [None]
+
+
+def test_the_parent_uses_renamed_commands_and_the_port_of_the_bus() -> None:
+    access = access_of(loaded(b"rename-command cluster c2\ncluster-port 9000"))
+    assert (access.renamed, access.bus_port) == ({b"CLUSTER": b"c2"}, 9000)
