@@ -45,7 +45,15 @@ def after_defect(state: ServerState, ctx: Context, command: Command, argv: list[
         effects.touch(ctx.db.index, key)
 
 
-def _replay_keys(state: ServerState, ctx: Context, command: Command, argv: list[bytes]) -> list[bytes]:
+def after_unrepeatable(state: ServerState, ctx: Context, command: Command, argv: list[bytes]) -> None:
+    """A command that cannot run again elsewhere has changed data; it may have said what to replay."""
+    if state.effects.replaying and state.effects.replay is None:
+        _replay_keys(state, ctx, command, argv, "made changes that its keys do not describe")
+
+
+def _replay_keys(
+    state: ServerState, ctx: Context, command: Command, argv: list[bytes], reason: str = "failed halfway"
+) -> list[bytes]:
     """Replay the state of the keys that the command may have changed, and return them."""
     if state.effects.replay is None:
         ctx.replay_nothing()
@@ -59,7 +67,7 @@ def _replay_keys(state: ServerState, ctx: Context, command: Command, argv: list[
         state.log_failure("a value cannot be saved after its command failed", defect)
     if not is_complete and state.effects.replaying and not ctx.client.is_replaying:
         name = command.full_name.decode()
-        state.log("warning", f"{name} failed halfway: the append only file and the replicas get all data again")
+        state.log("warning", f"{name} {reason}: the append only file and the replicas get all data again")
         for listener in state.on_unlogged_change:
             listener()
     return keys

@@ -12,6 +12,7 @@ counts as invalid input: its text becomes the error reply.
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
+from types import CoroutineType
 from typing import NoReturn, TypeVar
 
 from twisted.internet.defer import Deferred
@@ -71,6 +72,7 @@ __all__ = [
     "demand_read_access",
     "read_value",
     "server_of",
+    "sleep",
     "write_value",
 ]
 
@@ -243,7 +245,7 @@ class ModuleServer:
     def guarded(self, call: Callable[[], object]) -> None:
         """Run `call`; log any exception instead of raising it."""
         try:
-            call()
+            refuse_coroutine(call())
         except (Exception, SystemExit) as defect:
             self.engine.log_failure(f"defect in module {self.module.name}", defect)
 
@@ -296,6 +298,13 @@ def demand_read_access(ctx: Context, argv: list[bytes], keys: list[bytes]) -> No
         raise ReplyError(b"NOPERM No permissions to access a key")
 
 
+def sleep(ctx: Context, seconds: float) -> Deferred[None]:
+    """A Deferred that fires after `seconds` on the server's clock, for `await` in an `async def` command."""
+    done: Deferred[None] = Deferred(lambda _: timer.cancel())
+    timer = engine_of(ctx).time.call_later(max(seconds, 0), lambda: done.callback(None))
+    return done
+
+
 def call_commands(ctx: Context, commands: list[list[bytes]]) -> list[object]:
     """Run commands for the client and return their replies; errors are returned, not raised.
 
@@ -310,6 +319,8 @@ def call_commands(ctx: Context, commands: list[list[bytes]]) -> list[object]:
     replies: list[object] = []
     engine.begin_block()
     try:
+        # What the caller has recorded so far, also by an earlier call, would be replayed instead of the first command.
+        engine.deliver_background(session)
         for argv in commands:
             replies.append(_call_command(engine, session, argv))
     finally:
@@ -336,6 +347,13 @@ def _call_command(engine: Engine, session: Session, argv: list[bytes]) -> object
 
 
 # -- guards around a module's code
+
+
+def refuse_coroutine(result: object) -> None:
+    """Raise TypeError for the result of an `async def` callback, which would otherwise silently never run."""
+    if isinstance(result, CoroutineType):
+        result.close()
+        raise TypeError(f"{result.__qualname__} was not run: only commands can be `async def`")
 
 
 def check_reply(reply: object) -> object:
@@ -369,7 +387,7 @@ def check_reply(reply: object) -> object:
 
 
 class GuardedCode:
-    """Runs a module's command and turns its exceptions and replies into those that the server can handle."""
+    """Runs a built-in module's command and turns its exceptions and replies into those that the server can handle."""
 
     def __init__(self, code: Callable[[Context, list[bytes]], object]) -> None:
         self._code = code
@@ -385,9 +403,14 @@ class GuardedCode:
             if not ctx.may_block:
                 # The reply is dropped here, so its errors have no receiver.
                 reply.addErrback(lambda failure: None)
-                raise error(b"a command that waits is not allowed here")
+                raise cannot_wait()
             return reply.addErrback(_as_client_error).addCallback(check_reply)
         return check_reply(reply)
+
+
+def cannot_wait() -> ReplyError:
+    """The error for a command that waits in a transaction, a script or a replay."""
+    return error(b"a command that waits is not allowed here")
 
 
 def client_error(problem: ValueError) -> ReplyError:

@@ -21,10 +21,11 @@ from miniredis.config.module_libraries import is_known_library, library_name, re
 from miniredis.config.reader import ConfigError, name_of
 from miniredis.dispatch.executor import Engine
 from miniredis.formats.first_release import NEXT_IS_FIRST_RELEASE
-from miniredis.modules.api import GuardedCode, LoadRefused, Module, ModuleServer, ModuleServers
+from miniredis.modules.api import GuardedCode, LoadRefused, Module, ModuleServer, ModuleServers, refuse_coroutine
 from miniredis.modules.builtin import BUILT_IN, BuiltIn
 from miniredis.modules.files import import_file, is_file_name
 from miniredis.modules.stored_commands import stored_commands
+from miniredis.modules.user_commands import UserCode
 from miniredis.modules.values import register_types, unregister_types
 from miniredis.resp.errors import ReplyError, printed
 from miniredis.resp.replies import MapReply
@@ -285,14 +286,15 @@ class LoadedModules(ModuleServers):
         undoing.append(lambda: self.servers.pop(loaded.name))
         undoing.append(loaded.end)
         if module.start is not None:
-            module.start(loaded)
+            refuse_coroutine(module.start(loaded))
 
     def _add_commands(self, loaded: Loaded) -> None:
         table = self.engine.commands
         loaded.undoing.append(lambda: self._remove_commands(loaded.name))
         declared = [command for group in loaded.module.groups for command in group.commands]
         for command in sorted(declared, key=lambda command: bool(command.container)):
-            table.add_module_command(guarded(_by_release(command, loaded.module)), loaded.name)
+            twin = guarded(_by_release(command, loaded.module), is_built_in=loaded.built_in is not None)
+            table.add_module_command(twin, loaded.name)
         self._rebuild_permissions()
 
     def _remove_commands(self, name: bytes) -> None:
@@ -405,11 +407,12 @@ def _by_release(command: Command, module: Module) -> Command:
     return twin
 
 
-def guarded(command: Command) -> Command:
-    """A copy of the command whose code runs in `GuardedCode`."""
+def guarded(command: Command, *, is_built_in: bool = False) -> Command:
+    """A copy of the command whose code runs in `GuardedCode`, or in `UserCode` if the module is not built in."""
     twin = command.copy()
     if command.code is not None:
-        twin.code = GuardedCode(command.code)
+        name = command.full_name.decode()
+        twin.code = GuardedCode(command.code) if is_built_in else UserCode(command.code, name)
         twin.run = twin.code
     return twin
 

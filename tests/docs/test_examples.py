@@ -94,6 +94,10 @@ def test_the_module_keeps_histograms(monkeypatch: pytest.MonkeyPatch) -> None:
         assert client.execute_command("HIST.PERCENTILE", "nosuch", 50) is None
         with pytest.raises(Exception, match="a number of at least 1 is needed"):
             client.execute_command("HIST.ADD", "times", "x")
+        client.set("text", "a")
+        for name in ("HIST.ADD", "HIST.PERCENTILE"):
+            with pytest.raises(Exception, match="WRONGTYPE"):
+                client.execute_command(name, "text", 50)
 
 
 @pytest.mark.parametrize("name", ["test_blocking_clients.py", "test_in_memory.py"])

@@ -111,7 +111,7 @@ def break_(ctx: Context, argv: list[bytes]) -> object:
     if argv[1:] == [b"exit"]:
         raise SystemExit(3)
     if argv[1:] == [b"reply"]:
-        return [1, {"no": "reply"}]
+        return [1, {"no": object()}]
     raise KeyError("a defect")
 
 

@@ -2,7 +2,13 @@
 
 from __future__ import annotations
 
+import sys
+from collections.abc import Callable
+from types import SimpleNamespace
+
+from miniredis.commands.key_specs import CHANGE_KEY
 from miniredis.config.config import Config
+from miniredis.modules.api import CommandGroup, Context, Module
 from miniredis.testing.memory import MemoryClient, MemoryServer
 
 
@@ -18,6 +24,18 @@ def configured(*modules: bytes, **settings: bytes) -> Config:
 def serving(*modules: bytes, **settings: bytes) -> tuple[MemoryServer, MemoryClient]:
     server = MemoryServer(configured(*modules, **settings))
     return server, server.connect()
+
+
+def serving_code(**commands: Callable[[Context, list[bytes]], object]) -> tuple[MemoryServer, MemoryClient]:
+    """A server with the module `own`, which has these commands; each may write the key in its first argument."""
+    group = CommandGroup("module")
+    for name, code in commands.items():
+        group.command(name.upper(), arity=-1, flags="write", keys=CHANGE_KEY)(code)
+    sys.modules["own"] = SimpleNamespace(module=Module("own", 1, groups=[group]))
+    try:
+        return serving(b"own")
+    finally:
+        del sys.modules["own"]
 
 
 def call(client: MemoryClient, text: str) -> bytes:

@@ -24,9 +24,10 @@ class Recorded(LogSink):
 
 def test_an_exception_in_a_module_command_is_an_error_reply_and_logged():
     server, client = serving(SAMPLE)
-    for way in ("", " exit", " reply"):
+    for way in ("", " exit"):
         assert call(client, "TALLY.BREAK" + way) == b"-ERR internal error\r\n"
-    assert sum("defect in command tally.break" in text for _, text in server.logged) == 3
+    assert sum("defect in command tally.break" in text for _, text in server.logged) == 2
+    assert call(client, "TALLY.BREAK reply").startswith(b"-ERR command 'tally.break' returned a value of type 'object'")
     assert call(client, "PING") == b"+PONG\r\n"
 
 
