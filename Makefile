@@ -106,14 +106,14 @@ $(TEST_VENV)/installed: setup.cfg tests/constraints.txt tests/requirements.py
 	@test -x $(PY) || { echo "making the virtual environment $(TEST_VENV)"; $(PYTHON) -m venv $(TEST_VENV); }
 	@echo "installing what the quick tests need"
 	@$(PY) tests/requirements.py quick > build/requirements.txt
-	@$(call pip,$(PY),install --no-compile setuptools wheel -r build/requirements.txt)
+	@$(call pip,$(PY),install --no-compile --progress-bar off setuptools wheel -r build/requirements.txt)
 	@touch $@
 
 $(TEST_VENV)/complete: $(TEST_VENV)/installed tests/reference_servers.py tests/debian_packages.sh
 	@sh tests/debian_packages.sh redis-server redis-tools redis-sentinel
 	@echo "installing what the other tests need"
 	@$(PY) tests/requirements.py test > build/requirements-test.txt
-	@$(call pip,$(PY),install --no-compile -r build/requirements-test.txt)
+	@$(call pip,$(PY),install --no-compile --progress-bar off -r build/requirements-test.txt)
 	@$(PY) tests/reference_servers.py
 	@touch $@
 

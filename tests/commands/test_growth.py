@@ -12,7 +12,7 @@ from work import allocated_bytes, assert_lines_at_most
 
 from commands.growth import COMMANDS, FEW_BLOCKED, LARGE, MANY_BLOCKED, MAX_GROWTH, SMALL, filled, pushing, repeating
 
-pytestmark = pytest.mark.interpreted
+pytestmark = [pytest.mark.interpreted, pytest.mark.slow]
 
 
 @pytest.fixture(scope="module")

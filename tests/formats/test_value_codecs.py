@@ -248,6 +248,7 @@ VALUES["stream with limits for producers"] = make_limited_stream
 
 
 @pytest.mark.parametrize("name", VALUES)
+@pytest.mark.slow
 def test_every_type_of_value_is_saved_and_loaded(name: str, limits: EncodingLimits, registry: ValueRegistry) -> None:
     value = VALUES[name](limits)
     codec = registry.codec(value)

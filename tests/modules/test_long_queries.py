@@ -36,6 +36,7 @@ def client() -> MemoryClient:
 
 
 @pytest.mark.parametrize("name", COMMANDS)
+@pytest.mark.slow
 def test_a_long_query_replies_the_same_in_a_transaction(client: MemoryClient, name: str) -> None:
     command = COMMANDS[name]
     reply = client.call(*command)

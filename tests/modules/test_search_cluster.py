@@ -248,6 +248,7 @@ def test_spelling_corrections_use_the_words_of_all_shards(searching: SearchingCl
 
 
 @pytest.mark.parametrize("resp", [2, 3])
+@pytest.mark.slow
 def test_queries_with_thousands_of_words(searching: SearchingCluster, resp: int) -> None:
     words = b"|".join([b"w%d" % number for number in range(3, 2000)])
     searching.both(b"FT.SEARCH", b"i", words, *b"SORTBY n LIMIT 0 60".split(), resp=resp)

@@ -196,6 +196,7 @@ def test_replies_near_the_size_of_a_piece_are_whole(client: MemoryClient, comman
         "FT.HYBRID i SEARCH all VSIM @v $v KNN 2 K 1000 COMBINE RRF 2 WINDOW 1000",
     ],
 )
+@pytest.mark.slow
 def test_a_long_query_is_freed_in_steps(client: MemoryClient, monkeypatch: pytest.MonkeyPatch, command: str) -> None:
     """This fails if the query is part of a reference cycle, which only a full garbage collection would free."""
     freed = []

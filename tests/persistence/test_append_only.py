@@ -380,6 +380,7 @@ def test_aof_load_corrupt_tail_max_size_allows_cutting_a_damaged_tail(start: Sta
         start(appendonly="yes", aof_load_corrupt_tail_max_size="1000")
 
 
+@pytest.mark.slow
 def test_flipped_bits_in_the_log_are_detected(start: Start, folder: Path) -> None:
     server = start(appendonly="yes")
     fill(server)

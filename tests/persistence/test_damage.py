@@ -68,6 +68,7 @@ def written(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Written]
     yield Written(tmp_path, aof_use_rdb_preamble=request.param)
 
 
+@pytest.mark.slow
 def test_a_base_or_manifest_cut_at_any_byte_is_refused(written: Written) -> None:
     for part in (".base.", ".manifest"):
         path = written.file(part)
@@ -96,6 +97,7 @@ def test_only_the_last_increment_may_be_incomplete(written: Written) -> None:
         assert path.stat().st_size == size
 
 
+@pytest.mark.slow
 def test_a_flipped_bit_never_loads_as_other_data(written: Written, count: Count) -> None:
     """In all files of the log and in the RDB file."""
     chance = random.Random(6)

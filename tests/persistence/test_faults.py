@@ -81,6 +81,7 @@ def check_that_writes_go_on_within_a_second(run: Run) -> None:
 
 @pytest.mark.parametrize("kind", [once, from_then_on])
 @pytest.mark.parametrize("policy", ["everysec", "always"])
+@pytest.mark.slow
 def test_a_disk_error_at_any_operation_loses_no_acknowledged_write(
     kind: Callable[[int], Fails], policy: str, tmp_path: Path, count: Callable[[str, int], None]
 ) -> None:

@@ -11,6 +11,8 @@ import pytest
 from docs.session import Session
 from released import interface
 
+pytestmark = pytest.mark.slow
+
 HERE = Path(__file__).resolve().parent
 PROGRAMS = HERE / "programs"
 

@@ -28,6 +28,7 @@ def test_equal_seeds_give_equal_runs():
     assert first.trace != other.trace
 
 
+@pytest.mark.slow
 def test_random_runs_contain_syncs_and_promotions():
     outcomes = [simulate(seed, SECONDS) for seed in range(2000, 2006)]
     assert sum(outcome.full for outcome in outcomes) > 8
@@ -35,6 +36,7 @@ def test_random_runs_contain_syncs_and_promotions():
     assert sum(outcome.promotions for outcome in outcomes) > 2
 
 
+@pytest.mark.slow
 def test_a_replica_moved_below_one_that_lags_loses_no_write():
     simulate(1236)
 

@@ -13,6 +13,7 @@ ENDS = [float("-inf"), -1.0, 0.0, 3.0, 3.5, 50.0, 99.0, float("inf")]
 
 
 @pytest.mark.parametrize("order", ["random", "rising", "equal"])
+@pytest.mark.slow
 def test_a_range_returns_the_same_documents_as_a_list(order: str) -> None:
     random = Random(order)
     values = {

@@ -31,6 +31,7 @@ def made_up(count: int, keys: int, random: Random) -> list[Hit]:
 @pytest.mark.parametrize("wanted", [10, RUN, RUN + 1, 3 * RUN])
 @pytest.mark.parametrize("by_name", [False, True])
 @pytest.mark.parametrize("descends", [False, True])
+@pytest.mark.slow
 def test_hits_are_sorted_by_key_and_then_by_document(wanted: int, by_name: bool, descends: bool) -> None:
     random = Random(wanted)
     hits = made_up(12 * RUN, 50, random)

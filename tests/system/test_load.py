@@ -41,8 +41,6 @@ from system.crowds import (
     until,
 )
 
-pytestmark = pytest.mark.alone
-
 IDLE = int(os.environ.get("MINIREDIS_LOAD_IDLE", "10000"))
 ACTIVE = 50
 #: redis-server needs 1.4 kB, for structures of C; a socket, a session and a connection of ours are Python's objects.

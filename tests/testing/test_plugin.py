@@ -174,6 +174,8 @@ def test_an_async_fixture_gets_a_server_under_the_reactor(run: Run):
     text = """
 import pytest_twisted
 
+pytestmark = pytest.mark.slow
+
 @pytest_twisted.async_fixture
 async def client(miniredis):
     client = miniredis.client()
