@@ -57,7 +57,7 @@ def test_pytest_finds_every_file_with_tests() -> None:
 
 @pytest.mark.parametrize("place", [*tiers.COMPILED, *tiers.ONLY_COMPILED, *tiers.UNTRACED])
 def test_listed_places_exist(place: str) -> None:
-    assert (tiers.TESTS / place).exists()
+    assert (tiers.TESTS / place.partition("::")[0]).exists()
 
 
 @pytest.mark.slow

@@ -36,7 +36,13 @@ COMPILED = (
     *("scripting/", "oracle/"),
 )
 #: Long generated comparisons.  They find most on the compiled build, and other tests cover their lines.
-ONLY_COMPILED = ("oracle/test_oracle_families.py", "oracle/test_oracle_sequences.py")
+ONLY_COMPILED = (
+    *("oracle/test_oracle_families.py", "oracle/test_oracle_sequences.py"),
+    *(
+        f"oracle/test_oracle_{subject}.py::test_random_"
+        for subject in ("scripting", "sorted_sets", "pubsub", "transactions", "streams")
+    ),
+)
 #: These run the same lines again and again, or processes that are not traced: coverage would only make them slow.
 UNTRACED = (
     *("docs/", "test_architecture.py", "test_packaging.py", "commands/test_growth.py", "fuzz/test_fuzz.py"),

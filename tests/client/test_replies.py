@@ -15,6 +15,7 @@ from client.test_generated import METHODS
 
 @pytest.mark.parametrize("text", [bytes, str])
 @pytest.mark.parametrize("protocol", [2, 3])
+@pytest.mark.slow
 def test_methods_return_the_types_they_declare(protocol: int, text: type, count: Callable[..., None]) -> None:
     network = Network()
     network.serve()

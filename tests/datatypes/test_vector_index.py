@@ -20,7 +20,7 @@ def native(tmp_path_factory: pytest.TempPathFactory) -> Any:
     return build_native("vectors", tmp_path_factory.mktemp("native"))
 
 
-@pytest.fixture(params=["C", "Python"])
+@pytest.fixture(params=[pytest.param("C", marks=pytest.mark.external), "Python"])
 def kinds(request: pytest.FixtureRequest) -> tuple[Any, Any]:
     """The graph and the flat index, in C or in Python."""
     if request.param == "Python":

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import pytest
+
 from miniredis.app.upkeep import Upkeep
 from miniredis.dispatch.port import Port
 from miniredis.keyspace.database import EXPIRE_HIDE
@@ -83,6 +85,7 @@ def test_flushall_async_frees_memory_between_other_work() -> None:
     assert server.engine.keyspace.discarded.pending == 0
 
 
+@pytest.mark.slow
 def test_flushall_sync_replies_when_the_memory_is_free() -> None:
     server = with_volatile_keys(60_000)
     client = server.connect()
@@ -95,6 +98,7 @@ def test_flushall_sync_replies_when_the_memory_is_free() -> None:
     assert server.engine.keyspace.discarded.pending == 0
 
 
+@pytest.mark.slow
 def test_flushall_within_a_transaction_replies_at_once() -> None:
     server = with_volatile_keys(60_000)
     client = server.connect()

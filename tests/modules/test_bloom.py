@@ -25,6 +25,7 @@ def items(prefix: bytes, count: int) -> list[bytes]:
 
 @pytest.mark.parametrize("rate", [0.1, 0.01, 0.001])
 @pytest.mark.parametrize("capacity", [100, 5000])
+@pytest.mark.slow
 def test_a_bloom_filter_keeps_its_error_rate_after_growing(rate: float, capacity: int):
     found = BloomFilter(capacity, rate, 2)
     for item in items(b"in", 5000):

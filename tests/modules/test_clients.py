@@ -17,6 +17,8 @@ from redis.commands.json.path import Path as JsonPath
 
 from oracle.servers import ServerProcess, free_port
 
+pytestmark = pytest.mark.slow
+
 ROOT = Path(__file__).resolve().parents[2]
 SHIPPED = ("bloom", "json", "timeseries", "ratelimit")
 WORDS = ["--port", "{port}", "--bind", "127.0.0.1", "--save", "", "--dir", "{dir}", "--appendonly", "yes"]

@@ -150,6 +150,7 @@ def test_each_step_of_a_hybrid_search_is_short(client: MemoryClient, lines_of_st
 
 
 @pytest.mark.interpreted
+@pytest.mark.slow
 def test_each_step_of_a_search_with_many_optional_words_is_short(
     client: MemoryClient, lines_of_steps: list[int]
 ) -> None:

@@ -161,6 +161,7 @@ def test_check_programs_exit_with_their_status(program: object, monkeypatch: pyt
 @pytest.mark.parametrize(
     ("module", "name"), [("check_rdb", "miniredis-check-rdb"), ("check_aof", "miniredis-check-aof")]
 )
+@pytest.mark.slow
 def test_check_programs_answer_help_and_version(module: str, name: str) -> None:
     def ask(*words: str) -> subprocess.CompletedProcess[str]:
         script = f"from miniredis.persistence.{module} import main; main()"

@@ -182,6 +182,7 @@ def test_a_server_with_a_damaged_file_does_not_start(tmp_path: Path) -> None:
     assert "Fatal error loading the DB" in text and "dump.rdb" in text and "offset" in text
 
 
+@pytest.mark.slow
 def test_clients_receive_replies_while_a_large_file_loads(tmp_path: Path) -> None:
     (tmp_path / "appendonlydir").mkdir()
     log = b"".join(encode([b"SET", b"key:%d" % number, b"x" * 20]) for number in range(60_000))

@@ -17,6 +17,8 @@ from released import content, queries
 from oracle.servers import ServerProcess, free_port
 from system.nodes import free_node_port
 
+pytestmark = pytest.mark.slow
+
 FILES = Path(__file__).resolve().parent / "files"
 RELEASES = sorted(path.name for path in FILES.iterdir())
 #: The releases that also stored indexes, vector sets and a mixed cluster.

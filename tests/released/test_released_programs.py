@@ -11,7 +11,7 @@ import pytest
 from docs.session import Session
 from released import interface
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.external
 
 HERE = Path(__file__).resolve().parent
 PROGRAMS = HERE / "programs"

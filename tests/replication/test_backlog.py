@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -188,6 +189,7 @@ def test_reading_at_the_end_returns_nothing():
 @given(
     st.lists(st.tuples(st.integers(0, 4), st.integers(1, 30000), st.booleans()), max_size=60), st.integers(1, 100_000)
 )
+@pytest.mark.slow
 def test_every_reader_receives_the_whole_stream_in_order(steps: list[tuple[int, int, bool]], size: int):
     state = MemoryServer().engine
     backlog = Backlog(size, 0, state)

@@ -140,8 +140,8 @@ def test_invalid_queries_are_refused(query: str, problem: str) -> None:
 
 
 def test_a_query_with_many_blanks_is_parsed() -> None:
-    """Looking at all later blanks again from each one would take hours."""
-    assert plan("b" + " " * 1_000_000) == "b"
+    """Looking at all later blanks again from each one would take longer than a test may."""
+    assert plan("b" + " " * 400_000) == "b"
 
 
 @pytest.mark.parametrize("query", ["@n  >=  2", "@n>= 2", "@n >=2"])

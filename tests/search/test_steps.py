@@ -68,6 +68,7 @@ def found(index: SearchIndex, query: str) -> tuple[list[tuple[bytes, float]], in
 
 @pytest.mark.interpreted
 @pytest.mark.parametrize("name", QUERIES)
+@pytest.mark.slow
 def test_steps_find_the_same_as_one_long_step(monkeypatch: pytest.MonkeyPatch, index: SearchIndex, name: str) -> None:
     query, count = QUERIES[name]
     monkeypatch.setattr(combined_cursors, "FEW_CHILDREN", 10_000)

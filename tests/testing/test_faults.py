@@ -255,6 +255,7 @@ def test_disk_full_is_refused_for_a_server_in_memory():
         pass
 
 
+@pytest.mark.slow
 def test_failover_promotes_a_replica(start: Start):
     primary = start()
     primary.db[0]["key"] = "v"
