@@ -13,6 +13,8 @@ import pytest
 import tiers
 
 ROOT = tiers.TESTS.parent
+#: Programs that tests run in other environments.
+PROGRAMS = tiers.TESTS / "system" / "users"
 SAMPLE = """
 import pytest
 from hypothesis import given, strategies
@@ -51,7 +53,9 @@ def test_ci_runs_each_tier_once_and_the_coverage_gates() -> None:
 
 
 def test_pytest_finds_every_file_with_tests() -> None:
-    paths = [path for path in tiers.TESTS.rglob("*.py") if not path.name.startswith("test_")]
+    paths = [
+        path for path in tiers.TESTS.rglob("*.py") if not path.name.startswith("test_") and path.parent != PROGRAMS
+    ]
     assert [path for path in paths if re.search(r"^(async )?def test_", path.read_text(), re.MULTILINE)] == []
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Iterator
 from typing import Any
 
@@ -19,6 +20,12 @@ REACTORS = [
     "twisted.internet.pollreactor.PollReactor",
     "twisted.internet.test.reactormixins.AsyncioSelectorReactor",
 ]
+
+
+@pytest.fixture(scope="module", autouse=True)
+def _event_loop_exists() -> None:
+    """`asyncio.run` in an earlier test leaves none, and Twisted then skips the tests of its asyncio reactor."""
+    asyncio.set_event_loop(asyncio.new_event_loop())
 
 
 @pytest.fixture(autouse=True)
