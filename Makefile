@@ -163,8 +163,7 @@ build/dist/installed: $(TEST_VENV)/installed $(SOURCES)
 
 ## sanitize: the tests of the C code and the fuzz targets with ASan and UBSan; fails if a C function is never called
 sanitize: $(CLIENT_METHODS) $(TEST_VENV)/complete
-	@MAKEFLAGS= PYTHONPATH=. $(PY) tests/sanitize.py --no-skips -q $(PARALLEL) $(ARGS) \
-	$$(grep -rl --include='test_*.py' 'import.* build_native' tests) tests/scripting tests/fuzz
+	@MAKEFLAGS= PYTHONPATH=. $(PY) tests/sanitize.py --no-skips -q $(ARGS)
 
 ## profile: find the functions that the C compiler is to optimise fully; writes tools/compiler/hot_functions.txt
 profile: build/compiled/installed

@@ -245,6 +245,8 @@ static const Kernels *
 choose_kernels(void)
 {
 #ifdef HAS_AVX2_TWIN
+    if (getenv("MINIREDIS_PLAIN_KERNELS") != NULL) /* lets tests run the kernels that other processors use */
+        return &plain_kernels;
     __builtin_cpu_init();
     if (__builtin_cpu_supports("avx2") && __builtin_cpu_supports("fma") && __builtin_cpu_supports("popcnt"))
         return &avx2_kernels;

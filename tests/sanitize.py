@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -20,8 +21,9 @@ from tools.compiler.selection import ROOT, native_modules
 
 FOLDER = ROOT / "build" / "sanitized"
 FLAGS = ["-g", "-fsanitize=address,undefined", "-fno-sanitize-recover=all", "-fno-omit-frame-pointer", "--coverage"]
-#: Functions that no test can call, and the reason.
-NEVER_CALLED: dict[str, str] = {}
+TESTS = ROOT / "tests"
+#: These tests count the pages of glibc's allocator, which AddressSanitizer replaces.
+ABOUT_THE_ALLOCATOR = ("without_being_copied", "large_values_is_reused", "leaves_the_process")
 
 
 def build_module(module: str, source: str) -> None:
@@ -37,11 +39,19 @@ def build() -> None:
         list(pool.map(build_module, *zip(*native_modules().items(), strict=True)))
 
 
-def run_tests(words: list[str]) -> int:
+def tests_of_c() -> list[str]:
+    """The files with tests that build a module in C.  Those tests are in the tier `extended`."""
+    files = [
+        path for path in sorted(TESTS.rglob("test_*.py")) if re.search("build_native|lua_bridge:", path.read_text())
+    ]
+    return [*map(str, files), "--tier", "extended", "-k", f"not ({' or '.join(ABOUT_THE_ALLOCATOR)})"]
+
+
+def run_tests(package: Path, words: list[str]) -> int:
     runtime = subprocess.check_output([*COMPILER, "-print-file-name=libasan.so"], text=True).strip()
     environment = {
         **os.environ,
-        "PYTHONPATH": str(FOLDER),
+        "PYTHONPATH": str(package),
         "MINIREDIS_NATIVE_FOLDER": str(FOLDER / "native"),
         # Python itself is not built with the sanitizers.  Libraries in C++ need their runtime loaded as early.
         "LD_PRELOAD": f"{runtime} libstdc++.so.6",
@@ -71,9 +81,13 @@ def calls() -> dict[str, int]:
 
 def main() -> int:
     build()
-    status = run_tests(sys.argv[1:])
+    with ThreadPoolExecutor() as pool:
+        # These tests compare C with the package's own Python; the fuzz targets need the package that uses C.
+        compared = pool.submit(run_tests, ROOT, [*tests_of_c(), *sys.argv[1:]])
+        fuzzed = pool.submit(run_tests, FOLDER, [str(TESTS / "fuzz"), *sys.argv[1:]])
+    status = compared.result() or fuzzed.result()
     counts = calls()
-    missed = sorted(name for name, count in counts.items() if not count and name not in NEVER_CALLED)
+    missed = sorted(name for name, count in counts.items() if not count)
     print(f"{sum(map(bool, counts.values()))} of {len(counts)} C functions were called")
     if missed:
         print("no test calls:", *missed, sep="\n  ")

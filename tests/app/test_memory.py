@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import subprocess
 import sys
 from collections.abc import Callable, Iterator
@@ -208,6 +209,14 @@ for number in range(1000):
 assert lists[0][::1000] == lists[1][999::1000] == list(range(1000))
 print(most)
 """
+SHORTER_GROWING_LISTS = GROWING_LISTS.replace("range(1000)", "range(40)")
+
+
+def test_long_lists_keep_their_items_while_they_are_mapped(tmp_path: Path) -> None:
+    folder = Path(build_native("growth", tmp_path).__file__).parent
+    # Only Python's own allocator passes large blocks to the function that the module replaces.
+    environment = {**os.environ, "PYTHONMALLOC": "pymalloc"}
+    subprocess.run([sys.executable, "-c", SHORTER_GROWING_LISTS, str(folder), "on"], env=environment, check=True)
 
 
 def test_long_lists_can_grow_without_being_copied(tmp_path: Path) -> None:

@@ -84,6 +84,25 @@ def test_distances_agree_with_plain_arithmetic(kinds: tuple[Any, Any], metric: b
                 assert distance == pytest.approx(expected, abs=tolerance * (1 + dimension / 10))
 
 
+@pytest.fixture(scope="session")
+def plain_kernels(tmp_path_factory: pytest.TempPathFactory) -> tuple[Any, Any]:
+    """The indexes in C as they run without AVX2, for instance on Arm."""
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("MINIREDIS_PLAIN_KERNELS", "1")
+        built = build_native("vectors", tmp_path_factory.mktemp("plain"))
+    return built.VectorIndex, built.FlatIndex
+
+
+@pytest.mark.parametrize("metric", [b"COSINE", b"L2", b"IP"])
+@pytest.mark.parametrize("storage", [b"f32", b"f64", b"f16", b"bf16", b"q8"])
+def test_distances_without_avx2_agree_with_plain_arithmetic(plain_kernels, metric: bytes, storage: bytes) -> None:
+    test_distances_agree_with_plain_arithmetic(plain_kernels, metric, storage)
+
+
+def test_binary_vectors_without_avx2_keep_only_the_signs(plain_kernels) -> None:
+    test_binary_vectors_keep_only_the_signs(plain_kernels)
+
+
 def test_binary_vectors_keep_only_the_signs(kinds: tuple[Any, Any]) -> None:
     for metric, expected in ((b"COSINE", 1.0), (b"L2", 8.0), (b"IP", 1.0)):
         index = kinds[0](4, metric, b"bin")
@@ -141,6 +160,7 @@ def test_graphs_in_c_and_python_have_equal_links(native: Any) -> None:
             else:
                 for index in pair:
                     index.add(label, vector)
+        assert pair[0].highest_level() == pair[1].highest_level() > 0
         for label in range(200):
             assert pair[0].links(label) == pair[1].links(label)
             assert pair[0].stored(label) == pair[1].stored(label)

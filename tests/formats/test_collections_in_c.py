@@ -152,6 +152,14 @@ def test_hashes_written_in_c_equal_those_of_the_codec(native: ModuleType, seed: 
     check(native, value, chance.choice([1, 500]))
 
 
+def test_a_listpack_of_a_hash_in_a_table_written_in_c_equals_that_of_the_codec(native: ModuleType) -> None:
+    value = HashValue(limits_of())
+    for number in range(300):
+        value.set(b"field:%d" % number, b"%d" % number)
+    assert value.encoding() == b"listpack"
+    check(native, value, 500)
+
+
 @pytest.mark.parametrize("seed", SEEDS)
 def test_sets_written_in_c_equal_those_of_the_codec(native: ModuleType, seed: int) -> None:
     chance = Chance(seed)
