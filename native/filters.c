@@ -442,7 +442,7 @@ static PyMethodDef matcher_methods[] = {
 
 static PyTypeObject MatcherType = {
     PyVarObject_HEAD_INIT(NULL, 0)
-    .tp_name = "miniredis.modules.vectors._filters.Matcher",
+    .tp_name = "miniredis.native._filters.Matcher",
     .tp_basicsize = sizeof(Matcher),
     .tp_dealloc = (destructor)free_program,
     .tp_flags = Py_TPFLAGS_DEFAULT,

@@ -642,7 +642,7 @@ static PyGetSetDef bridge_fields[] = {
 
 static PyTypeObject BridgeType = {
     PyVarObject_HEAD_INIT(NULL, 0)
-    .tp_name = "miniredis.scripting._lua_bridge.Bridge",
+    .tp_name = "miniredis.native._lua_bridge.Bridge",
     .tp_doc = "Calls between one Lua state and Python.",
     .tp_basicsize = sizeof(Bridge),
     .tp_flags = Py_TPFLAGS_DEFAULT | Py_TPFLAGS_HAVE_GC,

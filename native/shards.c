@@ -365,7 +365,7 @@ static PySequenceMethods shard_as_sequence = {.sq_length = (lenfunc)shard_length
 
 static PyTypeObject ShardType = {
     PyVarObject_HEAD_INIT(NULL, 0)
-    .tp_name = "miniredis.datatypes._shards.Shard",
+    .tp_name = "miniredis.native._shards.Shard",
     .tp_basicsize = sizeof(Shard),
     .tp_flags = Py_TPFLAGS_DEFAULT | Py_TPFLAGS_HAVE_GC,
     .tp_new = shard_new,

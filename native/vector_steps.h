@@ -107,7 +107,7 @@ static PyMethodDef search_methods[] = {
 
 static PyTypeObject GraphSearchType = {
     PyVarObject_HEAD_INIT(NULL, 0)
-    .tp_name = "miniredis.datatypes._vectors.GraphSearch",
+    .tp_name = "miniredis.native._vectors.GraphSearch",
     .tp_basicsize = sizeof(GraphSearch),
     .tp_dealloc = (destructor)free_search,
     .tp_flags = Py_TPFLAGS_DEFAULT | Py_TPFLAGS_DISALLOW_INSTANTIATION,

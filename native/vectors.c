@@ -477,7 +477,7 @@ static PySequenceMethods index_sequence = {.sq_length = (lenfunc)index_length};
 
 static PyTypeObject VectorIndexType = {
     PyVarObject_HEAD_INIT(NULL, 0)
-    .tp_name = "miniredis.datatypes._vectors.VectorIndex",
+    .tp_name = "miniredis.native._vectors.VectorIndex",
     .tp_basicsize = sizeof(Index),
     .tp_dealloc = (destructor)free_index,
     .tp_as_sequence = &index_sequence,
@@ -488,7 +488,7 @@ static PyTypeObject VectorIndexType = {
 
 static PyTypeObject FlatIndexType = {
     PyVarObject_HEAD_INIT(NULL, 0)
-    .tp_name = "miniredis.datatypes._vectors.FlatIndex",
+    .tp_name = "miniredis.native._vectors.FlatIndex",
     .tp_basicsize = sizeof(Index),
     .tp_dealloc = (destructor)free_index,
     .tp_as_sequence = &index_sequence,

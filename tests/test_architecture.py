@@ -21,6 +21,7 @@ PACKAGE = ROOT / "miniredis"
 
 #: A package imports only from those before it.
 ORDER = (
+    "native",
     "resp",
     "config",
     "datatypes",

@@ -16,9 +16,10 @@ import re
 from array import array
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
-from importlib import import_module
 from mmap import PAGESIZE
 from typing import Any, ClassVar, Final
+
+from miniredis.native import from_native
 
 #: The interval between two checks.
 EVERY_NS: Final = 5_000_000_000
@@ -124,10 +125,7 @@ def growth_switch() -> Callable[[bool], object]:
     Copying a list of a million items to new pages blocks the server for tens of milliseconds.  It is normally off,
     because large values would then get new pages, too.
     """
-    try:
-        switch: Callable[[bool], object] = import_module("miniredis.app._growth").map_growing
-    except ImportError:
-        return bool
+    switch: Callable[[bool], object] = from_native("growth", "map_growing", bool)
     return switch
 
 

@@ -6,8 +6,9 @@ ends.  Bits beyond the end read as zero.  native/bits.c has faster versions of c
 """
 
 from collections.abc import Callable
-from importlib import import_module
 from typing import Final
+
+from miniredis.native import from_native
 
 # Large enough for the C loops to be efficient, small enough to fit in the processor's cache.
 _SLICE: Final = 32768
@@ -50,16 +51,10 @@ def combine_in_python(values: list[bytes | bytearray], operation: int) -> bytear
     return bytearray().join(pieces)
 
 
-def _load() -> object:
-    try:
-        return import_module("miniredis.datatypes._bits")
-    except ImportError:
-        return None
-
-
-_native: Final = _load()
-_count_ones: Final[Callable[[bytes | bytearray, int, int], int]] = getattr(_native, "count_ones", count_ones_in_python)
-_combine: Final[Callable[[list[bytes | bytearray], int], bytearray]] = getattr(_native, "combine", combine_in_python)
+_count_ones: Final[Callable[[bytes | bytearray, int, int], int]] = from_native(
+    "bits", "count_ones", count_ones_in_python
+)
+_combine: Final[Callable[[list[bytes | bytearray], int], bytearray]] = from_native("bits", "combine", combine_in_python)
 
 
 def get_bit(value: bytes | bytearray, offset: int) -> int:

@@ -7,20 +7,14 @@ of a second.  A list of byte strings or numbers cannot be part of a reference cy
 from __future__ import annotations
 
 from collections.abc import Callable
-from importlib import import_module
 from typing import Final
+
+from miniredis.native import from_native
 
 
 def untrack_in_python(container: object) -> None:
     """Exclude a list or an array from garbage collection.  Only the C version (native/shards.c) can: do nothing."""
 
 
-def _load() -> object:
-    try:
-        return import_module("miniredis.datatypes._shards")
-    except ImportError:
-        return None
-
-
 #: For containers whose items never refer to other objects that can refer back.
-untrack: Final[Callable[[object], None]] = getattr(_load(), "untrack", untrack_in_python)
+untrack: Final[Callable[[object], None]] = from_native("shards", "untrack", untrack_in_python)

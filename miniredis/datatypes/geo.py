@@ -14,8 +14,9 @@ from __future__ import annotations
 import math
 from abc import ABC, abstractmethod
 from collections.abc import Callable
-from importlib import import_module
 from typing import Final
+
+from miniredis.native import from_native
 
 LONGITUDE_LIMIT: Final = 180.0
 LATITUDE_LIMIT: Final = 85.05112878  # the limit of a square Mercator map
@@ -122,15 +123,8 @@ def within_in_python(
     return found
 
 
-def _load() -> object:
-    try:
-        return import_module("miniredis.datatypes._positions")
-    except ImportError:
-        return None
-
-
-within: Final[Callable[[list[bytes], list[object], float, float, float], list[Found]]] = getattr(
-    _load(), "within", within_in_python
+within: Final[Callable[[list[bytes], list[object], float, float, float], list[Found]]] = from_native(
+    "positions", "within", within_in_python
 )
 
 

@@ -20,7 +20,8 @@ import math
 from collections.abc import Callable
 from typing import Final
 
-from miniredis.datatypes.murmur import MASK_64, hash64, native_bits
+from miniredis.datatypes.murmur import MASK_64, hash64
+from miniredis.native import from_native
 
 HEADER_SIZE: Final = 16
 REGISTERS: Final = 16384
@@ -305,14 +306,13 @@ def count_in_python(unpacked: bytes) -> list[int]:
     return counts
 
 
-_native: Final = native_bits()
-_counted: Final[Callable[[bytes], list[int]]] = getattr(_native, "count_registers", count_in_python)
-_unpacked: Final[Callable[[bytes | bytearray], bytes]] = getattr(_native, "unpack_registers", unpack_in_python)
-_packed: Final[Callable[[bytes], bytes]] = getattr(_native, "pack_registers", pack_in_python)
-raise_registers: Final[Callable[[bytearray, bytes | bytearray], None]] = getattr(
-    _native, "raise_registers", raise_in_python
+_counted: Final[Callable[[bytes], list[int]]] = from_native("bits", "count_registers", count_in_python)
+_unpacked: Final[Callable[[bytes | bytearray], bytes]] = from_native("bits", "unpack_registers", unpack_in_python)
+_packed: Final[Callable[[bytes], bytes]] = from_native("bits", "pack_registers", pack_in_python)
+raise_registers: Final[Callable[[bytearray, bytes | bytearray], None]] = from_native(
+    "bits", "raise_registers", raise_in_python
 )
-merged: Final[Callable[[list[bytes]], bytes]] = getattr(_native, "greatest_registers", greatest_in_python)
+merged: Final[Callable[[list[bytes]], bytes]] = from_native("bits", "greatest_registers", greatest_in_python)
 
 
 def merge_into(blob: bytearray, all_registers: list[bytes], dense: bool, sparse_max_bytes: int) -> None:

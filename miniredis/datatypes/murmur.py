@@ -6,9 +6,10 @@ These values can move between servers, so every server must hash an item in the 
 from __future__ import annotations
 
 from collections.abc import Callable
-from importlib import import_module
 from struct import unpack_from
 from typing import Final
+
+from miniredis.native import from_native
 
 MULTIPLIER_32: Final = 0x5BD1E995
 MULTIPLIER_64: Final = 0xC6A4A7935BD1E995
@@ -48,13 +49,5 @@ def hash32_in_python(data: bytes, seed: int) -> int:
     return found ^ found >> 15
 
 
-def native_bits() -> object:
-    """The functions of native/bits.c; None if it was not compiled."""
-    try:
-        return import_module("miniredis.datatypes._bits")
-    except ImportError:
-        return None
-
-
-hash64: Final[Callable[[bytes, int], int]] = getattr(native_bits(), "hash64", hash64_in_python)
-hash32: Final[Callable[[bytes, int], int]] = getattr(native_bits(), "hash32", hash32_in_python)
+hash64: Final[Callable[[bytes, int], int]] = from_native("bits", "hash64", hash64_in_python)
+hash32: Final[Callable[[bytes, int], int]] = from_native("bits", "hash32", hash32_in_python)

@@ -17,7 +17,8 @@ from typing import Final
 from mypy_extensions import mypyc_attr
 
 from miniredis.datatypes.collector import untrack
-from miniredis.datatypes.sorting import SORTING, encode_range_in_python
+from miniredis.datatypes.sorting import encode_range_in_python
+from miniredis.native import from_native
 
 PACKED_ENTRIES: Final = 256
 PACKED_MEMBER: Final = 255
@@ -38,8 +39,8 @@ def encode_packed_range_in_python(
     return encode_range_in_python(members, numbers, start, stop, backwards, resp)
 
 
-encode_packed_range: Final[Callable[[bytes, array[float], bool, int, int, bool, int], bytes]] = getattr(
-    SORTING, "encode_packed_range", encode_packed_range_in_python
+encode_packed_range: Final[Callable[[bytes, array[float], bool, int, int, bool, int], bytes]] = from_native(
+    "sorting", "encode_packed_range", encode_packed_range_in_python
 )
 
 

@@ -7,10 +7,10 @@ look-up; a dict needs 40 bytes and touches five or six.  The tests compare both 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from importlib import import_module
 from itertools import islice
 from typing import Final, Protocol, cast
 
+from miniredis.native import from_native
 from miniredis.resp.bytework import encode_bulk
 
 #: The bits of a key's hash that are its position in a table.
@@ -259,62 +259,56 @@ def shard_replies_in_python(directory: list[Shard], with_keys: bool, with_values
     return [b"".join(pieces)]
 
 
-def _load() -> object:
-    try:
-        return import_module("miniredis.datatypes._shards")
-    except ImportError:
-        return None
-
-
-_native: Final = _load()
-new_shard: Final[Callable[[], Shard]] = getattr(_native, "Shard", ShardInPython)
-shard_get: Final[Callable[[list[Shard], int, bytes], object]] = getattr(_native, "shard_get", shard_get_in_python)
-shard_set: Final[Callable[[list[Shard], int, bytes, object], int]] = getattr(_native, "shard_set", shard_set_in_python)
-shard_divide: Final[Callable[[Shard, int, Shard, Shard], None]] = getattr(
-    _native, "shard_divide", shard_divide_in_python
+new_shard: Final[Callable[[], Shard]] = from_native("shards", "Shard", ShardInPython)
+shard_get: Final[Callable[[list[Shard], int, bytes], object]] = from_native("shards", "shard_get", shard_get_in_python)
+shard_set: Final[Callable[[list[Shard], int, bytes, object], int]] = from_native(
+    "shards", "shard_set", shard_set_in_python
 )
-append_pairs: Final[Callable[[list[Shard], list[bytes], bool], None]] = getattr(
-    _native, "append_pairs", append_pairs_in_python
+shard_divide: Final[Callable[[Shard, int, Shard, Shard], None]] = from_native(
+    "shards", "shard_divide", shard_divide_in_python
 )
-shard_prefixed: Final[Callable[[list[Shard], bytes], list[bytes]]] = getattr(
-    _native, "shard_prefixed", shard_prefixed_in_python
+append_pairs: Final[Callable[[list[Shard], list[bytes], bool], None]] = from_native(
+    "shards", "append_pairs", append_pairs_in_python
+)
+shard_prefixed: Final[Callable[[list[Shard], bytes], list[bytes]]] = from_native(
+    "shards", "shard_prefixed", shard_prefixed_in_python
 )
 ShardRecords = Callable[
     [list[Shard], int, list[Shard], int, bool, int, list[tuple[bytes, object]], int, UseOfKeys | None],
     tuple[bytes, int, int],
 ]
-shard_records: Final[ShardRecords] = getattr(_native, "shard_records", shard_records_in_python)
-shard_find: Final[Callable[[list[Shard], int, list[bytes], int], list[object]]] = getattr(
-    _native, "shard_find", shard_find_in_python
+shard_records: Final[ShardRecords] = from_native("shards", "shard_records", shard_records_in_python)
+shard_find: Final[Callable[[list[Shard], int, list[bytes], int], list[object]]] = from_native(
+    "shards", "shard_find", shard_find_in_python
 )
-shard_store: Final[Callable[[list[Shard], int, list[bytes], list[object], int, int], tuple[int, int, bool]]] = getattr(
-    _native, "shard_store", shard_store_in_python
+shard_store: Final[Callable[[list[Shard], int, list[bytes], list[object], int, int], tuple[int, int, bool]]] = (
+    from_native("shards", "shard_store", shard_store_in_python)
 )
-shard_fetch: Final[Callable[[list[Shard], int, list[list[bytes]], int], None]] = getattr(
-    _native, "shard_fetch", shard_fetch_in_python
+shard_fetch: Final[Callable[[list[Shard], int, list[list[bytes]], int], None]] = from_native(
+    "shards", "shard_fetch", shard_fetch_in_python
 )
-shard_sample: Final[Callable[[list[Shard], int, int, bool, bool], list[object]]] = getattr(
-    _native, "shard_sample", shard_sample_in_python
+shard_sample: Final[Callable[[list[Shard], int, int, bool, bool], list[object]]] = from_native(
+    "shards", "shard_sample", shard_sample_in_python
 )
-shard_choose: Final[Callable[[list[Shard], int, list[bytes], bool], list[bytes]]] = getattr(
-    _native, "shard_choose", shard_choose_in_python
+shard_choose: Final[Callable[[list[Shard], int, list[bytes], bool], list[bytes]]] = from_native(
+    "shards", "shard_choose", shard_choose_in_python
 )
-shard_compare: Final[Callable[[list[Shard], list[Shard], int, bool], list[bytes]]] = getattr(
-    _native, "shard_compare", shard_compare_in_python
+shard_compare: Final[Callable[[list[Shard], list[Shard], int, bool], list[bytes]]] = from_native(
+    "shards", "shard_compare", shard_compare_in_python
 )
-shard_replies: Final[Callable[[list[Shard], bool, bool], list[bytes] | None]] = getattr(
-    _native, "shard_replies", shard_replies_in_python
+shard_replies: Final[Callable[[list[Shard], bool, bool], list[bytes] | None]] = from_native(
+    "shards", "shard_replies", shard_replies_in_python
 )
-shard_collections: Final[Callable[[list[Shard], int, int], tuple[list[object], int]]] = getattr(
-    _native, "shard_collections", shard_collections_in_python
+shard_collections: Final[Callable[[list[Shard], int, int], tuple[list[object], int]]] = from_native(
+    "shards", "shard_collections", shard_collections_in_python
 )
 #: (value, part, whether to compress, most) -> about `most` bytes of a collection as its codec encodes it, starting with
 #: a part (0 is the first), and the next part (-1 at the end).  None for a value that only its codec can encode.
-value_records: Final[Callable[[object, int, bool, int], tuple[bytes, int] | None] | None] = getattr(
-    _native, "value_records", None
+value_records: Final[Callable[[object, int, bool, int], tuple[bytes, int] | None] | None] = from_native(
+    "shards", "value_records", None
 )
 #: See layouts.py.
-learn_layout: Final[Callable[[str, object, dict[str, object]], None] | None] = getattr(_native, "learn", None)
+learn_layout: Final[Callable[[str, object, dict[str, object]], None] | None] = from_native("shards", "learn", None)
 #: (data, position, directory, shift, crowded, most, limits, least_ms, expiring) -> the next position, the number of
 #: keys that were loaded from an RDB file into the shards, and a key whose shard already had `crowded` keys, or None.
 #: Loading stops at a key that exists already, expires before `least_ms` or has an unusual value.  Keys that expire are
@@ -322,4 +316,4 @@ learn_layout: Final[Callable[[str, object, dict[str, object]], None] | None] = g
 LoadRecords = Callable[
     [bytes, int, list[Shard], int, int, int, object, int, list[object]], tuple[int, int, bytes | None]
 ]
-load_records: Final[LoadRecords | None] = getattr(_native, "load_records", None)
+load_records: Final[LoadRecords | None] = from_native("shards", "load_records", None)

@@ -7,10 +7,10 @@ from __future__ import annotations
 
 from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Iterable
-from importlib import import_module
 from operator import itemgetter
 from typing import Final, cast
 
+from miniredis.native import from_native
 from miniredis.resp.bytework import encode_bulk
 from miniredis.resp.numbers import format_double
 
@@ -75,27 +75,18 @@ def encode_range_in_python(
     return b"".join(parts)
 
 
-def _load() -> object:
-    try:
-        return import_module("miniredis.datatypes._sorting")
-    except ImportError:
-        return None
-
-
-#: The module of native/sorting.c if it was built.
-SORTING: Final = _load()
-sort_integers: Final[Callable[[list[bytes], bool], list[bytes] | None]] = getattr(
-    SORTING, "sort_integers", sort_integers_in_python
+sort_integers: Final[Callable[[list[bytes], bool], list[bytes] | None]] = from_native(
+    "sorting", "sort_integers", sort_integers_in_python
 )
-sort_pairs: Final[Callable[[list[bytes], list[object]], tuple[list[bytes], list[object]]]] = getattr(
-    SORTING, "sort_pairs", sort_pairs_in_python
+sort_pairs: Final[Callable[[list[bytes], list[object]], tuple[list[bytes], list[object]]]] = from_native(
+    "sorting", "sort_pairs", sort_pairs_in_python
 )
-find_pair: Final[Callable[[list[bytes], list[object], bytes, object], int]] = getattr(
-    SORTING, "find_pair", find_pair_in_python
+find_pair: Final[Callable[[list[bytes], list[object], bytes, object], int]] = from_native(
+    "sorting", "find_pair", find_pair_in_python
 )
-insert_pair: Final[Callable[[list[bytes], list[object], bytes, object], object]] = getattr(
-    SORTING, "insert_pair", insert_pair_in_python
+insert_pair: Final[Callable[[list[bytes], list[object], bytes, object], object]] = from_native(
+    "sorting", "insert_pair", insert_pair_in_python
 )
-encode_range: Final[Callable[[list[bytes], list[object] | None, int, int, bool, int], bytes]] = getattr(
-    SORTING, "encode_range", encode_range_in_python
+encode_range: Final[Callable[[list[bytes], list[object] | None, int, int, bool, int], bytes]] = from_native(
+    "sorting", "encode_range", encode_range_in_python
 )

@@ -9,11 +9,11 @@ version is used if it was built; the tests compare both.
 from __future__ import annotations
 
 from collections.abc import Callable
-from importlib import import_module
 from typing import Final
 
 from miniredis.datatypes.packed_entries import listpack_integer_size, listpack_size
 from miniredis.datatypes.stream_ids import SEQ_BITS, SEQ_MAX
+from miniredis.native import from_native
 
 INT64_SIGN: Final = 1 << 63
 
@@ -81,16 +81,8 @@ IdPair = tuple[int, int]
 EncodeEntries = Callable[[bytearray, int, IdPair, list[bytes], IdPair, IdPair, int, bool], tuple[bytes, int]]
 
 
-def _load() -> object:
-    try:
-        return import_module("miniredis.datatypes._entries")
-    except ImportError:
-        return None
-
-
-_native: Final = _load()
-append_entry: Final[Callable[[bytearray, int, int, list[bytes], list[bytes]], int]] = getattr(
-    _native, "append_entry", append_entry_in_python
+append_entry: Final[Callable[[bytearray, int, int, list[bytes], list[bytes]], int]] = from_native(
+    "entries", "append_entry", append_entry_in_python
 )
 #: None if the C version was not built: XRANGE then reads the entries as objects, as it always does in scripts.
-encode_entries: Final[EncodeEntries | None] = getattr(_native, "encode_entries", None)
+encode_entries: Final[EncodeEntries | None] = from_native("entries", "encode_entries", None)

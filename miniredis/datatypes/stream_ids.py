@@ -6,8 +6,9 @@ The integer is `ms << 64 | seq`; the text form is `ms-seq`.
 from __future__ import annotations
 
 from collections.abc import Callable
-from importlib import import_module
 from typing import Final
+
+from miniredis.native import from_native
 
 SEQ_BITS: Final = 64
 SEQ_MAX: Final = (1 << 64) - 1
@@ -24,15 +25,8 @@ def format_in_python(entry_id: int) -> bytes:
     return b"%d-%d" % (entry_id >> SEQ_BITS, entry_id & SEQ_MAX)
 
 
-def _load() -> object:
-    try:
-        return import_module("miniredis.datatypes._entries")
-    except ImportError:
-        return None
-
-
 #: The version of native/entries.c if it was built.
-format_id: Final[Callable[[int], bytes]] = getattr(_load(), "format_id", format_in_python)
+format_id: Final[Callable[[int], bytes]] = from_native("entries", "format_id", format_in_python)
 
 
 def parse_unsigned(text: bytes) -> int:

@@ -13,10 +13,10 @@ the same recall of 0.98.
 from __future__ import annotations
 
 from collections.abc import Callable
-from importlib import import_module
 from typing import Final, Protocol
 
 from miniredis.datatypes.vector_graph import FlatIndexInPython, VectorIndexInPython, project_in_python
+from miniredis.native import from_native, native_module
 
 #: The highest number of dimensions of a vector.
 MOST_DIMENSIONS: Final = 65536
@@ -115,18 +115,10 @@ class Graph(Vectors, Protocol):
         """Begin a search of the graph with `width` candidates; 0: for all vectors within the radius."""
 
 
-def _load() -> object:
-    try:
-        return import_module("miniredis.datatypes._vectors")
-    except ImportError:
-        return None
-
-
-_native: Final = _load()
-IS_NATIVE: Final = _native is not None
+IS_NATIVE: Final = native_module("vectors") is not None
 #: (dimension, metric, storage, m=16, ef_construction=200): a node has up to 2 * m links.
-VectorIndex: Final[Callable[..., Graph]] = getattr(_native, "VectorIndex", VectorIndexInPython)
+VectorIndex: Final[Callable[..., Graph]] = from_native("vectors", "VectorIndex", VectorIndexInPython)
 #: (dimension, metric, storage)
-FlatIndex: Final[Callable[..., Vectors]] = getattr(_native, "FlatIndex", FlatIndexInPython)
+FlatIndex: Final[Callable[..., Vectors]] = from_native("vectors", "FlatIndex", FlatIndexInPython)
 #: (matrix, vector): multiply each row of the matrix with the vector; all are bytes of 32-bit floats.
-project: Final[Callable[[bytes, bytes], bytes]] = getattr(_native, "project", project_in_python)
+project: Final[Callable[[bytes, bytes], bytes]] = from_native("vectors", "project", project_in_python)

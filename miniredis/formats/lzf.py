@@ -9,11 +9,11 @@ that of Redis.
 from __future__ import annotations
 
 from collections.abc import Callable
-from importlib import import_module
 from typing import Final
 
 from miniredis.datatypes.compression import Compressor
 from miniredis.formats.errors import FormatError
+from miniredis.native import from_native
 
 MAX_RATIO: Final = 88  # three bytes can expand to at most 264
 MAX_DISTANCE: Final = 8192
@@ -102,16 +102,8 @@ def pure_decompress(data: bytes, size: int) -> bytes | None:
     return bytes(out)
 
 
-def find_implementation() -> tuple[Compress, Decompress]:
-    """Return the functions in C if they were built, else those above."""
-    try:
-        native = import_module("miniredis.formats._lzf")
-    except ImportError:
-        return pure_compress, pure_decompress
-    return native.compress, native.decompress
-
-
-_compress, _decompress = find_implementation()
+_compress: Final[Compress] = from_native("lzf", "compress", pure_compress)
+_decompress: Final[Decompress] = from_native("lzf", "decompress", pure_decompress)
 
 
 def compress(data: bytes) -> bytes | None:

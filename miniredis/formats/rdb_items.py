@@ -7,30 +7,22 @@ tests compare both.
 from __future__ import annotations
 
 from collections.abc import Callable
-from importlib import import_module
 from typing import Final
 
+from miniredis.native import from_native
 
-def _load() -> object:
-    try:
-        return import_module("miniredis.formats._rdb_items")
-    except ImportError:
-        return None
-
-
-_native: Final = _load()
 #: (strings, whether to compress) -> the strings, encoded as by `RdbSink.write_string`.
-encode_strings: Final[Callable[[list[bytes], bool], bytes] | None] = getattr(_native, "encode_strings", None)
+encode_strings: Final[Callable[[list[bytes], bool], bytes] | None] = from_native("rdb_items", "encode_strings", None)
 #: Encode elements as a listpack; None if it would be too large.
-encode_listpack: Final[Callable[[list[bytes]], bytes | None] | None] = getattr(_native, "encode_listpack", None)
+encode_listpack: Final[Callable[[list[bytes]], bytes | None] | None] = from_native("rdb_items", "encode_listpack", None)
 #: (data of a block, its fields, sequence number of its first ID, number of existing and of deleted entries) -> the
 #: listpack of a stream's node, or None if it would be too large.
-encode_node: Final[Callable[[bytearray, list[bytes], int, int, int], bytes | None] | None] = getattr(
-    _native, "encode_node", None
+encode_node: Final[Callable[[bytearray, list[bytes], int, int, int], bytes | None] | None] = from_native(
+    "rdb_items", "encode_node", None
 )
 #: (listpack of a stream's node, milliseconds and sequence number of its first ID) -> fields, data of a block, number of
 #: existing and of deleted entries, milliseconds and sequence number of the last ID.  None if the node is corrupt or
 #: unusual: the Python code then parses it.
 decode_node: Final[Callable[[bytes, int, int], tuple[list[bytes], bytearray, int, int, int, int] | None] | None] = (
-    getattr(_native, "decode_node", None)
+    from_native("rdb_items", "decode_node", None)
 )

@@ -8,9 +8,9 @@ from __future__ import annotations
 
 from binascii import crc_hqx
 from collections.abc import Callable
-from importlib import import_module
 from typing import Any, Final
 
+from miniredis.native import from_native, native_module
 from miniredis.resp.numbers import format_double
 
 LONG: Final = 255
@@ -148,31 +148,27 @@ def mark_of_key_in_python(marks: bytearray, key: bytes) -> int:
     return marks[key_slot_in_python(key)]
 
 
-def _load() -> object:
-    try:
-        return import_module("miniredis.resp._bytework")
-    except ImportError:
-        return None
-
-
-_native: Final = _load()
 #: Whether the C versions are in use.
-IS_NATIVE: Final = _native is not None
-split_requests: Final[SplitRequests | None] = getattr(_native, "split_requests", None)
-make_room: Final[Callable[[int], bytes | bytearray]] = getattr(_native, "make_room", make_room_in_python)
-fill: Final[Callable[[bytes | bytearray, int, bytes, int, int], None]] = getattr(_native, "fill", fill_in_python)
-encode_plain: Final[Callable[[object, int], bytes | None]] = getattr(_native, "encode_plain", encode_plain_in_python)
-encode_bulk: Final[Callable[[bytes], bytes]] = getattr(_native, "encode_bulk", encode_bulk_in_python)
-put_request: Final[Callable[[Any, int, list[bytes]], int]] = getattr(_native, "put_request", put_request_in_python)
-add_request: Final[Callable[[bytearray, list[bytes], int], int]] = getattr(
-    _native, "add_request", add_request_in_python
+IS_NATIVE: Final = native_module("bytework") is not None
+split_requests: Final[SplitRequests | None] = from_native("bytework", "split_requests", None)
+make_room: Final[Callable[[int], bytes | bytearray]] = from_native("bytework", "make_room", make_room_in_python)
+fill: Final[Callable[[bytes | bytearray, int, bytes, int, int], None]] = from_native("bytework", "fill", fill_in_python)
+encode_plain: Final[Callable[[object, int], bytes | None]] = from_native(
+    "bytework", "encode_plain", encode_plain_in_python
 )
-pack_entries: Final[Callable[[list[bytes]], bytes]] = getattr(_native, "pack_entries", pack_entries_in_python)
-unpack_entries: Final[Callable[[list[bytes], bytes | bytearray, int, int], int]] = getattr(
-    _native, "unpack_entries", unpack_entries_in_python
+encode_bulk: Final[Callable[[bytes], bytes]] = from_native("bytework", "encode_bulk", encode_bulk_in_python)
+put_request: Final[Callable[[Any, int, list[bytes]], int]] = from_native(
+    "bytework", "put_request", put_request_in_python
 )
-encode_entries: Final[Callable[[bytes | bytearray, int, int], bytes]] = getattr(
-    _native, "encode_entries", encode_entries_in_python
+add_request: Final[Callable[[bytearray, list[bytes], int], int]] = from_native(
+    "bytework", "add_request", add_request_in_python
 )
-key_slot: Final[Callable[[bytes], int]] = getattr(_native, "key_slot", key_slot_in_python)
-mark_of_key: Final[Callable[[bytearray, bytes], int]] = getattr(_native, "mark_of_key", mark_of_key_in_python)
+pack_entries: Final[Callable[[list[bytes]], bytes]] = from_native("bytework", "pack_entries", pack_entries_in_python)
+unpack_entries: Final[Callable[[list[bytes], bytes | bytearray, int, int], int]] = from_native(
+    "bytework", "unpack_entries", unpack_entries_in_python
+)
+encode_entries: Final[Callable[[bytes | bytearray, int, int], bytes]] = from_native(
+    "bytework", "encode_entries", encode_entries_in_python
+)
+key_slot: Final[Callable[[bytes], int]] = from_native("bytework", "key_slot", key_slot_in_python)
+mark_of_key: Final[Callable[[bytearray, bytes], int]] = from_native("bytework", "mark_of_key", mark_of_key_in_python)

@@ -7,8 +7,9 @@ avoids that.  It uses the same Lua state, through the Lua functions that lupa's 
 from __future__ import annotations
 
 from collections.abc import Callable
-from importlib import import_module
 from typing import Final, Protocol
+
+from miniredis.native import from_native
 
 
 class Bridge(Protocol):
@@ -25,13 +26,4 @@ class Bridge(Protocol):
         """Call `run` or `call_function` of the program in lua_base.py and return the result."""
 
 
-def _load_bridge() -> Callable[..., Bridge] | None:
-    try:
-        module = import_module("miniredis.scripting._lua_bridge")
-    except ImportError:
-        return None
-    found: Callable[..., Bridge] = module.Bridge
-    return found
-
-
-BRIDGE: Final = _load_bridge()
+BRIDGE: Final[Callable[..., Bridge] | None] = from_native("lua_bridge", "Bridge", None)

@@ -12,9 +12,9 @@ from __future__ import annotations
 
 from array import array
 from collections.abc import Callable
-from importlib import import_module
 from typing import Any, Final, TypeAlias
 
+from miniredis.native import from_native, native_module
 from miniredis.search.combined_cursors import AllCursor, AnyCursor, ManyCursor
 from miniredis.search.cursors import (
     Cursor,
@@ -53,32 +53,25 @@ Scores: TypeAlias = "array[float] | None"
 _ONES: Final = array("d", [1.0]) * PAGE
 
 
-def _load() -> Any:
-    try:
-        return import_module("miniredis.search._batches")
-    except ImportError:
-        return None
-
-
 class Functions:
     """The functions of native/batches.c."""
 
-    def __init__(self, module: Any) -> None:
+    def __init__(self) -> None:
         #: Whether the module was compiled.
-        self.are_there: bool = module is not None
-        self.add_postings: Callable[..., int] = getattr(module, "add_postings", _missing)
-        self.add_marked: Callable[..., None] = getattr(module, "add_marked", _missing)
-        self.keep_phrases: Callable[..., None] = getattr(module, "keep_phrases", _missing)
-        self.clear: Callable[..., None] = getattr(module, "clear", _missing)
-        self.select: Callable[..., tuple[int, int]] = getattr(module, "select", _missing)
-        self.prefetch: Callable[..., None] = getattr(module, "prefetch", _missing)
+        self.are_there: bool = native_module("batches") is not None
+        self.add_postings: Callable[..., int] = from_native("batches", "add_postings", _missing)
+        self.add_marked: Callable[..., None] = from_native("batches", "add_marked", _missing)
+        self.keep_phrases: Callable[..., None] = from_native("batches", "keep_phrases", _missing)
+        self.clear: Callable[..., None] = from_native("batches", "clear", _missing)
+        self.select: Callable[..., tuple[int, int]] = from_native("batches", "select", _missing)
+        self.prefetch: Callable[..., None] = from_native("batches", "prefetch", _missing)
 
 
 def _missing(*_: object) -> Any:
     raise NotImplementedError
 
 
-native: Final = Functions(_load())
+native: Final = Functions()
 
 
 class Page:

@@ -10,7 +10,8 @@ from bisect import bisect_right
 from collections.abc import Callable
 from typing import Final
 
-from miniredis.search.vocabulary import Vocabulary, native_terms
+from miniredis.native import from_native
+from miniredis.search.vocabulary import Vocabulary
 
 #: Rows of distances that are computed in one step: one for each character of a beginning.
 ROWS_AT_ONCE: Final = 400
@@ -19,9 +20,7 @@ TERMS_AT_ONCE: Final = 256
 #: Rows of one step in C.
 ROWS_IN_C: Final = 50_000
 #: Compares terms in C; None if native/terms.c was not compiled.
-alike_in_c: Callable[[list[bytes], str, int, int, int, list[bytes]], int] | None = getattr(
-    native_terms(), "alike", None
-)
+alike_in_c: Callable[[list[bytes], str, int, int, int, list[bytes]], int] | None = from_native("terms", "alike", None)
 #: Appended to a beginning, this sorts after all terms that have the beginning.
 _BEHIND: Final = b"\xff" * 8
 

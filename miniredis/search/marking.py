@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from array import array
 from collections.abc import Callable
-from importlib import import_module
 from typing import Final, TypeAlias
+
+from miniredis.native import from_native
 
 Numbers: TypeAlias = "list[int] | array[int]"
 
@@ -18,12 +19,5 @@ def mark_in_python(marks: bytearray | array[int], numbers: Numbers, value: int) 
             marks[number] = value
 
 
-def _load() -> object:
-    try:
-        return import_module("miniredis.search._marking")
-    except ImportError:
-        return None
-
-
 #: `mark_in_python`, or the same in C, which is 30 times as fast.
-mark: Final[Callable[[bytearray | array[int], Numbers, int], None]] = getattr(_load(), "mark", mark_in_python)
+mark: Final[Callable[[bytearray | array[int], Numbers, int], None]] = from_native("marking", "mark", mark_in_python)

@@ -5,9 +5,9 @@ from __future__ import annotations
 import re
 from bisect import bisect_left, bisect_right
 from collections.abc import Callable
-from importlib import import_module
-from typing import Any, Final
+from typing import Final
 
+from miniredis.native import from_native
 from miniredis.resp.glob import Glob
 
 #: The highest number of terms in a block; a larger one is split.
@@ -111,17 +111,9 @@ def containing_in_python(terms: list[bytes], text: bytes, at_end: bool, most: in
     return found
 
 
-def native_terms() -> Any:
-    """The functions of native/terms.c; None if it was not compiled."""
-    try:
-        return import_module("miniredis.search._terms")
-    except ImportError:
-        return None
-
-
 #: `containing_in_python`, or the same in C, which is many times as fast.
-containing: Final[Callable[[list[bytes], bytes, bool, int, bool], list[bytes]]] = getattr(
-    native_terms(), "containing", containing_in_python
+containing: Final[Callable[[list[bytes], bytes, bool, int, bool], list[bytes]]] = from_native(
+    "terms", "containing", containing_in_python
 )
 
 

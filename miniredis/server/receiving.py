@@ -6,9 +6,9 @@ The C function is in native/bytework.c; the tests compare both versions.
 from __future__ import annotations
 
 import os
-from importlib import import_module
 from typing import Final
 
+from miniredis.native import from_native
 from miniredis.resp.decoder import ReceiveInto
 
 
@@ -26,11 +26,4 @@ def receive_into_in_python(fd: int, target: bytes | bytearray, at: int, count: i
         return -1
 
 
-def _load() -> object:
-    try:
-        return import_module("miniredis.resp._bytework")
-    except ImportError:
-        return None
-
-
-receive_into: Final[ReceiveInto] = getattr(_load(), "receive_into", receive_into_in_python)
+receive_into: Final[ReceiveInto] = from_native("bytework", "receive_into", receive_into_in_python)

@@ -11,19 +11,14 @@ from functools import partial
 from importlib import import_module
 from typing import Any, Final
 
+from miniredis.native import native_module
+
 #: ReadRecord returns b"" if there is no record; WriteRecord returns whether the whole record was written.
 ReadRecord = Callable[[], bytes]
 WriteRecord = Callable[["bytes | memoryview"], bool]
 
 
-def _load() -> Any:
-    try:
-        return import_module("miniredis.server._tls")
-    except ImportError:
-        return None
-
-
-_NATIVE: Final = _load()
+_NATIVE: Final = native_module("tls")
 
 
 def direct_calls(connection: Any, native: Any = _NATIVE) -> tuple[ReadRecord, WriteRecord] | None:

@@ -11,7 +11,7 @@ import miniredis
 from miniredis.app.platform import build_warning
 from tools.compiler import commands
 
-NATIVE = "miniredis.formats._lzf"
+NATIVE = "miniredis.native._lzf"
 
 
 @pytest.fixture

@@ -7,6 +7,7 @@ import importlib
 from fnmatch import filter as matching
 from functools import cache
 
+from miniredis import native
 from tools.compiler import selection
 from tools.compiler.selection import ROOT, compiled_modules, hot_functions, module_name, source_path
 
@@ -35,9 +36,8 @@ def test_each_pattern_matches_a_module():
     assert [pattern for pattern in patterns if not matching(MODULES, f"miniredis.{pattern}")] == []
 
 
-def test_each_c_file_is_built():
-    sources = {str(path.relative_to(ROOT)) for path in (ROOT / "native").rglob("*.c")}
-    assert set(selection.native_modules().values()) == sources
+def test_the_loader_knows_each_c_file():
+    assert sorted(selection.native_modules()) == [f"miniredis.native._{name}" for name in native.MODULES]
 
 
 def test_each_hot_function_exists():

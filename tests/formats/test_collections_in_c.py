@@ -65,7 +65,7 @@ def native(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ModuleType]:
     """The module of the compiled server; otherwise it is built here, and tables use it."""
     if not str(hashes.__file__).endswith(".py"):
         learn_layouts()
-        yield import_module("miniredis.datatypes._shards")
+        yield import_module("miniredis.native._shards")
         return
     module = build_native("shards", tmp_path_factory.mktemp("native"))
     teach_layouts(module.learn)

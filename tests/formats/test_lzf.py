@@ -1,6 +1,5 @@
 """LZF compression in C, which is compiled here, and in Python."""
 
-import sys
 from types import ModuleType
 
 import pytest
@@ -113,17 +112,7 @@ def test_c_compresses_to_the_bytes_of_redis(native: ModuleType, data: bytes, pac
     assert native.compress(data, len(data) - 4) == packed
 
 
-def test_python_is_used_without_the_c_module(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setitem(sys.modules, "miniredis.formats._lzf", None)
-    assert lzf.find_implementation() == (lzf.pure_compress, lzf.pure_decompress)
-
-
 def test_the_compressor_of_lists_uses_lzf() -> None:
     compressor = lzf.LzfCompressor()
     packed = compressor.compress(b"abc" * 100)
     assert packed is not None and compressor.decompress(packed, 300) == b"abc" * 100
-
-
-def test_the_c_module_is_used_when_it_was_built(native: ModuleType, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setitem(sys.modules, "miniredis.formats._lzf", native)
-    assert lzf.find_implementation() == (native.compress, native.decompress)

@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from miniredis.resp import bytework, decoder, encoder
+from miniredis.resp import decoder, encoder
 from miniredis.resp.bytework import (
     add_request_in_python,
     encode_bulk_in_python,
@@ -288,11 +288,3 @@ def test_key_slot_and_mark_of_key_refuse_other_types(native: ModuleType) -> None
         native.mark_of_key(bytes(16384), b"k")
     with pytest.raises(IndexError, match="more slots than marks"):
         native.mark_of_key(bytearray(10), b"foo")
-
-
-def test_python_is_used_without_the_c_module(monkeypatch: pytest.MonkeyPatch) -> None:
-    def missing(name: str) -> ModuleType:
-        raise ImportError(name)
-
-    monkeypatch.setattr(bytework, "import_module", missing)
-    assert bytework._load() is None

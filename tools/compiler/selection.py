@@ -37,26 +37,6 @@ INTERPRETED = """
 """.split()  # noqa: SIM905
 #: All functions of these modules are hot: they need a replica or a cluster, which the profile does not have.
 ALL_HOT = ["dispatch.routing", "keyspace.slots", "replication.*"]
-#: The packages of the modules written in C: native/NAME.c becomes the module _NAME of its package.
-NATIVE = {
-    "batches": "search",
-    "bits": "datatypes",
-    "bytework": "resp",
-    "entries": "datatypes",
-    "filters": "modules.vectors",
-    "growth": "app",
-    "lua_bridge": "scripting",
-    "lzf": "formats",
-    "marking": "search",
-    "positions": "datatypes",
-    "rdb_items": "formats",
-    "samples": "modules.timeseries",
-    "shards": "datatypes",
-    "sorting": "datatypes",
-    "terms": "search",
-    "tls": "server",
-    "vectors": "datatypes",
-}
 
 
 def module_name(path: Path) -> str:
@@ -81,7 +61,9 @@ def compiled_modules() -> list[str]:
 
 def native_modules() -> dict[str, str]:
     """The names of the modules written in C, and their source files."""
-    return {f"miniredis.{package}._{name}": f"native/{name}.c" for name, package in NATIVE.items()}
+    return {
+        f"miniredis.native._{path.stem}": str(path.relative_to(ROOT)) for path in sorted(ROOT.glob("native/**/*.c"))
+    }
 
 
 def hot_functions() -> dict[str, set[str]]:

@@ -9,10 +9,10 @@ from __future__ import annotations
 
 from array import array
 from collections.abc import Callable
-from importlib import import_module
 from typing import Final, NamedTuple
 
 from miniredis.formats.errors import FormatError
+from miniredis.native import from_native
 
 WORD: Final = 64
 ALL: Final = (1 << WORD) - 1
@@ -169,18 +169,11 @@ def _change(take: Callable[[int], int]) -> int:
     return take(WORD)
 
 
-def _load() -> object:
-    try:
-        return import_module("miniredis.modules.timeseries._samples")
-    except ImportError:
-        return None
-
-
-pack_samples: Final[Callable[[array[int], array[int], int, int], Packed]] = getattr(
-    _load(), "pack_samples", pack_in_python
+pack_samples: Final[Callable[[array[int], array[int], int, int], Packed]] = from_native(
+    "samples", "pack_samples", pack_in_python
 )
-unpack_samples: Final[Callable[[bytes, int, int, int], tuple[bytes, bytes]]] = getattr(
-    _load(), "unpack_samples", unpack_in_python
+unpack_samples: Final[Callable[[bytes, int, int, int], tuple[bytes, bytes]]] = from_native(
+    "samples", "unpack_samples", unpack_in_python
 )
 
 

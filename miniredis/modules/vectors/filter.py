@@ -10,10 +10,10 @@ from __future__ import annotations
 import math
 import re
 from collections.abc import Callable
-from importlib import import_module
 from typing import Final, Protocol
 
 from miniredis.modules.vectors.fields import Value, fields_of
+from miniredis.native import from_native
 
 #: The instructions of a compiled program: the operators in this order, then CONSTANT and FIELD.
 OPERATORS: Final = b"! ** * / % + - > >= < <= == != in and or".split()
@@ -148,15 +148,8 @@ class Matcher(Protocol):
     def match(self, attributes: bytes, /) -> bool | None: ...
 
 
-def _load() -> object:
-    try:
-        return import_module("miniredis.modules.vectors._filters")
-    except ImportError:
-        return None
-
-
-new_matcher: Callable[[tuple[bytes, ...], tuple[tuple[int, object], ...]], Matcher] | None = getattr(
-    _load(), "Matcher", None
+new_matcher: Callable[[tuple[bytes, ...], tuple[tuple[int, object], ...]], Matcher] | None = from_native(
+    "filters", "Matcher", None
 )
 
 
