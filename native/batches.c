@@ -1,6 +1,7 @@
-/* Finds and scores the matches of a query among all documents of one page at once, in C.  miniredis/search/batches.py
- * calls these functions and documents them.  The cursors in miniredis/search/cursors.py find the same matches with the
- * same scores one by one, and are used if this file was not compiled.  The tests compare both.
+/* Finds and scores the matches of a query among all documents of one page at once, in C.
+ * miniredis/modules/search/execution/block_scoring.py calls these functions and documents them.  The cursors in
+ * miniredis/modules/search/execution/iterators.py find the same matches with the same scores one by one, and are used
+ * if this file was not compiled.  The tests compare both.
  *
  * Scores must be equal to the last digit, so each formula has the order of operations of the cursor's method.
  */
@@ -9,7 +10,7 @@
 #include <Python.h>
 #include <stdint.h>
 
-/* Scorers, as in miniredis/search/options.py; any other number: the weight is the score. */
+/* Scorers, as in miniredis/modules/search/base/options.py; any other number: the weight is the score. */
 enum { TFIDF = 0, TFIDF_DOCNORM = 1, BM25_STANDARD = 3 };
 
 /* How a child joins its parent; a positive number is the child's place in an intersection, from 1. */
@@ -530,7 +531,9 @@ static PyMethodDef methods[] = {
 };
 
 static struct PyModuleDef module = {
-    PyModuleDef_HEAD_INIT, "_batches", "Matches of a page in C; see miniredis/search/batches.py.", -1, methods, NULL, NULL, NULL, NULL,
+    PyModuleDef_HEAD_INIT, "_batches",
+    "Matches of a page in C; see miniredis/modules/search/execution/block_scoring.py.",
+    -1, methods, NULL, NULL, NULL, NULL,
 };
 
 PyMODINIT_FUNC

@@ -1,5 +1,5 @@
-/* Marks documents in a bitmap, in C.  mark_in_python in miniredis/search/marking.py does the same, documents it, and is
- * used if this file was not compiled.  The tests compare both.
+/* Marks documents in a bitmap, in C.  mark_in_python in miniredis/modules/search/base/marking.py does the same,
+ * documents it, and is used if this file was not compiled.  The tests compare both.
  */
 
 #define PY_SSIZE_T_CLEAN
@@ -76,7 +76,8 @@ static PyMethodDef methods[] = {
 };
 
 static struct PyModuleDef module = {
-    PyModuleDef_HEAD_INIT, "_marking", "Marks documents in C; see miniredis/search/marking.py.", -1, methods, NULL, NULL, NULL, NULL,
+    PyModuleDef_HEAD_INIT, "_marking", "Marks documents in C; see miniredis/modules/search/base/marking.py.",
+    -1, methods, NULL, NULL, NULL, NULL,
 };
 
 PyMODINIT_FUNC

@@ -1,5 +1,6 @@
-/* Compares the terms of an index with an infix, a suffix or a fuzzy word, in C.  miniredis/search/vocabulary.py and
- * miniredis/search/fuzzy.py do the same, document it, and are used if this file was not compiled.  The tests compare both.
+/* Compares the terms of an index with an infix, a suffix or a fuzzy word, in C.
+ * miniredis/modules/search/index/term_dictionary.py and miniredis/modules/search/index/fuzzy.py do the same, document
+ * it, and are used if this file was not compiled.  The tests compare both.
  */
 
 #define PY_SSIZE_T_CLEAN
@@ -248,7 +249,8 @@ static PyMethodDef methods[] = {
 };
 
 static struct PyModuleDef module = {
-    PyModuleDef_HEAD_INIT, "_terms", "Compares terms in C; see miniredis/search/vocabulary.py.", -1, methods, NULL, NULL, NULL, NULL,
+    PyModuleDef_HEAD_INIT, "_terms", "Compares terms in C; see miniredis/modules/search/index/term_dictionary.py.",
+    -1, methods, NULL, NULL, NULL, NULL,
 };
 
 PyMODINIT_FUNC

@@ -27,7 +27,6 @@ ORDER = (
     "datatypes",
     "formats",
     "keyspace",
-    "search",
     "commands",
     "dispatch",
     "server_commands",
@@ -45,6 +44,8 @@ ORDER = (
     "testing",
 )
 INNER = ORDER[: ORDER.index("scripting") + 1]
+#: The layers of modules/search: each imports only from those before it.  All but the last are inner packages.
+SEARCH_LAYERS = ("base", "analysis", "expr", "index", "query", "execution", "aggregation", "ft")
 #: These packages use the engine through its interfaces and never import each other.
 STRANGERS = {"persistence", "replication", "cluster", "sentinel"}
 TWISTED_PACKAGES = {"server", "web", "app", "client", "benchmark", "testing"}
@@ -136,7 +137,13 @@ MODULES = {source.name for source in SOURCES}
 
 
 def inner_sources() -> list[Source]:
-    return [source for source in SOURCES if source.package in INNER and source.path.name not in TWISTED_FILES]
+    inner = [source for source in SOURCES if source.package in INNER or search_layer(source.name) in SEARCH_LAYERS[:-1]]
+    return [source for source in inner if source.path.name not in TWISTED_FILES]
+
+
+def search_layer(module: str) -> str:
+    """The layer of a module of search; "" for other modules."""
+    return module.split(".")[3] if module.startswith("miniredis.modules.search.") else ""
 
 
 def imported_package(item: Import) -> str | None:
@@ -169,6 +176,22 @@ def test_packages_import_only_from_packages_before_them() -> None:
                 wrong.append(f"{source.at(item.line)}: {source.package} imports {target}, which stands below it")
             elif {source.package, target} <= STRANGERS:
                 wrong.append(f"{source.at(item.line)}: {source.package} and {target} never import each other")
+    assert not wrong, "\n".join(wrong)
+
+
+def test_layers_of_search_import_only_from_layers_before_them() -> None:
+    """Only the last layer knows keys, clients and commands."""
+    wrong = []
+    for source in SOURCES:
+        layer = search_layer(source.name)
+        for item in source.imports if layer else ():
+            target = search_layer(item.module)
+            if target:
+                is_allowed = SEARCH_LAYERS.index(target) <= SEARCH_LAYERS.index(layer)
+            else:
+                is_allowed = layer == "ft" or imported_package(item) in (None, "native", "resp", "datatypes")
+            if not is_allowed:
+                wrong.append(f"{source.at(item.line)}: {layer} imports {item.module}")
     assert not wrong, "\n".join(wrong)
 
 

@@ -45,7 +45,7 @@ UNUSED = (
     "miniredis.cluster.bus",
     "miniredis.cluster.participant",
     "miniredis.cluster.slot_migration",
-    "miniredis.search",
+    "miniredis.modules.search",
     "miniredis.sentinel",
     "miniredis.server.tls_context",
     "miniredis.testing",

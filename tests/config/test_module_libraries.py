@@ -9,7 +9,7 @@ from miniredis.config.config import Config, SetFailed
 from miniredis.config.module_libraries import library_name
 from miniredis.config.reader import ConfigError, read_lines
 from miniredis.config.rewriter import rewrite
-from miniredis.modules.search.aggregate_request import parse_aggregation
+from miniredis.modules.search.ft.aggregate_request import parse_aggregation
 from miniredis.modules.search_directives import DIRECTIVES
 from miniredis.testing.memory import MemoryClient, MemoryServer
 from modules.servers import call

@@ -7,8 +7,8 @@ from collections.abc import Callable
 
 import pytest
 
-from miniredis.modules.search.definitions import definition_commands
-from miniredis.modules.search.index_access import catalog_of
+from miniredis.modules.search.ft.definitions import definition_commands
+from miniredis.modules.search.ft.index_access import catalog_of
 from miniredis.testing.memory import MemoryClient
 from modules.command_examples import DATA, ON_INDEX, ON_KEYS, WITHOUT_KEYS, create_area, shipped_commands, words_of
 from modules.searching_cluster import SearchingCluster
@@ -220,7 +220,9 @@ def test_other_nodes_check_the_user_if_a_name_means_another_index_there() -> Non
 
 def test_a_node_that_does_not_know_the_rights_of_clients_is_asked_without(monkeypatch: pytest.MonkeyPatch) -> None:
     searching, user = cluster_with_areas()
-    monkeypatch.setattr("miniredis.modules.search.shard_commands._split_rights", lambda argv: (None, argv[1:]))
+    monkeypatch.setattr(
+        "miniredis.modules.search.ft.commands.shard_commands._split_rights", lambda argv: (None, argv[1:])
+    )
     assert searching.ask(*b"FT.SEARCH pub * LIMIT 0 0".split(), client=user) == b"*1\r\n:8\r\n"
 
 

@@ -13,16 +13,18 @@ HOT_FUNCTIONS = Path(__file__).with_name("hot_functions.txt")
 
 #: The modules that run for requests.  They are compiled together, which makes calls between them direct.
 COMPILED = """
-    resp.* datatypes.* formats.* keyspace.* search.* commands.* dispatch.* scripting.*
+    resp.* datatypes.* formats.* keyspace.* commands.* dispatch.* scripting.*
     config.config
     server_commands.connection server_commands.pubsub_commands server_commands.transactions
     server.*_loop
     persistence.aof_log
     replication.backlog replication.follower replication.stream
-    modules.search.catalog modules.search.following modules.search.formatting modules.search.index_access
-    modules.search.opening modules.search.queries modules.search.request modules.search.row_loading
-    modules.search.row_writing modules.search.search_replies modules.search.searching modules.search.slices
-    modules.search.sources
+    modules.search.base.* modules.search.analysis.* modules.search.expr.* modules.search.index.*
+    modules.search.query.* modules.search.execution.* modules.search.aggregation.*
+    modules.search.ft.catalog modules.search.ft.commands.queries modules.search.ft.formatting
+    modules.search.ft.index_access modules.search.ft.key_listener modules.search.ft.key_scan modules.search.ft.opening
+    modules.search.ft.request modules.search.ft.row_loading modules.search.ft.row_writing modules.search.ft.scheduler
+    modules.search.ft.search_replies modules.search.ft.searching modules.search.ft.sources
 """.split()  # noqa: SIM905
 #: Exceptions from COMPILED: they run at the start, for an administrator or for the files of other servers, or they
 #: leave their work to a library or a twin in C.
@@ -33,7 +35,7 @@ INTERPRETED = """
     formats.bitmap_loader formats.manifest formats.module_aux formats.ziplist formats.zipmap
     scripting.lua_api scripting.lua_base scripting.lua_json scripting.lua_libraries
     scripting.lua_msgpack scripting.lua_replies
-    search.calendar search.explain search.shapes
+    modules.search.expr.calendar modules.search.query.explain modules.search.index.geoshape
 """.split()  # noqa: SIM905
 #: All functions of these modules are hot: they need a replica or a cluster, which the profile does not have.
 ALL_HOT = ["dispatch.routing", "keyspace.slots", "replication.*"]

@@ -92,10 +92,10 @@ def _renumber(pattern: re.Pattern[str], template: str, code: str) -> tuple[str, 
 
 
 def _group(modules: Mapping[str, str], hot: Mapping[str, set[str]]) -> Iterable[Unit]:
-    """Units without declarations; no unit has code of two packages."""
+    """Units without declarations.  No unit has code of two top-level packages, or of two built-in modules."""
     packages: defaultdict[str, list[tuple[str, str]]] = defaultdict(list)
     for module, code in sorted(modules.items()):
-        package = module.rpartition(".")[0].removeprefix("miniredis.").replace(".", "_")
+        package = module.removeprefix("miniredis.").removeprefix("modules.").partition(".")[0]
         packages[package].append(split_hot(_OWN_INCLUDE.sub("", code), hot.get(module, ())))
     for package, parts in packages.items():
         for number, first in enumerate(range(0, len(parts), MODULES_PER_UNIT)):

@@ -1,5 +1,5 @@
 """The search module: FT.* commands over hashes and JSON documents, with RediSearch's replies."""
 
-from miniredis.modules.search.commands import module
+from miniredis.modules.search.ft.commands.indexes import module
 
 __all__ = ["module"]

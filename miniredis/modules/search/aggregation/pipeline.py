@@ -1,0 +1,278 @@
+"""Run an aggregation: turn documents into rows and pass these through the steps, in batches.
+
+    pipeline = Pipeline(MatchedRows(matches, columns), steps)
+    while not pipeline.is_done() and len(pipeline.rows) < 1000:
+        pipeline.advance(1000)          # one batch; callers may stop in between
+
+The finished rows are in `pipeline.rows`.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from mypy_extensions import mypyc_attr
+
+from miniredis.modules.search.aggregation.steps import Group, Limit, Sort, Step
+from miniredis.modules.search.base.columns import Columns, Row
+from miniredis.modules.search.execution.matched_terms import matched_terms
+from miniredis.modules.search.execution.matches import Matches
+from miniredis.modules.search.index.doc_table import Document
+from miniredis.resp.errors import ReplyError
+
+#: The number of rows in a batch.
+BATCH: Final = 128
+
+
+@mypyc_attr(allow_interpreted_subclasses=True)
+class RowSource:
+    """The rows that enter a `Pipeline`: matches of a query, or replies of other shards."""
+
+    def __init__(self, columns: Columns) -> None:
+        self.columns = columns
+        #: The number of rows read since `counted` was last set to 0.
+        self.counted: int = 0
+        #: The number of rows read in total.
+        self.taken: int = 0
+        #: Whether `documents` can be used instead of `rows`.
+        self.has_documents = False
+
+    def prepare(self) -> bool:
+        """Do one step of the work before the first row; returns whether there is more."""
+        return False
+
+    def is_over(self) -> bool:
+        """Whether an empty result of `documents` or `rows` means the end; otherwise the work of one step was done."""
+        return True
+
+    def documents(self, most: int) -> list[Document]:
+        """Up to `most` next documents."""
+        return []
+
+    def rows(self, most: int) -> list[Row]:
+        """Up to `most` next rows."""
+        return []
+
+
+class MatchedRows(RowSource):
+    """The documents that match a query."""
+
+    def __init__(self, matches: Matches, columns: Columns) -> None:
+        super().__init__(columns)
+        #: The first step, if it sorts documents by their sort values.
+        self.sorting: Sort | None = None
+        self.matches = matches
+        self.has_documents = True
+
+    def prepare(self) -> bool:
+        return not self.matches.is_ready and self.matches.prepare()
+
+    def is_over(self) -> bool:
+        return self.matches.is_over
+
+    def documents(self, most: int) -> list[Document]:
+        found = self.matches.several(most)
+        self.counted += len(found)
+        self.taken += len(found)
+        return found
+
+    def rows(self, most: int) -> list[Row]:
+        columns = self.columns
+        matches = self.matches
+        if columns.are_sort_values():
+            documents = self.documents(most)
+            if self.sorting is not None:
+                documents = self.sorting.possible(documents, columns.sort_numbers())
+            return self._sort_rows(documents)
+        width = len(columns.names)
+        found: list[Row] = []
+        while len(found) < most:
+            document = matches.next_in_step()
+            if document is None:
+                break
+            row: Row = [None] * width
+            for place, number in columns.sortable:
+                row[place] = document.sort_value(number)
+            if columns.document_place >= 0:
+                row[columns.document_place] = document
+            if columns.terms_place >= 0:
+                row[columns.terms_place] = matched_terms(matches.cursor())
+            if columns.score_place >= 0:
+                row[columns.score_place] = matches.score()
+            if matches.measures:
+                for name, distance in matches.distances():
+                    row[columns.place(name)] = distance
+            found.append(row)
+        self.counted += len(found)
+        self.taken += len(found)
+        return found
+
+    def _sort_rows(self, documents: list[Document]) -> list[Row]:
+        """Rows that consist of sort values only."""
+        numbers = [number for _, number in self.columns.sortable]
+        found: list[Row] = []
+        for document in documents:
+            values = document.sort_values
+            row: Row = [values[number] if number < len(values) else None for number in numbers]
+            found.append(row)
+        return found
+
+
+def _direct_loads(steps: list[Step], source: RowSource) -> int:
+    """How many steps read values before a GROUPBY that can take documents instead of rows; -1 if there is none."""
+    columns = source.columns
+    if not source.has_documents or columns.measured or columns.terms_place >= 0 or columns.has_everything:
+        return -1
+    for at, step in enumerate(steps):
+        if isinstance(step, Group):
+            return -1 if step.needs_rows() else at
+        if not step.loads_columns():
+            break
+    return -1
+
+
+class Pipeline:
+    """Runs rows through the steps of an aggregation.  Callers read the finished rows from `rows` and remove them."""
+
+    def __init__(self, source: RowSource, steps: list[Step]) -> None:
+        self._source = source
+        self._steps = steps
+        #: The step whose stored rows are being read; -1: rows come from the source.
+        self._stage: int = -1
+        self._is_done = False
+        self.rows: list[Row] = []
+        #: The total for the reply: the rows known when the first one was finished.
+        self.total: int = 0
+        self._has_total = False
+        self._gave_rows = False
+        #: The last row is finished; the next call of `advance` sets `_is_done`.
+        self._is_over = False
+        #: The error that ended the rows after some were finished.
+        self.failure: ReplyError | None = None
+        self._counts_only = len([step for step in steps if isinstance(step, Limit) and step.counts_only]) > 0
+        #: The steps whose values the first GROUPBY reads from documents; None: it needs rows.
+        self._loads: list[Step] | None = None
+        direct = _direct_loads(steps, source)
+        if direct >= 0:
+            self._loads = steps[:direct]
+        first = steps[0] if steps else None
+        if isinstance(source, MatchedRows) and isinstance(first, Sort) and source.columns.are_sort_values():
+            source.sorting = first
+
+    def is_done(self) -> bool:
+        """Whether there will be no more rows."""
+        return self._is_done
+
+    def given(self) -> list[tuple[bytes, int]]:
+        """The number of rows from the source and from each step, for FT.PROFILE."""
+        return [(b"Index", self._source.taken), *[(step.name(), step.given) for step in self._steps]]
+
+    def memory(self) -> int:
+        """The estimated bytes of the rows that the steps have stored."""
+        return sum([step.memory() for step in self._steps])
+
+    def begin_reply(self) -> None:
+        """Start counting the total again, for the next reply of a cursor."""
+        self._has_total = False
+        self.total = 0
+        self._source.counted = 0
+
+    def advance(self, wanted: int) -> None:
+        """Run one batch.  Raises the error of a row that cannot be computed if no row was finished before it."""
+        most = min(BATCH, max(wanted - len(self.rows), 1))
+        if self._is_over:
+            self._end()
+            return
+        if self._source.prepare():
+            return
+        if self._stage >= 0:
+            if self._steps[self._stage].prepare():
+                return
+            rows = self._steps[self._stage].rest(most)
+            self._steps[self._stage].given += len(rows)
+            if not rows:
+                self._go_on()
+                return
+        elif self._loads is not None:
+            group = self._steps[len(self._loads)]
+            assert isinstance(group, Group)
+            documents = self._source.documents(BATCH if self._loads else BATCH * 2)
+            if documents:
+                group.take_documents(documents, self._source.columns.sort_numbers(), self._loads)
+            elif self._source.is_over():
+                self._go_on()
+            return
+        else:
+            if self._counts_only or self._next_keeping() < len(self._steps):
+                most = BATCH
+            elif not self._has_total and not self.rows:
+                most = 1  # the total is the number of documents read until the first row is finished
+            rows = self._source.rows(most)
+            if not rows:
+                if self._source.is_over():
+                    self._go_on()
+                return
+        self._pass_on(rows)
+
+    def _next_keeping(self) -> int:
+        """The next step that stores all rows before it returns any."""
+        at = self._stage + 1
+        while at < len(self._steps) and not self._steps[at].keeps_rows:
+            at += 1
+        return at
+
+    def _pass_on(self, rows: list[Row]) -> None:
+        at = self._stage + 1
+        is_full = False
+        failure: ReplyError | None = None
+        while at < len(self._steps) and rows:
+            step = self._steps[at]
+            rows = step.take(rows)
+            step.given += len(rows)
+            if step.failure is not None:
+                # This row comes before those that failed in earlier steps.
+                failure = step.failure
+            if step.keeps_rows:
+                break
+            if step.is_full:
+                # The limit is reached before the row that failed in an earlier step.
+                failure = step.failure
+                is_full = True
+            at += 1
+        if failure is not None:
+            if self._next_keeping() < len(self._steps):
+                raise failure
+            self.failure = failure
+            is_full = True
+        if rows:
+            if not self._has_total:
+                self._note_total()
+            self._gave_rows = True
+            self.rows += rows
+        if is_full:
+            if self._next_keeping() < len(self._steps):
+                self._go_on()
+            else:
+                self._is_over = True
+
+    def _note_total(self) -> None:
+        self._has_total = True
+        self.total = self._source.counted
+
+    def _go_on(self) -> None:
+        """After the end of the input, read the rows of the next step that stored them."""
+        at = self._next_keeping()
+        if at == len(self._steps):
+            self._end()
+            return
+        self._stage = at
+        known = self._steps[at].total()
+        if known >= 0:
+            self._source.counted = known
+
+    def _end(self) -> None:
+        if not self._has_total:
+            self._note_total()
+        self._is_done = True
+        if self.failure is not None and not self._gave_rows:
+            raise self.failure

@@ -1,0 +1,95 @@
+"""REDUCE QUANTILE."""
+
+from __future__ import annotations
+
+import math
+from array import array
+from bisect import bisect_left, bisect_right
+from collections.abc import Iterator
+from typing import Final
+
+from miniredis.modules.search.aggregation.reducers import Reducer, unpacked
+from miniredis.modules.search.base.values import number_of
+
+#: The error that RediSearch allows for quantiles: the rank is raised by this share.
+QUANTILE_SHARE: Final = 0.01
+#: The numbers that are sorted in one step.
+RUN: Final = 4096
+#: So many numbers need no step of their own.
+FEW: Final = 256
+
+
+def number_at(runs: list[list[float]], place: int) -> float:
+    """The number at a place of all sorted runs together; takes O(runs * log(numbers)**2)."""
+    lows = [0] * len(runs)
+    highs = [len(run) for run in runs]
+    while True:
+        widest = 0
+        for at in range(len(runs)):
+            if highs[at] - lows[at] > highs[widest] - lows[widest]:
+                widest = at
+        if highs[widest] == lows[widest]:
+            return runs[0][0]  # only with NaN, which has no order
+        pivot = runs[widest][(lows[widest] + highs[widest]) // 2]
+        lefts = [bisect_left(run, pivot, low, high) for run, low, high in zip(runs, lows, highs, strict=True)]
+        rights = [bisect_right(run, pivot, low, high) for run, low, high in zip(runs, lows, highs, strict=True)]
+        if place < sum(lefts):
+            highs = lefts
+        elif place >= sum(rights):
+            lows = rights
+        else:
+            return pivot
+
+
+class Quantile(Reducer):
+    """QUANTILE: the value below or at which the given share of all values lies."""
+
+    def __init__(self, share: float) -> None:
+        super().__init__()
+        self._share = share
+        self._numbers: list[list[float]] = []
+        self.is_long = True
+        #: Sorted runs of the numbers of large groups.
+        self._runs: dict[int, list[list[float]]] = {}
+
+    def open(self) -> None:
+        self._numbers.append([])
+
+    def take(self, groups: list[int], values: list[object]) -> None:
+        if self.spreads_lists:
+            groups, values = unpacked(groups, values)
+        for index in range(len(groups)):
+            number = number_of(values[index])
+            if number is not None:
+                self._numbers[groups[index]].append(number * 1.0)  # a plain float, without its text in replies
+
+    def finish(self, group: int) -> bool:
+        numbers = self._numbers[group]
+        if len(numbers) <= FEW:
+            return False
+        # Sort in runs: sorting all numbers at once could take long.
+        self._runs.setdefault(group, []).append(sorted(numbers[-RUN:]))
+        del numbers[-RUN:]
+        return True
+
+    def stored(self, group: int) -> int:
+        return 1 + len(self._numbers[group])
+
+    def result(self, group: int) -> object:
+        runs = [*self._runs.get(group, []), sorted(self._numbers[group])]
+        count = sum([len(run) for run in runs])
+        if not count:
+            return 0.0
+        rank = math.ceil(self._share * count)
+        rank += int(rank * QUANTILE_SHARE)
+        return number_at(runs, min(max(rank, 1), count) - 1)
+
+    def state_pieces(self, group: int) -> Iterator[list[object]]:
+        numbers = self._numbers[group]
+        for first in range(0, len(numbers), FEW):
+            yield [array("d", numbers[first : first + FEW]).tobytes()]
+
+    def merge(self, group: int, state: list[object]) -> None:
+        numbers = state[0]
+        assert isinstance(numbers, bytes)
+        self._numbers[group].extend(array("d", numbers))

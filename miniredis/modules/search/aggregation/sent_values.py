@@ -1,0 +1,65 @@
+"""Convert the values of rows for replies between shards, and back."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from miniredis.modules.search.base.columns import Row
+from miniredis.modules.search.base.values import NULL, Null, Record
+from miniredis.resp.replies import MapReply
+
+#: Joins a value and the form in which replies show it.
+ShownAs = Callable[[object, bytes], object]
+
+
+def sent(value: object) -> object:
+    """Convert a value to types of RESP3.
+
+    `NULL` becomes True, and the text that `distinct_mark` returns for NaN becomes NaN.  Documents become None: only
+    this server knows them.  A value that replies show in another form becomes `[False, value, form]`.
+    """
+    kind = type(value)
+    if value is None or kind is bytes or kind is float or kind is int or kind is bool:
+        return value
+    shown = getattr(value, "shown", None)
+    if shown is not None:
+        return [False, _without_form(value), shown]
+    if isinstance(value, (list, tuple)):
+        return [sent(part) for part in value]
+    if isinstance(value, Null):
+        return True
+    if isinstance(value, Record):
+        return MapReply([sent(part) for part in value.flat])
+    return float("nan") if isinstance(value, str) else None
+
+
+def _without_form(value: object) -> object:
+    if isinstance(value, float):
+        return value * 1.0
+    return memoryview(value).tobytes() if isinstance(value, bytes) else None
+
+
+def received(value: object, shown_as: ShownAs | None = None) -> object:
+    """Convert a value back; without `shown_as` its form in replies is dropped."""
+    if isinstance(value, list):
+        if len(value) == 3 and value[0] is False:
+            return value[1] if shown_as is None else shown_as(value[1], value[2])
+        return [received(part, shown_as) for part in value]
+    if isinstance(value, bool):
+        return NULL
+    if isinstance(value, MapReply):
+        return Record([received(part, shown_as) for part in value.flat])
+    return value
+
+
+def sent_rows(rows: list[Row]) -> list[object]:
+    """Convert rows for a reply."""
+    return [[sent(value) for value in row] for row in rows]
+
+
+def received_rows(rows: list[object], shown_as: ShownAs | None = None) -> list[Row]:
+    found: list[Row] = []
+    for row in rows:
+        assert isinstance(row, list)
+        found.append([received(value, shown_as) for value in row])
+    return found

@@ -1,0 +1,1 @@
+"""Text analysis: turns texts into terms, with stems and phonetic codes."""

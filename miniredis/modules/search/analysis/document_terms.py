@@ -1,0 +1,76 @@
+"""Find the terms of a document's texts: words, stems, synonym groups and sounds."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from miniredis.modules.search.analysis.phonetic import sounds
+from miniredis.modules.search.analysis.tokenizer import SYNONYM_MARK, Stemmer
+from miniredis.modules.search.base.schema import Field
+
+#: An occurrence is stored as one number: position * FIELD_PLACES + number of the text field.
+FIELD_PLACES: Final = 128
+#: The positions left out between an array's texts, so that no phrase matches across two of them.
+BETWEEN_TEXTS: Final = 99
+_NO_GROUPS: Final[list[bytes]] = []
+
+
+class DocumentTerms:
+    """The terms found so far, with their occurrences.  Most terms occur once in a document and need no list."""
+
+    def __init__(self, stopwords: frozenset[bytes], synonyms: dict[bytes, list[bytes]], stemmer: Stemmer) -> None:
+        self._stopwords = stopwords
+        self._synonyms = synonyms
+        self._stemmer = stemmer
+        #: The first occurrence of each term.
+        self.once: dict[bytes, int] = {}
+        #: All occurrences of the terms that have several.
+        self.several: dict[bytes, list[int]] = {}
+        self.position: int = 0
+        #: The number of words, each counted with the weight of its field.
+        self.length: int = 0
+
+    def add(self, words: list[bytes], field: Field) -> None:
+        """Add the next words of a text field."""
+        once = self.once
+        several = self.several
+        stopwords = self._stopwords
+        synonyms = self._synonyms
+        stemmer = self._stemmer
+        position = self.position
+        place = field.text_number
+        stems = not field.no_stem
+        spoken = sounds() if field.phonetic else None
+        count = 0
+        for word in words:
+            if word in stopwords:
+                continue
+            position += 1
+            count += 1
+            occurrence = position * FIELD_PLACES + place
+            _note(several, once, word, occurrence)
+            if stems:
+                stem = stemmer.marked_stem(word)
+                if stem:
+                    _note(several, once, stem, occurrence)
+            if synonyms:
+                for group in synonyms.get(word, _NO_GROUPS):
+                    _note(several, once, SYNONYM_MARK + group, occurrence)
+            if spoken is not None:
+                sound = spoken.term(word)
+                if sound:
+                    _note(several, once, sound, occurrence)
+        self.position = position
+        self.length += count * field.gain(False)
+
+
+def _note(several: dict[bytes, list[int]], once: dict[bytes, int], term: bytes, occurrence: int) -> None:
+    """Record an occurrence of a term."""
+    if term not in once:
+        once[term] = occurrence
+        return
+    occurrences = several.get(term)
+    if occurrences is None:
+        several[term] = [once[term], occurrence]
+    else:
+        occurrences.append(occurrence)

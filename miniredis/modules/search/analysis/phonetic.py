@@ -1,0 +1,47 @@
+"""Phonetic codes: equal terms for words that are pronounced alike."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from miniredis.modules.search.analysis.metaphone import Metaphone
+
+#: The prefix of phonetic codes among the terms.
+SOUND_MARK: Final = b"<"
+#: Shorter words have no code.
+LEAST_SPOKEN: Final = 3
+#: Longer codes are cut to this number of characters.
+MOST_SIGNS: Final = 4
+MOST_KNOWN: Final = 100_000
+
+
+class Sounds:
+    """Double Metaphone with a cache."""
+
+    def __init__(self) -> None:
+        self._metaphone = Metaphone()
+        self._known: dict[bytes, bytes] = {}
+
+    def term(self, word: bytes) -> bytes:
+        """The term for the phonetic code of a word; empty if it has none."""
+        known = self._known.get(word)
+        if known is not None:
+            return known
+        term = b""
+        if len(word) >= LEAST_SPOKEN:
+            code = self._metaphone.code(word, MOST_SIGNS)
+            term = SOUND_MARK + code if code else b""
+        if len(self._known) >= MOST_KNOWN:
+            self._known = {}
+        self._known[word] = term
+        return term
+
+
+_sounds: Final[list[Sounds]] = []
+
+
+def sounds() -> Sounds:
+    """The instance that all indexes share."""
+    if not _sounds:
+        _sounds.append(Sounds())
+    return _sounds[0]

@@ -1,0 +1,184 @@
+"""The schema of an index: which documents it covers, and how their fields are indexed."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from miniredis.modules.search.base.ast import Node
+from miniredis.modules.search.base.object_sizes import WORD_BYTES
+
+TEXT: Final = 1
+TAG: Final = 2
+NUMERIC: Final = 3
+GEO: Final = 4
+VECTOR: Final = 5
+GEOSHAPE: Final = 6
+
+KIND_NAMES: Final = (b"", b"TEXT", b"TAG", b"NUMERIC", b"GEO", b"VECTOR", b"GEOSHAPE")
+
+#: The weight of a stem, as a share of the word's weight.
+STEM_SHARE: Final = 0.2
+#: The highest number that one occurrence adds to a term's frequency.
+MOST_GAIN: Final = (1 << 32) - 1
+#: Parsed queries that are kept for each index.
+MOST_TREES: Final = 256
+
+
+class VectorOptions:
+    """The parameters of a vector field."""
+
+    def __init__(self, algorithm: bytes) -> None:
+        self.algorithm = algorithm
+        self.data_type: bytes = b""
+        self.dimension: int = 0
+        self.metric: bytes = b""
+        self.m: int = 16
+        self.ef_construction: int = 200
+        self.ef_runtime: int = 10
+        self.epsilon: float = 0.01
+        #: Options of SVS-VAMANA, shown by FT.INFO; vectors are stored uncompressed.
+        self.compression: bytes = b""
+        self.training_threshold: int = 0
+        self.reduced_dimension: int = 0
+
+    def vector_bytes(self) -> int:
+        """The length of a vector blob."""
+        return self.dimension * ELEMENT_BYTES[self.data_type]
+
+
+#: Compressions by their number in RDB files; 0: none.
+COMPRESSIONS: Final = (b"", b"Scalar", b"LVQ4", b"LVQ8", b"LVQ4x4", b"LVQ4x8", b"LeanVec4x8", b"LeanVec8x8")
+VAMANA: Final = b"SVS-VAMANA"
+ELEMENT_BYTES: Final = {b"FLOAT32": 4, b"FLOAT64": 8, b"FLOAT16": 2, b"BFLOAT16": 2, b"INT8": 1, b"UINT8": 1}
+
+
+class Field:
+    """A field of an index.  `path` locates its value in a document; queries use `name`."""
+
+    def __init__(self, path: bytes, name: bytes) -> None:
+        self.path = path
+        self.name = name
+        self.kind: int = 0
+        #: Its index in the schema.
+        self.number: int = 0
+        #: Its index among the text fields, which is its bit in field masks; -1 for other types.
+        self.text_number: int = -1
+        #: Its index among a document's sort values; -1 if it is not SORTABLE.
+        self.sort_number: int = -1
+        self.weight: float = 1.0
+        self.is_sortable = False
+        #: UNF: the sort value keeps its case.
+        self.keeps_case = False
+        self.no_stem = False
+        self.no_index = False
+        #: The PHONETIC option, such as `dm:en`; empty: none.
+        self.phonetic: bytes = b""
+        self.separator: bytes = b","
+        self.has_own_separator = False
+        self.case_sensitive = False
+        self.suffix_trie = False
+        self.index_empty = False
+        self.index_missing = False
+        self.coordinates: bytes = b"SPHERICAL"
+        self.vector: VectorOptions | None = None
+        #: The number of documents that this field kept from being indexed; the last error and its key.
+        self.failures: int = 0
+        self.last_failure: bytes = b"N/A"
+        self.last_failure_key: bytes = b"N/A"
+
+    def has_several_places(self) -> bool:
+        """Whether the JSON path may match several values."""
+        return len([sign for sign in (b"*", b"..", b":", b",", b"?") if sign in self.path]) > 0
+
+    def gain(self, is_stem: bool) -> int:
+        """How much one occurrence adds to a term's frequency."""
+        weight = self.weight * STEM_SHARE if is_stem else self.weight
+        # Not a number is not above 1 either.
+        return int(min(weight, float(MOST_GAIN))) if weight > 1.0 else 1
+
+
+class Definition:
+    """The definition of an index, from FT.CREATE."""
+
+    def __init__(self, name: bytes) -> None:
+        self.name = name
+        self.on_json = False
+        self.prefixes: list[bytes] = [b""]
+        self.starts: tuple[bytes, ...] = (b"",)
+        self.filter: bytes = b""
+        self.language: bytes = b"english"
+        self.has_language = False
+        self.language_field: bytes = b""
+        self.score: float = 1.0
+        self.score_field: bytes = b""
+        self.payload_field: bytes = b""
+        self.max_text_fields = False
+        #: TEMPORARY: delete the index after so many seconds without use; 0: never.
+        self.temporary_seconds: int = 0
+        self.no_offsets = False
+        self.no_highlight = False
+        self.no_fields = False
+        self.no_frequencies = False
+        self.skip_initial_scan = False
+        #: None: the default stopwords.
+        self.stopwords: frozenset[bytes] | None = None
+        #: For each word with synonyms, its synonym groups.
+        self.synonyms: dict[bytes, list[bytes]] = {}
+        self.synonym_bytes: int = 0
+        self.fields: list[Field] = []
+        self.by_name: dict[bytes, Field] = {}
+        self.text_fields: list[Field] = []
+        self.sort_fields: list[Field] = []
+        #: The trees of recent queries, by text and by the options that affect parsing.
+        self._trees: dict[tuple[bytes, int, bool, bool, bytes], Node] = {}
+
+    def known_tree(self, query: tuple[bytes, int, bool, bool, bytes]) -> Node | None:
+        """The tree of a query that was parsed since the definition changed last."""
+        return self._trees.get(query)
+
+    def keep_tree(self, query: tuple[bytes, int, bool, bool, bytes], tree: Node) -> None:
+        """Keep the tree of a query, which must not change any more."""
+        if len(self._trees) >= MOST_TREES:
+            self._trees.clear()
+        self._trees[query] = tree
+
+    def add_field(self, field: Field) -> None:
+        self._trees.clear()
+        field.number = len(self.fields)
+        self.fields.append(field)
+        self.by_name[field.name] = field
+        if field.kind == TEXT:
+            field.text_number = len(self.text_fields)
+            self.text_fields.append(field)
+        if field.is_sortable:
+            field.sort_number = len(self.sort_fields)
+            self.sort_fields.append(field)
+
+    def remove_fields(self, first: int) -> None:
+        """Remove the fields from number `first` on, which were not indexed yet."""
+        self._trees.clear()
+        for field in self.fields[first:]:
+            del self.by_name[field.name]
+        for fields in (self.fields, self.text_fields, self.sort_fields):
+            fields[:] = [field for field in fields if field.number < first]
+
+    def add_synonyms(self, group: bytes, words: list[bytes]) -> None:
+        """Add words to a synonym group."""
+        self._trees.clear()
+        for word in words:
+            groups = self.synonyms.setdefault(word, [])
+            if group not in groups:
+                groups.append(group)
+                self.synonym_bytes += 2 * WORD_BYTES + len(word) + len(group)
+
+    def field(self, name: bytes) -> Field | None:
+        """The field that queries call `name`, or None."""
+        return self.by_name.get(name)
+
+    def special_fields(self) -> list[bytes]:
+        """The fields of hashes with the language, score or payload; replies leave them out unless they are named."""
+        return [name for name in (self.language_field, self.score_field, self.payload_field) if name]
+
+    def covers(self, key: bytes) -> bool:
+        """Whether a key has one of the index's prefixes."""
+        return key.startswith(self.starts)

@@ -1,0 +1,370 @@
+"""Find and score the matches of a query among all documents of a page at once.
+
+A cursor (`cursors.py`) moves from match to match.  For a query with many matches that takes long, so the functions in
+native/batches.c go through the postings of each word in a simple loop.  They count the matches and return the few
+documents that can be in the top k; the cursor then moves only to those.
+
+Each part of a query marks its matches in an array with a byte for each document of the page, and adds its scores in
+another one.  In an intersection a mark counts the children that match so far.
+"""
+
+from __future__ import annotations
+
+from array import array
+from collections.abc import Callable
+from typing import Any, Final, TypeAlias
+
+from miniredis.modules.search.base.ast import ALL_FIELDS
+from miniredis.modules.search.base.marking import Numbers
+from miniredis.modules.search.base.options import BM25_STANDARD, TFIDF, TFIDF_DOCNORM
+from miniredis.modules.search.execution.combined_iterators import AllCursor, AnyCursor, ManyCursor
+from miniredis.modules.search.execution.iterators import (
+    Cursor,
+    EveryCursor,
+    Measure,
+    NotCursor,
+    NumbersCursor,
+    OptionalCursor,
+    WordCursor,
+)
+from miniredis.modules.search.index.doc_table import EMPTY, PAGE, Documents, Measures
+from miniredis.modules.search.index.postings import PostingList
+from miniredis.native import from_native, native_module
+
+#: Instead of a scorer: no scores are needed, or each match scores the weight.
+UNSCORED: Final = -1
+CONSTANT: Final = -2
+#: The scorers that native/batches.c knows.
+KNOWN_SCORERS: Final = (UNSCORED, TFIDF, TFIDF_DOCNORM, BM25_STANDARD)
+
+# How a child joins its parent.  Place 1 and up: it is this child of an intersection.
+FIRST: Final = -1  # only the first child that matches scores
+EACH: Final = 0
+#: An intersection of more children cannot count them in a byte.
+MOST_CHILDREN: Final = 250
+#: A prefix with more words is scored by its cursor: each word takes time for each page, even without a match.
+MOST_WORDS: Final = 32
+#: Masks with more fields do not fit in a number of 64 bits.
+MOST_FIELDS: Final = 63
+#: More documents than this would push each other out of the processor's cache.
+MOST_PREFETCHED: Final = 1000
+
+Scores: TypeAlias = "array[float] | None"
+_ONES: Final = array("d", [1.0]) * PAGE
+
+
+class Functions:
+    """The functions of native/batches.c."""
+
+    def __init__(self) -> None:
+        #: Whether the module was compiled.
+        self.are_there: bool = native_module("batches") is not None
+        self.add_postings: Callable[..., int] = from_native("batches", "add_postings", _missing)
+        self.add_marked: Callable[..., None] = from_native("batches", "add_marked", _missing)
+        self.keep_phrases: Callable[..., None] = from_native("batches", "keep_phrases", _missing)
+        self.clear: Callable[..., None] = from_native("batches", "clear", _missing)
+        self.select: Callable[..., tuple[int, int]] = from_native("batches", "select", _missing)
+        self.prefetch: Callable[..., None] = from_native("batches", "prefetch", _missing)
+
+
+def _missing(*_: object) -> Any:
+    raise NotImplementedError
+
+
+native: Final = Functions()
+
+
+class Page:
+    """The documents of one page, from number `start` on."""
+
+    def __init__(self, start: int, measures: Measures) -> None:
+        self.start = start
+        self.measures = measures
+
+
+class Part:
+    """A part of a query; this one matches nothing."""
+
+    def add(self, page: Page, marks: bytearray, scores: Scores, way: int) -> None:
+        """Mark the matches of a page and add their scores.  Pages must ascend."""
+
+
+class WordPart(Part):
+    """The documents with a word."""
+
+    def __init__(self, cursor: WordCursor, scorer: int, average: float) -> None:
+        self._lists: list[PostingList] = cursor.lists()
+        self._list: int = 0
+        self._at: int = 0
+        #: No posting that is still to be read has a lower document number.
+        self._next: int = 0
+        self._mask: int = 0 if cursor.mask == ALL_FIELDS else cursor.mask
+        self._weighing = (scorer, cursor.weight, cursor.bm25_idf if scorer == BM25_STANDARD else cursor.idf, average)
+        #: In a phrase: the details of the match for each document of the page, with its positions.
+        self.notes: list[bytes | None] | None = None
+
+    def add(self, page: Page, marks: bytearray, scores: Scores, way: int) -> None:
+        lengths = page.measures.lengths
+        while self._next < page.start + PAGE and self._list < len(self._lists):
+            each = self._lists[self._list]
+            numbers: Numbers = each.numbers
+            at, mask, weighing = self._at, self._mask, self._weighing
+            self._at = native.add_postings(
+                marks, scores, page.start, numbers, each.details, at, mask, way, weighing, lengths, self.notes
+            )
+            if self._at < len(numbers):
+                self._next = numbers[self._at]
+            else:
+                self._list += 1
+                self._at = 0
+
+
+class NumbersPart(Part):
+    """Documents that were found beforehand.  They all have the same score."""
+
+    def __init__(self, cursor: NumbersCursor, score: float) -> None:
+        self._numbers = cursor.listed()
+        self._marks = cursor.marks
+        self._at: int = 0
+        self._score = score
+        self._weighing = (CONSTANT, score, 1.0, 1.0)
+
+    def add(self, page: Page, marks: bytearray, scores: Scores, way: int) -> None:
+        start = page.start
+        lengths = page.measures.lengths
+        if self._marks is not None:
+            own = self._marks[start : start + PAGE]
+            native.add_marked(marks, scores, own, 1, None, self._score, way, False)
+        else:
+            self._at = native.add_postings(
+                marks, scores, start, self._numbers, None, self._at, 0, way, self._weighing, lengths, None
+            )
+
+
+class EveryPart(Part):
+    """All documents."""
+
+    def __init__(self, scorer: int, weight: float, average: float) -> None:
+        self._weighing = (scorer, weight, 1.0, average)
+
+    def add(self, page: Page, marks: bytearray, scores: Scores, way: int) -> None:
+        lengths = page.measures.lengths
+        native.add_postings(marks, scores, page.start, None, None, 0, 0, way, self._weighing, lengths, None)
+
+
+class CombinedPart(Part):
+    """A union, or an intersection if `way` is 1."""
+
+    def __init__(self, children: list[Part], weight: float, way: int, has_scores: bool) -> None:
+        self._children = children
+        self._way = way
+        self.weight = weight
+        self.marks = bytearray(PAGE)
+        self.scores: Scores = array("d", bytes(8 * PAGE)) if has_scores else None
+        #: The mark of the matches.
+        self.mark: int = len(children) if way > 0 else 1
+
+    def fill(self, page: Page) -> None:
+        """Find the matches of a page."""
+        native.clear(self.marks, self.scores)
+        way = self._way
+        for child in self._children:
+            child.add(page, self.marks, self.scores, way)
+            if way > 0:
+                way += 1
+
+    def add(self, page: Page, marks: bytearray, scores: Scores, way: int) -> None:
+        self.fill(page)
+        native.add_marked(marks, scores, self.marks, self.mark, self.scores, self.weight, way, False)
+
+
+class PhrasePart(CombinedPart):
+    """Words in order with at most `slop` others in between."""
+
+    def __init__(self, words: list[WordPart], weight: float, slop: int, has_scores: bool) -> None:
+        children: list[Part] = []
+        children += words
+        super().__init__(children, weight, 1, has_scores)
+        self._slop = slop
+        self._notes: list[list[bytes | None]] = []
+        for word in words:
+            word.notes = [None] * PAGE
+            self._notes.append(word.notes)
+
+    def fill(self, page: Page) -> None:
+        super().fill(page)
+        native.keep_phrases(self.marks, self.mark, self._notes, self._slop)
+
+
+class NotPart(Part):
+    """All documents that the child does not match."""
+
+    def __init__(self, child: Part) -> None:
+        self._child = CombinedPart([child], 1.0, EACH, False)
+
+    def add(self, page: Page, marks: bytearray, scores: Scores, way: int) -> None:
+        self._child.fill(page)
+        native.add_marked(marks, scores, self._child.marks, 1, None, 0.0, way, True)
+
+
+def part_of(cursor: Cursor, scorer: int, measure: Measure) -> Part | None:
+    """The part of a query that matches the same documents as a cursor; None if there is none for such a cursor."""
+    average = measure.average_length
+    if isinstance(cursor, WordCursor):
+        is_fit = cursor.mask == ALL_FIELDS or cursor.mask >> MOST_FIELDS == 0
+        return WordPart(cursor, scorer, average) if is_fit else None
+    if isinstance(cursor, (AnyCursor, AllCursor)):
+        return _combined_part(cursor, scorer, measure)
+    if isinstance(cursor, NumbersCursor):
+        if scorer == UNSCORED:
+            return NumbersPart(cursor, 0.0)
+        if isinstance(cursor, ManyCursor):
+            words = _parts_of([*cursor.words], scorer, measure) if len(cursor.words) <= MOST_WORDS else None
+            return None if words is None else CombinedPart(words, cursor.weight, FIRST, True)
+        return NumbersPart(cursor, cursor.bm25_standard(measure) if scorer == BM25_STANDARD else cursor.tfidf())
+    if isinstance(cursor, EveryCursor):
+        return EveryPart(scorer if scorer == BM25_STANDARD else CONSTANT, cursor.weight, average)
+    if isinstance(cursor, NotCursor):
+        child = part_of(cursor.child, UNSCORED, measure)
+        return None if child is None else NotPart(child)
+    if isinstance(cursor, OptionalCursor):
+        child = part_of(cursor.child, scorer, measure)
+        every = EveryPart(CONSTANT, 0.0, average)
+        return None if child is None else CombinedPart([every, child], 1.0, EACH, scorer != UNSCORED)
+    return Part() if type(cursor) is Cursor else None
+
+
+def _parts_of(cursors: list[Cursor], scorer: int, measure: Measure) -> list[Part] | None:
+    parts: list[Part] = []
+    for cursor in cursors:
+        part = part_of(cursor, scorer, measure)
+        if part is None:
+            return None
+        parts.append(part)
+    return parts
+
+
+def _combined_part(cursor: AnyCursor | AllCursor, scorer: int, measure: Measure) -> CombinedPart | None:
+    way = EACH
+    if isinstance(cursor, AllCursor):
+        way = 1
+        if len(cursor.children) > MOST_CHILDREN:
+            return None
+    elif cursor.first_only:
+        way = FIRST
+    parts = _parts_of(cursor.children, scorer, measure)
+    if parts is None:
+        return None
+    if isinstance(cursor, AllCursor) and cursor.slop >= 0:
+        words = [part for part in parts if isinstance(part, WordPart)]
+        # Only the cursor compares the positions of unions, and of words in any order.
+        if not cursor.in_order or len(words) < len(parts):
+            return None
+        return PhrasePart(words, cursor.weight, cursor.slop, scorer != UNSCORED)
+    return CombinedPart(parts, cursor.weight, way, scorer != UNSCORED)
+
+
+class Batches:
+    """The matches of a query, page by page."""
+
+    def __init__(self, root: Part, scorer: int, documents: Documents) -> None:
+        self._root = root if isinstance(root, CombinedPart) else CombinedPart([root], 1.0, EACH, scorer != UNSCORED)
+        self._scorer = scorer
+        self._documents = documents
+        self._last = documents.last_number
+        self._page: Page | None = None
+        #: The number of matches that the last call passed, and the document number at which the next one goes on.
+        self.count: int = 0
+        self.next_number: int = 1
+
+    def best(self, number: int, too_low: float, limit: int, most: int) -> list[int]:
+        """Of the next `limit` matches from `number` on, all of one page, up to `most` with a score above `too_low`.
+
+        Scores do not include the distance between words, which can only lower them.  Without a scorer: all matches.
+        """
+        number = self._skip_empty(number)
+        measures = self._open_page(number).measures
+        norms: Scores = None
+        if self._scorer == TFIDF:
+            norms = measures.max_frequencies
+        elif self._scorer == TFIDF_DOCNORM:
+            norms = measures.lengths
+        return self._select(number, self._root.scores, self._root.weight, measures.scores, norms, too_low, limit, most)
+
+    def first(
+        self, number: int, sort_number: int, descends: bool, too_low: float | None, limit: int, most: int
+    ) -> list[int]:
+        """Like `best`, but the values of a SORTABLE field are the scores, or if not `descends`, their negatives.
+
+        All matches whose value is not a number are returned, too, and without `too_low` all matches.
+        """
+        number = self._skip_empty(number)
+        sort_values = self._open_page(number).measures.sort_values.get(sort_number)
+        if too_low is None or sort_values is None:
+            return self._select(number, None, 1.0, _ONES, None, 0.0, limit, most)
+        sign = 1.0 if descends else -1.0
+        return self._select(number, sort_values, sign, _ONES, None, too_low, limit, most)
+
+    def _skip_empty(self, number: int) -> int:
+        """The first number from `number` on whose page has documents; the last page always counts."""
+        measures = self._documents.measures
+        page = number // PAGE
+        last = self._last // PAGE
+        while page < last and measures[page] is EMPTY:
+            page += 1
+            number = page * PAGE
+        return number
+
+    def _open_page(self, number: int) -> Page:
+        """Find the matches of the page of a document."""
+        start = number - number % PAGE
+        page = self._page
+        if page is None or page.start != start:
+            page = Page(start, self._documents.measures[start // PAGE])
+            self._page = page
+            self._root.fill(page)
+        return page
+
+    def _select(
+        self,
+        number: int,
+        scores: Scores,
+        weight: float,
+        worths: Scores,
+        norms: Scores,
+        too_low: float,
+        limit: int,
+        most: int,
+    ) -> list[int]:
+        found: list[int] = []
+        marks, mark = self._root.marks, self._root.mark
+        alive = self._documents.alive
+        start = number - number % PAGE
+        at = number - start
+        end = min(PAGE, self._last + 1 - start)
+        at, self.count = native.select(
+            marks, mark, scores, weight, start, at, end, alive, worths, norms, too_low, limit, most, found
+        )
+        self.next_number = start + at
+        return found
+
+
+def prefetch_matches(cursor: Cursor, documents: Documents) -> None:
+    """Load the documents of a word or a small union of words into the processor's cache, all at the same time.
+
+    A cursor would wait for the memory of each one in turn.
+    """
+    if not native.are_there or cursor.estimate() > MOST_PREFETCHED:
+        return
+    for word in cursor.children[:MOST_WORDS] if isinstance(cursor, AnyCursor) else [cursor]:
+        if isinstance(word, WordCursor):
+            for each in word.lists():
+                native.prefetch(documents.pages(), PAGE, each.numbers)
+
+
+def batches_of(cursor: Cursor, scorer: int, measure: Measure, documents: Documents) -> Batches | None:
+    """The matches of a cursor that has not moved yet; None if they can only be found one by one."""
+    if not native.are_there or scorer not in KNOWN_SCORERS:
+        return None
+    root = part_of(cursor, scorer, measure)
+    return None if root is None else Batches(root, scorer, documents)

@@ -1,0 +1,392 @@
+"""Cursors that combine others: unions, and intersections with a limit on the distance between words."""
+
+from __future__ import annotations
+
+import heapq
+import math
+from array import array
+from bisect import bisect_left
+from typing import Final
+
+from miniredis.modules.search.base.marking import mark
+from miniredis.modules.search.execution.iterators import (
+    PAST_END,
+    Budget,
+    Cursor,
+    Measure,
+    NumbersCursor,
+    PlaceCursor,
+    WordCursor,
+)
+from miniredis.modules.search.index.postings import PostingList
+
+#: The lists of document numbers that are marked in one step.
+LISTS_AT_ONCE: Final = 16
+#: A union of more children than this keeps them in a heap.
+FEW_CHILDREN: Final = 16
+#: A union of words in fewer documents than this needs no arrays with a place for each document of the index.
+FEW_DOCUMENTS: Final = 2000
+
+
+class CombinedCursor(Cursor):
+    """Base of unions and intersections: scores and positions come from the children that match."""
+
+    def __init__(self, children: list[Cursor], weight: float) -> None:
+        super().__init__(weight)
+        self.children = children
+
+    def matching(self) -> list[Cursor]:
+        """The children that match the current document."""
+        return self.children
+
+    def tfidf(self) -> float:
+        total = 0.0
+        for child in self.matching():
+            total += child.tfidf()
+        return self.weight * total
+
+    def bm25(self, measure: Measure) -> float:
+        total = 0.0
+        for child in self.matching():
+            total += child.bm25(measure)
+        return self.weight * total
+
+    def bm25_standard(self, measure: Measure) -> float:
+        total = 0.0
+        for child in self.matching():
+            total += child.bm25_standard(measure)
+        return self.weight * total
+
+    def is_placed(self) -> bool:
+        for child in self.matching():
+            if isinstance(child, (WordCursor, CombinedCursor, PlaceCursor)) or child.is_placed():
+                return True
+        return False
+
+    def positions(self) -> list[int]:
+        found: list[int] = []
+        for child in self.matching():
+            if child.is_placed():
+                found.extend(child.positions())
+        found.sort()
+        return found
+
+    def spread(self) -> int:
+        children = self.matching()
+        if len(children) <= 1:
+            return 1
+        total = 0
+        before: Cursor | None = None
+        place = -1
+        for child in children:
+            position = child.lone_position()
+            if position < 0:
+                continue
+            if before is not None:
+                if place > 0 and position > 0:
+                    distance = position - place
+                else:
+                    distance = _nearest(before.positions(), child.positions())
+                total += distance * distance
+            before = child
+            place = position
+        return int(math.sqrt(total)) if total else len(children) - 1
+
+
+def _nearest(first: list[int], second: list[int]) -> int:
+    """The smallest distance between two lists of positions; an empty list counts as one word at position -1."""
+    if not first or not second:
+        return (first or second)[0] + 1 if first or second else 0
+    at = other = 0
+    best = abs(first[0] - second[0])
+    while best > 1:
+        if second[other] > first[at]:
+            at += 1
+            if at == len(first):
+                break
+        else:
+            other += 1
+            if other == len(second):
+                break
+        best = min(best, abs(first[at] - second[other]))
+    return best
+
+
+class AnyCursor(CombinedCursor):
+    """A union: documents that at least one child matches.  `first_only`: only the first matching child scores."""
+
+    def __init__(self, children: list[Cursor], weight: float, first_only: bool) -> None:
+        super().__init__(children, weight)
+        self.first_only = first_only
+        self._matching: list[Cursor] = []
+        self._matching_at: int = -1
+
+    def seek(self, target: int) -> int:
+        lowest = PAST_END
+        #: The lowest number at which a child stopped because the budget was used up.
+        unsure = PAST_END + 1
+        for child in self.children:
+            found = child.current
+            if found < target:
+                found = child.seek(target)
+                if found != child.current and found < unsure:
+                    unsure = found
+            if found < lowest:
+                lowest = found
+        if unsure <= lowest:
+            return lowest
+        self.current = lowest
+        return lowest
+
+    def estimate(self) -> int:
+        total = 0
+        for child in self.children:
+            total += child.estimate()
+        return total
+
+    def matching(self) -> list[Cursor]:
+        current = self.current
+        if self._matching_at != current:
+            found: list[Cursor] = []
+            for child in self.children:
+                if child.current == current:
+                    found.append(child)
+                    if self.first_only:
+                        break
+            self._matching = found
+            self._matching_at = current
+        return self._matching
+
+    def disjunction(self) -> float:
+        most = 0.0
+        for child in self.matching():
+            most = max(most, child.disjunction())
+        return self.weight * most
+
+
+class HeapCursor(AnyCursor):
+    """A union of many children: a heap finds those that must move."""
+
+    def __init__(self, children: list[Cursor], weight: float, budget: Budget) -> None:
+        super().__init__(children, weight, False)
+        self._budget = budget
+        #: (number of the child's match, place among the children)
+        self._heap: list[tuple[int, int]] = [(0, place) for place in range(len(children))]
+
+    def seek(self, target: int) -> int:
+        heap = self._heap
+        budget = self._budget
+        while heap[0][0] < target:
+            place = heap[0][1]
+            child = self.children[place]
+            found = child.seek(target)
+            if found != child.current:
+                return target
+            heapq.heapreplace(heap, (found, place))
+            budget.left -= 2  # for the child and the heap
+            if budget.left < 0:
+                return target
+        self.current = heap[0][0]
+        return self.current
+
+    def matching(self) -> list[Cursor]:
+        if self._matching_at != self.current:
+            self._matching = [self.children[place] for place in self._places()]
+            self._matching_at = self.current
+        return self._matching
+
+    def _places(self) -> list[int]:
+        """The places of the matching children: they are at the top of the heap."""
+        heap = self._heap
+        found: list[int] = []
+        waiting = [0]
+        while waiting:
+            at = waiting.pop()
+            if at < len(heap) and heap[at][0] == self.current:
+                found.append(heap[at][1])
+                waiting += [2 * at + 1, 2 * at + 2]
+        found.sort()
+        return found
+
+
+def any_of(children: list[Cursor], weight: float, budget: Budget) -> Cursor:
+    """The union of some cursors."""
+    if len(children) > FEW_CHILDREN:
+        return HeapCursor(children, weight, budget)
+    return AnyCursor(children, weight, False)
+
+
+class ManyCursor(NumbersCursor):
+    """A union of many words, of which the first one in a document scores.
+
+    `gather` collects the document numbers first: moving a cursor for each word to each document would be slow.
+    """
+
+    def __init__(self, words: list[WordCursor], weight: float, last: int) -> None:
+        self.words = words
+        self._most: int = 0
+        for word in words:
+            self._most += word.estimate()
+        self._is_small: bool = self._most < FEW_DOCUMENTS
+        size = 0 if self._is_small else last + 1
+        #: By document number: which word it has, counted from 1.
+        self._few_owners: dict[int, int] = {}
+        #: The same if there are many; 0: none of them.
+        self._owners = array("B" if len(words) < 256 else "I", [0]) * size
+        self._found = bytearray(size)
+        self._left = len(words)
+        #: The lists of the current word that are not marked yet.
+        self._lists: list[PostingList] = []
+        super().__init__([], weight, None if self._is_small else self._found)
+
+    def gather(self) -> bool:
+        """Add some documents of one word; returns whether there are more."""
+        if self._is_small:
+            self._gather_all()
+            return False
+        if not self._lists:
+            if not self._left:
+                return False
+            # Go through the words backwards: the first ones overwrite the others.
+            self._left -= 1
+            self._lists = self.words[self._left].lists()
+        for each in self._lists[:LISTS_AT_ONCE]:
+            numbers = each.matching()
+            mark(self._found, numbers, 1)
+            mark(self._owners, numbers, self._left + 1)
+        del self._lists[:LISTS_AT_ONCE]
+        return self._left > 0 or len(self._lists) > 0
+
+    def _gather_all(self) -> None:
+        owners = self._few_owners
+        for place in range(len(self.words), 0, -1):
+            for each in self.words[place - 1].lists():
+                for number in each.matching():
+                    owners[number] = place
+        self.set_numbers(sorted(owners))
+
+    def estimate(self) -> int:
+        return self._most if self._is_small else min(self._most, len(self._found))
+
+    def word(self) -> WordCursor:
+        """The word that scores for the current document."""
+        place = self._few_owners[self.current] if self._is_small else self._owners[self.current]
+        word = self.words[place - 1]
+        if word.current != self.current:
+            word.seek(self.current)
+        return word
+
+    def tfidf(self) -> float:
+        return self.weight * self.word().tfidf()
+
+    def bm25(self, measure: Measure) -> float:
+        return self.weight * self.word().bm25(measure)
+
+    def bm25_standard(self, measure: Measure) -> float:
+        return self.weight * self.word().bm25_standard(measure)
+
+    def disjunction(self) -> float:
+        return self.weight * self.word().disjunction()
+
+    def is_placed(self) -> bool:
+        return True
+
+    def positions(self) -> list[int]:
+        return self.word().positions()
+
+
+class AllCursor(CombinedCursor):
+    """An intersection: documents that every child matches, with at most `slop` other words between; -1: no limit."""
+
+    def __init__(self, children: list[Cursor], weight: float, slop: int, in_order: bool, budget: Budget) -> None:
+        super().__init__(children, weight)
+        self._budget = budget
+        self.slop = slop
+        self.in_order = in_order
+
+    def seek(self, target: int) -> int:
+        children = self.children
+        budget = self._budget
+        while True:
+            index = 0
+            while index < len(children):
+                child = children[index]
+                found = child.current
+                if found < target:
+                    found = child.seek(target)
+                    if found != child.current:
+                        return found
+                if found > target:
+                    if found == PAST_END:
+                        self.current = PAST_END
+                        return PAST_END
+                    target = found
+                    index = 0 if index else 1
+                    budget.left -= 1
+                    if budget.left < 0:
+                        return target
+                else:
+                    index += 1
+            if self.slop < 0 or self._is_near():
+                self.current = target
+                return target
+            target += 1
+            budget.left -= 4  # comparing positions takes longer
+            if budget.left < 0:
+                return target
+
+    def _is_near(self) -> bool:
+        # Children without positions, such as numeric ranges, do not affect the distance.
+        placed = [positions for positions in [child.positions() for child in self.children] if positions]
+        if len(placed) <= 1:
+            return True
+        return in_order_within(placed, self.slop) if self.in_order else within(placed, self.slop)
+
+    def estimate(self) -> int:
+        return min([child.estimate() for child in self.children])
+
+    def disjunction(self) -> float:
+        total = 0.0
+        for child in self.children:
+            total += child.disjunction()
+        return self.weight * total
+
+
+def in_order_within(placed: list[list[int]], slop: int) -> bool:
+    """Whether the words occur in order with at most `slop` other words in between.
+
+    One position may serve for several equal words.
+    """
+    for first in placed[0]:
+        last = first
+        between = 0
+        for positions in placed[1:]:
+            at = bisect_left(positions, last)
+            if at == len(positions):
+                return False
+            between += positions[at] - last - 1
+            if between > slop:
+                break
+            last = positions[at]
+        if between <= slop:
+            return True
+    return False
+
+
+def within(placed: list[list[int]], slop: int) -> bool:
+    """Like `in_order_within`, but in any order; the words must not all be at one position."""
+    places = [0] * len(placed)
+    while True:
+        lowest = 0
+        highest = placed[0][places[0]]
+        for index in range(1, len(placed)):
+            position = placed[index][places[index]]
+            if position < placed[lowest][places[lowest]]:
+                lowest = index
+            highest = max(highest, position)
+        width = highest - placed[lowest][places[lowest]]
+        if width and width - (len(placed) - 1) <= slop:
+            return True
+        places[lowest] += 1
+        if places[lowest] == len(placed[lowest]):
+            return False

@@ -1,0 +1,462 @@
+"""The documents that match a query, one by one: FT.SEARCH ranks them, FT.AGGREGATE turns them into rows.
+
+    matches = Matches(index, tree, Options())
+    while (document := matches.next()) is not None:
+        matches.score()           # computed only on request
+        matches.distances()       # of vector queries, by the names that the query gives them
+
+Callers that work in steps use `next_in_step`, which returns None also when the work of one step is done; `is_over`
+tells whether there are more.  A document holds its key but no field values: those are read from the keyspace.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from itertools import islice
+from operator import itemgetter
+from typing import Final
+
+from miniredis.modules.search.base.ast import Near, Node, special_nodes
+from miniredis.modules.search.base.options import (
+    BM25,
+    BM25_STANDARD,
+    DISMAX,
+    DOCSCORE,
+    TFIDF,
+    TFIDF_DOCNORM,
+    Options,
+)
+from miniredis.modules.search.base.schema import VECTOR
+from miniredis.modules.search.base.sorted_runs import SortedRuns
+from miniredis.modules.search.base.split_dict import SplitDict
+from miniredis.modules.search.execution.block_scoring import UNSCORED, Batches, batches_of, prefetch_matches
+from miniredis.modules.search.execution.combined_iterators import AllCursor
+from miniredis.modules.search.execution.document_searches import searches_of
+from miniredis.modules.search.execution.iterators import WORK_AT_ONCE, Cursor, EveryCursor, Measure
+from miniredis.modules.search.execution.matched_terms import all_matched_terms
+from miniredis.modules.search.execution.planner import Evaluation
+from miniredis.modules.search.execution.profile import CountedEvaluation, Part, describe
+from miniredis.modules.search.execution.score_explanation import ScoreTexts
+from miniredis.modules.search.execution.subqueries import Finding
+from miniredis.modules.search.execution.term_scans import scans_of
+from miniredis.modules.search.index.doc_table import Document
+from miniredis.modules.search.index.search_index import SearchIndex
+from miniredis.modules.search.index.vector import VectorField, VectorSearch
+
+#: Documents to filter in one step before a KNN search.
+NUMBERS_AT_ONCE: Final = 1000
+#: Results of a KNN query to score in one step.
+SCORED_AT_ONCE: Final = 128
+#: Fewer possible matches than this are found one by one, and those that are fewer than one in so many documents.
+LEAST_FOR_BATCHES: Final = 500
+RAREST_FOR_BATCHES: Final = 128
+#: The same for intersections, whose cursors skip most postings of frequent words.
+RAREST_INTERSECTION: Final = 32
+#: Queries with more nodes than this take too long for a whole page of documents.
+MOST_NODES: Final = 100
+#: Pages that are searched in one step, divided by the number of nodes.
+PAGES_AT_ONCE: Final = 200
+
+
+class Matches:
+    """The matches of a running query, by document number; those of a KNN query nearest first."""
+
+    def __init__(self, index: SearchIndex, tree: Node, options: Options) -> None:
+        self._documents = index.documents
+        self._last = index.documents.last_number
+        self._scorer = options.scorer
+        self._payload = options.payload
+        clock_ns = options.clock_ns
+        self._evaluation = Evaluation(index, options)
+        if clock_ns is not None:
+            self._evaluation = CountedEvaluation(index, options, clock_ns)
+        #: The filter of a KNN query.
+        self._allowing: Cursor | None = None
+        average = index.documents.total_length / max(index.documents.size(), 1)
+        self._measure = Measure(average or 1.0)
+        self._tree = tree
+        self._document: Document | None = None
+        self._next_number: int = 1
+        #: The results of a KNN query as (distance, document number), nearest first.
+        self._nearest: list[tuple[float, int]] | None = None
+        self._nearest_at: int = 0
+        self._nearest_name: bytes = b""
+        self._scores = SplitDict()
+        #: The results of a KNN query are sorted by document number, then scored.
+        self._by_number: SortedRuns | None = None
+        self._sorted_count: int = 0
+        self._unscored: Iterator[tuple[float, int]] | None = None
+        self._scoring: Cursor = Cursor(0.0)
+        #: Whether this is a KNN query.
+        self.is_nearest = isinstance(tree, Near) and tree.count >= 0
+        #: Whether there are no more matches.
+        self.is_over = False
+        self._index = index
+        self._cursor: Cursor = Cursor(0.0)
+        special = special_nodes(tree)
+        self._scans = scans_of(special, index, options)
+        self._searches = searches_of(special, index)
+        self._budget = self._evaluation.budget
+        #: The vector search of a KNN query.
+        self._search: VectorSearch | None = None
+        #: Whether `prepare` is finished.
+        self.is_ready = False
+        #: Finds the cursors of a large query.
+        self._finding: Finding | None = None
+        self._has_cursor = False
+        #: The number of nodes in the query, once it `is_ready`: the score of a match can take time for each of them.
+        self.nodes: int = 1
+        self._allowed: bytearray | None = None
+        self._allowed_count: int = 0
+        self._distance_names = [node.distance_name for node in special if isinstance(node, Near) and node.distance_name]
+        self._batches: Batches | None = None
+        self._has_batches = False
+        #: Whether the query returns distances.
+        self.measures = len(self._distance_names) > 0
+
+    def prepare(self) -> bool:
+        """Do one step of the work before the first match; returns whether there is more.  `next` calls it if needed."""
+        evaluation = self._evaluation
+        if self._scans:
+            scan = self._scans[-1]
+            if not scan.step():
+                evaluation.known[id(scan.node)] = scan.found
+                self._scans.pop()
+            return True
+        if self._searches:
+            node, documents = self._searches[-1]
+            if not documents.step():
+                evaluation.searches[id(node)] = documents
+                self._searches.pop()
+            return True
+        tree = self._tree
+        nearest = tree if isinstance(tree, Near) and tree.count >= 0 else None
+        if not self._has_cursor:
+            if self._finding is None:
+                self._finding = Finding(evaluation, tree)
+                self.nodes = self._finding.nodes
+            if self._finding.step():
+                return True
+            self._has_cursor = True
+            if nearest is None:
+                self._cursor = evaluation.find(tree) or self._cursor
+            elif nearest.children:
+                self._allowing = evaluation.find(nearest.children[0]) or Cursor(0.0)
+                self._allowed = bytearray((self._last >> 3) + 1)
+        if evaluation.gathering:
+            evaluation.gather()
+            return True
+        if nearest is not None:
+            if self._allowing is not None and self._allow(self._allowing, self._vector_field(nearest)):
+                return True
+            if self._search is None:
+                self._search = self._open_search(nearest)
+            if self._search is not None:
+                if self._search.step():
+                    return True
+                if self._score_some(nearest, self._search.found):
+                    return True
+                self._nearest = self._search.found
+        self.is_ready = True
+        return False
+
+    def _allow(self, cursor: Cursor, vectors: VectorField | None) -> bool:
+        """Mark some of the documents that pass the KNN query's filter; returns whether there are more."""
+        allowed = self._allowed
+        assert allowed is not None
+        if vectors is None:
+            return False
+        alive = self._documents.alive
+        number = self._next_number
+        for _ in range(NUMBERS_AT_ONCE):
+            number = cursor.seek(number)
+            if number > self._last:
+                return False
+            if number != cursor.current:
+                break
+            if alive[number]:
+                bit = vectors.filter_bit(number)
+                allowed[bit >> 3] |= 1 << (bit & 7)
+                self._allowed_count += 1
+            number += 1
+        self._next_number = number
+        self._budget.left = WORK_AT_ONCE
+        return True
+
+    def next(self) -> Document | None:
+        """The next matching document; None at the end."""
+        while True:
+            document = self.next_in_step()
+            if document is not None or self.is_over:
+                return document
+
+    def next_in_step(self) -> Document | None:
+        """The next matching document; None at the end, or if many documents were examined without a match."""
+        while not self.is_ready:
+            self.prepare()
+        if self._nearest is not None:
+            return self._next_nearest(self._nearest)
+        documents = self._documents
+        cursor = self._cursor
+        number = self._next_number
+        while True:
+            number = cursor.seek(number)
+            if number > self._last:
+                self._document = None
+                self.is_over = True
+                return None
+            if number != cursor.current:
+                break
+            document = documents.get(number)
+            number += 1
+            if document is not None:
+                self._next_number = number
+                self._document = document
+                return document
+            budget = self._budget
+            budget.left -= 1
+            if budget.left < 0:
+                break
+        self._budget.left = WORK_AT_ONCE
+        self._next_number = number
+        self._document = None
+        return None
+
+    def _next_nearest(self, nearest: list[tuple[float, int]]) -> Document | None:
+        while self._nearest_at < len(nearest):
+            number = nearest[self._nearest_at][1]
+            self._nearest_at += 1
+            document = self._documents.get(number)
+            if document is not None:
+                self._document = document
+                return document
+        self._document = None
+        self.is_over = True
+        return None
+
+    # -- many matches at once
+
+    def _open_batches(self, scorer: int) -> Batches | None:
+        """Finds the matches of a page at once; None if they can only be found one by one, or are few."""
+        if not self._has_batches:
+            self._has_batches = True
+            is_fit = self._nearest is None and self._next_number == 1 and self._last > 0 and self.nodes <= MOST_NODES
+            rarest = RAREST_INTERSECTION if isinstance(self._cursor, AllCursor) else RAREST_FOR_BATCHES
+            least = max(LEAST_FOR_BATCHES, self._last // rarest)
+            if is_fit and self._cursor.estimate() >= least:
+                self._batches = batches_of(self._cursor, scorer, self._measure, self._documents)
+            elif is_fit:
+                prefetch_matches(self._cursor, self._documents)
+        return self._batches
+
+    def has_batches(self) -> bool:
+        """Whether `best_of_page` can be used."""
+        while not self.is_ready:
+            self.prepare()
+        return self._open_batches(self._scorer) is not None
+
+    def pages_at_once(self) -> int:
+        """How often to call `best_of_page` in one step."""
+        return PAGES_AT_ONCE // self.nodes + 1
+
+    def best_of_page(self, too_low: float, limit: int, most: int) -> tuple[int, list[int]]:
+        """The count of the next matches, up to `limit`, and the numbers of up to `most` that score above `too_low`."""
+        batches = self._batches
+        assert batches is not None
+        numbers = batches.best(self._next_number, too_low, limit, most)
+        self._next_number = batches.next_number
+        self.is_over = self._next_number > self._last
+        return batches.count, numbers
+
+    def sorts_batches(self, sort_number: int) -> bool:
+        """Whether `first_of_page` can be used for a SORTABLE field."""
+        while not self.is_ready:
+            self.prepare()
+        return sort_number in self._documents.numeric and self._open_batches(UNSCORED) is not None
+
+    def first_of_page(
+        self, sort_number: int, descends: bool, too_low: float | None, limit: int, most: int
+    ) -> tuple[int, list[Document]]:
+        """Like `best_of_page`, but compare the values of a SORTABLE field; see `Batches.first`."""
+        batches = self._batches
+        assert batches is not None
+        numbers = batches.first(self._next_number, sort_number, descends, too_low, limit, most)
+        self._next_number = batches.next_number
+        self.is_over = self._next_number > self._last
+        found = [self._documents.get(number) for number in numbers]
+        return batches.count, [document for document in found if document is not None]
+
+    def go_to(self, number: int) -> Document | None:
+        """Return a document that `best_of_page` found as `next` does; numbers must ascend."""
+        self._document = self._documents.get(number)
+        return self._document if self._is_at(self._cursor, number) else None
+
+    def several(self, most: int) -> list[Document]:
+        """Up to `most` next documents, as `next_in_step` returns them.  They have no scores."""
+        while not self.is_ready:
+            self.prepare()
+        if isinstance(self._cursor, EveryCursor) and self._nearest is None:
+            every = self._documents.following(self._next_number, self._last, most)
+            if every:
+                self._document = every[-1]
+                self._next_number = every[-1].number + 1
+            else:
+                self.is_over = True
+            return every
+        found: list[Document] = []
+        if self._open_batches(UNSCORED) is not None:
+            for _ in range(self.pages_at_once()):
+                if len(found) >= most or self.is_over:
+                    break
+                left = most - len(found)
+                for number in self.best_of_page(0.0, left, left)[1]:
+                    document = self._documents.get(number)
+                    if document is not None:
+                        found.append(document)
+            return found
+        while len(found) < most:
+            document = self.next_in_step()
+            if document is None:
+                break
+            found.append(document)
+        return found
+
+    def _is_at(self, cursor: Cursor, number: int) -> bool:
+        """Whether a cursor matches a document; numbers must ascend."""
+        while True:
+            found = cursor.seek(number)
+            if found == cursor.current or found > number:
+                return found == number == cursor.current
+            self._budget.left = WORK_AT_ONCE
+
+    def cursor(self) -> Cursor:
+        """The query's cursor, at the document that `next` returned."""
+        return self._cursor
+
+    def terms_of(self, numbers: list[int]) -> dict[int, dict[bytes, float]]:
+        """The terms (stems and others included) that each document matched, with their inverse document frequencies."""
+        found: dict[int, dict[bytes, float]] = {}
+        tree = self._tree.children[0] if self.is_nearest and self._tree.children else self._tree
+        if self.is_nearest and tree is self._tree:
+            return found
+        cursor = self._evaluation.cursor(tree)
+        for number in sorted(numbers):
+            if self._is_at(cursor, number):
+                found[number] = all_matched_terms(cursor)
+        return found
+
+    def profile(self) -> Part:
+        """The results and times of each part of the query; needs `clock_ns` in the options."""
+        if not self.is_nearest:
+            return describe(self._cursor)
+        part = Part(b"VECTOR", len(self._nearest or []), 0)
+        if self._allowing is not None:
+            part.child = describe(self._allowing)
+        return part
+
+    def distances(self) -> list[tuple[bytes, float]]:
+        """The distances that vector queries measured for the document that `next` returned."""
+        document = self._document
+        assert document is not None
+        found: list[tuple[bytes, float]] = []
+        if self._nearest is not None:
+            found.append((self._nearest_name, self._nearest[self._nearest_at - 1][0]))
+        for name, known in self._evaluation.distances.items():
+            distance = known.get(document.number)
+            if distance is not None:
+                found.append((name, distance))
+        return found
+
+    def distance_names(self) -> list[bytes]:
+        """The names of the distances that the query returns."""
+        return self._distance_names
+
+    # -- scores
+
+    def score(self, too_low: float = -1.0) -> float:
+        """The score of the document that `next` returned; may be inexact if it is not above `too_low`."""
+        document = self._document
+        assert document is not None
+        if self._nearest is not None:
+            return self._scores.get(document.number) or 0.0
+        return self._score_at(document, self._cursor, too_low)
+
+    def _score_at(self, document: Document, cursor: Cursor, too_low: float = -1.0) -> float:
+        scorer = self._scorer
+        if scorer <= TFIDF_DOCNORM:
+            if document.score == 0.0:
+                return 0.0
+            total = document.score * cursor.tfidf()
+            norm = document.max_frequency if scorer == TFIDF else document.length
+            if norm == 0:
+                return 0.0
+            # The distance between words only lowers the score: skip it for a score that is too low already.
+            return total / norm if total / norm <= too_low else total / norm / cursor.spread()
+        if scorer == BM25:
+            return document.score * cursor.bm25(self._measure) / cursor.spread()
+        if scorer == BM25_STANDARD:
+            self._measure.length = document.length
+            return document.score * cursor.bm25_standard(self._measure)
+        if scorer == DISMAX:
+            return cursor.disjunction()
+        if scorer == DOCSCORE:
+            return document.score
+        return hamming_score(document.payload, self._payload)
+
+    def explanation(self, score: float) -> object:
+        """The explanation of the score of the document that `next` returned: texts, each with its parts."""
+        document = self._document
+        assert document is not None
+        if self._nearest is not None:
+            return b"The score is that of the text that the nearest documents had to match"
+        return ScoreTexts(self._scorer, self._measure).whole(self._cursor, document, score)
+
+    # -- nearest vectors
+
+    def _vector_field(self, node: Near) -> VectorField | None:
+        field = self._index.definition.field(node.field)
+        return None if field is None or field.kind != VECTOR else self._index.vectors[field.number]
+
+    def _open_search(self, node: Near) -> VectorSearch | None:
+        """Open the KNN query's vector search; None if there can be no result."""
+        self._nearest = []
+        self._nearest_name = node.distance_name
+        vectors = self._vector_field(node)
+        if vectors is None or node.count == 0:
+            return None
+        if self._allowed is not None and not self._allowed_count:
+            return None
+        search = vectors.search(node.vector, node.count, node.ef_runtime, self._allowed, self._allowed_count)
+        if self._allowed is not None:
+            search.newest = self._last  # the filter knows nothing of later documents
+        return search
+
+    def _score_some(self, node: Near, nearest: list[tuple[float, int]]) -> bool:
+        """Score some results by the text filter; returns whether there are more."""
+        if not node.children:
+            return False
+        if self._unscored is None:
+            # Cursors only move forward, so score in the order of the numbers.
+            if self._by_number is None:
+                self._by_number = SortedRuns(len(nearest), itemgetter(1))
+            for result in nearest[self._sorted_count : self._sorted_count + SCORED_AT_ONCE]:
+                self._by_number.add(result)
+                self._sorted_count += 1
+            if self._sorted_count < len(nearest):
+                return True
+            self._unscored = self._by_number.drain()
+            self._scoring = self._evaluation.cursor(node.children[0])
+        some = list(islice(self._unscored, SCORED_AT_ONCE))
+        for _, number in some:
+            document = self._documents.get(number)
+            if document is not None and self._is_at(self._scoring, number):
+                self._scores.put(number, self._score_at(document, self._scoring))
+        return len(some) == SCORED_AT_ONCE
+
+
+def hamming_score(payload: bytes | None, wanted: bytes) -> float:
+    """The similarity of two payloads: 1 / (differing bits + 1); 0 if their lengths differ."""
+    if not payload or len(payload) != len(wanted):
+        return 0.0
+    different = int.from_bytes(payload, "big") ^ int.from_bytes(wanted, "big")
+    return 1.0 / (different.bit_count() + 1)

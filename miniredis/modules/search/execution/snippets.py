@@ -1,0 +1,166 @@
+"""HIGHLIGHT and SUMMARIZE: mark the words that a query found in a text, and cut out the fragments around them.
+
+Found words with fewer than eight other words in between form one fragment; stopwords do not count.  The context around
+a fragment is measured in characters, six for a word, and starts and ends at whole words.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable
+from typing import Final
+
+from miniredis.modules.search.analysis.tokenizer import CONTROL, SEPARATORS, small_letters
+
+#: Found words with this many others in between are in different fragments.
+FAR: Final = 8
+WORD_LETTERS: Final = 6
+_blanks: Final = re.compile(rb"\s+")
+#: A word with its escaped separators.
+_word: Final = re.compile(rb"(?:[^\\%s]+|\\.|\\\Z)+" % re.escape(SEPARATORS), re.DOTALL)
+
+
+class FoundWord:
+    """A found word of the text.  `term` is the query term that it matched: a fragment's score counts each term once."""
+
+    def __init__(self, start: int, end: int, term: bytes) -> None:
+        self.start = start
+        self.end = end
+        self.term = term
+
+
+class Fragment:
+    """Found words that are close together."""
+
+    def __init__(self) -> None:
+        self.words: list[FoundWord] = []
+        #: The number of words from the first found one to the last.
+        self.length: int = 0
+
+    def score(self, rarities: dict[bytes, float]) -> float:
+        """The sum of the terms' inverse document frequencies; each term counts once."""
+        return sum([rarities.get(term, 0.0) for term in {word.term for word in self.words}])
+
+
+def fragments_of(text: bytes, term_of: Callable[[bytes], bytes | None], stopwords: frozenset[bytes]) -> list[Fragment]:
+    """The fragments of a text.  `term_of` returns the query term that a word matches, or None."""
+    found: list[Fragment] = []
+    between = 0
+    # Most words of a long text occur often: examine each once.
+    ignored: set[bytes] = set()
+    terms: dict[bytes, bytes | None] = {}
+    for place in _word.finditer(text):
+        written = place[0]
+        if written in ignored:
+            continue
+        if written in terms:
+            term = terms[written]
+        else:
+            word = small_letters(written.translate(None, b"\\" + CONTROL))
+            if word in stopwords:
+                ignored.add(written)
+                continue
+            term = terms[written] = term_of(word)
+        if term is None:
+            between += 1
+            continue
+        if not found or between >= FAR:
+            found.append(Fragment())
+        else:
+            found[-1].length += between
+        between = 0
+        found[-1].length += 1
+        found[-1].words.append(FoundWord(place.start(), place.end(), term))
+    return found
+
+
+class Marks:
+    """The tags that HIGHLIGHT puts around a word."""
+
+    def __init__(self, opening: bytes, closing: bytes) -> None:
+        self.opening = opening
+        self.closing = closing
+
+
+def marked(text: bytes, start: int, end: int, words: list[FoundWord], marks: Marks | None) -> bytes:
+    """A part of a text with tags around its found words."""
+    if marks is None:
+        return text[start:end]
+    parts: list[bytes] = []
+    at = start
+    for word in words:
+        parts += [text[at : word.start], marks.opening, text[word.start : word.end], marks.closing]
+        at = word.end
+    parts.append(text[at:end])
+    return b"".join(parts)
+
+
+def highlighted(text: bytes, fragments: list[Fragment], marks: Marks) -> bytes:
+    """The whole text with its tags."""
+    return marked(text, 0, len(text), [word for fragment in fragments for word in fragment.words], marks)
+
+
+class Summary:
+    """The options of SUMMARIZE: number of fragments, words in each, and the separator after each."""
+
+    def __init__(self) -> None:
+        self.fragments: int = 3
+        self.words: int = 20
+        self.separator: bytes = b"... "
+
+
+def summarized(
+    text: bytes, fragments: list[Fragment], summary: Summary, marks: Marks | None, rarities: dict[bytes, float]
+) -> bytes:
+    """The best fragments in text order, each with its context.
+
+    Without fragments: the beginning of the text, or with `marks` all of it, as in RediSearch.
+    """
+    if not fragments:
+        return text if marks is not None else _beginning(text, summary)
+    best = sorted(range(len(fragments)), key=lambda at: -fragments[at].score(rarities))[: summary.fragments]
+    parts: list[bytes] = []
+    last_end = 0
+    chosen = sorted(best)
+    for number, at in enumerate(chosen):
+        fragment = fragments[at]
+        start, end = fragment.words[0].start, fragment.words[-1].end
+        limit = fragments[chosen[number + 1]].words[0].start if number + 1 < len(chosen) else len(text) - 1
+        around = summary.words - (fragment.length - len(fragment.words))
+        if around > 0:
+            letters = around // 2 * WORD_LETTERS
+            before = _next_word(text, max(start - letters, last_end), start)
+            end = _last_word(text, end, min(end + letters, limit))
+        else:
+            before = start
+        parts.append(_blanks.sub(b" ", marked(text, before, end, fragment.words, marks)))
+        parts.append(summary.separator)
+        last_end = end
+    return b"".join(parts)
+
+
+def _next_word(text: bytes, at: int, limit: int) -> int:
+    """The start of the first whole word after `at`."""
+    while at < limit and text[at] not in SEPARATORS:
+        at += 1
+    while at < limit and text[at] in SEPARATORS:
+        at += 1
+    return at
+
+
+def _last_word(text: bytes, start: int, at: int) -> int:
+    """The end of the last whole word before `at`; if there is none, one separator stays."""
+    if at <= start:
+        return start
+    while at > start and text[at] not in SEPARATORS:
+        at -= 1
+    while at > start and text[at] in SEPARATORS:
+        at -= 1
+    return at + 1
+
+
+def _beginning(text: bytes, summary: Summary) -> bytes:
+    end = min((summary.words * summary.fragments + 1) * WORD_LETTERS, len(text))
+    while end > 1 and text[end - 1] not in SEPARATORS:
+        end -= 1
+    return _blanks.sub(b" ", text[:end].rstrip() or text[:end])

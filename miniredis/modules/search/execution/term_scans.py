@@ -1,0 +1,111 @@
+"""Find the terms that an affix, a pattern or a fuzzy word of a query expands to."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from miniredis.modules.search.analysis.tokenizer import small_letters
+from miniredis.modules.search.base.ast import Affix, Fuzzy, Node, Pattern, Tags
+from miniredis.modules.search.base.options import Options
+from miniredis.modules.search.base.schema import TAG, Field
+from miniredis.modules.search.index.fuzzy import FuzzySearch
+from miniredis.modules.search.index.search_index import SearchIndex
+from miniredis.modules.search.index.term_dictionary import Vocabulary, containing, fitting
+from miniredis.modules.search.query.parser import unescape
+
+#: Terms compared in one step.
+TERMS_AT_ONCE: Final = 2000
+
+
+def in_small_letters(node: Node) -> Node:
+    """Put the text in lower case, as words are indexed."""
+    if isinstance(node, Affix):
+        return Affix(small_letters(unescape(node.text)), node.opens, node.closes)
+    return node
+
+
+def tag_text(field: Field, text: bytes) -> bytes:
+    """Convert a tag of a query to the form in which the field's tags are indexed."""
+    text = unescape(text)
+    return text if field.case_sensitive else small_letters(text)
+
+
+def tag_node(field: Field, node: Node) -> Node:
+    """The same node with its text spelled as the field's tags are."""
+    if isinstance(node, Affix):
+        return Affix(tag_text(field, node.text), node.opens, node.closes)
+    return Pattern(tag_text(field, node.text)) if isinstance(node, Pattern) else node
+
+
+class Scan:
+    """Finds the terms that match a node, in steps.  `wanted`: the node with its text in the form of the terms."""
+
+    def __init__(self, vocabulary: Vocabulary, are_tags: bool, node: Node, wanted: Node, options: Options) -> None:
+        self.node = node
+        self.found: list[bytes] = []
+        self._vocabulary = vocabulary
+        self._are_tags = are_tags
+        self._wanted = wanted
+        self._options = options
+        self._last: bytes | None = None
+        self._fuzzy: FuzzySearch | None = None
+        if isinstance(wanted, Fuzzy):
+            self._fuzzy = FuzzySearch(vocabulary, wanted.text, wanted.distance, options.most_expansions)
+            self.found = self._fuzzy.found
+
+    def step(self) -> bool:
+        """Compare some terms; returns whether there is more to do."""
+        if self._fuzzy is not None:
+            return self._fuzzy.step()
+        terms = self._vocabulary.after(self._last, TERMS_AT_ONCE)
+        if not terms:
+            return False
+        self._last = terms[-1]
+        most = self._options.most_expansions
+        self.found += _chosen(terms, self._are_tags, self._wanted, self._options)
+        del self.found[most:]
+        return len(self.found) < most
+
+
+def scans_of(nodes: list[Node], index: SearchIndex, options: Options) -> list[Scan]:
+    """A `Scan` for each pattern, fuzzy word and affix among the `special_nodes` of a query; prefixes need none."""
+    found: list[Scan] = []
+    for node in nodes:
+        if isinstance(node, Tags):
+            field = index.definition.field(node.field)
+            if field is not None and field.kind == TAG:
+                for child in node.children:
+                    if _looks_at_all(child):
+                        vocabulary = index.tags[field.number].vocabulary
+                        found.append(Scan(vocabulary, True, child, tag_node(field, child), options))
+        elif _looks_at_all(node):
+            found.append(Scan(index.terms.vocabulary, False, node, in_small_letters(node), options))
+    return found
+
+
+def _looks_at_all(node: Node) -> bool:
+    """Whether a `Scan` must find the terms, since they can be anywhere in the vocabulary."""
+    return isinstance(node, (Pattern, Fuzzy)) or (isinstance(node, Affix) and not node.opens)
+
+
+def expansions(vocabulary: Vocabulary, are_tags: bool, node: Node, options: Options) -> list[bytes]:
+    """The terms that match an affix, a pattern or a fuzzy word."""
+    if isinstance(node, Affix) and node.opens:
+        if len(node.text) < options.least_affix:
+            return []
+        return vocabulary.beginning(node.text, options.most_expansions)
+    scan = Scan(vocabulary, are_tags, node, node, options)
+    while scan.step():
+        pass
+    return scan.found
+
+
+def _chosen(terms: list[bytes], are_tags: bool, node: Node, options: Options) -> list[bytes]:
+    """Those of `terms` that match a pattern or an affix."""
+    most = options.most_expansions
+    if isinstance(node, Affix):
+        if len(node.text) < options.least_affix:
+            return []
+        return containing(terms, node.text, node.closes, most, are_tags)
+    assert isinstance(node, Pattern)
+    return fitting(terms, node.text, most)

@@ -1,0 +1,214 @@
+"""Keep the top k matches of a query in order."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator
+from typing import Any, Final
+
+from miniredis.modules.search.base.sorted_runs import RUN, SortedRuns
+from miniredis.modules.search.base.values import NULL
+from miniredis.modules.search.execution.matches import Matches
+from miniredis.modules.search.index.doc_table import Document, SortValue
+
+#: Hits kept beyond twice the wanted number, so that sorting is rare.
+SPARE: Final = 32
+
+
+class Hit:
+    """A match that may be returned."""
+
+    def __init__(self, document: Document, key: object, score: float) -> None:
+        self.document = document
+        #: The sort key; None ranks last, `NULL` below every value.
+        self.key = key
+        self.score = score
+        self.distances: list[tuple[bytes, float]] = []
+        #: The explanation of the score, if it was requested.
+        self.explanation: object = None
+
+
+class _Order:
+    """The sort keys of hits in runs.  Only scores descend while ties ascend."""
+
+    def __init__(self, descends: bool, ties_descend: bool, by_name: bool) -> None:
+        self._descends = descends
+        self._by_score = descends and not ties_descend
+        self._by_name = by_name
+
+    def place(self, hit: Hit) -> Any:
+        tie: bytes | int = hit.document.key if self._by_name else hit.document.number
+        return (-hit.score, tie) if self._by_score else place_of(hit.key, self._descends, tie)
+
+
+class Ranking:
+    """The first `wanted` matches by sort key.  Equal ones are ordered by number; `ties_descend` reverses that.
+
+    With `by_name` equal ones are ordered by the documents' keys, which gives the same order on all servers.
+    """
+
+    def __init__(
+        self, wanted: int, descends: bool, ties_descend: bool, explains: bool = False, by_name: bool = False
+    ) -> None:
+        self._wanted = wanted
+        self._descends = descends
+        self._ties_descend = ties_descend
+        self._explains = explains
+        self._by_name = by_name
+        #: Whether a later document with an equal key ranks lower.
+        self._ties_are_behind = not by_name and not ties_descend
+        self._hits: list[Hit] = []
+        self._nulls: list[Hit] = []
+        self._without: list[Hit] = []
+        #: If more than RUN hits are wanted, all hits are here.
+        self._runs: SortedRuns | None = None
+        if wanted > RUN:
+            self._runs = SortedRuns(wanted, _Order(descends, ties_descend, by_name).place, descends and ties_descend)
+        #: Scores up to this one cannot be in the top k; valid only while matches arrive by document number.
+        self._too_low: float = float("-inf")
+        #: The last sort value that can be in the top k; None: not known yet.
+        self._last_key: object = None
+
+    def take(self, matches: Matches, most: int) -> int:
+        """Rank up to `most` matches by score; returns how many there were.  `matches.is_over` is true at the end."""
+        if matches.has_batches():
+            return self._take_pages(matches, most)
+        for count in range(most):
+            document = matches.next_in_step()
+            if document is None:
+                return count
+            if self._wanted:
+                self._take_one(matches, document)
+        return most
+
+    def _take_pages(self, matches: Matches, most: int) -> int:
+        """Like `take`, but find the matches of whole pages, until there were `most`."""
+        taken = 0
+        candidates = min(2 * self._wanted + SPARE, most)
+        for _ in range(matches.pages_at_once()):
+            if taken >= most or matches.is_over:
+                break
+            too_low = self._too_low if self._wanted else math.inf
+            count, numbers = matches.best_of_page(too_low, most - taken, candidates)
+            taken += count
+            for number in numbers:
+                document = matches.go_to(number)
+                if document is not None:
+                    self._take_one(matches, document)
+        return taken
+
+    def _take_one(self, matches: Matches, document: Document) -> None:
+        score = matches.score(self._too_low)
+        if score <= self._too_low and not matches.is_nearest:
+            return
+        hit = Hit(document, score, score)
+        if matches.measures:
+            hit.distances = matches.distances()
+        if self._explains:
+            hit.explanation = matches.explanation(score)
+        self.add(hit)
+
+    def take_sorted(self, matches: Matches, most: int, number: int) -> int:
+        """Like `take`, but rank by a SORTABLE field; `number` is that of its value."""
+        if not matches.sorts_batches(number):
+            documents = matches.several(most)
+            self._take_documents(documents, number)
+            return len(documents)
+        taken = 0
+        candidates = min(2 * self._wanted + SPARE, most)
+        for _ in range(matches.pages_at_once()):
+            if taken >= most or matches.is_over:
+                break
+            too_low = self._lowest_sign()
+            count, documents = matches.first_of_page(number, self._descends, too_low, most - taken, candidates)
+            taken += count
+            self._take_documents(documents, number)
+        return taken
+
+    def _lowest_sign(self) -> float | None:
+        """Sort values up to this one (their negatives, if they ascend) are behind the top k; None: not known yet."""
+        if not self._wanted:
+            return math.inf
+        if not isinstance(self._last_key, float):
+            return None
+        sign = self._last_key if self._descends else -self._last_key
+        return sign if self._ties_are_behind else math.nextafter(sign, -math.inf)
+
+    def _take_documents(self, documents: list[Document], number: int) -> None:
+        if not self._wanted:
+            return
+        for document in documents:
+            values = document.sort_values
+            key = values[number] if number < len(values) else None
+            if self._last_key is None or not self._is_behind(key):
+                self.add(Hit(document, key, 0.0))
+
+    def _is_behind(self, key: SortValue) -> bool:
+        """Whether a sort value, of a document with a higher number than all before, is behind the top k."""
+        last = self._last_key
+        if key is None:
+            return True
+        if isinstance(key, float) and isinstance(last, float):
+            return (key < last if self._descends else key > last) or (key == last and self._ties_are_behind)
+        if isinstance(key, bytes) and isinstance(last, bytes):
+            return (key < last if self._descends else key > last) or (key == last and self._ties_are_behind)
+        return False
+
+    def add(self, hit: Hit) -> None:
+        runs = self._runs
+        if runs is not None:
+            if runs.add(hit):
+                last: Hit = runs.last
+                self._last_key = None if last.key is NULL else last.key
+                if self._descends and not self._ties_descend:
+                    self._pass_over(last.score)
+            return
+        hits = self._without if hit.key is None else self._nulls if hit.key is NULL else self._hits
+        hits.append(hit)
+        if len(hits) >= 2 * self._wanted + SPARE:
+            self._cut(hits)
+
+    def _cut(self, hits: list[Hit]) -> None:
+        hits.sort(key=_name if self._by_name else _number, reverse=self._ties_descend)
+        if hits is self._hits:
+            # Sorting is stable, also with `reverse`.
+            hits.sort(key=_key, reverse=self._descends)
+        del hits[self._wanted :]
+        if len(hits) == self._wanted and self._wanted and hits is self._hits:
+            self._pass_over(hits[-1].score)
+            self._last_key = hits[-1].key
+
+    def _pass_over(self, score: float) -> None:
+        """Skip matches with this score or a lower one: enough others rank before them."""
+        self._too_low = math.nextafter(score, -math.inf) if self._by_name else score
+
+    def in_order(self) -> Iterator[Hit]:
+        """Iterate over the top k hits in order; a large k is merged while it is read."""
+        if self._runs is not None:
+            return self._runs.drain()
+        for hits in (self._hits, self._nulls, self._without):
+            if len(hits) > 1:
+                self._cut(hits)
+        known = self._hits + self._nulls if self._descends else self._nulls + self._hits
+        return iter((known + self._without)[: self._wanted])
+
+
+def place_of(key: object, descends: bool, tie: bytes | int) -> Any:
+    """A sort key from a hit's key and its tie-breaker; for a descending order the list is reversed."""
+    if key is None:
+        return (0 if descends else 2, 0, tie)
+    if key is NULL:
+        return (1 if descends else 0, 0, tie)
+    return (2 if descends else 1, key, tie)
+
+
+def _number(hit: Hit) -> Any:
+    return hit.document.number
+
+
+def _name(hit: Hit) -> Any:
+    return hit.document.key
+
+
+def _key(hit: Hit) -> Any:
+    return hit.key

@@ -1,0 +1,291 @@
+"""The functions of expressions, by name."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable
+from typing import Final
+
+from miniredis.datatypes.geo import distance_m
+from miniredis.modules.search.base.values import NEGATIVE_NAN, NULL, Null, number_of, parsed_number, text_of
+from miniredis.modules.search.expr.calendar import TIME_FUNCTIONS, format_time, parse_time
+from miniredis.modules.search.expr.nodes import Function
+from miniredis.resp.errors import ReplyError
+
+#: The type numbers in error texts.
+_KINDS: Final = {float: 1, bytes: 3, list: 6}
+#: The null of `upper` and `lower`, which COUNT_DISTINCT counts as a value.
+NO_TEXT: Final = Null()
+
+
+def _refused(value: object, place: int, function: bytes, demanded: bytes) -> ReplyError:
+    kind = _KINDS.get(type(value), 4)
+    if isinstance(value, (bytes, float, Null)) and type(value) not in _KINDS and value not in (NULL, NO_TEXT):
+        kind = 9  # a value that replies show in another form
+    return ReplyError(
+        b"Invalid type (%d) for argument %d in function '%s'. %s was false." % (kind, place, function, demanded)
+    )
+
+
+def _text(arguments: list[object], place: int, function: bytes) -> bytes:
+    """A text argument.  As in RediSearch, this excludes the texts of JSON documents that dialect 3 has loaded."""
+    value = arguments[place]
+    if type(value) is not bytes:
+        raise _refused(value, place, function, b"VALIDATE_ARG__STRING(v, 0)")
+    return value
+
+
+# -- numbers
+
+
+def _logarithm(number: float, base2: bool) -> float:
+    if number <= 0:
+        return NEGATIVE_NAN if number < 0 else -math.inf
+    return math.log2(number) if base2 else math.log(number)
+
+
+def _exponential(number: float) -> float:
+    try:
+        return math.exp(number)
+    except OverflowError:
+        return math.inf
+
+
+def _numeric(name: bytes, compute: Callable[[float], float]) -> Function:
+    """A function of one number; returns NaN for anything else."""
+
+    def of_value(arguments: list[object]) -> object:
+        number = number_of(arguments[0])
+        if number is None:
+            return math.nan
+        return compute(number) if number == number else number
+
+    return Function(1, 1, of_value, b"Invalid number of arguments for " + name)
+
+
+def _rounded(number: float, up: bool) -> float:
+    if math.isinf(number):
+        return number
+    return float(math.ceil(number) if up else math.floor(number))
+
+
+def _log(number: float) -> float:
+    return _logarithm(number, False)
+
+
+def _log2(number: float) -> float:
+    return _logarithm(number, True)
+
+
+def _root(number: float) -> float:
+    return math.sqrt(number) if number >= 0 else NEGATIVE_NAN
+
+
+def _ceiling(number: float) -> float:
+    return _rounded(number, True)
+
+
+def _floor(number: float) -> float:
+    return _rounded(number, False)
+
+
+# -- texts
+
+
+def _upper(arguments: list[object]) -> object:
+    value = arguments[0]
+    return value.upper() if isinstance(value, bytes) else NO_TEXT
+
+
+def _lower(arguments: list[object]) -> object:
+    value = arguments[0]
+    return value.lower() if isinstance(value, bytes) else NO_TEXT
+
+
+def _startswith(arguments: list[object]) -> object:
+    text = _text(arguments, 0, b"startswith")
+    return 1.0 if text.startswith(_text(arguments, 1, b"startswith")) else 0.0
+
+
+def _contains(arguments: list[object]) -> object:
+    """`contains(text, part)`: how often `part` occurs; occurrences may overlap."""
+    text = _text(arguments, 0, b"contains")
+    part = _text(arguments, 1, b"contains")
+    count = 0
+    at = text.find(part)
+    while at >= 0:
+        count += 1
+        at = text.find(part, at + 1)
+    return float(count)
+
+
+def _length(arguments: list[object]) -> object:
+    return float(len(_text(arguments, 0, b"strlen")))
+
+
+def _part(arguments: list[object]) -> object:
+    """`substr(text, offset, count)`: negative numbers count from the end."""
+    text = arguments[0]
+    if not isinstance(text, bytes):
+        raise ReplyError(b"Invalid type for substr. Expected string")
+    numbers: list[int] = []
+    for place in (1, 2):
+        number = arguments[place]
+        if type(number) is not float or not math.isfinite(number):
+            raise _refused(number, place, b"substr", b"VALIDATE_ARG__TYPE(v, RSValue_Number)")
+        numbers.append(int(number))
+    offset, count = numbers
+    if offset < 0:
+        offset += len(text)
+    if not 0 <= offset < len(text):
+        return b""
+    if count < 0:
+        count = max(len(text) - offset + count, 0)
+    return text[offset : offset + count]
+
+
+def _formatted(arguments: list[object]) -> object:
+    """`format(text, ...)`: replaces each `%s` by an argument."""
+    if not arguments:
+        raise ReplyError(b"Need at least one argument for format")
+    parts = _text(arguments, 0, b"format").split(b"%")
+    found = [parts[0]]
+    used = 1
+    at = 1
+    while at < len(parts):
+        part = parts[at]
+        if not part:
+            # `%%`, or a single `%` at the end
+            if at + 1 == len(parts):
+                raise ReplyError(b"Bad format string!")
+            found.append(b"%" + parts[at + 1])
+            at += 2
+            continue
+        if part[:1] != b"s":
+            raise ReplyError(b"Unknown format specifier passed")
+        if used == len(arguments):
+            raise ReplyError(b"Not enough arguments for format")
+        value = arguments[used]
+        found.append(b"(null)" if value is NULL or value is NO_TEXT else text_of(value) or b"")
+        found.append(part[1:])
+        used += 1
+        at += 1
+    return b"".join(found)
+
+
+def _split(arguments: list[object]) -> object:
+    """`split(text, separators, strip)`: leaves out empty parts."""
+    text = _text(arguments, 0, b"split")
+    separators = _text(arguments, 1, b"split") if len(arguments) > 1 else b","
+    stripped = _text(arguments, 2, b"split") if len(arguments) > 2 else b" "
+    for code in separators[1:]:
+        text = text.replace(bytes([code]), separators[:1])
+    parts = text.split(separators[:1]) if separators else [text]
+    found: list[object] = []
+    for part in parts:
+        kept = part.strip(stripped) if stripped else part
+        if kept:
+            found.append(kept)
+    return found
+
+
+def _to_number(arguments: list[object]) -> object:
+    value = arguments[0]
+    if isinstance(value, float):
+        return value * 1.0  # a plain float, without its text in replies
+    number = parsed_number(value) if isinstance(value, bytes) else None
+    if number is None:
+        shown = value if isinstance(value, bytes) else b"(null)"
+        raise ReplyError(b"to_number: cannot convert string '" + shown + b"'")
+    return number
+
+
+def _to_text(arguments: list[object]) -> object:
+    return bytes(text_of(arguments[0]) or b"")  # plain bytes, without their other text in replies
+
+
+# -- positions
+
+
+def _distance(arguments: list[object]) -> object:
+    """The distance in metres between two positions; each is a text or two numbers."""
+    places: list[float] = []
+    for value in arguments:
+        number = number_of(value)
+        if number is not None:
+            places.append(number)
+        elif type(value) is bytes:
+            parts = value.split(b"," if b"," in value else b" ")
+            numbers = [parsed_number(part) for part in parts]
+            if len(parts) != 2 or numbers[0] is None or numbers[1] is None or parts[0] != parts[0].strip():
+                raise ReplyError(b"Invalid geo string")
+            places += [numbers[0], numbers[1]]
+        else:
+            return math.nan
+    if len(places) != 4:
+        return math.nan
+    try:
+        return round(distance_m(places[0], places[1], places[2], places[3]), 2)
+    except ValueError:  # an infinite coordinate
+        return NEGATIVE_NAN
+
+
+# -- times
+
+
+def _time_function(name: bytes, compute: Callable[[int], int]) -> Function:
+    """A function of seconds since 1970; returns NULL for earlier times."""
+
+    def of_value(arguments: list[object]) -> object:
+        number = number_of(arguments[0])
+        return float(compute(int(number))) if number is not None and 0 <= number < 1e15 else NULL
+
+    return Function(1, 1, of_value, b"Invalid arguments for function '" + name + b"'")
+
+
+def _format_time(arguments: list[object]) -> object:
+    form = b"%FT%TZ"
+    if len(arguments) > 1:
+        given = arguments[1]
+        if type(given) is not bytes:
+            raise _refused(given, 1, b"time", b"VALIDATE_ARG__TYPE(v, RSValue_String)")
+        form = given
+    number = number_of(arguments[0])
+    if number is None or not -1e15 < number < 1e15:
+        return NULL
+    return format_time(int(number), form) or NULL
+
+
+def _parse_time(arguments: list[object]) -> object:
+    text = _text(arguments, 0, b"parsetime")
+    seconds = parse_time(text, _text(arguments, 1, b"parsetime"))
+    return NULL if seconds is None else float(seconds)
+
+
+def _named(name: bytes, least: int, most: int, compute: Callable[[list[object]], object]) -> Function:
+    return Function(least, most, compute, b"Invalid arguments for function '" + name + b"'")
+
+
+FUNCTIONS: Final[dict[bytes, Function]] = {
+    b"log": _numeric(b"log", _log),
+    b"log2": _numeric(b"log2", _log2),
+    b"exp": _numeric(b"exp", _exponential),
+    b"abs": _numeric(b"fabs", abs),
+    b"ceil": _numeric(b"ceil", _ceiling),
+    b"floor": _numeric(b"floor", _floor),
+    b"sqrt": _numeric(b"sqrt", _root),
+    b"upper": _named(b"upper", 1, 1, _upper),
+    b"lower": _named(b"lower", 1, 1, _lower),
+    b"startswith": _named(b"startswith", 2, 2, _startswith),
+    b"contains": _named(b"contains", 2, 2, _contains),
+    b"strlen": _named(b"strlen", 1, 1, _length),
+    b"substr": _named(b"substr", 3, 3, _part),
+    b"format": Function(0, 1 << 30, _formatted),
+    b"split": Function(1, 3, _split, b"Invalid number of arguments for split"),
+    b"to_number": _named(b"to_number", 1, 1, _to_number),
+    b"to_str": _named(b"to_str", 1, 1, _to_text),
+    b"geodistance": _named(b"geodistance", 2, 4, _distance),
+    b"timefmt": _named(b"time", 1, 2, _format_time),
+    b"parsetime": _named(b"parsetime", 2, 2, _parse_time),
+    **{name: _time_function(name, compute) for name, compute in TIME_FUNCTIONS.items()},
+}

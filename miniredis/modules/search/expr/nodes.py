@@ -1,0 +1,294 @@
+"""The nodes of an expression tree; each computes its value from a row."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable
+from typing import Final
+
+from miniredis.modules.search.base.columns import Columns, Row, value_at
+from miniredis.modules.search.base.values import (
+    NEGATIVE_NAN,
+    NULL,
+    compare_strictly,
+    is_equal,
+    is_true,
+    number_of,
+)
+from miniredis.resp.errors import ReplyError
+
+#: The highest number of terms that `matched_terms` returns.
+MOST_TERMS: Final = 100
+#: The result of converting a number that does not fit 64 bits.
+_LOWEST: Final = -(1 << 63)
+
+
+class Expression:
+    """A node of an expression.  Call `bind` before `value`: it finds the columns of properties."""
+
+    def __init__(self) -> None:
+        self.children: list[Expression] = []
+
+    def name(self) -> bytes:
+        """The name in FT.PROFILE."""
+        return b"Literal"
+
+    def bind(self, columns: Columns) -> None:
+        for child in self.children:
+            child.bind(columns)
+
+    def value(self, row: Row) -> object:
+        raise AssertionError("each part computes its value")
+
+
+class Unknown(Expression):
+    """An unknown name.  Its error is raised by `bind`, after those of the columns to its left."""
+
+    def __init__(self, complaint: bytes) -> None:
+        super().__init__()
+        self.complaint = complaint
+
+    def bind(self, columns: Columns) -> None:
+        raise ReplyError(self.complaint)
+
+
+class Constant(Expression):
+    def __init__(self, constant: object) -> None:
+        super().__init__()
+        self._constant = constant
+
+    def value(self, row: Row) -> object:
+        return self._constant
+
+
+class Property(Expression):
+    """`@name`"""
+
+    def __init__(self, name: bytes) -> None:
+        super().__init__()
+        self.property = name
+        self._place: int = -1
+
+    def bind(self, columns: Columns) -> None:
+        self._place = columns.demand(self.property)
+
+    def name(self) -> bytes:
+        return b"Property " + self.property
+
+    def found(self, row: Row) -> object:
+        """The value, or None if the row lacks it."""
+        return value_at(row, self._place)
+
+    def value(self, row: Row) -> object:
+        found = value_at(row, self._place)
+        if found is None:
+            raise ReplyError(self.property + b": has no value, consider using EXISTS if applicable")
+        return found
+
+
+class Negation(Expression):
+    """`!`"""
+
+    def __init__(self, child: Expression) -> None:
+        super().__init__()
+        self.children = [child]
+
+    def value(self, row: Row) -> object:
+        return 0.0 if is_true(self.children[0].value(row)) else 1.0
+
+
+class Operation:
+    """An operator and its right operand."""
+
+    def __init__(self, sign: bytes, right: Expression) -> None:
+        self.sign = sign
+        self.right = right
+
+    def name(self) -> bytes:
+        kind = b"Operator " if isinstance(self, Arithmetic) else b"Predicate "
+        return kind + self.sign
+
+    def result(self, left: object, row: Row) -> object:
+        raise AssertionError("each operator computes its result")
+
+
+class Operations(Expression):
+    """An operand and the operations that follow it, from left to right: `1 + 2 - 3`.
+
+    They are one node, so that the depth of a tree, and with it the stack, does not grow with the number of operators.
+    """
+
+    def __init__(self, first: Expression) -> None:
+        super().__init__()
+        self.children = [first]
+        self.operations: list[Operation] = []
+
+    def add(self, operation: Operation) -> None:
+        self.children.append(operation.right)
+        self.operations.append(operation)
+
+    def name(self) -> bytes:
+        return self.operations[-1].name()
+
+    def value(self, row: Row) -> object:
+        result = self.children[0].value(row)
+        for operation in self.operations:
+            result = operation.result(result, row)
+        return result
+
+
+class Logic(Operation):
+    """`&&` and `||`: the right side is computed only if the left one does not decide."""
+
+    def result(self, left: object, row: Row) -> object:
+        if is_true(left) == (self.sign == b"||"):
+            return 1.0 if self.sign == b"||" else 0.0
+        return 1.0 if is_true(self.right.value(row)) else 0.0
+
+
+class Comparison(Operation):
+    """`== != < <= > >=`"""
+
+    def result(self, left: object, row: Row) -> object:
+        right = self.right.value(row)
+        sign = self.sign
+        if sign == b"==":
+            holds = is_equal(left, right)
+        elif sign == b"!=":
+            holds = not is_equal(left, right)
+        else:
+            order = compare_strictly(left, right)
+            if sign == b"<":
+                holds = order < 0
+            elif sign == b"<=":
+                holds = order <= 0
+            elif sign == b">":
+                holds = order > 0
+            else:
+                holds = order >= 0
+        return 1.0 if holds else 0.0
+
+
+class Arithmetic(Operation):
+    """`+ - * / % ^`"""
+
+    def result(self, left: object, row: Row) -> object:
+        one = number_of(left)
+        other = number_of(self.right.value(row))
+        if one is None or other is None:
+            raise ReplyError(b"Could not convert value to a number")
+        sign = self.sign
+        if sign == b"+":
+            return one + other
+        if sign == b"-":
+            return one - other
+        if sign == b"*":
+            return one * other
+        if sign == b"/":
+            return one / other if other else math.nan
+        return _remainder(one, other) if sign == b"%" else power(one, other)
+
+
+def _whole(number: float) -> int:
+    """The integer part as a signed 64-bit number."""
+    return int(number) if -9.2e18 < number < 9.2e18 else _LOWEST
+
+
+def _remainder(left: float, right: float) -> float:
+    divisor = _whole(right)
+    if divisor == 0:
+        return math.nan
+    whole = _whole(left)
+    rest = abs(whole) % abs(divisor)
+    return float(-rest if whole < 0 else rest)
+
+
+def power(left: float, right: float) -> float:
+    """`left` to the power of `right`; the result may be infinite or NaN."""
+    try:
+        return math.pow(left, right)
+    except OverflowError:
+        return -math.inf if left < 0 and right % 2 == 1 else math.inf
+    except ValueError:
+        return math.inf if left == 0 else NEGATIVE_NAN
+
+
+class Function:
+    """A function: how many arguments it needs, its code, and the error for a wrong number of arguments."""
+
+    def __init__(
+        self, least: int, most: int, compute: Callable[[list[object]], object], complaint: bytes = b""
+    ) -> None:
+        self.least = least
+        self.most = most
+        self.compute = compute
+        self.complaint = complaint
+
+
+class FunctionCall(Expression):
+    def __init__(self, function: Function, arguments: list[Expression]) -> None:
+        super().__init__()
+        self._function = function
+        self.children = arguments
+
+    def name(self) -> bytes:
+        return b"Function"
+
+    def value(self, row: Row) -> object:
+        function = self._function
+        if not function.least <= len(self.children) <= function.most:
+            raise ReplyError(function.complaint)
+        return function.compute([child.value(row) for child in self.children])
+
+
+class Exists(Expression):
+    """`exists(@name)`; anything but a property without a value exists."""
+
+    def __init__(self, arguments: list[Expression]) -> None:
+        super().__init__()
+        self.children = arguments
+
+    def value(self, row: Row) -> object:
+        if len(self.children) != 1:
+            raise ReplyError(b"Invalid arguments for function 'exists'")
+        child = self.children[0]
+        if isinstance(child, Property):
+            return 0.0 if child.found(row) is None else 1.0
+        child.value(row)
+        return 1.0
+
+
+class Case(Expression):
+    """`case(condition, if true, if false)`: computes only the chosen argument."""
+
+    def __init__(self, arguments: list[Expression]) -> None:
+        super().__init__()
+        self.children = arguments
+
+    def value(self, row: Row) -> object:
+        if len(self.children) != 3:
+            raise ReplyError(b"Invalid arguments for function 'case'")
+        return self.children[1 if is_true(self.children[0].value(row)) else 2].value(row)
+
+
+class MatchedTerms(Expression):
+    """`matched_terms(most)`: the query terms that the document matched."""
+
+    def __init__(self, arguments: list[Expression]) -> None:
+        super().__init__()
+        self.children = arguments
+        self._place: int = -1
+
+    def bind(self, columns: Columns) -> None:
+        super().bind(columns)
+        if columns.terms_place < 0:
+            columns.terms_place = columns.hidden_place()
+        self._place = columns.terms_place
+
+    def value(self, row: Row) -> object:
+        terms = value_at(row, self._place)
+        if not isinstance(terms, list) or not terms:
+            return NULL
+        most = self.children[0].value(row) if self.children else None
+        count = int(most) if isinstance(most, float) and 0 < most < MOST_TERMS else MOST_TERMS
+        return terms[:count]

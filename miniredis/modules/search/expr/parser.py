@@ -1,0 +1,220 @@
+"""Parse the expressions of APPLY and FILTER into trees.
+
+Operators from the highest precedence to the lowest: `* / % ^`, `+ -`, comparisons, `!`, `&& ||`.  Those of one level
+are left-associative.  A minus directly before a digit belongs to the number: `5-1` is an error, `5 - 1` is 4.
+"""
+
+from __future__ import annotations
+
+import re
+from typing import Final
+
+from miniredis.modules.search.base.values import NULL
+from miniredis.modules.search.expr.functions import FUNCTIONS
+from miniredis.modules.search.expr.nodes import (
+    Arithmetic,
+    Case,
+    Comparison,
+    Constant,
+    Exists,
+    Expression,
+    FunctionCall,
+    Logic,
+    MatchedTerms,
+    Negation,
+    Operations,
+    Property,
+    Unknown,
+)
+from miniredis.resp.errors import ReplyError
+
+#: The limit for nested expressions.
+DEEPEST: Final = 200
+
+_MISSING: Final = b"Missing (or badly formatted) value for "
+
+_END: Final = 0
+_NUMBER: Final = 1
+_TEXT: Final = 2
+_PROPERTY: Final = 3
+_SYMBOL: Final = 4
+_SIGN: Final = 5
+
+_NAME: Final = rb"(?:[^\x00-\x20!-/:-@\[-`{-\x7f]|_|\\[!-/:-@\[-`{-~\s])+"
+_token: Final = re.compile(
+    rb"(?P<number>-?\d+(?:\.\d+)?(?:[eE]-?\d+)?|-inf\b)"
+    rb"|(?P<text>[\"'])"
+    rb"|@(?P<property>" + _NAME + rb")"
+    rb"|(?P<symbol>[A-Za-z][A-Za-z0-9_]*)"
+    rb"|(?P<sign>==|!=|<=|>=|&&|\|\||[-+*/%^()<>!,])",
+    re.DOTALL,
+)
+_KINDS: Final = {"number": _NUMBER, "text": _TEXT, "property": _PROPERTY, "symbol": _SYMBOL, "sign": _SIGN}
+_texts: Final = {b'"': re.compile(rb'"(?:[^"\\]|\\.)*"', re.DOTALL), b"'": re.compile(rb"'(?:[^'\\]|\\.)*'", re.DOTALL)}
+_escape: Final = re.compile(rb"\\([!-/:-@\[-`{-~\s])")
+
+_LEVELS: Final = {
+    **dict.fromkeys((b"&&", b"||"), 1),
+    **dict.fromkeys((b"==", b"!=", b"<", b"<=", b">", b">="), 2),
+    **dict.fromkeys((b"+", b"-"), 3),
+    **dict.fromkeys((b"*", b"/", b"%", b"^"), 4),
+}
+
+
+class _Token:
+    def __init__(self, kind: int, text: bytes, at: int) -> None:
+        self.kind = kind
+        self.text = text
+        self.at = at
+
+    def is_sign(self, sign: bytes) -> bool:
+        return self.kind == _SIGN and self.text == sign
+
+
+def _tokens(source: bytes) -> list[_Token]:
+    """All tokens, and one for the end.  Unknown characters are skipped, and quotes that do not end."""
+    found: list[_Token] = []
+    # After a quote without an end, all others of its kind are escaped and have no end either: do not look for it again.
+    unclosed: set[bytes] = set()
+    at = 0
+    while (match := _token.search(source, at)) is not None:
+        name = match.lastgroup
+        assert name is not None
+        text = match.group(name)
+        at = match.end()
+        if name == "text":
+            whole = None if text in unclosed else _texts[text].match(source, match.start())
+            if whole is None:
+                unclosed.add(text)
+                continue
+            text = whole.group()
+            at = whole.end()
+        found.append(_Token(_KINDS[name], text, match.start()))
+    found.append(_Token(_END, b"", found[-1].at if found else 0))
+    return found
+
+
+def parse_expression(source: bytes) -> Expression:
+    """Parse an expression; call `bind` before `value`.  Raises an error reply."""
+    parser = _Parser(source)
+    tree = parser.expression(0)
+    if parser.peek().kind != _END:
+        raise parser.syntax_error()
+    return tree
+
+
+class _Parser:
+    def __init__(self, source: bytes) -> None:
+        self.tokens = _tokens(source)
+        self.at: int = 0
+        self.depth: int = 0
+
+    def peek(self) -> _Token:
+        return self.tokens[self.at]
+
+    def next(self) -> _Token:
+        token = self.tokens[self.at]
+        self.at += 1
+        return token
+
+    def take(self, sign: bytes) -> bool:
+        if self.peek().is_sign(sign):
+            self.at += 1
+            return True
+        return False
+
+    def syntax_error(self, why: bytes = b"") -> ReplyError:
+        """The error for the current token; its text names the last token that is no operator."""
+        near = b""
+        for token in self.tokens[: self.at + 1]:
+            if token.kind not in (_SIGN, _END):
+                near = token.text
+        reason = b": " + why if why else b""
+        return ReplyError(b"Syntax error at offset %d near '" % self.peek().at + near + b"'" + reason)
+
+    def expression(self, level: int) -> Expression:
+        """Parse an expression whose operators have a higher precedence than `level`."""
+        self.depth += 1
+        if self.depth > DEEPEST:
+            raise ReplyError(b"Expression is nested too deeply")
+        left = self._operand()
+        operations: Operations | None = None
+        while True:
+            token = self.peek()
+            own = _LEVELS.get(token.text, 0) if token.kind == _SIGN else 0
+            if own <= level:
+                break
+            self.at += 1
+            right = self.expression(own)
+            if isinstance(right, Unknown):
+                right.complaint = _MISSING + (b"expr->op.right" if own > 2 else b"expr->pred.right")
+            if operations is None:
+                operations = Operations(left)
+            if own == 1:
+                operations.add(Logic(token.text, right))
+            elif own == 2:
+                operations.add(Comparison(token.text, right))
+            else:
+                operations.add(Arithmetic(token.text, right))
+        self.depth -= 1
+        return left if operations is None else operations
+
+    def _operand(self) -> Expression:
+        token = self.next()
+        if token.kind == _NUMBER:
+            return Constant(float(token.text))
+        if token.kind == _TEXT:
+            return Constant(_escape.sub(rb"\1", token.text[1:-1]))
+        if token.kind == _PROPERTY:
+            return Property(token.text)
+        if token.kind == _SYMBOL:
+            return self._symbol(token.text)
+        if token.is_sign(b"("):
+            inner = self.expression(0)
+            if not self.take(b")"):
+                raise self.syntax_error()
+            return inner
+        if token.is_sign(b"!"):
+            return Negation(self.expression(1))
+        if token.is_sign(b"-"):
+            number = self.next()
+            if number.kind == _NUMBER:
+                return Constant(-float(number.text))
+        self.at -= 1
+        raise self.syntax_error()
+
+    def _symbol(self, name: bytes) -> Expression:
+        if not self.take(b"("):
+            if name == b"NULL":
+                return Constant(NULL)
+            return self._unknown(b"Unknown symbol '" + name + b"'")
+        arguments: list[Expression] = []
+        self.take(b",")
+        if not self.take(b")"):
+            arguments.append(self.expression(0))
+            while self.take(b","):
+                arguments.append(self.expression(0))
+            if not self.take(b")"):
+                raise self.syntax_error()
+        lowered = name.lower()
+        if lowered == b"exists":
+            return Exists(arguments)
+        if lowered == b"case":
+            return Case(arguments)
+        if lowered == b"matched_terms":
+            return MatchedTerms(arguments)
+        function = FUNCTIONS.get(lowered)
+        if function is None:
+            return self._unknown(b"Unknown function name '" + name + b"'")
+        return FunctionCall(function, arguments)
+
+    def _unknown(self, complaint: bytes) -> Expression:
+        """The error for an unknown name.  Which one is replied, and when, depends on the next token."""
+        token = self.peek()
+        if token.kind == _END:
+            if self.depth == 1:
+                raise ReplyError(complaint)
+            return Unknown(complaint)
+        if token.kind != _SIGN or token.text in (b"(", b"!"):
+            raise self.syntax_error(complaint)
+        raise ReplyError(complaint)

@@ -1,0 +1,1 @@
+"""Connects the search engine to the server: keys, time slices, files, requests and replies."""

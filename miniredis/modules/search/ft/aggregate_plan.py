@@ -1,0 +1,147 @@
+"""Turn the parsed steps of FT.AGGREGATE into pipeline steps: assigns columns to properties."""
+
+from __future__ import annotations
+
+from random import Random
+from typing import Final
+
+from miniredis.modules.search.aggregation.reducers import Reducer
+from miniredis.modules.search.aggregation.steps import Apply, Filter, Group, Limit, Sort, Step
+from miniredis.modules.search.base.columns import Columns
+from miniredis.modules.search.base.schema import NUMERIC, Definition
+from miniredis.modules.search.expr.parser import parse_expression
+from miniredis.modules.search.ft.aggregate_reducers import make_reducer
+from miniredis.modules.search.ft.aggregate_request import (
+    SORTED_ROWS,
+    AggregateRequest,
+    WantedApply,
+    WantedGroup,
+    WantedLoad,
+    WantedOrder,
+)
+from miniredis.modules.search.ft.catalog import Catalog
+from miniredis.modules.search.ft.request import ShownField
+from miniredis.modules.search.ft.row_loading import Load
+from miniredis.resp.errors import ReplyError
+
+SCORE: Final = b"__score"
+
+
+class Plan:
+    """The pipeline steps, and the columns of the rows that enter and leave them."""
+
+    def __init__(
+        self, catalog: Catalog, definition: Definition, request: AggregateRequest, measured: list[bytes], random: Random
+    ) -> None:
+        self._catalog = catalog
+        self._definition = definition
+        self._request = request
+        self._random = random
+        self.steps: list[Step] = []
+        self.columns = self.last_columns = Columns(definition)
+        for name in measured:
+            self.columns.place(name)
+        if request.adds_scores:
+            self.columns.score_place = self.columns.place(SCORE)
+        self.columns.measured = len(self.columns.names)
+        for wanted in request.steps:
+            if isinstance(wanted, WantedLoad):
+                self._load(wanted.fields)
+            elif isinstance(wanted, WantedApply):
+                self._apply(wanted)
+            elif isinstance(wanted, WantedGroup):
+                self._group(wanted)
+            elif isinstance(wanted, WantedOrder):
+                self._order(wanted)
+
+    def _load(self, fields: list[ShownField] | None) -> None:
+        columns = self.last_columns
+        if columns.definition is None:
+            raise ReplyError(b"LOAD cannot be applied after projectors or reducers")
+        if fields is not None:
+            known = [field for field in fields if columns.is_measured(field.path)]
+            fields = [field for field in fields if field not in known]
+        else:
+            columns.has_everything = True
+        if fields is None or fields:
+            wanted = None if fields is None else [(field.path, field.name) for field in fields]
+            last = self.steps[-1] if self.steps and self._request.clock_ns is None else None
+            if wanted is not None and isinstance(last, Load) and last.add(wanted):
+                return  # one step reads each document once; FT.PROFILE shows both
+            self.steps.append(Load(columns, self._catalog, self._definition, wanted, self._request.dialect))
+
+    def _apply(self, wanted: WantedApply) -> None:
+        columns = self.last_columns
+        expression = parse_expression(wanted.expression)
+        known = len(columns.sortable)
+        expression.bind(columns)
+        self._load_arrays(known)
+        if wanted.name is None:
+            self.steps.append(Filter(columns, expression))
+        else:
+            place = columns.place(wanted.name)
+            columns.computed.add(place)
+            self.steps.append(Apply(columns, expression, place))
+
+    def _places(self, names: list[bytes], complaint: bytes) -> list[int]:
+        """The columns of properties.  Adds a LOAD for fields of the schema that have no column yet."""
+        columns = self.last_columns
+        found: list[int] = []
+        missing: list[ShownField] = []
+        known = len(columns.sortable)
+        for name in names:
+            place = columns.find(name)
+            field = None if columns.definition is None else columns.definition.field(name)
+            if place < 0:
+                if field is None:
+                    raise ReplyError(complaint % name)
+                missing.append(ShownField(name, name))
+                place = columns.place(name)
+            if field is not None and field.kind == NUMERIC and columns.has_everything:
+                columns.numeric.add(place)
+            found.append(place)
+        if missing:
+            self._load(missing)
+        self._load_arrays(known)
+        return found
+
+    def _load_arrays(self, known: int) -> None:
+        """Load the sortable JSON fields after the first `known` that can have several values.
+
+        From dialect 3 on replies show all of them, but the index keeps only the first.
+        """
+        if self._definition.on_json and self._request.dialect >= 3:
+            fields = [self._definition.sort_fields[number] for _, number in self.last_columns.sortable[known:]]
+            arrays = [ShownField(field.name, field.name) for field in fields if field.has_several_places()]
+            if arrays:
+                self._load(arrays)
+
+    def _order(self, wanted: WantedOrder) -> None:
+        columns = self.last_columns
+        if wanted.keys is None:
+            self.steps.append(Limit(columns, wanted.offset, wanted.count))
+            return
+        places = self._places([name for name, _ in wanted.keys], b"Property `%s` not loaded nor in schema")
+        keys = list(zip(places, [descends for _, descends in wanted.keys], strict=True))
+        count = wanted.count if wanted.count >= 0 else SORTED_ROWS
+        self.steps.append(Sort(columns, keys, wanted.offset, count))
+
+    # -- groups
+
+    def _group(self, wanted: WantedGroup) -> None:
+        places = self._places(wanted.properties, b"No such property `%s`")
+        columns = Columns(None)
+        for name in wanted.properties:
+            columns.place(name)
+        reducers: list[Reducer] = []
+        for each in wanted.reducers:
+            reducer = make_reducer(each, self._property, self.last_columns, self._random)
+            if columns.find(each.name) >= 0:
+                raise ReplyError(b"Property `" + each.name + b"` specified more than once")
+            columns.place(each.name)
+            reducers.append(reducer)
+        self.steps.append(Group(columns, places, reducers))
+        self.last_columns = columns
+
+    def _property(self, name: bytes) -> int:
+        return self._places([name], b"Property `%s` not present in document or pipeline")[0]

@@ -1,0 +1,121 @@
+"""Parse the arguments of REDUCE into reducers."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from random import Random
+from typing import Final
+
+from miniredis.modules.search.aggregation.collect import Collect
+from miniredis.modules.search.aggregation.quantiles import Quantile
+from miniredis.modules.search.aggregation.reducers import (
+    MOST_SAMPLES,
+    Count,
+    CountDistinct,
+    CountRoughly,
+    Deviation,
+    Extreme,
+    FirstValue,
+    RandomSample,
+    Reducer,
+    Sum,
+    ToList,
+)
+from miniredis.modules.search.base.columns import Columns
+from miniredis.modules.search.ft.aggregate_request import WantedReducer, parse_sort_keys
+from miniredis.modules.search.index.definition import Words
+from miniredis.resp.errors import ReplyError
+
+#: Reducers whose only argument is a property.
+PLAIN: Final[dict[bytes, Callable[[], Reducer]]] = {
+    b"SUM": lambda: Sum(False),
+    b"AVG": lambda: Sum(True),
+    b"MIN": lambda: Extreme(True),
+    b"MAX": lambda: Extreme(False),
+    b"STDDEV": Deviation,
+    b"COUNT_DISTINCT": CountDistinct,
+    b"COUNT_DISTINCTISH": lambda: CountRoughly(False, False),
+    b"HLL": lambda: CountRoughly(True, False),
+    b"HLL_SUM": lambda: CountRoughly(False, True),
+    b"TOLIST": ToList,
+}
+
+#: Returns the column of a property, or raises an error reply.
+Find = Callable[[bytes], int]
+
+
+def make_reducer(wanted: WantedReducer, find: Find, columns: Columns, random: Random) -> Reducer:
+    """Make the reducer for one REDUCE.  Raises an error reply."""
+    name = wanted.function.upper()
+    if name == b"COUNT":
+        if wanted.arguments:
+            raise ReplyError(b"Count accepts 0 values only")
+        return Count()
+    if name == b"COLLECT":
+        return _collect(Words(wanted.arguments, 0), find, columns)
+    if name not in PLAIN and name not in (b"QUANTILE", b"FIRST_VALUE", b"RANDOM_SAMPLE"):
+        raise ReplyError(b"No such reducer: " + wanted.function)
+    if not wanted.arguments:
+        raise ReplyError(b"Missing arguments for " + wanted.function)
+    place = find(wanted.arguments[0].removeprefix(b"@"))
+    words = Words(wanted.arguments, 1)
+    if name == b"QUANTILE":
+        reducer = _quantile(words)
+    elif name == b"FIRST_VALUE":
+        reducer = _first_value(words, find)
+    elif name == b"RANDOM_SAMPLE":
+        size = words.count(b"<sample size>")
+        if size > MOST_SAMPLES:
+            raise ReplyError(b"Sample size too large")
+        reducer = RandomSample(size, random)
+    else:
+        reducer = PLAIN[name]()
+    reducer.place = place
+    reducer.spreads_lists = columns.definition is None and place not in columns.computed
+    return reducer
+
+
+def _quantile(words: Words) -> Reducer:
+    try:
+        share = float(words.argument(b"QUANTILE"))
+    except ValueError:
+        raise ReplyError(b"Bad arguments for QUANTILE: Could not convert argument to expected type") from None
+    if not 0.0 <= share <= 1.0:
+        raise ReplyError(b"Percentage must be between 0.0 and 1.0")
+    return Quantile(share)
+
+
+def _first_value(words: Words, find: Find) -> Reducer:
+    descends = False
+    place = -1
+    if words.take(b"BY"):
+        place = find(words.argument(b"BY").removeprefix(b"@"))
+        descends = words.take(b"DESC") or (words.take(b"ASC") and False)
+    if words.left():
+        position = words.at
+        raise ReplyError(b"Unknown argument `" + words.next() + b"` at position %d for FIRST_VALUE" % position)
+    reducer = FirstValue(descends)
+    reducer.other_place = place
+    return reducer
+
+
+def _collect(words: Words, find: Find, columns: Columns) -> Reducer:
+    """`FIELDS <* | count field ...> [DISTINCT] [SORTBY count field ...] [LIMIT offset count]`"""
+    if not words.take(b"FIELDS"):
+        raise ReplyError(b"Missing FIELDS for COLLECT")
+    places: list[int] | None = None
+    if not words.take(b"*"):
+        places = [find(name.removeprefix(b"@")) for name in words.several(b"FIELDS")]
+    reducer = Collect(columns, places)
+    while words.left():
+        if words.take(b"DISTINCT"):
+            reducer.is_distinct = True
+        elif words.take(b"SORTBY"):
+            reducer.keys = [(find(name), descends) for name, descends in parse_sort_keys(words.several(b"SORTBY"))]
+        elif words.take(b"LIMIT"):
+            reducer.offset = words.count(b"LIMIT")
+            reducer.count = words.count(b"LIMIT")
+        else:
+            position = words.at
+            raise ReplyError(b"Unknown argument `" + words.next() + b"` at position %d for COLLECT" % position)
+    return reducer

@@ -1,0 +1,235 @@
+"""Parse the arguments of FT.AGGREGATE into steps; aggregate_plan.py looks up their properties."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from miniredis.config.config import Config
+from miniredis.modules.search.ft.request import SearchRequest, ShownField, choose_dialect, parse_limit, parse_option
+from miniredis.modules.search.index.definition import Words
+from miniredis.modules.search_directives import CURSOR_IDLE, MAX_AGGREGATE_RESULTS, UNLIMITED
+from miniredis.resp.errors import ReplyError
+
+#: The number of rows returned by a SORTBY without a LIMIT.
+SORTED_ROWS: Final = 10
+MOST_SORT_KEYS: Final = 8
+CURSOR_ROWS: Final = 1000
+#: Longer times are shortened to this one, 30 years, so that they fit 64 bits as nanoseconds.
+MAX_IDLE_MS: Final = 10**12
+#: Options of FT.SEARCH that FT.AGGREGATE does not accept.
+_SEARCH_ONLY: Final = frozenset(
+    b"WITHSCORES WITHPAYLOADS WITHSORTKEYS NOCONTENT RETURN EXPLAINSCORE HIGHLIGHT SUMMARIZE GEOFILTER".split()
+)
+
+
+class Wanted:
+    """A requested step."""
+
+
+class WantedLoad(Wanted):
+    """LOAD; `fields` is None for `LOAD *`."""
+
+    def __init__(self, fields: list[ShownField] | None) -> None:
+        self.fields = fields
+
+
+class WantedApply(Wanted):
+    """APPLY; FILTER if `name` is None."""
+
+    def __init__(self, expression: bytes, name: bytes | None) -> None:
+        self.expression = expression
+        self.name = name
+
+
+class WantedReducer:
+    """REDUCE"""
+
+    def __init__(self, function: bytes, arguments: list[bytes], name: bytes) -> None:
+        self.function = function
+        self.arguments = arguments
+        self.name = name
+
+
+class WantedGroup(Wanted):
+    """GROUPBY"""
+
+    def __init__(self, properties: list[bytes], reducers: list[WantedReducer]) -> None:
+        self.properties = properties
+        self.reducers = reducers
+
+
+class WantedOrder(Wanted):
+    """SORTBY, LIMIT, or both.  There is at most one such step before each GROUPBY and one at the end."""
+
+    def __init__(self) -> None:
+        self.keys: list[tuple[bytes, bool]] | None = None
+        self.offset: int = 0
+        self.count: int = -1
+
+
+class AggregateRequest(SearchRequest):
+    """The steps and options of an aggregation."""
+
+    def __init__(self, config: Config) -> None:
+        super().__init__(config)
+        self.steps: list[Wanted] = []
+        self.adds_scores = False
+        self.has_cursor = False
+        self.cursor_rows = CURSOR_ROWS
+        self.max_idle_ms = min(config.int(CURSOR_IDLE.name), MAX_IDLE_MS)
+        self.cursor_idle_ms = self.max_idle_ms
+        self.max_rows = config.int(MAX_AGGREGATE_RESULTS.name)
+
+    def order(self) -> WantedOrder:
+        """The step for SORTBY and LIMIT since the last GROUPBY; adds it if it is new."""
+        for step in reversed(self.steps):
+            if isinstance(step, WantedOrder):
+                return step
+            if isinstance(step, WantedGroup):
+                break
+        added = WantedOrder()
+        self.steps.append(added)
+        return added
+
+
+def parse_aggregation(argv: list[bytes], config: Config) -> AggregateRequest:
+    """Parse the arguments after the query.  Raises an error reply."""
+    request = AggregateRequest(config)
+    parse_steps(request, Words(argv, 3))
+    choose_dialect(request)
+    return request
+
+
+def parse_steps(request: AggregateRequest, words: Words) -> None:
+    """Parse all remaining steps and options."""
+    while words.left() > 0:
+        parse_next(request, words)
+
+
+def parse_next(request: AggregateRequest, words: Words) -> None:
+    """Parse one step or option."""
+    if not parse_step(request, words):
+        if words.peek() in _SEARCH_ONLY:
+            place = words.at - 2
+            raise ReplyError(b"Unknown argument `" + words.next() + b"` at position %d for <main>" % place)
+        parse_option(request, words)
+
+
+def parse_step(request: AggregateRequest, words: Words) -> bool:
+    """Parse one step; returns whether there was one."""
+    if words.take(b"GROUPBY"):
+        request.steps.append(_parse_group(words))
+    elif words.take(b"APPLY"):
+        request.steps.append(_parse_apply(words))
+    elif words.take(b"FILTER"):
+        request.steps.append(WantedApply(words.argument(b"APPLY/FILTER"), None))
+    elif words.take(b"LOAD"):
+        request.steps.append(_parse_load(words))
+    elif words.take(b"SORTBY"):
+        _parse_order(request.order(), words)
+    elif words.take(b"LIMIT"):
+        _parse_limit(request, words)
+    elif words.take(b"ADDSCORES"):
+        request.adds_scores = True
+    elif words.take(b"WITHCURSOR"):
+        request.has_cursor = True
+        while words.peek() in (b"COUNT", b"MAXIDLE"):
+            name = words.next().upper()
+            number = words.count(name, 1)
+            if name == b"COUNT":
+                request.cursor_rows = number
+            else:
+                request.cursor_idle_ms = min(number, request.max_idle_ms)
+    else:
+        return False
+    return True
+
+
+def _parse_limit(request: AggregateRequest, words: Words) -> None:
+    order = request.order()
+    order.offset, order.count = parse_limit(words)
+    if 0 <= request.max_rows < min(max(order.offset, order.count), UNLIMITED):
+        word = b"LIMIT" if order.count > request.max_rows else b"OFFSET"
+        raise ReplyError(b"%s exceeds maximum of %d" % (word, request.max_rows))
+
+
+def _parse_apply(words: Words) -> WantedApply:
+    expression = words.argument(b"APPLY/FILTER")
+    name = expression
+    if words.take(b"AS"):
+        if words.left() == 0:
+            raise ReplyError(b"AS needs argument")
+        name = words.next()
+    return WantedApply(expression, name)
+
+
+def _parse_load(words: Words) -> WantedLoad:
+    if words.take(b"*"):
+        return WantedLoad(None)
+    text = words.next() if words.left() else b""
+    if not text.isdigit() or int(text) > words.left():
+        raise ReplyError(b"Bad arguments for LOAD: Expected number of fields or `*`")
+    end = words.at + int(text)
+    fields: list[ShownField] = []
+    while words.at < end:
+        path = words.next().removeprefix(b"@")
+        name = path
+        if words.at < end and words.take(b"AS"):
+            if words.at == end:
+                raise ReplyError(b"LOAD path AS name - must be accompanied with NAME")
+            name = words.next()
+        fields.append(ShownField(path, name))
+    return WantedLoad(fields)
+
+
+def _parse_group(words: Words) -> WantedGroup:
+    properties: dict[bytes, None] = {}
+    for word in words.several(b"GROUPBY"):
+        if not word.startswith(b"@"):
+            raise ReplyError(
+                b"Bad arguments for GROUPBY: Unknown property `" + word + b"`. Did you mean `@" + word + b"`?"
+            )
+        if word[1:] in properties:
+            raise ReplyError(b"Property `" + word[1:] + b"` specified more than once")
+        properties[word[1:]] = None
+    reducers: list[WantedReducer] = []
+    while words.take(b"REDUCE"):
+        if words.left() == 0:
+            raise ReplyError(b"Bad arguments for REDUCE: Expected an argument, but none provided")
+        function = words.next()
+        arguments = words.several(function)
+        if words.take(b"AS"):
+            name = words.argument(b"AS")
+        else:
+            name = (
+                b"__generated_alias" + (function + b",".join([each.removeprefix(b"@") for each in arguments])).lower()
+            )
+        reducers.append(WantedReducer(function, arguments, name))
+    return WantedGroup(list(properties), reducers)
+
+
+def parse_sort_keys(given: list[bytes]) -> list[tuple[bytes, bool]]:
+    """Parse the keys of SORTBY into pairs of a property and whether it is descending."""
+    keys: list[tuple[bytes, bool]] = []
+    for word in given:
+        if word.startswith(b"@"):
+            keys.append((word[1:], False))
+        elif keys and word.upper() in (b"ASC", b"DESC"):
+            keys[-1] = (keys[-1][0], word.upper() == b"DESC")
+        else:
+            raise ReplyError(b"MISSING ASC or DESC after sort field (" + word + b")")
+    if len(keys) > MOST_SORT_KEYS:
+        raise ReplyError(b"Cannot sort by more than %d fields" % MOST_SORT_KEYS)
+    return keys
+
+
+def _parse_order(order: WantedOrder, words: Words) -> None:
+    if order.keys is not None:
+        raise ReplyError(b"Multiple SORTBY steps are not allowed. Sort multiple fields in a single step")
+    order.keys = parse_sort_keys(words.several(b"SORTBY"))
+    if words.take(b"MAX"):
+        text = words.next() if words.left() else b""
+        if not text.isdigit():
+            raise ReplyError(b"Bad arguments for MAX: Could not convert argument to expected type")
+        if int(text):
+            order.offset, order.count = 0, int(text)

@@ -1,0 +1,209 @@
+"""FT.AGGREGATE and FT.CURSOR: run aggregations in time slices; a cursor returns the rows in parts."""
+
+from __future__ import annotations
+
+from random import Random
+from typing import Final
+
+from miniredis.commands.context import Context
+from miniredis.modules.search.aggregation.pipeline import MatchedRows, Pipeline
+from miniredis.modules.search.base.ast import Near
+from miniredis.modules.search.base.columns import Columns, Row
+from miniredis.modules.search.execution.matches import Matches
+from miniredis.modules.search.ft.aggregate_plan import Plan
+from miniredis.modules.search.ft.aggregate_request import AggregateRequest, parse_aggregation
+from miniredis.modules.search.ft.catalog import Catalog, Entry
+from miniredis.modules.search.ft.index_access import readable_cursor
+from miniredis.modules.search.ft.opening import opened, query_tree
+from miniredis.modules.search.ft.request import demand_expandable
+from miniredis.modules.search.ft.result_cursors import OpenCursor, ReadingCursors, RemoteRows
+from miniredis.modules.search.ft.row_writing import RowWriter
+from miniredis.modules.search.ft.scheduler import SlicedQuery, reply_in_slices
+from miniredis.modules.search.ft.search_replies import (
+    ATTRIBUTES,
+    EXPAND,
+    FORMAT,
+    RESULTS,
+    STRING,
+    TOTAL_RESULTS,
+    WARNING,
+)
+from miniredis.modules.search.ft.searching import options_of
+from miniredis.resp.drawn import PIECE_BYTES, PIECE_ITEMS
+from miniredis.resp.errors import ReplyError
+from miniredis.resp.replies import MapReply, Status
+
+#: The number of rows to return without a cursor: all.
+ALL: Final = 1 << 60
+
+
+class Aggregation(SlicedQuery):
+    """One reply with rows.  A cursor is read with several of them."""
+
+    def __init__(
+        self,
+        pipeline: Pipeline,
+        columns: Columns,
+        rows: int,
+        fails_on_timeout: bool,
+        resp: int,
+        gathering: RemoteRows | None = None,
+        wraps_rows: bool = True,
+        expands: bool = False,
+    ) -> None:
+        """`wraps_rows`: each row is in a map with further attributes in RESP3; `expands`: FORMAT EXPAND."""
+        #: Receives the rows of other shards, in a cluster.
+        self._gathering = gathering
+        self._pipeline = pipeline
+        self._columns = columns
+        self._wanted = rows
+        self._fails_on_timeout = fails_on_timeout
+        self._resp = resp
+        self._writer = RowWriter(columns, resp, wraps_rows and resp == 3, expands)
+        self._format = EXPAND if expands else STRING
+        self.warnings: list[object] = []
+        #: Whether the timeout was reached.
+        self._is_cut = False
+        #: The finished rows, encoded for the reply.
+        self.rows: list[object] = []
+        pipeline.begin_reply()
+
+    def step(self) -> bool:
+        pipeline = self._pipeline
+        if self._writer.is_busy():
+            self._writer.write(self.rows)
+            return True
+        if self._is_cut or pipeline.is_done() or len(self.rows) >= self._wanted:
+            return False
+        if self._gathering is not None:
+            self.pending = self._gathering.wait()
+            if self.pending is not None:
+                return True
+        pipeline.advance(self._wanted - len(self.rows))
+        if pipeline.rows:
+            self._take(pipeline.rows)
+            pipeline.rows = []
+        return True
+
+    def _take(self, rows: list[Row]) -> None:
+        """Begin to encode rows for the reply: encoding all at the end could take long."""
+        self._writer.put(rows)
+        self._writer.write(self.rows)
+
+    def time_is_over(self) -> None:
+        if self._fails_on_timeout:
+            raise ReplyError(b"Timeout limit was reached")
+        self.warnings = [Status(b"Timeout limit was reached")]
+        self._is_cut = True
+
+    def is_long(self) -> bool:
+        return len(self.rows) > PIECE_ITEMS or self._writer.size > PIECE_BYTES
+
+    def reply(self) -> object:
+        total = self._pipeline.total
+        failure = self._pipeline.failure
+        if self._gathering is not None:
+            self.warnings += self._gathering.warnings()
+            failure = failure or self._gathering.failure
+            if self._pipeline.is_done():
+                self._gathering.end()
+        if self._resp == 2:
+            self.rows.insert(0, total)  # a copy would read every row
+            return self.rows
+        if failure is not None:
+            self.warnings.append(Status(failure.message))
+        return MapReply(
+            [ATTRIBUTES, [], TOTAL_RESULTS, total, FORMAT, self._format, RESULTS, self.rows, WARNING, self.warnings]
+        )
+
+    def steps(self) -> list[tuple[bytes, int]]:
+        return self._pipeline.given()
+
+
+class CursorPart(Aggregation):
+    """One part of the rows.  The cursor stays open while there may be more."""
+
+    def __init__(self, cursors: ReadingCursors, cursor: OpenCursor, rows: int, resp: int) -> None:
+        super().__init__(
+            cursor.pipeline,
+            cursor.columns,
+            rows,
+            cursor.fails_on_timeout,
+            resp,
+            cursor.gathering,
+            expands=cursor.expands,
+        )
+        self._cursors = cursors
+        self._cursor = cursor
+
+    def reply(self) -> object:
+        return [super().reply(), self._keep_or_free()]
+
+    def _keep_or_free(self) -> int:
+        """The number of the cursor; 0 if all its rows are read."""
+        if not self._pipeline.is_done():
+            return self._cursors.keep(self._cursor)
+        self._cursors.free(self._cursor)
+        return 0
+
+
+def open_plan(
+    catalog: Catalog, entry: Entry, request: AggregateRequest, query: bytes, random: Random
+) -> tuple[Plan, Matches, int]:
+    """The plan and matches of a request, and the number of documents that a KNN query wants; -1 for other queries."""
+    definition = entry.definition
+    tree = query_tree(query, definition, entry.index.stopwords, request)
+    matches = Matches(entry.index, tree, options_of(request, definition))
+    for name in matches.distance_names():
+        if definition.field(name) is not None:
+            raise ReplyError(b"Property `" + name + b"` already exists in schema")
+    nearest = tree.count if isinstance(tree, Near) else -1
+    return Plan(catalog, definition, request, matches.distance_names(), random), matches, nearest
+
+
+def open_pipeline(
+    catalog: Catalog, entry: Entry, request: AggregateRequest, query: bytes, random: Random
+) -> tuple[Pipeline, Columns, Matches]:
+    """The pipeline of a request, the columns of its result, and the matches that enter it."""
+    plan, matches, _ = open_plan(catalog, entry, request, query, random)
+    return Pipeline(MatchedRows(matches, plan.columns), plan.steps), plan.last_columns, matches
+
+
+def make_aggregation(
+    pipeline: Pipeline, columns: Columns, request: AggregateRequest, resp: int, gathering: RemoteRows | None = None
+) -> Aggregation:
+    """The reply of FT.AGGREGATE without a cursor."""
+    fails = request.fails_on_timeout
+    return Aggregation(pipeline, columns, ALL, fails, resp, gathering, expands=request.expands)
+
+
+def aggregate_reply(catalog: Catalog, entry: Entry, ctx: Context, argv: list[bytes]) -> object:
+    """Run FT.AGGREGATE.  Returns the reply, or a Deferred if it takes long and the client can be blocked."""
+    request = parse_aggregation(argv, ctx.server.config)
+    demand_expandable(request, entry.definition, ctx.resp)
+    entry.dialects |= 1 << request.dialect
+    resp = ctx.resp
+
+    def open_() -> SlicedQuery:
+        pipeline, columns, _ = open_pipeline(catalog, entry, request, argv[2], ctx.server.random)
+        if not request.has_cursor:
+            return make_aggregation(pipeline, columns, request, resp)
+        catalog.cursors.demand_room(entry.definition)
+        cursor = OpenCursor(pipeline, columns, entry.definition, request)
+        return CursorPart(catalog.cursors, cursor, request.cursor_rows, resp)
+
+    query = opened(entry, request, [argv[2]], open_)
+    return reply_in_slices(catalog.engine, query, request.timeout_ms, ctx)
+
+
+def read_cursor(catalog: Catalog, ctx: Context, argv: list[bytes]) -> object:
+    """FT.CURSOR READ index id [COUNT rows]"""
+    number = readable_cursor(ctx, argv)
+    rows = 0
+    if len(argv) > 5 and argv[4].upper() == b"COUNT":
+        if not argv[5].isdigit():
+            raise ReplyError(b"Bad value for COUNT")
+        rows = int(argv[5])
+    cursor = catalog.cursors.take(number)
+    query = CursorPart(catalog.cursors, cursor, rows or cursor.rows, ctx.resp)
+    return reply_in_slices(catalog.engine, query, cursor.timeout_ms, ctx)

@@ -1,0 +1,198 @@
+"""The two searches of FT.HYBRID, by text and by vector, on this server or on all shards of a cluster."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from operator import itemgetter
+from typing import Any, Final
+
+from twisted.internet.defer import Deferred, DeferredList
+
+from miniredis.modules.search.aggregation.sent_values import received_rows
+from miniredis.modules.search.base.ast import Everything, Near, Node
+from miniredis.modules.search.base.columns import Columns, Row
+from miniredis.modules.search.base.schema import VECTOR
+from miniredis.modules.search.base.sorted_runs import sort_in_steps
+from miniredis.modules.search.execution.fusion import Found, likeness
+from miniredis.modules.search.execution.matches import Matches
+from miniredis.modules.search.execution.top_k import Hit, Ranking
+from miniredis.modules.search.ft.catalog import Entry
+from miniredis.modules.search.ft.commands.hybrid_request import HybridRequest
+from miniredis.modules.search.ft.coordinator.gathering import placed_rows
+from miniredis.modules.search.ft.coordinator.search_merging import Answers, patience_s
+from miniredis.modules.search.ft.coordinator.shards import READ, Here, Shard
+from miniredis.modules.search.ft.opening import query_tree
+from miniredis.modules.search.ft.searching import options_of
+from miniredis.modules.search.ft.shown_values import shown_as
+from miniredis.modules.search.index.doc_table import Document
+from miniredis.resp.errors import ReplyError
+
+MATCHES_AT_ONCE: Final = 128
+
+
+class Branches:
+    """The results of both searches, best first; complete at the end of `search`."""
+
+    def __init__(self) -> None:
+        self.texts: list[Found] = []
+        self.vectors: list[Found] = []
+        #: Fires when the next step can run; None: at once.
+        self.pending: Deferred[None] | None = None
+
+    def search(self) -> Iterator[bool]:
+        """Run both searches; yields True after each step."""
+        raise NotImplementedError
+
+    def row(self, columns: Columns, document: Document) -> Row:
+        """The values of a document for these columns."""
+        raise NotImplementedError
+
+    def warnings(self) -> list[object]:
+        return []
+
+
+class OwnBranches(Branches):
+    """Searches this server: first by text, then by vector.  Raises an error reply."""
+
+    def __init__(self, entry: Entry, request: HybridRequest, by_name: bool = False) -> None:
+        super().__init__()
+        definition = entry.definition
+        field = definition.field(request.field)
+        if field is None or field.kind != VECTOR or field.vector is None:
+            raise ReplyError(b"Unknown vector field `" + request.field + b"`")
+        self._metric = field.vector.metric
+        vector = request.parameter(request.vector)
+        if len(vector) != field.vector.vector_bytes():
+            raise ReplyError(
+                b"Error parsing vector similarity query: query vector blob size (%d) does not match index's expected "
+                b"size (%d)." % (len(vector), field.vector.vector_bytes())
+            )
+        node = Near(request.field, request.vector.removeprefix(b"$"), vector)
+        node.distance_name = b"__" + request.field + b"_score"
+        node.ef_runtime = request.ef_runtime
+        node.epsilon = request.epsilon
+        node.radius = request.radius
+        stopwords = entry.index.stopwords
+        options = options_of(request, definition)
+        filtered = query_tree(request.filter, definition, stopwords, request)
+        allowing: Node | None = None
+        if not request.is_range:
+            node.count = request.nearest
+            if not isinstance(filtered, Everything):
+                node.children = [filtered]
+        elif not isinstance(filtered, Everything):
+            allowing = filtered
+        self.text_matches = Matches(entry.index, query_tree(request.query, definition, stopwords, request), options)
+        self.vector_matches = Matches(entry.index, node, options)
+        #: Finds the documents that pass the filter of a range query.
+        self._allowing = None if allowing is None else Matches(entry.index, allowing, options)
+        self._allowed = bytearray(0 if allowing is None else entry.index.documents.last_number + 1)
+        self._text_ranking = Ranking(request.fusion.window, True, False, request.explains_scores, by_name)
+        self._vector_ranking = Ranking(request.fusion.window, True, False, False, by_name)
+        #: The number of documents found by vector, also of those outside the window.
+        self.vector_count = 0
+
+    def search(self) -> Iterator[bool]:
+        yield from _prepare(self.text_matches)
+        while not self.text_matches.is_over:
+            self._text_ranking.take(self.text_matches, MATCHES_AT_ONCE)
+            yield True
+        yield from _read(self._text_ranking, self.texts)
+        if self._allowing is not None:
+            yield from _prepare(self._allowing)
+            while not self._allowing.is_over:
+                for document in self._allowing.several(MATCHES_AT_ONCE):
+                    self._allowed[document.number] = 1
+                yield True
+        yield from _prepare(self.vector_matches)
+        while not self.vector_matches.is_over:
+            self._rank_some_vectors()
+            yield True
+        yield from _read(self._vector_ranking, self.vectors)
+
+    def _rank_some_vectors(self) -> None:
+        matches = self.vector_matches
+        for _ in range(MATCHES_AT_ONCE):
+            document = matches.next_in_step()
+            if document is None:
+                return
+            if self._allowing is None or self._allowed[document.number]:
+                score = likeness(self._metric, matches.distances()[0][1])
+                self._vector_ranking.add(Hit(document, score, score))
+                self.vector_count += 1
+
+    def row(self, columns: Columns, document: Document) -> Row:
+        row: Row = [None] * len(columns.names)
+        for place, number in columns.sortable:
+            row[place] = document.sort_value(number)
+        if columns.document_place >= 0:
+            row[columns.document_place] = document
+        return row
+
+
+def _prepare(matches: Matches) -> Iterator[bool]:
+    while not matches.is_ready and matches.prepare():
+        yield True
+
+
+def _read(ranking: Ranking, found: list[Found]) -> Iterator[bool]:
+    for hit in ranking.in_order():
+        found.append(Found(hit.score, hit.document, hit.explanation))
+        if len(found) % MATCHES_AT_ONCE == 0:
+            yield True
+
+
+class GatheredBranches(Branches):
+    """Searches all shards.  `here` runs the request on this node."""
+
+    def __init__(self, shards: list[Shard], request: HybridRequest, words: list[bytes], here: Here) -> None:
+        super().__init__()
+        self._request = request
+        self._answers = Answers(request)
+        self._results: list[tuple[bool, object]] = []
+        #: The row of each document, with the names of the shard's columns if LOAD * added some.
+        self._rows: dict[bytes, tuple[list[bytes] | None, Row]] = {}
+        self.pending = Deferred()
+        patience = patience_s(request.timeout_ms)
+        asked = [shard.ask([READ, *words], here, patience) for shard in shards]
+        DeferredList(asked, consumeErrors=True).addCallback(self._answered, self.pending)
+
+    def _answered(self, results: list[tuple[bool, object]], waiting: Deferred[None]) -> None:
+        self._results = results
+        waiting.callback(None)
+
+    def search(self) -> Iterator[bool]:
+        answers = self._answers
+        replies = [reply for _, result in self._results if (reply := answers.take(result)) is not None]
+        answers.demand_some()
+        parts: list[Any] = []
+        for parts_of_shard, names, was_cut in replies:
+            for first in range(0, len(parts_of_shard), MATCHES_AT_ONCE):
+                some = parts_of_shard[first : first + MATCHES_AT_ONCE]
+                for part, row in zip(some, received_rows([part[-1] for part in some], shown_as), strict=True):
+                    self._rows[part[0]] = (names, row)
+                parts += some
+                yield True
+            if was_cut:
+                answers.miss(True)
+        # Number the documents by key, so that every node returns equal scores in the same order.
+        yield from sort_in_steps(parts, itemgetter(0))
+        document = None
+        for number, (key, is_text, score, explanation, _) in enumerate(parts, 1):
+            if document is None or document.key != key:
+                document = Document(key, number, 1.0)
+            (self.texts if is_text else self.vectors).append(Found(score, document, explanation))
+            if number % MATCHES_AT_ONCE == 0:
+                yield True
+        for half in (self.texts, self.vectors):
+            yield from sort_in_steps(half, lambda found: (-found.score, found.document.number))
+        if not self._request.is_range:
+            del self.vectors[self._request.nearest :]
+
+    def row(self, columns: Columns, document: Document) -> Row:
+        names, row = self._rows[document.key]
+        row = placed_rows(columns, names, [row])[0]
+        return row + [None] * (len(columns.names) - len(row))
+
+    def warnings(self) -> list[object]:
+        return self._answers.warnings()

@@ -1,0 +1,326 @@
+"""FT.PROFILE: run a query and add a profile to its reply."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Generator, Iterator
+from typing import Final
+
+from twisted.internet.defer import Deferred, DeferredList
+
+from miniredis.commands.context import Context
+from miniredis.commands.declaration import CommandGroup
+from miniredis.modules.search.execution.matches import Matches
+from miniredis.modules.search.execution.profile import Part
+from miniredis.modules.search.ft.aggregate_request import parse_aggregation
+from miniredis.modules.search.ft.aggregating import make_aggregation, open_pipeline
+from miniredis.modules.search.ft.commands.hybrid import Hybrid, merged_hybrid
+from miniredis.modules.search.ft.commands.hybrid_branches import OwnBranches
+from miniredis.modules.search.ft.commands.hybrid_request import parse_hybrid
+from miniredis.modules.search.ft.coordinator.aggregate_merging import merged_aggregation
+from miniredis.modules.search.ft.coordinator.broadcast import parsed
+from miniredis.modules.search.ft.coordinator.search_merging import merged_search
+from miniredis.modules.search.ft.coordinator.shards import ANSWER_S, READ, Shard, demand_waiting, shards_of
+from miniredis.modules.search.ft.formatting import format_score, short_text
+from miniredis.modules.search.ft.index_access import catalog_of, readable_index
+from miniredis.modules.search.ft.opening import opened
+from miniredis.modules.search.ft.request import demand_expandable, parse_request
+from miniredis.modules.search.ft.scheduler import SlicedQuery, reply_in_slices
+from miniredis.modules.search.ft.searching import Search
+from miniredis.resp.encoder import encode_reply
+from miniredis.resp.errors import ReplyError
+from miniredis.resp.replies import Double, MapReply, Preencoded, Status
+
+profiles = CommandGroup("module")
+
+NONE: Final = Status(b"None")
+#: Parts of a query that are described in one step.
+PARTS_AT_ONCE: Final = 200
+
+
+class ProfileTimes:
+    """The clock of a profile, and when its command began."""
+
+    def __init__(self, clock_ns: Callable[[], int]) -> None:
+        self.clock_ns = clock_ns
+        self.began_ns = clock_ns()
+
+
+class ProfiledQuery(SlicedQuery):
+    """Runs a query and measures its time."""
+
+    def __init__(
+        self, query: SlicedQuery, matches: list[Matches], resp: int, times: ProfileTimes, is_limited: bool
+    ) -> None:
+        self.query = query
+        self.resp = resp
+        self._clock_ns = times.clock_ns
+        self._began_ns = times.began_ns
+        self._prepared_ns = self._clock_ns()
+        self._is_limited = is_limited
+        self._matches = matches
+        #: The description of each of the matches, written after the query.
+        self.profiles: list[object] = []
+        self._written = 0
+        self._writing: Iterator[None] | None = None
+
+    def step(self) -> bool:
+        if self._writing is not None:
+            for _ in self._writing:
+                return True
+            return False
+        more = self.query.step()
+        self.pending, self.query.pending = self.query.pending, None
+        if more or not self._matches:
+            return more
+        self._writing = self._write_profiles()
+        return True
+
+    def time_is_over(self) -> None:
+        if self._writing is None:
+            self.query.time_is_over()
+
+    def is_long(self) -> bool:
+        return self.query.is_long()
+
+    def rows(self, profile: object, steps: list[tuple[bytes, int]]) -> list[tuple[bytes, list[object]]]:
+        """The profile as names and values.  A RESP2 reply lists several values after a name; RESP3 has one."""
+        total = _milliseconds(self._clock_ns() - self._began_ns)
+        prepared = _milliseconds(self._prepared_ns - self._began_ns)
+        given: list[object] = []
+        for name, count in steps:
+            given.append(_pairs([(b"Type", short_text(name)), (b"Time", _milliseconds(0)), (b"Counter", count)]))
+        rows: list[tuple[bytes, list[object]]] = [
+            (b"Total profile time", [total]),
+            (b"Parsing time", [prepared]),
+            (b"Pipeline creation time", [_milliseconds(0)]),
+            (b"Warning", [] if self.resp == 2 else [NONE]),
+        ]
+        if profile is not None:
+            rows.append((b"Iterators profile", [profile] if self.resp == 2 else [[profile]]))
+        rows.append((b"Result processors profile", given if self.resp == 2 else [given]))
+        return rows
+
+    def _write_profiles(self) -> Iterator[None]:
+        for matches in self._matches:
+            self.profiles.append((yield from self._write(matches.profile())))
+
+    def _write(self, part: Part) -> Generator[None, None, Preencoded]:
+        """Encode a part and its children, in steps."""
+        self._written += 1
+        if self._written % PARTS_AT_ONCE == 0:
+            yield
+        found: list[tuple[bytes, object]] = [(b"Type", Status(part.kind))]
+        if part.query_kind:
+            found.append((b"Query type", short_text(part.query_kind)))
+        if part.term is not None:
+            found.append((b"Term", short_text(part.term)))
+        found += [(b"Time", _milliseconds(part.time_ns)), (b"Counter", part.given)]
+        if part.child is not None:
+            found.append((b"Child iterator", (yield from self._write(part.child))))
+        reply = _pairs(found)
+        if part.size >= 0:
+            reply.flat += [Status(b"Size"), part.size]
+        if part.cursors is not None:
+            reply.flat.append(Status(b"Child iterators"))
+            if self._is_limited and part.query_kind not in (b"", b"UNION"):
+                reply.flat.append(Status(b"The number of iterators in the union is %d" % len(part.cursors)))
+            else:
+                children: list[object] = []
+                for cursor in part.cursors:
+                    children.append((yield from self._write(part.described(cursor))))
+                reply.flat += children if self.resp == 2 else [children]
+        return Preencoded(encode_reply(reply, self.resp))
+
+
+class ProfiledMatches(ProfiledQuery):
+    """The profile of FT.SEARCH or FT.AGGREGATE."""
+
+    def reply(self) -> object:
+        reply = self.query.reply()
+        rows = self.rows(self.profiles[0], self.query.steps())
+        if self.resp == 2:
+            return [reply, [[Status(name), *values] for name, values in rows]]
+        assert isinstance(reply, MapReply)
+        return MapReply([*reply.flat, Status(b"profile"), _as_map(rows)])
+
+
+class ProfiledHybrid(ProfiledQuery):
+    """The profile of FT.HYBRID: both searches, and the steps after the merge."""
+
+    def __init__(
+        self, query: SlicedQuery, branches: OwnBranches, resp: int, times: ProfileTimes, is_limited: bool
+    ) -> None:
+        super().__init__(query, [branches.text_matches, branches.vector_matches], resp, times, is_limited)
+        self._branches = branches
+
+    def reply(self) -> object:
+        reply = self.query.reply()
+        assert isinstance(reply, MapReply)
+        branches = self._branches
+        texts = [(b"Index", len(branches.texts)), (b"Scorer", len(branches.texts)), (b"Sorter", len(branches.texts))]
+        vectors = [(b"Index", branches.vector_count), (b"Vector Normalizer", branches.vector_count)]
+        halves = MapReply(
+            [
+                *(Status(b"SEARCH"), _as_map(self.rows(self.profiles[0], texts))),
+                *(Status(b"VSIM"), _as_map(self.rows(self.profiles[1], vectors))),
+            ]
+        )
+        after = _as_map(self.rows(None, self.query.steps()))
+        profile = MapReply([Status(b"Shards"), [halves], Status(b"Coordinator"), after])
+        if self.resp == 2:
+            return [*reply.flat, profile]
+        return MapReply([*reply.flat, Status(b"Profile"), profile])
+
+
+class ProfiledMerging(ProfiledQuery):
+    """The profile of a query in a cluster.  `asked`: the replies of all shards, which contain their profiles."""
+
+    def __init__(self, query: SlicedQuery, asked: list[Deferred[object]], resp: int, times: ProfileTimes) -> None:
+        super().__init__(query, [], resp, times, False)
+        self._asked: Deferred[None] | None = Deferred()
+        self._replies: list[tuple[bool, object]] = []
+        self._merged_ns = 0
+        DeferredList(asked, consumeErrors=True).addCallback(self._answered, self._asked)
+
+    def _answered(self, replies: list[tuple[bool, object]], waiting: Deferred[None]) -> None:
+        self._replies = replies
+        waiting.callback(None)
+
+    def step(self) -> bool:
+        if super().step():
+            return True
+        if self._asked is None:
+            return False
+        self._merged_ns = self._clock_ns()
+        self.pending, self._asked = self._asked, None
+        return True
+
+    def reply(self) -> object:
+        reply = self.query.reply()
+        flat: list[object] = []
+        for number, (_, answer) in enumerate(self._replies, 1):
+            if isinstance(answer, MapReply):
+                flat += [Status(b"Shard #%d" % number), answer.flat[-1]]
+        times = [
+            *(Status(b"Total Coordinator time"), _milliseconds(self._merged_ns - self._began_ns)),
+            *(Status(b"Post Processing time"), _milliseconds(self._clock_ns() - self._merged_ns)),
+        ]
+        flat += [Status(b"Coordinator"), MapReply(times)]
+        if self.resp == 2:
+            return [reply, [[flat[at], flat[at + 1]] for at in range(0, len(flat), 2)]]
+        assert isinstance(reply, MapReply)
+        return MapReply([*reply.flat, Status(b"profile"), MapReply(flat)])
+
+
+def _as_map(rows: list[tuple[bytes, list[object]]]) -> MapReply:
+    flat: list[object] = []
+    for name, values in rows:
+        flat += [Status(name), values[0] if len(values) == 1 else values]
+    return MapReply(flat)
+
+
+def _pairs(found: list[tuple[bytes, object]]) -> MapReply:
+    return MapReply([part for name, value in found for part in (Status(name), value)])
+
+
+def _milliseconds(time_ns: int) -> Double:
+    return Double(format_score(time_ns / 1e6))
+
+
+@profiles.command(
+    "FT.PROFILE",
+    arity=-5,
+    flags="readonly",
+    complexity="O(N)",
+    summary="Performs a `FT.SEARCH`, `FT.AGGREGATE` or `FT.HYBRID` command and collects performance information.",
+    syntax="index <SEARCH | AGGREGATE | HYBRID> [LIMITED] QUERY query",
+    acl="only search read",
+)
+def ft_profile(ctx: Context, argv: list[bytes]) -> object:
+    kind = argv[2].upper()
+    if kind not in (b"SEARCH", b"AGGREGATE", b"HYBRID"):
+        raise ReplyError(b"No `SEARCH`, `AGGREGATE` or `HYBRID` provided")
+    is_limited = argv[3].upper() == b"LIMITED"
+    at = 4 if is_limited else 3
+    if argv[at].upper() != b"QUERY":
+        raise ReplyError(b"The QUERY keyword is expected")
+    command = [b"FT." + kind, argv[1], *argv[at + 1 :]]
+    shards = shards_of(ctx, argv)
+    if not shards:
+        return _profiled(ctx, command, is_limited)
+    demand_waiting(ctx, argv)
+    return reply_in_slices(catalog_of(ctx).engine, _profiled_merging(ctx, shards, argv, command), 0, ctx)
+
+
+def _profiled_merging(ctx: Context, shards: list[Shard], argv: list[bytes], command: list[bytes]) -> SlicedQuery:
+    """Profile a query over all shards; each of them runs it once more for its own profile."""
+    times = ProfileTimes(catalog_of(ctx).engine.time.monotonic_ns)
+    if command[0] == b"FT.HYBRID":
+        request = parse_hybrid(command, ctx.server.config)
+        request.has_cursor = False
+        query: SlicedQuery = merged_hybrid(ctx, shards, command, request)
+    elif command[0] == b"FT.SEARCH":
+        query = merged_search(ctx, shards, command)
+    else:
+        query = merged_aggregation(ctx, shards, command)
+
+    def here() -> object:
+        resp = ctx.resp
+        ctx.resp = 3
+        try:
+            reply = _profiled(ctx, command, argv[3].upper() == b"LIMITED")
+        finally:
+            ctx.resp = resp
+        return reply.addCallback(parsed) if isinstance(reply, Deferred) else parsed(reply)
+
+    asked = [shard.ask([READ, *argv], here, ANSWER_S) for shard in shards]
+    return ProfiledMerging(query, asked, ctx.resp, times)
+
+
+def _profiled(ctx: Context, command: list[bytes], is_limited: bool) -> object:
+    """Run a query on this server and return its reply with the profile."""
+    catalog = catalog_of(ctx)
+    config = ctx.server.config
+    random = ctx.server.random
+    entry = readable_index(ctx, command)
+    clock_ns = catalog.engine.time.monotonic_ns
+    times = ProfileTimes(clock_ns)
+    resp = ctx.resp
+    if command[0] == b"FT.HYBRID":
+        hybrid_request = parse_hybrid(command, config)
+        hybrid_request.clock_ns = clock_ns
+        hybrid_request.has_cursor = False
+
+        def open_hybrid() -> SlicedQuery:
+            branches = OwnBranches(entry, hybrid_request)
+            own = ctx.resp
+            ctx.resp = resp
+            try:
+                hybrid = Hybrid(catalog, entry, ctx, hybrid_request, branches)
+            finally:
+                ctx.resp = own
+            return ProfiledHybrid(hybrid, branches, resp, times, is_limited)
+
+        query = opened(entry, hybrid_request, hybrid_request.texts(), open_hybrid)
+        return reply_in_slices(catalog.engine, query, hybrid_request.timeout_ms, ctx)
+    if command[0] == b"FT.SEARCH":
+        request = parse_request(command, config)
+        request.clock_ns = clock_ns
+
+        def open_search() -> SlicedQuery:
+            search = Search(catalog, entry, request, command[2], resp)
+            return ProfiledMatches(search, [search.matches], resp, times, is_limited)
+
+        query = opened(entry, request, [command[2]], open_search)
+        return reply_in_slices(catalog.engine, query, request.timeout_ms, ctx)
+    rows_request = parse_aggregation(command, config)
+    demand_expandable(rows_request, entry.definition, resp)
+    rows_request.clock_ns = clock_ns
+
+    def open_rows() -> SlicedQuery:
+        pipeline, columns, matches = open_pipeline(catalog, entry, rows_request, command[2], random)
+        return ProfiledMatches(
+            make_aggregation(pipeline, columns, rows_request, resp), [matches], resp, times, is_limited
+        )
+
+    return reply_in_slices(catalog.engine, opened(entry, rows_request, [command[2]], open_rows), 0, ctx)

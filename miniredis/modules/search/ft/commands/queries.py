@@ -1,0 +1,159 @@
+"""The commands that query an index."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from miniredis.commands.context import Context
+from miniredis.commands.declaration import CommandCode, CommandGroup
+from miniredis.modules.search.base.schema import TAG
+from miniredis.modules.search.ft.coordinator.broadcast import of_all_shards
+from miniredis.modules.search.ft.coordinator.search_merging import merged_search
+from miniredis.modules.search.ft.coordinator.shards import demand_waiting, shards_of
+from miniredis.modules.search.ft.formatting import short_text
+from miniredis.modules.search.ft.index_access import catalog_of, readable_index
+from miniredis.modules.search.ft.opening import TreeBuilding, after_changes
+from miniredis.modules.search.ft.request import parse_request
+from miniredis.modules.search.ft.scheduler import SlicedQuery, reply_in_slices
+from miniredis.modules.search.ft.searching import search_reply
+from miniredis.modules.search.index.terms import Terms
+from miniredis.modules.search.query.explain import Explanation
+from miniredis.resp.drawn import PIECE_ITEMS, ListedReply
+from miniredis.resp.errors import ReplyError
+from miniredis.resp.replies import SetReply
+
+queries = CommandGroup("module")
+
+SEARCH_SYNTAX: Final = (
+    "index query [NOCONTENT] [VERBATIM] [NOSTOPWORDS] [WITHSCORES] [WITHPAYLOADS] [WITHSORTKEYS] "
+    "[FILTER numeric_field min max [FILTER numeric_field min max ...]] "
+    "[GEOFILTER geo_field lon lat radius <m | km | mi | ft> [GEOFILTER geo_field lon lat radius <m | km | mi | ft> "
+    "...]] [INKEYS count key [key ...]] [INFIELDS count field [field ...]] "
+    "[RETURN count identifier [AS property] [identifier [AS property] ...]] "
+    "[SUMMARIZE [FIELDS count field [field ...]] [FRAGS num] [LEN fragsize] [SEPARATOR separator]] "
+    "[HIGHLIGHT [FIELDS count field [field ...]] [TAGS open close]] [SLOP slop] [TIMEOUT timeout] [INORDER] "
+    "[LANGUAGE language] [EXPANDER expander] [SCORER scorer] [EXPLAINSCORE] [PAYLOAD payload] "
+    "[SORTBY sortby [ASC | DESC]] [LIMIT offset num] [PARAMS nargs name value [name value ...]] [DIALECT dialect]"
+)
+
+
+@queries.command(
+    "FT.SEARCH",
+    arity=-3,
+    flags="readonly",
+    complexity="O(N) where N is the number of results",
+    summary="Searches the index with a textual query, returning either documents or just ids.",
+    syntax=SEARCH_SYNTAX,
+    acl="only search read",
+)
+def ft_search(ctx: Context, argv: list[bytes]) -> object:
+    shards = shards_of(ctx, argv)
+    if shards:
+        demand_waiting(ctx, argv)
+        return reply_in_slices(catalog_of(ctx).engine, merged_search(ctx, shards, argv), 0, ctx)
+    return search_reply(catalog_of(ctx), readable_index(ctx, argv), ctx, argv)
+
+
+class Explaining(SlicedQuery):
+    """Parses a query and writes its tree as text, or as a list of lines."""
+
+    def __init__(self, ctx: Context, argv: list[bytes], in_lines: bool) -> None:
+        entry = readable_index(ctx, argv)
+        definition = entry.definition
+        request = parse_request(argv, ctx.server.config)
+        self._definition = definition
+        self._building = TreeBuilding(argv[2], definition, entry.current_index.stopwords, request)
+        self._explanation: Explanation | None = None
+        self._in_lines = in_lines
+        self._parts: list[bytes] = []
+        self._lines: list[object] = []
+
+    def step(self) -> bool:
+        explanation = self._explanation
+        if explanation is None:
+            if not self._building.step():
+                self._explanation = Explanation(self._building.tree(), self._definition)
+            return True
+        has_more = explanation.step()
+        if self._in_lines:
+            self._lines += [short_text(line) for line in explanation.part.split(b"\n")[:-1]]
+        else:
+            self._parts.append(explanation.part)
+        return has_more
+
+    def time_is_over(self) -> None:
+        """Do nothing: there is no timeout."""
+
+    def reply(self) -> object:
+        return [*self._lines, short_text(b"")] if self._in_lines else b"".join(self._parts)
+
+    def is_long(self) -> bool:
+        return len(self._lines) >= PIECE_ITEMS
+
+
+@queries.command(
+    "FT.EXPLAIN",
+    arity=-3,
+    flags="readonly",
+    summary="Returns the execution plan for a complex query.",
+    syntax="index query [DIALECT dialect]",
+    acl="only search",
+)
+def ft_explain(ctx: Context, argv: list[bytes]) -> object:
+    return reply_in_slices(catalog_of(ctx).engine, Explaining(ctx, argv, False), 0, ctx)
+
+
+@queries.command(
+    "FT.EXPLAINCLI",
+    arity=-3,
+    flags="readonly",
+    summary="Returns the execution plan for a complex query, line by line.",
+    syntax="index query [DIALECT dialect]",
+    acl="only search",
+)
+def ft_explain_cli(ctx: Context, argv: list[bytes]) -> object:
+    return reply_in_slices(catalog_of(ctx).engine, Explaining(ctx, argv, True), 0, ctx)
+
+
+def in_parts(code: CommandCode) -> CommandCode:
+    """Encode a long set that a command replies in parts, while the client reads it."""
+
+    def listed(ctx: Context, argv: list[bytes]) -> object:
+        reply = code(ctx, argv)
+        if not isinstance(reply, SetReply) or len(reply.members) <= PIECE_ITEMS or not ctx.may_block:
+            return reply
+        if catalog_of(ctx).answers_node:
+            return reply
+        return ListedReply(
+            b"%s%d\r\n" % (b"*" if ctx.resp == 2 else b"~", len(reply.members)), reply.members, b"", ctx.resp
+        )
+
+    return listed
+
+
+def _all_tags(ctx: Context, argv: list[bytes], own: object, replies: list[object]) -> object:
+    return SetReply(sorted({tag for reply in replies if isinstance(reply, SetReply) for tag in reply.members}))  # type: ignore[type-var]  # they are bytes
+
+
+@queries.command(
+    "FT.TAGVALS",
+    flags="readonly",
+    complexity="O(N) where N is the number of distinct tags",
+    summary="Returns the distinct tags indexed in a Tag field.",
+    syntax="index field_name",
+    acl="only search read slow dangerous",
+)
+@in_parts
+@of_all_shards(_all_tags)
+def ft_tagvals(ctx: Context, argv: list[bytes]) -> object:
+    entry = readable_index(ctx, argv, b"Unknown Index name")
+    field = entry.definition.field(argv[2])
+    if field is None:
+        raise ReplyError(b"No such field")
+    if field.kind != TAG:
+        raise ReplyError(b"Not a tag field")
+    return after_changes(ctx, entry, lambda: _tags_of(entry.index.tags[field.number]))
+
+
+def _tags_of(tags: Terms) -> SetReply:
+    return SetReply([tag for tag in tags.vocabulary.terms() if tags.present(tag) is not None])

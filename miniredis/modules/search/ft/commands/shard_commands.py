@@ -1,0 +1,124 @@
+"""Commands that nodes of a cluster send each other: they run a search command on one node's documents only."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Final
+
+from twisted.internet.defer import Deferred
+
+from miniredis.commands.context import Context
+from miniredis.commands.declaration import WRITE, Command, CommandCode, CommandGroup
+from miniredis.dispatch.acl_users import KeyPattern
+from miniredis.dispatch.contexts import engine_of, session_of
+from miniredis.modules.search.ft.commands.hybrid import hybrid_part
+from miniredis.modules.search.ft.coordinator.aggregate_merging import aggregate_part
+from miniredis.modules.search.ft.coordinator.search_merging import search_part
+from miniredis.modules.search.ft.coordinator.shards import CHANGE, NO_DEFINITIONS, PATTERNS, READ
+from miniredis.modules.search.ft.index_access import catalog_of
+from miniredis.modules.search.ft.scheduler import in_pieces
+from miniredis.modules.search.index.definition import Words
+from miniredis.resp.drawn import PIECE_ITEMS
+from miniredis.resp.encoder import encode_reply
+from miniredis.resp.errors import ReplyError, error, syntax_error, wrong_number_of_arguments
+from miniredis.resp.replies import Preencoded
+
+for_nodes = CommandGroup("module")
+
+#: Commands that reply to nodes in another form than to clients.
+PARTS: Final[dict[bytes, Callable[[Context, list[bytes]], object]]] = {
+    b"ft.search": search_part,
+    b"ft.aggregate": aggregate_part,
+    b"ft.cursor|read": aggregate_part,
+    b"ft.cursor|del": aggregate_part,
+    b"ft.hybrid": hybrid_part,
+}
+
+
+def _split_rights(argv: list[bytes]) -> tuple[list[KeyPattern] | None, list[bytes]]:
+    """The key patterns of the other node's client, or None if they are not limited; and the requested command."""
+    words = Words(argv, 1)
+    if not words.take(PATTERNS):
+        return None, argv[1:]
+    pairs = words.several(PATTERNS)
+    if len(pairs) % 2 or not words.left() or not set(pairs[::2]) <= {b"1", b"2", b"3"}:
+        raise syntax_error()
+    return [KeyPattern(pairs[at + 1], int(pairs[at])) for at in range(0, len(pairs), 2)], argv[words.at :]
+
+
+def _parse_request(ctx: Context, argv: list[bytes], writes: bool) -> Command:
+    """The search command that another node requests.  Raises an error reply if its user may not run it."""
+    engine = engine_of(ctx)
+    command = engine.commands.find(argv)
+    if command.module != b"search" or command.code is None or bool(command.flags & WRITE) != writes:
+        raise error(b"only commands of search are run for other nodes")
+    if not command.min_arguments <= len(argv) <= command.max_arguments:
+        raise wrong_number_of_arguments(command.name_in_errors)
+    engine.acl.demand(session_of(ctx), command, argv, ctx.db.index)
+    return command
+
+
+def _run_for_node(
+    ctx: Context, command: Command, code: CommandCode, argv: list[bytes], patterns: list[KeyPattern] | None
+) -> object:
+    """Run a command on this node only.  Access to its index is checked as if the client had sent it directly."""
+    catalog = catalog_of(ctx)
+    session = session_of(ctx)
+    own, session.last_command = session.last_command, command
+    catalog.answers_node = True
+    catalog.client_patterns = patterns
+    try:
+        return code(ctx, argv)
+    finally:
+        catalog.answers_node = False
+        catalog.client_patterns = None
+        session.last_command = own
+
+
+@for_nodes.command(
+    READ.decode(),
+    arity=-2,
+    flags="readonly",
+    summary="Answers a query for another node of the cluster, from the documents of this one.",
+    syntax="command [argument [argument ...]]",
+    acl="search",
+)
+def ft_shard(ctx: Context, argv: list[bytes]) -> object:
+    patterns, argv = _split_rights(argv)
+    command = _parse_request(ctx, argv, False)
+    catalog = catalog_of(ctx)
+    if not catalog.had_any and not catalog.dictionaries:
+        raise ReplyError(NO_DEFINITIONS + b" This node has joined after the indexes were made")
+    resp = ctx.resp
+    ctx.resp = 3
+    try:
+        reply = _run_for_node(ctx, command, PARTS.get(command.full_name, command.run), argv, patterns)
+    finally:
+        ctx.resp = resp
+    return reply.addCallback(_written) if isinstance(reply, Deferred) else _written(reply)
+
+
+def _written(reply: object) -> object:
+    """Encode a reply in RESP3, whatever version the connection has: it keeps the types of numbers."""
+    if isinstance(reply, ReplyError):
+        return reply
+    if isinstance(reply, list) and any(isinstance(part, list) and len(part) > PIECE_ITEMS for part in reply):
+        return in_pieces(reply, 3)
+    return Preencoded(encode_reply(reply, 3))
+
+
+@for_nodes.command(
+    CHANGE.decode(),
+    arity=-3,
+    flags="write denyoom",
+    summary="Changes definitions for another node of the cluster, on this one.",
+    syntax="command [argument [argument ...]]",
+    acl="search",
+)
+def ft_change(ctx: Context, argv: list[bytes]) -> object:
+    patterns, argv = _split_rights(argv)
+    command = _parse_request(ctx, argv, True)
+    reply = _run_for_node(ctx, command, command.run, argv, patterns)
+    if ctx.effects.replay is None:
+        ctx.replay_as(argv)
+    return reply

@@ -1,0 +1,230 @@
+"""FT.SUGADD, FT.SUGGET, FT.SUGDEL and FT.SUGLEN: suggestions for a prefix, stored in a key."""
+
+from __future__ import annotations
+
+from decimal import ROUND_HALF_UP, Decimal
+from typing import Final
+
+from miniredis.commands.context import Context
+from miniredis.commands.declaration import CommandGroup
+from miniredis.commands.key_specs import CHANGE_KEY
+from miniredis.modules.api import NOTIFY_MODULE, ItemReader, ItemWriter, ModuleValue, read_value, write_value
+from miniredis.modules.search.base.object_sizes import SUGGESTION_BYTES
+from miniredis.modules.search.execution.suggestions import Suggestions, SuggestionSearch
+from miniredis.modules.search.ft.formatting import format_score
+from miniredis.modules.search.ft.index_access import catalog_of
+from miniredis.modules.search.ft.scheduler import SlicedQuery, reply_in_slices
+from miniredis.resp.drawn import PIECE_ITEMS
+from miniredis.resp.errors import ReplyError
+from miniredis.resp.replies import Double
+
+suggestions = CommandGroup("module")
+
+#: FT.SUGGET refuses prefixes with this many bytes or characters.
+TOO_MANY_BYTES: Final = 200
+TOO_MANY_CHARACTERS: Final = 100
+
+
+class SuggestionValue(ModuleValue):
+    """The value of a suggestion key; RDB files store it in RediSearch's format."""
+
+    TYPE = "trietype0"
+    ENCODING = 1
+    #: Version 0 has no payloads; version 2 adds a number of documents, which suggestions do not use.
+    OLDEST_ENCODING = 0
+    OTHER_ENCODINGS = (2,)
+
+    def __init__(self) -> None:
+        self.suggestions = Suggestions()
+
+    def save(self, items: ItemWriter) -> None:
+        entries = self.suggestions.entries
+        items.unsigned(len(entries))
+        for text, entry in entries.items():
+            items.string(text + b"\0")
+            items.double(entry.score)
+            items.string(entry.payload + b"\0")
+
+    @classmethod
+    def load(cls, items: ItemReader, encoding: int) -> SuggestionValue:
+        value = cls()
+        for _ in range(items.count(2)):
+            text, score = items.string(), items.double()
+            payload = items.string() if encoding >= 1 else b""
+            if encoding >= 2:
+                items.unsigned()
+            value.suggestions.add(text.removesuffix(b"\0"), score, False, payload.removesuffix(b"\0"))
+        return value
+
+    def size(self) -> int:
+        return max(len(self.suggestions.entries), 1)
+
+    def memory(self) -> int:
+        return SUGGESTION_BYTES + self.suggestions.size
+
+    def free_effort(self) -> int:
+        return len(self.suggestions.entries)
+
+
+def _score(text: bytes) -> float:
+    try:
+        return float(text)
+    except ValueError:
+        raise ReplyError(b"ERR invalid score") from None
+
+
+def _score_text(score: float) -> bytes:
+    """Format a score.  In single precision the last digit is often a tie: round it up."""
+    text = format_score(score)
+    if b"." not in text or b"e" in text:
+        return text
+    places = Decimal(1).scaleb(-len(text.split(b".")[1]))
+    return str(Decimal(score).quantize(places, ROUND_HALF_UP)).encode()
+
+
+@suggestions.command(
+    "FT.SUGADD",
+    arity=-4,
+    flags="write denyoom",
+    keys=CHANGE_KEY,
+    complexity="O(1)",
+    summary="Adds a suggestion string to an auto-complete suggestion dictionary.",
+    syntax="key string score [INCR] [PAYLOAD payload]",
+    acl="only search write",
+)
+def ft_sugadd(ctx: Context, argv: list[bytes]) -> object:
+    score = _score(argv[3])
+    increments = False
+    payload: bytes | None = None
+    at = 4
+    while at < len(argv):
+        option = argv[at].upper()
+        if option == b"INCR":
+            increments = True
+        elif option == b"PAYLOAD":
+            at += 1
+            if at == len(argv):
+                raise ReplyError(b"Invalid payload: Expected an argument, but none provided")
+            payload = argv[at]
+        else:
+            raise ReplyError(b"Unknown argument `" + argv[at] + b"`")
+        at += 1
+    value = write_value(ctx, argv[1], SuggestionValue) or SuggestionValue()
+    if argv[2]:
+        value.suggestions.add(argv[2], score, increments, payload)
+    ctx.db.put(argv[1], value)
+    ctx.changed(NOTIFY_MODULE, b"ft.sugadd", argv[1])
+    return len(value.suggestions.entries)
+
+
+@suggestions.command(
+    "FT.SUGDEL",
+    flags="write",
+    keys=CHANGE_KEY,
+    complexity="O(1)",
+    summary="Deletes a string from a suggestion index.",
+    syntax="key string",
+    acl="only search write",
+)
+def ft_sugdel(ctx: Context, argv: list[bytes]) -> object:
+    value = write_value(ctx, argv[1], SuggestionValue)
+    if value is None or not value.suggestions.remove(argv[2]):
+        return 0
+    ctx.db.put(argv[1], value)
+    ctx.changed(NOTIFY_MODULE, b"ft.sugdel", argv[1])
+    return 1
+
+
+@suggestions.command(
+    "FT.SUGLEN",
+    flags="readonly",
+    keys=CHANGE_KEY,
+    complexity="O(1)",
+    summary="Gets the size of an auto-complete suggestion dictionary.",
+    syntax="key",
+    acl="only search read",
+)
+def ft_suglen(ctx: Context, argv: list[bytes]) -> object:
+    value = read_value(ctx, argv[1], SuggestionValue)
+    return 0 if value is None else len(value.suggestions.entries)
+
+
+def _most(argv: list[bytes], at: int) -> int:
+    if at >= len(argv):
+        raise ReplyError(b"MAX: Expected an argument, but none provided")
+    try:
+        most = int(argv[at])
+    except ValueError:
+        raise ReplyError(b"MAX: Could not convert argument to expected type") from None
+    if most < 1:
+        raise ReplyError(b"MAX: Value is outside acceptable bounds")
+    return most
+
+
+class _SuggestionQuery(SlicedQuery):
+    """One FT.SUGGET."""
+
+    def __init__(self, suggestions: Suggestions, search: SuggestionSearch, options: set[bytes]) -> None:
+        self._entries = suggestions.entries
+        self._search = search
+        self._has_scores = b"WITHSCORES" in options
+        self._has_payloads = b"WITHPAYLOADS" in options
+        self._flat: list[object] = []
+
+    def step(self) -> bool:
+        has_more = self._search.step()
+        for score, text in self._search.found:
+            entry = self._entries.get(text)
+            if entry is None:
+                continue  # deleted after an earlier step
+            self._flat.append(text)
+            if self._has_scores:
+                self._flat.append(Double(_score_text(score)))
+            if self._has_payloads:
+                self._flat.append(entry.payload or None)
+        return has_more
+
+    def time_is_over(self) -> None:
+        """Do nothing: there is no timeout."""
+
+    def is_long(self) -> bool:
+        return len(self._flat) > PIECE_ITEMS
+
+    def reply(self) -> object:
+        return self._flat
+
+
+@suggestions.command(
+    "FT.SUGGET",
+    arity=-3,
+    flags="readonly",
+    keys=CHANGE_KEY,
+    complexity="O(1)",
+    summary="Gets completion suggestions for a prefix.",
+    syntax="key prefix [FUZZY] [WITHSCORES] [WITHPAYLOADS] [MAX max]",
+    acl="only search read",
+)
+def ft_sugget(ctx: Context, argv: list[bytes]) -> object:
+    if len(argv[2]) >= TOO_MANY_BYTES:
+        raise ReplyError(b"Invalid query length")
+    options: set[bytes] = set()
+    most = 5
+    at = 3
+    while at < len(argv):
+        option = argv[at].upper()
+        if option == b"MAX":
+            at += 1
+            most = _most(argv, at)
+        elif option in (b"FUZZY", b"WITHSCORES", b"WITHPAYLOADS"):
+            options.add(option)
+        else:
+            raise ReplyError(b"Unrecognized argument: " + argv[at])
+        at += 1
+    value = read_value(ctx, argv[1], SuggestionValue)
+    if value is None:
+        return None
+    if len(argv[2].decode("utf-8", "surrogateescape")) >= TOO_MANY_CHARACTERS:
+        raise ReplyError(b"Invalid query")
+    search = SuggestionSearch(value.suggestions, argv[2], b"FUZZY" in options, most)
+    query = _SuggestionQuery(value.suggestions, search, options)
+    return reply_in_slices(catalog_of(ctx).engine, query, 0, ctx)

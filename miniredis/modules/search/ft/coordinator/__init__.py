@@ -1,0 +1,1 @@
+"""Search in a cluster: sends requests to all shards and merges their replies."""

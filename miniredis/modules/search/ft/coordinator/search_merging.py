@@ -1,0 +1,220 @@
+"""FT.SEARCH in a cluster: each shard returns its top matches, and the node that the client asked merges them."""
+
+from __future__ import annotations
+
+import heapq
+from collections.abc import Iterator
+from functools import partial
+from itertools import chain, islice
+from typing import Any, Final
+
+from twisted.internet.defer import Deferred, DeferredList
+from twisted.python.failure import Failure
+
+from miniredis.commands.context import Context
+from miniredis.modules.search.base.ast import Near
+from miniredis.modules.search.base.options import SCORERS
+from miniredis.modules.search.base.sorted_runs import SortedRuns, skip_some
+from miniredis.modules.search.execution.top_k import place_of
+from miniredis.modules.search.ft.coordinator.shards import READ, NoAnswer, Shard
+from miniredis.modules.search.ft.index_access import catalog_of, readable_index
+from miniredis.modules.search.ft.opening import opened, query_tree
+from miniredis.modules.search.ft.request import SearchRequest, demand_expandable, parse_request
+from miniredis.modules.search.ft.scheduler import SlicedQuery, reply_in_slices
+from miniredis.modules.search.ft.search_replies import SearchReply, ShownHit, hit_of
+from miniredis.modules.search.ft.searching import Search
+from miniredis.resp.errors import ReplyError
+from miniredis.resp.replies import Status
+
+#: The number of hits merged in one step.
+MERGED_AT_ONCE: Final = 64
+#: How much longer than the timeout to wait: a shard then still sends what it has found.
+LATE_S: Final = 0.5
+#: How long to wait for a shard if the query has no timeout.
+LONGEST_S: Final = 3600.0
+SCORER_NAMES: Final = {number: name for name, number in SCORERS.items()}
+
+LATE: Final = b"Timeout limit was reached"
+MISSING: Final = b"A shard does not answer"
+
+
+class SearchPart(Search):
+    """The results of this shard, for the node that merges them."""
+
+    ranks_by_name = True
+
+    def _show(self, hit: ShownHit) -> None:
+        self._parts.append(hit.part())
+
+    def __init__(self, *arguments: Any) -> None:
+        self._parts: list[object] = []
+        super().__init__(*arguments)
+
+    def is_long(self) -> bool:
+        return False  # the caller decides how to encode it
+
+    def reply(self) -> object:
+        return [self._total, self._parts, len(self._warnings) > 0]
+
+
+def search_part(ctx: Context, argv: list[bytes]) -> object:
+    """Run FT.SEARCH for another node."""
+    catalog = catalog_of(ctx)
+    entry = readable_index(ctx, argv)
+    request = parse_request(argv, ctx.server.config, True)
+    entry.dialects |= 1 << request.dialect
+    resp = ctx.resp
+    query = opened(entry, request, [argv[2]], lambda: SearchPart(catalog, entry, request, argv[2], resp))
+    return reply_in_slices(catalog.engine, query, request.timeout_ms, ctx)
+
+
+def shared_options(request: SearchRequest) -> list[bytes]:
+    """Options that are sent along, so that the nodes' configurations do not matter."""
+    scorer = SCORER_NAMES[request.scorer]
+    return [b"DIALECT", b"%d" % request.dialect, b"TIMEOUT", b"%d" % request.timeout_ms, b"SCORER", scorer]
+
+
+def patience_s(timeout_ms: int) -> float:
+    """How long to wait for a shard, in seconds."""
+    return timeout_ms / 1000 + LATE_S if 0 < timeout_ms < LONGEST_S * 1000 else LONGEST_S
+
+
+class Answers:
+    """Collects the replies of shards, and records whether some are missing."""
+
+    def __init__(self, request: SearchRequest) -> None:
+        self._fails = request.fails_on_timeout
+        #: The number of replies received.
+        self.count = 0
+        self.is_late = False
+        self.is_missing = False
+
+    def take(self, result: object) -> Any:
+        """Check one reply; None if the shard did not answer.  Raises an error reply if the query fails for that."""
+        if isinstance(result, ReplyError):
+            raise result
+        if isinstance(result, Failure):
+            result.trap(NoAnswer)
+            silence = result.value
+            assert isinstance(silence, NoAnswer)
+            self.miss(silence.is_late)
+            return None
+        self.count += 1
+        return result
+
+    def miss(self, is_late: bool) -> None:
+        """Record that results are missing.  Raises an error reply if the configuration does not allow that."""
+        if self._fails:
+            raise ReplyError(LATE if is_late else b"CLUSTERDOWN " + MISSING)
+        self.is_late = self.is_late or is_late
+        self.is_missing = self.is_missing or not is_late
+
+    def demand_some(self) -> None:
+        if not self.count:
+            raise ReplyError(b"CLUSTERDOWN No shard has answered")
+
+    def warnings(self) -> list[object]:
+        return [Status(text) for text, holds in ((LATE, self.is_late), (MISSING, self.is_missing)) if holds]
+
+
+class MergedSearch(SlicedQuery):
+    """FT.SEARCH over all shards.  `nearest`: how many documents a KNN query wants in total; -1 for other queries."""
+
+    def __init__(
+        self, ctx: Context, shards: list[Shard], request: SearchRequest, argv: list[bytes], nearest: int
+    ) -> None:
+        self._request = request
+        self._nearest = nearest
+        self._reply = SearchReply(request, ctx.resp)
+        self._answers = Answers(request)
+        self._results: list[tuple[bool, object]] = []
+        self._hits: Iterator[ShownHit] | None = None
+        #: The sorts that the hits of a KNN query have yet to pass: by distance, then as the request says.
+        self._sorts: list[SortedRuns] = []
+        self._to_skip = request.offset
+        self._total = 0
+        wanted = request.offset + request.count if request.count else 0
+        if nearest >= 0 and wanted:
+            wanted = nearest
+        words = [*argv, b"LIMIT", b"0", b"%d" % wanted, *shared_options(request)]
+        patience = patience_s(request.timeout_ms)
+        asked = [shard.ask([READ, *words], lambda: search_part(ctx, words), patience) for shard in shards]
+        self.pending = Deferred()
+        DeferredList(asked, consumeErrors=True).addCallback(self._answered, self.pending)
+
+    def _answered(self, results: list[tuple[bool, object]], waiting: Deferred[None]) -> None:
+        self._results = results
+        waiting.callback(None)
+
+    def step(self) -> bool:
+        if self.pending is not None:
+            return True
+        if self._hits is None:
+            self._hits = self._merge()
+        if self._sorts:
+            self._sort_some(self._hits)
+            return True
+        if self._to_skip:
+            self._to_skip = skip_some(self._hits, self._to_skip)
+            return True
+        several = list(islice(self._hits, MERGED_AT_ONCE))
+        for hit in several:
+            self._reply.add(hit)
+        return len(several) == MERGED_AT_ONCE
+
+    def _sort_some(self, hits: Iterator[ShownHit]) -> None:
+        several = list(islice(hits, MERGED_AT_ONCE))
+        for hit in several:
+            self._sorts[0].add(hit)
+        if not several:
+            self._hits = self._sorts.pop(0).drain()
+
+    def _merge(self) -> Iterator[ShownHit]:
+        answers = self._answers
+        replies = [reply for _, result in self._results if (reply := answers.take(result)) is not None]
+        answers.demand_some()
+        lists: list[list[Any]] = []
+        for total, parts, was_cut in replies:
+            self._total += total
+            lists.append(parts)
+            if was_cut:
+                answers.miss(True)
+        request = self._request
+        wanted = request.offset + request.count
+        place = partial(_place, request)
+        is_reversed = request.sort_by != b"" and request.descends
+        of_shards = [map(hit_of, parts) for parts in lists]
+        if self._nearest < 0:
+            # The list of each shard is sorted already.
+            return islice(heapq.merge(*of_shards, key=place, reverse=is_reversed), wanted)
+        self._total = min(self._total, self._nearest)
+        nearest = SortedRuns(self._nearest, lambda hit: (hit.distance, hit.key))
+        self._sorts = [nearest, SortedRuns(wanted, place, is_reversed)]
+        return chain(*of_shards)
+
+    def time_is_over(self) -> None:
+        """Do nothing: each shard checks its own timeout."""
+
+    def is_long(self) -> bool:
+        return self._reply.is_long()
+
+    def reply(self) -> object:
+        return self._reply.whole(self._total, self._answers.warnings())
+
+
+def _place(request: SearchRequest, hit: ShownHit) -> Any:
+    """The sort key.  Scores descend and their ties ascend; with SORTBY, both have the same direction."""
+    return place_of(hit.rank, request.descends, hit.key) if request.sort_by else (-hit.score, hit.key)
+
+
+def merged_search(ctx: Context, shards: list[Shard], argv: list[bytes]) -> SlicedQuery:
+    """Run FT.SEARCH over all shards, for a client."""
+    entry = readable_index(ctx, argv)
+    request = parse_request(argv, ctx.server.config)
+    demand_expandable(request, entry.definition, ctx.resp)
+
+    def open_() -> SlicedQuery:
+        tree = query_tree(argv[2], entry.definition, entry.index.stopwords, request)
+        return MergedSearch(ctx, shards, request, argv, tree.count if isinstance(tree, Near) else -1)
+
+    return opened(entry, request, [argv[2]], open_)

@@ -1,0 +1,127 @@
+"""HIGHLIGHT and SUMMARIZE of FT.SEARCH: parse their options, and apply them to the fields of a document."""
+
+from __future__ import annotations
+
+from miniredis.modules.search.analysis.phonetic import sounds
+from miniredis.modules.search.analysis.tokenizer import SYNONYM_MARK, Stemmer
+from miniredis.modules.search.base.schema import TEXT, Definition
+from miniredis.modules.search.execution.snippets import Marks, Summary, fragments_of, highlighted, summarized
+from miniredis.modules.search.index.definition import Words
+from miniredis.resp.errors import ReplyError
+
+
+class _Finder:
+    """Finds the query term that a word of a text matches."""
+
+    def __init__(self, terms: dict[bytes, float], definition: Definition, stemmer: Stemmer) -> None:
+        self._terms = terms
+        self._definition = definition
+        self._stemmer = stemmer
+        self._has_sounds = any(field.phonetic for field in definition.text_fields)
+
+    def term_of(self, word: bytes) -> bytes | None:
+        terms = self._terms
+        if word in terms:
+            return word
+        stem = self._stemmer.marked_stem(word)
+        if stem in terms:
+            return stem
+        for group in self._definition.synonyms.get(word, ()):
+            if SYNONYM_MARK + group in terms:
+                return SYNONYM_MARK + group
+        if self._has_sounds:
+            sound = sounds().term(word)
+            return sound if sound in terms else None
+        return None
+
+
+class Shaping:
+    """The options of HIGHLIGHT and SUMMARIZE.  Without a list of fields, they apply to all."""
+
+    def __init__(self) -> None:
+        self.marks: Marks | None = None
+        self.summary: Summary | None = None
+        self._marked: list[bytes] | None = None
+        self._summarized: list[bytes] | None = None
+
+    def parse_highlight(self, words: Words) -> None:
+        """`[FIELDS count field ...] [TAGS opening closing]`"""
+        complaint = ReplyError(b"Bad arguments for HIGHLIGHT")
+        self.marks = Marks(b"<b>", b"</b>")
+        self._marked = _fields(words, complaint)
+        if words.take(b"TAGS"):
+            if words.left() < 2:
+                raise complaint
+            self.marks = Marks(words.next(), words.next())
+
+    def parse_summary(self, words: Words) -> None:
+        """`[FIELDS count field ...] [FRAGS count] [LEN words] [SEPARATOR text]`"""
+        complaint = ReplyError(b"Bad arguments for SUMMARIZE")
+        self.summary = Summary()
+        self._summarized = _fields(words, complaint)
+        while words.peek() in (b"FRAGS", b"LEN", b"SEPARATOR"):
+            option = words.next().upper()
+            if words.left() == 0:
+                raise complaint
+            value = words.next()
+            if option == b"SEPARATOR":
+                self.summary.separator = value
+                continue
+            if not value.isdigit():
+                raise complaint
+            if option == b"FRAGS":
+                self.summary.fragments = int(value)
+            else:
+                self.summary.words = int(value)
+
+    def names(self) -> list[bytes]:
+        """The fields listed in both options, in the order of the reply."""
+        return [*(self._summarized or []), *(self._marked or [])]
+
+    def demand_known(self, names: list[bytes] | None, definition: Definition) -> None:
+        """Raise an error reply for a field that is not in the schema; `names` are the fields of RETURN.
+
+        With RETURN, the fields listed in HIGHLIGHT and SUMMARIZE may be unknown.
+        """
+        if names is None:
+            for name in self.names():
+                if definition.field(name) is None:
+                    raise ReplyError(b"No such property `" + name + b"`")
+        elif self._marked is None and self._summarized is None:
+            for name in names:
+                if definition.field(name) is None:
+                    raise ReplyError(b"Property `" + name + b"` is not in schema")
+
+    def shape(
+        self,
+        fields: dict[bytes, bytes],
+        definition: Definition,
+        stopwords: frozenset[bytes],
+        stemmer: Stemmer,
+        terms: dict[bytes, float],
+    ) -> None:
+        """Highlight and summarize the fields of one document, which matched these terms."""
+        finder = _Finder(terms, definition, stemmer)
+        for name, text in list(fields.items()):
+            is_marked = self.marks is not None and (self._marked is None or name in self._marked)
+            is_short = self.summary is not None and (self._summarized is None or name in self._summarized)
+            if not (is_marked or is_short):
+                continue
+            field = definition.field(name)
+            is_text = field is not None and field.kind == TEXT
+            fragments = fragments_of(text, finder.term_of, stopwords) if is_text else []
+            marks = self.marks if is_marked else None
+            if is_short:
+                assert self.summary is not None
+                fields[name] = summarized(text, fragments, self.summary, marks, terms)
+            elif marks is not None:
+                fields[name] = highlighted(text, fragments, marks)
+
+
+def _fields(words: Words, complaint: ReplyError) -> list[bytes] | None:
+    if not words.take(b"FIELDS"):
+        return None
+    text = words.next() if words.left() else b""
+    if not text.isdigit() or int(text) > words.left():
+        raise complaint
+    return [words.next() for _ in range(int(text))] or None

@@ -1,0 +1,304 @@
+"""Parse the options of FT.SEARCH."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Final
+
+from mypy_extensions import mypyc_attr
+
+from miniredis.config.config import Config
+from miniredis.modules.search.base.ast import Keys, Node, Range
+from miniredis.modules.search.base.options import SCORERS
+from miniredis.modules.search.base.schema import Definition
+from miniredis.modules.search.ft.highlight import Shaping
+from miniredis.modules.search.index.definition import LANGUAGES, Words
+from miniredis.modules.search.query.attributes import UNITS, checked_circle
+from miniredis.modules.search_directives import (
+    DIALECT,
+    LEAST_PREFIX,
+    MOST_EXPANSIONS,
+    MOST_RESULTS,
+    ON_TIMEOUT,
+    SCORER,
+    TIMEOUT,
+)
+from miniredis.resp.errors import ReplyError
+
+DIALECTS: Final = (1, 2, 3, 4)
+#: The first dialect that returns all values of a JSON path.
+EXPANDING_DIALECT: Final = 3
+#: No limit for the number of results.
+ANY: Final = 1 << 60
+
+
+class ShownField:
+    """A field or path to return, and its name in the reply."""
+
+    def __init__(self, path: bytes, name: bytes) -> None:
+        self.path = path
+        self.name = name
+
+
+@mypyc_attr(allow_interpreted_subclasses=True)
+class SearchRequest:
+    """The options of a search besides its query."""
+
+    offset = 0
+    count = 10
+    no_content = False
+    is_verbatim = False
+    keeps_stopwords = False
+    with_scores = False
+    explains_scores = False
+    with_payloads = False
+    with_sort_keys = False
+    in_order = False
+    slop = -1
+    language = b""
+    payload = b""
+    in_fields: list[bytes] | None = None
+    returned: list[ShownField] | None = None
+    sort_by = b""
+    descends = False
+    #: Times each part of the query, for FT.PROFILE.
+    clock_ns: Callable[[], int] | None = None
+    shaping: Shaping | None = None
+    #: FORMAT EXPAND: replies contain JSON values as lists and maps.
+    expands = False
+    names_dialect = False
+
+    def __init__(self, config: Config) -> None:
+        self.dialect = config.int(DIALECT.name)
+        self.timeout_ms = config.int(TIMEOUT.name)
+        self.fails_on_timeout = config.text(ON_TIMEOUT.name) == b"fail"
+        self.most_results = config.int(MOST_RESULTS.name)
+        self.most_expansions = config.int(MOST_EXPANSIONS.name)
+        self.least_affix = config.int(LEAST_PREFIX.name)
+        self.scorer = SCORERS[config.text(SCORER.name).upper()]
+        #: Conditions outside the query text: INKEYS, FILTER, GEOFILTER.
+        self.conditions: list[Node] = []
+        self.parameters: dict[bytes, bytes] = {}
+        #: Trees of query texts that were parsed beforehand.
+        self.trees: dict[bytes, Node] = {}
+
+    def is_bare(self) -> bool:
+        """Whether only keys are returned."""
+        return self.no_content or (self.returned is not None and not self.returned)
+
+
+def parse_request(argv: list[bytes], config: Config, is_part: bool = False) -> SearchRequest:
+    """Parse the options after the query; `is_part`: without a limit, for another node.  Raises an error reply."""
+    request = SearchRequest(config)
+    if is_part:
+        request.most_results = ANY
+    words = Words(argv, 3)
+    while words.left() > 0:
+        parse_option(request, words)
+    if request.explains_scores and not request.with_scores:
+        raise ReplyError(b"EXPLAINSCORE must be accompanied with WITHSCORES")
+    choose_dialect(request)
+    return request
+
+
+def choose_dialect(request: SearchRequest) -> None:
+    """Choose dialect 3 for FORMAT EXPAND if the command names none.  Raises an error reply for an older one."""
+    if request.expands and request.dialect < EXPANDING_DIALECT:
+        if request.names_dialect:
+            raise ReplyError(b"EXPAND format requires dialect 3 or greater")
+        request.dialect = EXPANDING_DIALECT
+
+
+def demand_expandable(request: SearchRequest, definition: Definition, resp: int) -> None:
+    """Raise an error reply if FORMAT EXPAND cannot be used for this index or client."""
+    if request.expands and resp == 2:
+        raise ReplyError(b"EXPAND format is only supported with RESP3")
+    if request.expands and not definition.on_json:
+        raise ReplyError(b"EXPAND format is only supported with JSON")
+
+
+def parse_option(request: SearchRequest, words: Words) -> None:
+    place = words.at - 2
+    written = words.next()
+    option = written.upper()
+    if option == b"NOCONTENT":
+        request.no_content = True
+    elif option == b"LIMIT":
+        _limit_results(request, words)
+    elif option == b"SORTBY":
+        _parse_sorting(request, words)
+    elif option == b"RETURN":
+        request.returned = _parse_returned(words.several(b"RETURN"))
+    elif option == b"PARAMS":
+        given = words.several(b"PARAMS")
+        if len(given) % 2 or not given:
+            raise ReplyError(b"Parameters must be specified in PARAM VALUE pairs")
+        for at in range(0, len(given), 2):
+            if given[at] in request.parameters:
+                raise ReplyError(b"Duplicate parameter `" + given[at] + b"`")
+            request.parameters[given[at]] = given[at + 1]
+    elif option == b"DIALECT":
+        request.dialect = parse_dialect(words)
+        request.names_dialect = True
+    elif option == b"WITHSCORES":
+        request.with_scores = True
+    elif option == b"WITHSORTKEYS":
+        request.with_sort_keys = True
+    elif option == b"WITHPAYLOADS":
+        request.with_payloads = True
+    elif option == b"EXPLAINSCORE":
+        request.explains_scores = True
+    elif option == b"VERBATIM":
+        request.is_verbatim = True
+    elif option == b"NOSTOPWORDS":
+        request.keeps_stopwords = True
+    elif option == b"INORDER":
+        request.in_order = True
+    elif option == b"SLOP":
+        request.slop = words.count(b"SLOP", -1)
+    elif option == b"INKEYS":
+        request.conditions.append(Keys(words.several(b"INKEYS")))
+    elif option == b"INFIELDS":
+        request.in_fields = words.several(b"INFIELDS") or None
+    elif option == b"FILTER":
+        request.conditions.append(_parse_filter(words))
+    elif option == b"GEOFILTER":
+        request.conditions.append(_parse_geo_filter(words))
+    elif option == b"LANGUAGE":
+        request.language = words.argument(b"LANGUAGE").lower()
+        if request.language not in LANGUAGES:
+            raise ReplyError(b"No such language")
+    elif option == b"SCORER":
+        name = words.argument(b"SCORER")
+        if name not in SCORERS:
+            raise ReplyError(b"No such scorer " + name)
+        request.scorer = SCORERS[name]
+    elif option == b"PAYLOAD":
+        request.payload = words.argument(b"PAYLOAD")
+    elif option == b"HIGHLIGHT":
+        _shaping_of(request).parse_highlight(words)
+    elif option == b"SUMMARIZE":
+        _shaping_of(request).parse_summary(words)
+    elif option == b"EXPANDER":
+        words.argument(b"EXPANDER")
+    elif option == b"TIMEOUT":
+        request.timeout_ms = _parse_timeout(words)
+    elif option == b"FORMAT":
+        request.expands = _parse_format(words)
+    elif option not in (b"WITHCOUNT", b"WITHOUTCOUNT"):
+        raise ReplyError(b"Unknown argument `" + written + b"` at position %d for <main>" % place)
+
+
+def _shaping_of(request: SearchRequest) -> Shaping:
+    if request.shaping is None:
+        request.shaping = Shaping()
+    return request.shaping
+
+
+def parse_dialect(words: Words) -> int:
+    """Parse the number after DIALECT."""
+    if words.left() == 0:
+        raise ReplyError(b"Need an argument for DIALECT")
+    text = words.next()
+    if not text.isdigit() or int(text) not in DIALECTS:
+        raise ReplyError(b"DIALECT requires a non negative integer >=1 and <= %d" % DIALECTS[-1])
+    return int(text)
+
+
+def _parse_format(words: Words) -> bool:
+    """Whether the format is EXPAND, not STRING."""
+    if words.left() == 0:
+        raise ReplyError(b"Need an argument for FORMAT")
+    name = words.next()
+    if name.upper() not in (b"EXPAND", b"STRING"):
+        raise ReplyError(b"FORMAT " + name + b" is not supported")
+    return name.upper() == b"EXPAND"
+
+
+def _parse_timeout(words: Words) -> int:
+    if words.left() == 0:
+        raise ReplyError(b"Need argument for TIMEOUT")
+    text = words.next()
+    if not text.isdigit():
+        raise ReplyError(b"TIMEOUT requires a non negative integer")
+    return int(text)
+
+
+def parse_limit(words: Words) -> tuple[int, int]:
+    """Parse the offset and the count after LIMIT."""
+    if words.left() < 2:
+        raise ReplyError(b"LIMIT requires two arguments")
+    offset, count = words.next(), words.next()
+    if not (offset.isdigit() and count.isdigit()):
+        raise ReplyError(b"LIMIT needs two numeric arguments")
+    return int(offset), int(count)
+
+
+def _limit_results(request: SearchRequest, words: Words) -> None:
+    request.offset, request.count = parse_limit(words)
+    if 0 <= request.most_results < request.count:
+        raise ReplyError(b"LIMIT exceeds maximum of %d" % request.most_results)
+    if 0 <= request.most_results < request.offset:
+        raise ReplyError(b"OFFSET exceeds maximum of %d" % request.most_results)
+
+
+def _parse_sorting(request: SearchRequest, words: Words) -> None:
+    if request.sort_by:
+        raise ReplyError(b"Multiple SORTBY steps are not allowed")
+    if words.left() == 0:
+        raise ReplyError(b"Bad SORTBY arguments")
+    request.sort_by = words.next()
+    if words.take(b"DESC"):
+        request.descends = True
+    else:
+        words.take(b"ASC")
+
+
+def _parse_returned(given: list[bytes]) -> list[ShownField]:
+    found: dict[bytes, ShownField] = {}
+    at = 0
+    while at < len(given):
+        path = name = given[at]
+        at += 1
+        if at < len(given) and given[at].upper() == b"AS":
+            if at + 1 == len(given):
+                raise ReplyError(b"RETURN path AS name - must be accompanied with NAME")
+            name = given[at + 1]
+            at += 2
+        found.setdefault(name, ShownField(path, name))
+    return list(found.values())
+
+
+def _parse_filter(words: Words) -> Node:
+    if words.left() < 3:
+        raise ReplyError(b"FILTER requires 3 arguments")
+    field = words.next()
+    ends: list[float] = []
+    is_open: list[bool] = []
+    for what in (b"lower", b"upper"):
+        text = words.next()
+        is_open.append(text.startswith(b"("))
+        try:
+            ends.append(float(text[1:] if is_open[-1] else text))
+        except ValueError:
+            raise ReplyError(b"Bad " + what + b" range: " + text) from None
+    return Range(field, ends[0], ends[1], is_open[0], is_open[1])
+
+
+def _parse_geo_filter(words: Words) -> Node:
+    if words.left() < 5:
+        raise ReplyError(b"GEOFILTER requires 5 arguments")
+    field = words.next()
+    numbers: list[float] = []
+    for what in (b"lon", b"lat", b"radius"):
+        text = words.next()
+        try:
+            numbers.append(float(text))
+        except ValueError:
+            raise ReplyError(
+                b"Bad arguments for <" + what + b">: Could not convert argument to expected type"
+            ) from None
+    unit = words.next()
+    if unit.lower() not in UNITS:
+        raise ReplyError(b"Unknown distance unit " + unit)
+    return checked_circle(field, numbers[0], numbers[1], numbers[2], unit)

@@ -1,0 +1,159 @@
+"""The cursors of FT.AGGREGATE WITHCURSOR: clients read results in parts, and idle cursors are deleted."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from twisted.internet.defer import Deferred
+
+from miniredis.dispatch.executor import Engine
+from miniredis.dispatch.port import DelayedCall
+from miniredis.modules.search.aggregation.pipeline import Pipeline
+from miniredis.modules.search.base.columns import Columns
+from miniredis.modules.search.base.object_sizes import CURSOR_BYTES
+from miniredis.modules.search.base.schema import Definition
+from miniredis.modules.search.ft.aggregate_request import AggregateRequest
+from miniredis.modules.search.ft.scheduler import free_in_slices
+from miniredis.modules.search.index.memory_total import MemoryTotal
+from miniredis.modules.search_directives import MAX_CURSORS
+from miniredis.resp.errors import ReplyError
+
+MOST_NUMBER: Final = (1 << 31) - 1
+
+
+class RemoteRows:
+    """Receives the rows of other shards; `Gathering` does it."""
+
+    #: The error that ended the rows after some were received.
+    failure: ReplyError | None = None
+
+    def wait(self) -> Deferred[None] | None:
+        """A Deferred if rows must be waited for; None if there are rows or all are read.  Raises an error reply."""
+        raise NotImplementedError
+
+    def warnings(self) -> list[object]:
+        """Warnings about missing results."""
+        raise NotImplementedError
+
+    def end(self) -> None:
+        """Stop reading: no more rows are needed."""
+        raise NotImplementedError
+
+
+class OpenCursor:
+    """A cursor with the rows that are not yet read."""
+
+    def __init__(self, pipeline: Pipeline, columns: Columns, definition: Definition, request: AggregateRequest) -> None:
+        self.number: int = 0
+        self.pipeline = pipeline
+        self.columns = columns
+        self.definition = definition
+        self.rows = request.cursor_rows
+        self.idle_ms = request.cursor_idle_ms
+        self.timeout_ms = request.timeout_ms
+        self.fails_on_timeout = request.fails_on_timeout
+        self.expands = request.expands
+        #: Receives the rows of other shards, in a cluster.
+        self.gathering: RemoteRows | None = None
+        #: When the cursor is deleted unless it is read.
+        self.due_ns: int = 0
+        #: Its memory while it waits to be read.
+        self.size: int = 0
+
+
+class ReadingCursors:
+    """All cursors of one server."""
+
+    def __init__(self, engine: Engine, memory: MemoryTotal) -> None:
+        self._memory = memory
+        self._engine = engine
+        self._waiting: dict[int, OpenCursor] = {}
+        #: When idle cursors are deleted next; 0: no timer runs.
+        self._look_ns = 0
+        self._check_timer: DelayedCall | None = None
+
+    def count(self, definition: Definition | None = None) -> int:
+        """The number of cursors, of one index or of all."""
+        if definition is None:
+            return len(self._waiting)
+        return len([each for each in self._waiting.values() if each.definition is definition])
+
+    def capacity(self) -> int:
+        """The highest number of cursors for one index."""
+        return self._engine.config.int(MAX_CURSORS.name)
+
+    def demand_room(self, definition: Definition, wanted: int = 1) -> None:
+        """Raise an error reply if an index would have too many cursors."""
+        if self.count(definition) + wanted > self.capacity():
+            raise ReplyError(b"Too many cursors allocated for index")
+
+    def keep(self, cursor: OpenCursor) -> int:
+        """Store a cursor until it is read again; returns its number."""
+        while not cursor.number or cursor.number in self._waiting:
+            cursor.number = self._engine.random.randint(1, MOST_NUMBER)
+        cursor.due_ns = self._engine.time.monotonic_ns() + cursor.idle_ms * 1_000_000
+        self._waiting[cursor.number] = cursor
+        if cursor.size <= CURSOR_BYTES:  # rows that are stored are measured only once
+            cursor.size = CURSOR_BYTES + cursor.pipeline.memory()
+        self._memory.cursors += cursor.size
+        if not self._look_ns or cursor.due_ns < self._look_ns:
+            self._schedule_check(cursor.due_ns)
+        return cursor.number
+
+    def find(self, number: int) -> OpenCursor | None:
+        """The cursor with this number, or None."""
+        return self._waiting.get(number)
+
+    def take(self, number: int) -> OpenCursor:
+        """Remove a cursor for reading and return it.  Raises an error reply if there is none with this number."""
+        self.drop_due()
+        cursor = self._waiting.pop(number, None)
+        if cursor is None:
+            raise ReplyError(b"Cursor not found")
+        self._memory.cursors -= cursor.size
+        return cursor
+
+    def drop(self, number: int) -> bool:
+        """Delete a cursor; returns whether it existed."""
+        self.drop_due()
+        return self._forget(number)
+
+    def _forget(self, number: int) -> bool:
+        cursor = self._waiting.pop(number, None)
+        if cursor is None:
+            return False
+        self._memory.cursors -= cursor.size
+        if cursor.gathering is not None:
+            cursor.gathering.end()
+        self.free(cursor)
+        return True
+
+    def free(self, cursor: OpenCursor) -> None:
+        """Free a cursor that is not read any more."""
+        free_in_slices(self._engine, cursor)
+
+    def drop_index(self, definition: Definition) -> None:
+        """Delete the cursors of a deleted index."""
+        for number in [each.number for each in self._waiting.values() if each.definition is definition]:
+            self._forget(number)
+
+    def drop_due(self) -> int:
+        """Delete the cursors that were idle for too long; returns how many."""
+        now_ns = self._engine.time.monotonic_ns()
+        due = [number for number, cursor in self._waiting.items() if cursor.due_ns <= now_ns]
+        for number in due:
+            self._forget(number)
+        return len(due)
+
+    def _schedule_check(self, due_ns: int) -> None:
+        if self._check_timer is not None and self._check_timer.active():
+            self._check_timer.cancel()
+        self._look_ns = due_ns
+        delay_s = max(due_ns - self._engine.time.monotonic_ns(), 1_000_000) / 1e9
+        self._check_timer = self._engine.time.call_later(delay_s, self._drop_idle)
+
+    def _drop_idle(self) -> None:
+        self.drop_due()
+        self._look_ns = 0
+        if self._waiting:
+            self._schedule_check(min([cursor.due_ns for cursor in self._waiting.values()]))

@@ -1,0 +1,211 @@
+"""Run long queries in time slices, so that other clients are served in between."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from mypy_extensions import mypyc_attr
+from twisted.internet.defer import Deferred
+
+from miniredis.commands.context import Context
+from miniredis.datatypes.discarded import DISCARDED, LARGE
+from miniredis.dispatch.executor import Engine
+from miniredis.modules.search.base.incremental_free import Leftovers
+from miniredis.resp.drawn import PIECE_BYTES, PIECE_ITEMS, ListedReply
+from miniredis.resp.encoder import encode_reply
+from miniredis.resp.errors import ReplyError, internal_error
+from miniredis.resp.replies import EncodedItems, MapReply, Preencoded
+
+#: A slice ends with the first step after this time.
+SLICE_NS: Final = 1_000_000
+#: The first slice is so many times as long: most queries end within it, and need not be scheduled.
+FIRST_SLICE: Final = 2
+
+
+@mypyc_attr(allow_interpreted_subclasses=True)
+class SlicedQuery:
+    """A running query."""
+
+    #: Fires when data from another server has arrived; the next step must wait for it.
+    pending: Deferred[None] | None = None
+    #: Whether the index still follows earlier changes: this time does not count for the timeout.
+    is_waiting = False
+
+    def step(self) -> bool:
+        """Do a small part of the work; returns whether there may be more.  Raises an error reply."""
+        raise NotImplementedError
+
+    def time_is_over(self) -> None:
+        """Stop looking for matches at the timeout: the next steps only prepare the reply.
+
+        Raises an error reply if the configuration wants that.
+        """
+        raise NotImplementedError
+
+    def reply(self) -> object:
+        """The reply; called once, after the last step."""
+        raise NotImplementedError
+
+    def is_long(self) -> bool:
+        """Whether the reply is so long that it must be encoded in parts."""
+        return False
+
+    def steps(self) -> list[tuple[bytes, int]]:
+        """The number of results from each step, for FT.PROFILE."""
+        return []
+
+
+class RunningQuery:
+    """Runs a query until it is finished or reaches its timeout."""
+
+    def __init__(self, engine: Engine, query: SlicedQuery, timeout_ms: int, resp: int) -> None:
+        self.engine = engine
+        self.query = query
+        self._timeout_ns = timeout_ms * 1_000_000
+        #: 0: there is no timeout, or it was reached already.
+        self.deadline_ns = 0
+        self.begin_timeout()
+        self.slice_ns = FIRST_SLICE * SLICE_NS
+        self._resp = resp
+        self._deferred: Deferred[object]
+
+    def begin_timeout(self) -> None:
+        if self._timeout_ns:
+            self.deadline_ns = self.engine.time.monotonic_ns() + self._timeout_ns
+
+    def run_in_background(self) -> Deferred[object]:
+        """Run the rest of the query between the commands of other clients."""
+        self.slice_ns = SLICE_NS
+        self._deferred = Deferred()
+        self._schedule_next()
+        return self._deferred
+
+    def _schedule_next(self) -> None:
+        pending, self.query.pending = self.query.pending, None
+        if pending is None:
+            self.engine.time.call_later(0, self._next)
+        else:
+            pending.addCallback(lambda _: self.engine.time.call_later(0, self._next))
+
+    def _next(self) -> None:
+        platform = self.engine.platform
+        platform.map_growing_memory(True)
+        try:
+            if not run_slice(self):
+                # Left alone, the collector would examine the objects of many slices at once, for tens of milliseconds.
+                platform.collect_new_objects()
+                self._schedule_next()
+                return
+            reply = self.reply_in_pieces()
+        except ReplyError as refusal:
+            reply = refusal.with_traceback(None)  # its frames refer to the query
+        except Exception as defect:
+            self.engine.log_failure("a search failed", defect)
+            reply = internal_error()
+        finally:
+            platform.map_growing_memory(False)
+        free_in_slices(self.engine, self.query)
+        self.query = SlicedQuery()
+        self._deferred.callback(reply)
+
+    def reply_in_pieces(self) -> object:
+        """The reply; a long one is encoded while the client reads it."""
+        is_long = self.query.is_long()
+        reply = self.query.reply()
+        return in_pieces(reply, self._resp) if is_long else reply
+
+
+class _Freeing:
+    """Frees an object between the commands of clients."""
+
+    def __init__(self, engine: Engine, unused: object) -> None:
+        self._time = engine.time
+        self._leftovers = Leftovers(unused)
+
+    def run(self) -> None:
+        end_ns = self._time.monotonic_ns() + SLICE_NS
+        while self._leftovers.step():
+            if self._time.monotonic_ns() >= end_ns:
+                self._time.call_later(0, self.run)
+                return
+
+
+def free_in_slices(engine: Engine, unused: object) -> None:
+    """Free a query or a cursor that may hold many objects, from the next turn on."""
+    engine.time.call_later(0, _Freeing(engine, unused).run)
+
+
+def run_slice(running: RunningQuery) -> bool:
+    """Run the query for one time slice; returns whether it is finished."""
+    query = running.query
+    monotonic_ns = running.engine.time.monotonic_ns
+    end_ns = monotonic_ns() + running.slice_ns
+    while query.step():
+        now_ns = monotonic_ns()
+        if query.is_waiting:
+            running.begin_timeout()
+        if running.deadline_ns and now_ns >= running.deadline_ns:
+            running.deadline_ns = 0
+            query.time_is_over()
+        if now_ns >= end_ns or query.pending is not None:
+            return False
+    return True
+
+
+def reply_in_slices(engine: Engine, query: SlicedQuery, timeout_ms: int, ctx: Context) -> object:
+    """Run a query.  Returns the reply, or a Deferred if it takes long and the client can be blocked."""
+    running = RunningQuery(engine, query, timeout_ms, ctx.resp)
+    while not run_slice(running):
+        if ctx.may_block:
+            return running.run_in_background()
+    return running.reply_in_pieces() if ctx.may_block else query.reply()
+
+
+class _LongReply(ListedReply):
+    """If the client disconnects before the end, the rest is freed in steps."""
+
+    def __del__(self) -> None:
+        if self.left >= LARGE:
+            DISCARDED.add(self.items, self.left)
+
+
+def in_pieces(reply: object, resp: int) -> object:
+    """Prepare a reply that contains a long list, at any depth, to be encoded in parts."""
+    path = _path_to_long_list(reply)
+    if path is None:
+        return reply
+    before = after = b""
+    while True:
+        parts = _parts_of(reply)
+        is_map = resp == 3 and isinstance(reply, MapReply)
+        before += b"%%%d\r\n" % (len(parts) // 2) if is_map else b"*%d\r\n" % len(parts)
+        if not path:
+            return _LongReply(before, parts, after, resp)
+        at = path.pop(0)
+        before += b"".join([encode_reply(part, resp) for part in parts[:at]])
+        after = b"".join([encode_reply(part, resp) for part in parts[at + 1 :]]) + after
+        reply = parts[at]
+
+
+def _parts_of(reply: object) -> list[object]:
+    if isinstance(reply, MapReply):
+        return reply.flat
+    return reply if isinstance(reply, list) else []
+
+
+def _encoded_bytes(part: object) -> int:
+    if isinstance(part, EncodedItems):
+        return sum([len(piece) for piece in part.pieces])
+    return len(part.data) if isinstance(part, Preencoded) else 0
+
+
+def _path_to_long_list(reply: object) -> list[int] | None:
+    """The indexes that lead to the first list with more items or bytes than a piece; None if there is none."""
+    parts = _parts_of(reply)
+    if len(parts) > PIECE_ITEMS or sum([_encoded_bytes(part) for part in parts]) > PIECE_BYTES:
+        return []
+    for at, part in enumerate(parts):
+        path = _path_to_long_list(part)
+        if path is not None:
+            return [at, *path]
+    return None

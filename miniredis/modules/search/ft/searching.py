@@ -1,0 +1,361 @@
+"""FT.SEARCH: run a query in time slices, rank its matches, and return the best ones."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from itertools import islice
+from typing import Final
+
+from mypy_extensions import mypyc_attr
+
+from miniredis.commands.context import Context
+from miniredis.modules.search.analysis.tokenizer import stemmer_for
+from miniredis.modules.search.base.options import Options
+from miniredis.modules.search.base.schema import NUMERIC, Definition, Field
+from miniredis.modules.search.base.sorted_runs import skip_some
+from miniredis.modules.search.base.values import NULL, Null, number_text
+from miniredis.modules.search.execution.matches import Matches
+from miniredis.modules.search.execution.top_k import Hit, Ranking
+from miniredis.modules.search.ft.catalog import Catalog, Entry
+from miniredis.modules.search.ft.opening import opened, query_tree
+from miniredis.modules.search.ft.request import SearchRequest, ShownField, demand_expandable, parse_request
+from miniredis.modules.search.ft.row_loading import KEY
+from miniredis.modules.search.ft.row_writing import expanded_reply
+from miniredis.modules.search.ft.scheduler import SlicedQuery, reply_in_slices
+from miniredis.modules.search.ft.search_replies import SearchReply, ShownHit
+from miniredis.modules.search.ft.sources import Source
+from miniredis.modules.search.index.doc_table import Document
+from miniredis.resp.errors import ReplyError
+from miniredis.resp.replies import Status
+
+#: The number of matches ranked in one step.
+MATCHES_AT_ONCE: Final = 512
+#: Fewer matches are ranked in one step of a query with more nodes than this, but at least LEAST_AT_ONCE.
+FEW_NODES: Final = 10
+LEAST_AT_ONCE: Final = 8
+#: The number of matches in one step whose sort key is computed apart.
+KEYS_AT_ONCE: Final = 64
+#: The number of documents read in one step.
+SHOWN_AT_ONCE: Final = 32
+
+
+def options_of(request: SearchRequest, definition: Definition) -> Options:
+    """The options for evaluating a query."""
+    options = Options()
+    options.slop = request.slop
+    options.in_order = request.in_order
+    options.scorer = request.scorer
+    options.payload = request.payload
+    options.clock_ns = request.clock_ns
+    options.most_expansions = request.most_expansions
+    options.least_affix = request.least_affix
+    if request.in_fields is not None:
+        options.mask = 0
+        for name in request.in_fields:
+            field = definition.field(name)
+            if field is not None and field.text_number >= 0:
+                options.mask |= 1 << field.text_number
+    return options
+
+
+@mypyc_attr(allow_interpreted_subclasses=True)
+class Search(SlicedQuery):
+    """One FT.SEARCH."""
+
+    #: Whether to order equal matches by key; otherwise by the time of indexing.
+    ranks_by_name = False
+
+    def __init__(self, catalog: Catalog, entry: Entry, request: SearchRequest, query: bytes, resp: int) -> None:
+        demand_expandable(request, entry.definition, resp)
+        self._catalog = catalog
+        self._definition = entry.definition
+        self._request = request
+        self._total = 0
+        self._warnings: list[object] = []
+        self._reply = SearchReply(request, resp)
+        #: The matches to return, best first; None until all matches are ranked.
+        self._hits: Iterator[Hit] | None = None
+        self._to_skip = request.offset
+        self._names: dict[bytes, None] = {}
+        #: The field names of the last document that had all of its fields in this order.
+        self._last_names: list[object] = []
+        #: For HIGHLIGHT and SUMMARIZE: the terms that each document matched, by document number.
+        self._terms: dict[int, dict[bytes, float]] = {}
+        self._is_bare = request.is_bare()
+        self._hidden = entry.definition.special_fields()
+        self._stopwords = entry.index.stopwords
+        self._stemmer = stemmer_for(request.language or entry.definition.language)
+        self.matches = Matches(
+            entry.index,
+            query_tree(query, entry.definition, entry.index.stopwords, request),
+            options_of(request, entry.definition),
+        )
+        for name in self.matches.distance_names():
+            if entry.definition.field(name) is not None:
+                raise ReplyError(b"Property `" + name + b"` already exists in schema")
+        if request.shaping is not None and not request.no_content:
+            returned = request.returned
+            names = None if returned is None else [each.path for each in returned]
+            request.shaping.demand_known(names, entry.definition)
+        self._sort_field = self._find_sort_field()
+        #: Whether the index has all that is needed for sorting.
+        self._sorts_by_index = (
+            self._sort_field is not None
+            and self._sort_field.is_sortable
+            and not (request.with_scores or request.explains_scores or self.matches.measures)
+        )
+        by_score = not request.sort_by
+        self._ranking = Ranking(
+            request.offset + request.count if request.count else 0,
+            by_score or request.descends,
+            not by_score and request.descends,
+            request.explains_scores,
+            self.ranks_by_name,
+        )
+
+    def _find_sort_field(self) -> Field | None:
+        name = self._request.sort_by
+        field = self._definition.field(name)
+        if name and field is None and name not in self.matches.distance_names():
+            raise ReplyError(b"Property `" + name + b"` not loaded nor in schema")
+        return field
+
+    def step(self) -> bool:
+        if self._hits is not None:
+            return self._show_some(self._hits)
+        if not self.matches.is_ready and self.matches.prepare():
+            return True
+        if not self._rank_some():
+            self._end_ranking()
+        return True
+
+    def _rank_some(self) -> bool:
+        """Rank some matches; returns whether there may be more."""
+        request = self._request
+        matches = self.matches
+        if not request.sort_by:
+            at_once = MATCHES_AT_ONCE
+            if matches.nodes > FEW_NODES:
+                at_once = max(at_once * FEW_NODES // matches.nodes, LEAST_AT_ONCE)
+            taken = self._ranking.take(matches, at_once)
+            self._total += taken
+            return not matches.is_over
+        if self._sorts_by_index:
+            assert self._sort_field is not None
+            self._total += self._ranking.take_sorted(matches, MATCHES_AT_ONCE, self._sort_field.sort_number)
+            return not matches.is_over
+        wanted = request.count > 0
+        for _ in range(KEYS_AT_ONCE):
+            document = matches.next_in_step()
+            if document is None:
+                return not matches.is_over
+            self._total += 1
+            if wanted:
+                hit = Hit(document, None, matches.score() if request.with_scores else 0.0)
+                hit.distances = matches.distances()
+                hit.key = self._sort_key(hit)
+                if request.explains_scores:
+                    hit.explanation = matches.explanation(hit.score)
+                self._ranking.add(hit)
+        return True
+
+    def _end_ranking(self) -> None:
+        request = self._request
+        self._hits = iter([])
+        if request.count:
+            self._hits = self._ranking.in_order()
+
+    def _show_some(self, hits: Iterator[Hit]) -> bool:
+        """Read the documents of some of the best matches; returns whether there may be more."""
+        if self._to_skip:
+            self._to_skip = skip_some(hits, self._to_skip)
+            return True
+        shown = list(islice(hits, SHOWN_AT_ONCE))
+        if self._request.shaping is not None and not self._is_bare:
+            self._terms = self.matches.terms_of([hit.document.number for hit in shown])
+        if not self._is_bare:
+            self._catalog.engine.keyspace.databases[0].table.fetch([[hit.document.key] for hit in shown], 0)
+        for hit in shown:
+            self._show(self._as_shown(hit))
+        return len(shown) == SHOWN_AT_ONCE
+
+    def _show(self, hit: ShownHit) -> None:
+        self._reply.add(hit)
+
+    def _sort_key(self, hit: Hit) -> object:
+        field = self._sort_field
+        if field is None:
+            return dict(hit.distances).get(self._request.sort_by)
+        if field.is_sortable:
+            return hit.document.sort_value(field.sort_number)
+        source = self._catalog.source(self._definition, hit.document.key, 1)
+        value = None if source is None else source.computed(field, field.path)
+        if field.kind == NUMERIC and isinstance(value, bytes):
+            raise ReplyError(b"Error converting string '" + value + b"' to number")
+        return value
+
+    def time_is_over(self) -> None:
+        if self._request.fails_on_timeout:
+            raise ReplyError(b"Timeout limit was reached")
+        self._warnings = [Status(b"Timeout limit was reached")]
+        if self._hits is None:
+            self._end_ranking()
+
+    def steps(self) -> list[tuple[bytes, int]]:
+        request = self._request
+        found = [(b"Index", self._total)]
+        if not request.count:
+            return [*found, (b"Counter", 1)]
+        if self.matches.is_nearest:
+            found.append((b"Metrics Applier", self._total))
+        found.append((b"Loader" if request.sort_by else b"Scorer", self._total))
+        shown = min(self._total, request.count)
+        found.append((b"Sorter", shown))
+        return found if self._is_bare else [*found, (b"Loader", shown)]
+
+    # -- the reply
+
+    def reply(self) -> object:
+        return self._reply.whole(self._total, self._warnings)
+
+    def is_long(self) -> bool:
+        return self._reply.is_long()
+
+    def _as_shown(self, hit: Hit) -> ShownHit:
+        request = self._request
+        shown = ShownHit(hit.document.key, hit.key, hit.score)
+        shown.explanation = hit.explanation
+        shown.payload = hit.document.payload
+        shown.fields = self._shown(hit)
+        if request.with_sort_keys:
+            shown.sort_text = self._sort_key_text(hit, shown.fields)
+        if self.matches.is_nearest and hit.distances:
+            shown.distance = hit.distances[0][1]
+        return shown
+
+    def _sort_key_text(self, hit: Hit, shown: list[object] | None) -> bytes | None:
+        if not self._request.sort_by or hit.key is None or hit.key is NULL:
+            return None
+        field = self._sort_field
+        is_whole = self._request.returned is None and not self._definition.on_json
+        if is_whole and shown and field is not None and not field.is_sortable:
+            # The reply shows the document's text instead of the number that was used for sorting.
+            return b"$" + bytes(shown[shown.index(field.name) + 1])  # type: ignore[call-overload, no-any-return]
+        if isinstance(hit.key, bytes):
+            return b"$" + hit.key
+        assert isinstance(hit.key, float)
+        return b"#%.17g" % hit.key
+
+    def _shown(self, hit: Hit) -> list[object] | None:
+        """The fields of a document as names and values in turn; None if not requested or the document was deleted."""
+        if self._is_bare:
+            return None
+        source = self._catalog.source(self._definition, hit.document.key, self._request.dialect)
+        if source is None:
+            return None
+        source.hidden = self._hidden
+        request = self._request
+        returned = request.returned
+        if request.expands:
+            return self._shown_expanded(hit, source)
+        if returned is None and request.shaping is None and self._sort_field is None and not hit.distances:
+            return self._shown_whole(source)
+        fields: dict[bytes, bytes] = {}
+        nulls: set[bytes] = set()
+        if request.shaping is not None and not self._names:
+            self._names.update(dict.fromkeys(request.shaping.names()))
+        if returned is None:
+            for name, distance in hit.distances:
+                fields[name] = number_text(distance)
+            if self._sort_field is not None:
+                self._show_sort_field(self._sort_field, hit.document, source, fields, nulls)
+            for name, text in source.everything():
+                fields[name] = text
+        else:
+            distances = dict(hit.distances)
+            if len(self._names) < len(returned):
+                self._names.update(dict.fromkeys([each.name for each in sorted(returned, key=self._rank_of_shown)]))
+            for each in returned:
+                found = hit.document.key if each.path == KEY else self._returned_text(each, distances, source)
+                if isinstance(found, bytes):
+                    fields[each.name] = found
+                elif found is NULL:
+                    nulls.add(each.name)
+        if request.shaping is not None:
+            index_terms = self._terms.get(hit.document.number, {})
+            request.shaping.shape(fields, self._definition, self._stopwords, self._stemmer, index_terms)
+        # Fields are in the order in which they first occurred, in this document or an earlier one.
+        self._names.update(dict.fromkeys([*nulls, *fields]))
+        flat: list[object] = []
+        for name in self._names:
+            if name in fields or name in nulls:
+                flat += [name, fields.get(name)]
+        return flat
+
+    def _shown_expanded(self, hit: Hit, source: Source) -> list[object]:
+        """The fields for FORMAT EXPAND."""
+        distances = dict(hit.distances)
+        returned = self._request.returned
+        if returned is None:
+            names = [*distances, b"$"] if self._sort_field is None else [*distances, self._sort_field.name, b"$"]
+            returned = [ShownField(name, name) for name in names]
+        flat: list[object] = []
+        for each in sorted(returned, key=self._rank_of_shown):
+            field = self._definition.field(each.path)
+            value: object = hit.document.key if each.path == KEY else distances.get(each.path)
+            if value is None and (field is not None or each.path.startswith(b"$")):
+                value = source.computed(field, each.path if field is None else field.path)
+            if value is not None:
+                flat += [each.name, expanded_reply(value)]
+        return flat
+
+    def _shown_whole(self, source: Source) -> list[object]:
+        """All fields unchanged, in the order in which they first occurred."""
+        found: list[object] = []
+        found += source.names_and_values()
+        names = found[::2]
+        if names != self._last_names:
+            fields = dict(source.everything())
+            self._names.update(dict.fromkeys(fields))
+            if names != [name for name in self._names if name in fields]:
+                return [part for name in self._names if name in fields for part in (name, fields[name])]
+            self._last_names = names
+        return found
+
+    def _rank_of_shown(self, each: ShownField) -> int:
+        """The order of returned fields: distances, the sort field, all others."""
+        names = self.matches.distance_names()
+        if each.path in names:
+            return names.index(each.path) - len(names)
+        return 1 if each.path == self._request.sort_by and each.name == each.path else 2
+
+    def _returned_text(self, each: ShownField, distances: dict[bytes, float], source: Source) -> bytes | Null | None:
+        distance = distances.get(each.path)
+        if distance is not None:
+            return number_text(distance)
+        field = self._definition.field(each.path)
+        if field is None and self._definition.on_json and not each.path.startswith(b"$"):
+            return None
+        return source.shown(field, each.path if field is None else field.path)
+
+    def _show_sort_field(
+        self, field: Field, document: Document, source: Source, fields: dict[bytes, bytes], nulls: set[bytes]
+    ) -> None:
+        value = document.sort_value(field.sort_number) if field.is_sortable and not self._definition.on_json else None
+        if value is None:
+            text = source.shown(field, field.path)
+        else:
+            text = value if isinstance(value, bytes) else number_text(value)
+        if isinstance(text, bytes):
+            fields[field.name] = text
+        elif text is NULL and not field.is_sortable:
+            nulls.add(field.name)
+
+
+def search_reply(catalog: Catalog, entry: Entry, ctx: Context, argv: list[bytes]) -> object:
+    """Run FT.SEARCH.  Returns the reply, or a Deferred if it takes long and the client can be blocked."""
+    request = parse_request(argv, ctx.server.config)
+    entry.dialects |= 1 << request.dialect
+    resp = ctx.resp
+    query = opened(entry, request, [argv[2]], lambda: Search(catalog, entry, request, argv[2], resp))
+    return reply_in_slices(catalog.engine, query, request.timeout_ms, ctx)

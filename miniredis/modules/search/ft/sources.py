@@ -1,0 +1,258 @@
+"""Read the fields of hashes and JSON documents for indexes and replies."""
+
+from __future__ import annotations
+
+import struct
+from array import array
+from typing import TYPE_CHECKING, Final
+
+from miniredis.datatypes.hashes import HashValue
+from miniredis.modules.search.base.schema import GEO, NUMERIC, TAG, TEXT, VECTOR, Definition, Field
+from miniredis.modules.search.base.values import NULL, Null, number_text, parsed_number
+from miniredis.modules.search.ft.shown_values import MAX_EXACT, shown_as
+from miniredis.modules.search.index.search_index import CannotIndex, Value
+from miniredis.resp.errors import ReplyError
+
+if TYPE_CHECKING:
+    from miniredis.modules.json.text import Json
+
+# Errors for arrays whose values do not fit the field's type.
+UNFIT_FOR_NUMBERS: Final = b"NUMERIC fields can only contain numeric or nulls"
+UNFIT_FOR_TEXTS: Final = b"TEXT/TAG fields can only contain strings or nulls"
+_NO_NAMES: Final[list[bytes]] = []
+_ARRAY_CODES: Final = {b"FLOAT32": "f", b"FLOAT64": "d", b"INT8": "b", b"UINT8": "B"}
+
+
+class Source:
+    """A document.  This class reads hashes; if `now_ms` is not 0, it skips expired fields."""
+
+    def __init__(self, value: HashValue, now_ms: int = 0) -> None:
+        self._hash = value
+        #: Fields that `names_and_values` leaves out.
+        self.hidden: list[bytes] = _NO_NAMES
+        self._now_ms = now_ms if value.has_expiries() else 0
+
+    def text(self, name: bytes) -> bytes | None:
+        """The text of a field that holds the document's score, language or payload."""
+        return self._hash.get(name)
+
+    def values(self, definition: Definition) -> list[Value]:
+        """The value of each field of an index.  Raises `CannotIndex`."""
+        get = self._hash.get
+        if self._now_ms:
+            return [None if self._is_due(field.path) else get(field.path) for field in definition.fields]
+        return [get(field.path) for field in definition.fields]
+
+    def _is_due(self, name: bytes) -> bool:
+        return 0 <= self._hash.expiry_of(name) <= self._now_ms
+
+    def everything(self) -> list[tuple[bytes, bytes]]:
+        """All fields, as a reply without RETURN shows them."""
+        items = self.names_and_values()
+        return list(zip(items[::2], items[1::2], strict=True))
+
+    def names_and_values(self) -> list[bytes]:
+        """Like `everything`, but names and values in turn."""
+        return without_fields(self._hash.items(), self.hidden)
+
+    def shown(self, field: Field | None, path: bytes) -> bytes | Null | None:
+        """The value that a reply shows for a field or path; None if the document lacks it."""
+        found = self._hash.get(path)
+        if found is None or field is None or field.kind != NUMERIC:
+            return found
+        try:
+            return number_text(float(found))
+        except ValueError:
+            return found
+
+    def computed(self, field: Field | None, path: bytes) -> object:
+        """The value for an aggregation: a text, a number, `NULL`, or None if the document lacks it."""
+        return _numeric(field, self._hash.get(path))
+
+
+def without_fields(items: list[bytes], names: list[bytes]) -> list[bytes]:
+    """The names and values of a hash, in turn, without some fields."""
+    if not names:
+        return items
+    return [part for at in range(0, len(items), 2) if items[at] not in names for part in items[at : at + 2]]
+
+
+def _numeric(field: Field | None, text: bytes | Null | None) -> object:
+    """Convert the text of a numeric field to a number."""
+    if field is None or field.kind != NUMERIC or not isinstance(text, bytes):
+        return text
+    number = parsed_number(text)
+    return text if number is None else number
+
+
+class JsonSource(Source):
+    """A JSON document.  From dialect 3 on, replies show all values that a path matches."""
+
+    def __init__(self, root: Json, dialect: int) -> None:
+        self.hidden = _NO_NAMES
+        self._root = root
+        self._dialect = dialect
+
+    def _find(self, path: bytes) -> list[Json]:
+        from miniredis.modules.json.path import path_of
+
+        found = [match.node for match in path_of(path).find(self._root)]
+        if not found and path.startswith(b"$") and path[1:2].isalpha():
+            return self._find(b"$." + path[1:])  # RediSearch reads `$name` as `$.name`
+        return found
+
+    def text(self, name: bytes) -> bytes | None:
+        try:
+            found = self._find(name)
+        except ReplyError:
+            return None  # the name of the score, language or payload, or one in a filter, need not be a valid path
+        return None if not found or found[0] is None else _plain(found[0])
+
+    def values(self, definition: Definition) -> list[Value]:
+        values: list[Value] = []
+        for field in definition.fields:
+            try:
+                found = self._find(field.path)
+            except ReplyError as refusal:
+                raise CannotIndex(field, refusal.message) from None
+            values.append(json_value(field, found))
+        return values
+
+    def names_and_values(self) -> list[bytes]:
+        return [b"$", self._written([self._root])]
+
+    def shown(self, field: Field | None, path: bytes) -> bytes | Null | None:
+        return self._shown(field, self._find(path))
+
+    def _shown(self, field: Field | None, found: list[Json]) -> bytes | Null | None:
+        if not found:
+            return None
+        first = found[0]
+        if self._dialect < 3:
+            return NULL if first is None else _exact(first)
+        if not _is_sorted_by(field, found):
+            return None if found == [[]] else self._written(found)
+        if isinstance(first, bool):
+            return b"true" if first else b"false"
+        return None if first is None else _exact(first)
+
+    def computed(self, field: Field | None, path: bytes) -> object:
+        found = self._find(path)
+        shown = self._shown(field, found)
+        if not isinstance(shown, bytes):
+            return shown
+        if self._dialect >= 3 and not _is_sorted_by(field, found):
+            # The reply shows all values, but expressions use the first one.
+            first = found[0][0] if isinstance(found[0], list) and found[0] else found[0]
+            if isinstance(first, (int, float)):
+                return shown_as(float(first), shown)
+            return shown_as(None if first is None else _plain(first), shown)
+        if field is not None or not isinstance(found[0], (int, float)):
+            return _numeric(field, shown)
+        number = float(found[0])
+        return number if abs(number) < MAX_EXACT and number_text(number) == shown else shown_as(number, shown)
+
+    def _written(self, found: list[Json]) -> bytes:
+        from miniredis.modules.json.text import serialize
+
+        return serialize(found) if self._dialect >= 3 else _plain(found[0])
+
+
+def _is_sorted_by(field: Field | None, found: list[Json]) -> bool:
+    """Whether this is the only value of a sortable field: dialect 3 then shows its sort value."""
+    return field is not None and field.is_sortable and len(found) == 1 and not isinstance(found[0], (list, dict))
+
+
+def _plain(node: Json) -> bytes:
+    """Convert a value to text: strings unchanged, booleans as 0 or 1, others as JSON."""
+    from miniredis.modules.json.text import serialize
+
+    if isinstance(node, bool):
+        return b"1" if node else b"0"
+    return node.encode() if isinstance(node, str) else serialize(node)
+
+
+def _exact(node: Json) -> bytes:
+    """Like `_plain`, but write a float as those of hashes are written, unless it would lose digits."""
+    if isinstance(node, float):
+        text = number_text(node)
+        if float(text) == node:
+            return text
+    return _plain(node)
+
+
+def json_value(field: Field, found: list[Json]) -> Value:
+    """Convert the values that a field's path matches to what the index stores."""
+    if not found or (len(found) == 1 and found[0] is None):
+        return None
+    if field.kind == VECTOR:
+        return _vector(field, found)
+    nodes = found[0] if len(found) == 1 and isinstance(found[0], list) else found
+    is_single = nodes is found and len(found) == 1
+    if field.kind == NUMERIC:
+        numbers: list[float] = []
+        for node in nodes:
+            if isinstance(node, bool) or not isinstance(node, (int, float, type(None))):
+                raise CannotIndex(field, _unfit(node) if is_single else UNFIT_FOR_NUMBERS)
+            if node is not None:
+                numbers.append(float(node))
+        return numbers[0] if nodes is found and len(numbers) == 1 else numbers
+    texts: list[bytes] = []
+    for node in nodes:
+        if isinstance(node, str):
+            texts.append(node.encode())
+        elif isinstance(node, bool) and field.kind == TAG:
+            texts.append(b"true" if node else b"false")
+        elif node is not None:
+            raise CannotIndex(field, _unfit(node) if is_single else UNFIT_FOR_TEXTS)
+    if len(texts) == 1 and field.kind in (TEXT, GEO):
+        return texts[0]
+    return texts
+
+
+def _unfit(node: Json) -> bytes:
+    """The error for a value whose type does not fit the field."""
+    if isinstance(node, bool):
+        return b"Invalid JSON type: Boolean type can be represent only TAG field"
+    if isinstance(node, str):
+        return b"Invalid JSON type: String type can represent only TEXT, TAG, GEO or GEOMETRY field"
+    if isinstance(node, dict):
+        return b"Invalid JSON type: Object type can represent only GEOMETRY fields"
+    return b"Invalid JSON type: Numeric type can represent only NUMERIC field"
+
+
+def _vector(field: Field, found: list[Json]) -> Value:
+    """The vector blob of one array of numbers, or a list of blobs for several arrays."""
+    if field.has_several_places():
+        return [_blob(field, nodes) for nodes in found if nodes is not None]
+    return _blob(field, found[0])
+
+
+def _blob(field: Field, nodes: Json) -> bytes:
+    assert field.vector is not None
+    if not isinstance(nodes, list):
+        raise CannotIndex(field, b"Invalid vector length. Expected %d, got 0" % field.vector.dimension)
+    if len(nodes) != field.vector.dimension:
+        raise CannotIndex(field, b"Invalid vector length. Expected %d, got %d" % (field.vector.dimension, len(nodes)))
+    numbers: list[float] = []
+    for index, node in enumerate(nodes):
+        if isinstance(node, bool) or not isinstance(node, (int, float)):
+            raise CannotIndex(field, b"Invalid vector element at index %d" % index)
+        numbers.append(node)
+    try:
+        return packed_vector(field.vector.data_type, numbers)
+    except OverflowError:
+        raise CannotIndex(field, b"Invalid vector element: out of range for " + field.vector.data_type) from None
+
+
+def packed_vector(data_type: bytes, numbers: list[float]) -> bytes:
+    """Pack numbers into a vector blob."""
+    code = _ARRAY_CODES.get(data_type)
+    if code in ("b", "B"):
+        return array(code, [int(number) for number in numbers]).tobytes()
+    if code is not None:
+        return array(code, numbers).tobytes()
+    if data_type == b"FLOAT16":
+        return struct.pack(f"<{len(numbers)}e", *numbers)
+    singles = array("f", numbers).tobytes()
+    return b"".join([singles[at + 2 : at + 4] for at in range(0, len(singles), 4)])

@@ -1,0 +1,1 @@
+"""The index: postings, term dictionary, document table, and numeric, shape and vector fields."""

@@ -1,0 +1,141 @@
+"""Index one long document in steps, so that other clients are served in between."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from typing import Final
+
+from miniredis.modules.search.analysis.document_terms import BETWEEN_TEXTS, DocumentTerms
+from miniredis.modules.search.analysis.tokenizer import split_words, stemmer_for
+from miniredis.modules.search.base.schema import GEOSHAPE, TAG, VECTOR
+from miniredis.modules.search.index.doc_table import Document
+from miniredis.modules.search.index.search_index import CannotIndex, SearchIndex, Value, tags_of
+
+#: A document is long if its values have more bytes or items.
+LONG: Final = 20_000
+#: The parts of a document that one step indexes.
+BYTES_AT_ONCE: Final = 4096
+VALUES_AT_ONCE: Final = 500
+#: A separator without a backslash before it.  Others, such as the colon, can change how the letter before them is
+#: converted to lower case.
+_division: Final = re.compile(rb'[^\\][ \t,;"]')
+
+
+def is_long(values: list[Value]) -> bool:
+    """Whether indexing a document with these values may take long."""
+    size = 0
+    for value in values:
+        if isinstance(value, bytes):
+            size += len(value)
+        elif isinstance(value, list):
+            size += len(value)
+            if value and isinstance(value[0], bytes):
+                size += sum(map(len, value))
+    return size > LONG
+
+
+class LongDocument:
+    """The indexing of one document.
+
+    Queries that run meanwhile find the old version until the last step.  The index must not be changed in between.
+    """
+
+    def __init__(
+        self,
+        index: SearchIndex,
+        key: bytes,
+        values: list[Value],
+        score: float,
+        language: bytes,
+        payload: bytes | None,
+    ) -> None:
+        self.key = key
+        self._steps = _put(index, key, values, score, language, payload)
+
+    def step(self) -> bool:
+        """Do one step; returns whether there may be more."""
+        for _ in self._steps:
+            return True
+        return False
+
+
+def _put(
+    index: SearchIndex, key: bytes, values: list[Value], score: float, language: bytes, payload: bytes | None
+) -> Iterator[None]:
+    """Do in steps what `SearchIndex.put` does."""
+    try:
+        prepared = index.prepare(values)
+    except CannotIndex as problem:
+        index.remove(key)
+        index.note_failure(problem, key)
+        return
+    terms = DocumentTerms(index.stopwords, index.definition.synonyms, stemmer_for(language))
+    for _ in _read_texts(index, prepared, terms):
+        yield
+    document = index.documents.reserve(key, score)
+    index.describe(document, values, prepared, payload)
+    document.length = terms.length
+    while terms.once:
+        part = dict([terms.once.popitem() for _ in range(min(len(terms.once), VALUES_AT_ONCE))])
+        index.add_terms(document, part, terms.several)
+        for term in part:
+            terms.several.pop(term, None)  # free it now: freeing all at the end takes long
+        yield
+    for _ in _add_lists(index, prepared, document):
+        yield
+    index.remove(key)
+    index.documents.show(document)
+    for field in index.definition.fields:
+        value = prepared[field.number]
+        if value is None or field.kind in (VECTOR, GEOSHAPE):
+            index.add_value(field, value, document)
+    index.documents.note_measures(document)
+
+
+def _read_texts(index: SearchIndex, prepared: list[Value], terms: DocumentTerms) -> Iterator[None]:
+    for field in index.definition.text_fields:
+        value = prepared[field.number]
+        if value is None or field.no_index:
+            continue
+        texts: list[bytes] = value if isinstance(value, list) else [value]  # type: ignore[assignment, list-item]
+        for number, text in enumerate(texts):
+            if number:
+                terms.position += BETWEEN_TEXTS
+            has_words = False
+            at = 0
+            while at < len(text):
+                end = end_of_part(text, at)
+                words = split_words(text[at:end])
+                at = end
+                if words:
+                    has_words = True
+                    terms.add(words, field)
+                yield
+            if not has_words and field.index_empty:
+                terms.add([b""], field)
+
+
+def _add_lists(index: SearchIndex, prepared: list[Value], document: Document) -> Iterator[None]:
+    """Add the tags, numbers and positions."""
+    for field in index.definition.fields:
+        value = prepared[field.number]
+        if value is None or field.no_index:
+            continue
+        if field.kind == TAG:
+            tags = tags_of(field, value, index.definition.on_json)
+            for at in range(0, len(tags), VALUES_AT_ONCE):
+                index.add_tags(field, tags[at : at + VALUES_AT_ONCE], document)
+                yield
+        elif isinstance(value, float):
+            index.add_value(field, value, document)
+        elif isinstance(value, list) and field.number in index.numbers:
+            for at in range(0, len(value), VALUES_AT_ONCE):
+                index.add_value(field, value[at : at + VALUES_AT_ONCE], document)
+                yield
+
+
+def end_of_part(text: bytes, at: int) -> int:
+    """Where to divide a text so that its words stay the same."""
+    found = _division.search(text, at + BYTES_AT_ONCE)
+    return len(text) if found is None else found.end()

@@ -1,0 +1,110 @@
+"""An index of numeric values: finds the documents with a value in a range.
+
+Pairs of a value and a document number are stored in blocks, sorted by value; a document may have several values.  The
+pairs of deleted documents stay until `clean_block` removes them.  A query may read the lists of a block later: they can
+get more pairs, but lose none.
+"""
+
+from __future__ import annotations
+
+from array import array
+from bisect import bisect_left, bisect_right
+from typing import Final
+
+from miniredis.modules.search.base.marking import Numbers
+
+MOST_PAIRS: Final = 1024
+
+
+class NumericBlock:
+    """Values in ascending order, and the document number of each."""
+
+    def __init__(self, values: list[float], numbers: array[int]) -> None:
+        self.values = values
+        self.numbers = numbers
+
+
+class NumericIndex:
+    """The values of one field."""
+
+    def __init__(self) -> None:
+        self._blocks: list[NumericBlock] = [NumericBlock([], array("I"))]
+        #: The lowest value of each block; minus infinity for the first one.
+        self._lowest: list[float] = [float("-inf")]
+        self.count: int = 0
+
+    def add(self, value: float, number: int) -> None:
+        at = bisect_right(self._lowest, value) - 1
+        block = self._blocks[at]
+        values = block.values
+        if not values or value >= values[-1]:
+            values.append(value)
+            block.numbers.append(number)
+        else:
+            place = bisect_right(values, value)
+            values.insert(place, value)
+            block.numbers.insert(place, number)
+        self.count += 1
+        if len(values) > MOST_PAIRS:
+            # If values are added in ascending order, leave the lower block nearly full.
+            half = len(values) // 2 if at < len(self._blocks) - 1 else MOST_PAIRS * 7 // 8
+            upper = NumericBlock(values[half:], block.numbers[half:])
+            block.values = values[:half]
+            block.numbers = block.numbers[:half]
+            self._blocks.insert(at + 1, upper)
+            self._lowest.insert(at + 1, upper.values[0])
+
+    def find(self, low: float, high: float, without_low: bool, without_high: bool) -> list[Numbers]:
+        """The documents with a value in the range, in several lists, unsorted and perhaps with duplicates."""
+        found: list[Numbers] = []
+        # Equal values may be in several blocks: start one block before the first that begins with `low`.
+        first = max(bisect_left(self._lowest, low) - 1, 0)
+        for at in range(first, len(self._blocks)):
+            if self._lowest[at] > high:
+                break
+            block = self._blocks[at]
+            if low < self._lowest[at] and at + 1 < len(self._lowest) and self._lowest[at + 1] < high:
+                found.append(block.numbers)
+                continue
+            values = block.values
+            if not values or values[-1] < low:
+                continue
+            begin = bisect_right(values, low) if without_low else bisect_left(values, low)
+            end = bisect_left(values, high) if without_high else bisect_right(values, high)
+            if begin == 0 and end == len(values):
+                found.append(block.numbers)
+            elif begin < end:
+                found.append(block.numbers[begin:end])
+        return found
+
+    def reaches(self, low: float, high: float) -> bool:
+        """Whether the range overlaps the range of all values; `high` is excluded."""
+        first = self._blocks[0].values
+        last = self._blocks[-1].values
+        return len(first) > 0 and len(last) > 0 and first[0] < high and last[-1] >= low
+
+    def blocks(self, low: float, high: float) -> list[tuple[list[float], array[int]]]:
+        """The values and document numbers of all blocks that overlap the range; `high` is excluded."""
+        found: list[tuple[list[float], array[int]]] = []
+        for at in range(max(bisect_left(self._lowest, low) - 1, 0), len(self._blocks)):
+            if self._lowest[at] >= high:
+                break
+            found.append((self._blocks[at].values, self._blocks[at].numbers))
+        return found
+
+    def clean_block(self, alive: bytearray, at: int) -> int:
+        """Remove the pairs of deleted documents from one block; returns the index of the next block, -1 at the end."""
+        if at >= len(self._blocks):
+            return -1
+        block = self._blocks[at]
+        kept = [index for index, number in enumerate(block.numbers) if alive[number]]
+        self.count -= len(block.numbers) - len(kept)
+        if not kept and len(self._blocks) > 1:
+            del self._blocks[at]
+            del self._lowest[at]
+            self._lowest[0] = float("-inf")
+            return at
+        if len(kept) < len(block.numbers):
+            block.values = [block.values[index] for index in kept]
+            block.numbers = array("I", [block.numbers[index] for index in kept])
+        return at + 1

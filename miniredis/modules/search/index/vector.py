@@ -1,0 +1,334 @@
+"""A vector field: its vectors in the index type that the schema chooses."""
+
+from __future__ import annotations
+
+from array import array
+from collections.abc import Iterator
+from itertools import islice
+from typing import Final
+
+from miniredis.datatypes.vector_index import IS_NATIVE, FlatIndex, Graph, GraphSearch, VectorIndex, Vectors
+from miniredis.modules.search.base.schema import VectorOptions
+from miniredis.modules.search.base.sorted_runs import Merge
+from miniredis.modules.search.base.split_dict import SplitDict
+from miniredis.modules.search.index.doc_table import PAGE
+
+STORAGE: Final = {
+    b"FLOAT32": b"f32",
+    b"FLOAT64": b"f64",
+    b"FLOAT16": b"f16",
+    b"BFLOAT16": b"bf16",
+    b"INT8": b"f32",
+    b"UINT8": b"f32",
+}
+#: Integer types, stored as 32-bit floats, and their type codes in `array`.
+WHOLE: Final = {b"INT8": "b", b"UINT8": "B"}
+#: If a filter allows fewer documents than this, or a smaller share, compare all vectors: a graph search would miss
+#: some.
+FEW_ALLOWED: Final = 1000
+SMALL_SHARE: Final = 0.1
+#: With the default of 10 candidates, this graph misses more of the nearest vectors than that of RediSearch.
+LEAST_EF: Final = 16
+#: The limits of the graph; larger values of M and EF_CONSTRUCTION are accepted, as in Redis, and act like these.
+MAX_M: Final = 4096
+MAX_EF: Final = (1 << 31) - 1
+#: Also compare all if at least one in so many vectors is wanted.
+MANY_WANTED: Final = 8
+#: The number of elements compared in one step: about a millisecond, in pure Python more.
+NUMBERS_AT_ONCE: Final = 2_000_000 if IS_NATIVE else 10_000
+#: The highest number of vectors compared in one step, since each may be a result.
+MOST_AT_ONCE: Final = 2048
+#: The highest number of nodes of a graph that are visited in one step.
+MOST_NODES_AT_ONCE: Final = 500
+#: The vectors merged in one step if many are wanted.
+MERGED_AT_ONCE: Final = 256
+#: The documents whose vectors are marked as allowed in one step.
+ALLOWED_AT_ONCE: Final = 1024
+#: When the last vector is deleted, an index with at least this many records is replaced, to free them.
+MIN_FREED_LABELS: Final = 64
+
+
+class VectorField:
+    """The vectors of one field.
+
+    The index has a record for each label, so the labels of deleted vectors are used again.  As long as every document
+    has one vector and none was deleted, a label is the number of its document and needs no translation.
+    """
+
+    def __init__(self, options: VectorOptions, has_several: bool) -> None:
+        self.options = options
+        self._whole: str = WHOLE.get(options.data_type, "")
+        #: None: the index is flat.
+        self.graph: Graph | None = None
+        self.index: Vectors = self._new_index()
+        self.has_several = has_several
+        self.bytes_per_vector: int = _bytes_per_vector(options, has_several)
+        #: The document of each label; 0: none.
+        self._owners = array("I", [0])
+        self._free_labels = array("I")
+        #: With `has_several`: the labels of each document.
+        self._labels: dict[int, list[int]] = {}
+        #: Otherwise: the labels that differ from the number of their document, by its page and its number.  One
+        #: dictionary would pause a write whenever it is full.
+        self._moved: dict[int, dict[int, int]] = {}
+        #: Whether every label so far was the number of its document.
+        self._is_plain = not has_several
+        #: The number of the last document that was added.
+        self.newest: int = 0
+
+    def _new_index(self) -> Vectors:
+        options = self.options
+        storage = STORAGE[options.data_type]
+        if options.algorithm == b"FLAT":
+            return FlatIndex(options.dimension, options.metric, storage)
+        links, effort = max(min(options.m, MAX_M), 2), min(options.ef_construction, MAX_EF)
+        graph = VectorIndex(options.dimension, options.metric, storage, links, effort)
+        self.graph = graph
+        return graph
+
+    def _stored(self, vector: bytes) -> bytes:
+        """Convert a vector to the type that the index stores."""
+        return array("f", array(self._whole, vector)).tobytes() if self._whole else vector
+
+    def add(self, number: int, vectors: list[bytes]) -> int:
+        """Add the vectors of a new document; returns how many there are."""
+        self.newest = number
+        if self.has_several:
+            self._labels[number] = [self._insert(number, vector) for vector in vectors]
+            return len(vectors)
+        label = self._insert(number, vectors[0])
+        if label != number:
+            self._is_plain = False
+            self._moved.setdefault(number // PAGE, {})[number] = label
+        return 1
+
+    def _insert(self, number: int, vector: bytes) -> int:
+        """Store a vector under a free label and return that."""
+        label = self._free_labels.pop() if len(self._free_labels) else len(self._owners)
+        self.index.add(label, self._stored(vector))
+        if label < len(self._owners):
+            self._owners[label] = number
+        else:
+            self._owners.append(number)
+        return label
+
+    def remove(self, number: int) -> int:
+        """Remove the vectors of a document; returns how many there were."""
+        labels = self._labels.pop(number, []) if self.has_several else self._pop_label(number)
+        for label in labels:
+            self.index.remove(label)
+            self._owners[label] = 0
+            self._free_labels.append(label)
+        if len(self._free_labels) == len(self._owners) - 1 >= MIN_FREED_LABELS:
+            self.index = self._new_index()
+            self._owners = array("I", [0])
+            self._free_labels = array("I")
+        return len(labels)
+
+    def _pop_label(self, number: int) -> list[int]:
+        page = self._moved.get(number // PAGE)
+        if page is None or number not in page:
+            return [number] if number < len(self._owners) and self._owners[number] == number else []
+        label = page.pop(number)
+        if not page:
+            del self._moved[number // PAGE]
+        return [label]
+
+    def filter_bit(self, number: int) -> int:
+        """The bit of a document in the filter of a search; 0, which is never used, if it has no vector."""
+        if self._is_plain or self.has_several:
+            return number
+        page = self._moved.get(number // PAGE)
+        label = 0 if page is None else page.get(number, 0)
+        return number if not label and number < len(self._owners) and self._owners[number] == number else label
+
+    def search(self, query: bytes, count: int, ef: int, allowed: bytearray | None, allowed_count: int) -> VectorSearch:
+        """Search for the `count` nearest documents; `allowed` has the `filter_bit` of each that may be returned."""
+        ef = max(ef or self.options.ef_runtime, count, LEAST_EF)
+        size = len(self.index)
+        # Compare all vectors, without the graph, if few are allowed or many are wanted.
+        scans = self.graph is None or ef * MANY_WANTED >= size
+        if allowed is not None:
+            scans = scans or allowed_count < max(FEW_ALLOWED, size * SMALL_SHARE)
+            scans = scans or allowed_count * allowed_count <= 10 * ef * size  # the graph itself would compare all
+        return VectorSearch(self, self._stored(query), count, ef, float("inf"), 0.0, allowed, scans)
+
+    def search_within(self, query: bytes, radius: float, epsilon: float) -> VectorSearch:
+        """Search for the documents within a distance."""
+        epsilon = epsilon or self.options.epsilon
+        scans = self.graph is None or len(self.index) <= FEW_ALLOWED
+        return VectorSearch(self, self._stored(query), 0, 0, radius, epsilon, None, scans)
+
+    def by_document(self, vectors: list[tuple[float, int]], known: SplitDict, newest: int) -> list[tuple[float, int]]:
+        """The nearest vector of each document that is not `known` yet; input and result are sorted by distance.
+
+        Between two steps a document may be deleted, and one with a number above `newest` may get its label.
+        """
+        if self._is_plain:
+            return vectors
+        found: list[tuple[float, int]] = []
+        owners = self._owners
+        for distance, label in vectors:
+            owner = owners[label] if label < len(owners) else 0
+            if not 0 < owner <= newest:
+                continue
+            if self.has_several:
+                if known.get(owner):
+                    continue
+                known.put(owner, True)
+            found.append((distance, owner))
+        found.sort()  # equal distances in the order of indexing
+        return found
+
+    def no_labels(self) -> bytearray:
+        """A cleared bit for each vector, if documents can have several."""
+        return bytearray((len(self._owners) >> 3) + 1)
+
+    def mark_labels(self, documents: bytearray, first: int, end: int, labels: bytearray) -> None:
+        """Set the bits of the vectors of those documents whose bits are set in the bytes from `first` to `end`."""
+        for at in range(first, min(end, len(documents))):
+            bits = documents[at]
+            for bit in range(bits.bit_length()):
+                if bits >> bit & 1:
+                    for label in self._labels.get(8 * at + bit, []):
+                        if label >> 3 < len(labels):  # the vector may be newer than the search
+                            labels[label >> 3] |= 1 << (label & 7)
+
+
+def _bytes_per_vector(options: VectorOptions, has_several: bool) -> int:
+    """The memory of a vector with its record, its links and the translation of its label."""
+    size = 200 if has_several else 60
+    links = 0 if options.algorithm == b"FLAT" else 2 * min(options.m, MAX_M) + 2
+    if not IS_NATIVE:
+        return size + 500 + 32 * options.dimension + 8 * links
+    return size + 24 + 4 * links + (4 * options.dimension if options.data_type in WHOLE else options.vector_bytes())
+
+
+class VectorSearch:
+    """A running search: compares all vectors, or searches the graph.  Short searches of the graph take one step."""
+
+    def __init__(
+        self,
+        field: VectorField,
+        query: bytes,
+        count: int,
+        ef: int,
+        radius: float,
+        epsilon: float,
+        allowed: bytearray | None,
+        scans: bool,
+    ) -> None:
+        self._field = field
+        #: Documents with higher numbers are not returned.
+        self.newest = field.newest
+        self._query = query
+        self._count = count
+        #: The number of vectors to find: several may belong to one document.
+        self._wanted = count
+        self._ef = ef
+        self._radius = radius
+        self._epsilon = epsilon
+        self._allowed = allowed
+        #: The bits of allowed documents while they are converted to bits of their vectors, and the next byte of them.
+        self._documents: bytearray | None = None
+        self._documents_at: int = 0
+        if allowed is not None and field.has_several:
+            self._documents = allowed
+            self._allowed = field.no_labels()
+        self._scans = scans
+        self._at: int = 0
+        self._at_once = min(max(NUMBERS_AT_ONCE // field.options.dimension, 1), MOST_AT_ONCE)
+        #: The nodes of the graph that are visited in one step: each compares the vectors of its neighbours.
+        neighbours = 2 * min(field.options.m, MAX_M)
+        self._nodes_at_once: int = max(
+            min(NUMBERS_AT_ONCE // (neighbours * field.options.dimension), MOST_NODES_AT_ONCE), 1
+        )
+        self._graph_search: GraphSearch | None = None
+        self._vectors: list[tuple[float, int]] = []
+        #: If many are wanted: the nearest of each step.
+        self._runs = Merge()
+        #: The vectors found, nearest first, how many of them are read, and their documents.
+        self._merged: Iterator[tuple[float, int]] | None = None
+        self._read: int = 0
+        self._known = SplitDict()
+        #: (distance, document number), nearest first; unsorted for a search by radius.
+        self.found: list[tuple[float, int]] = []
+
+    def step(self) -> bool:
+        """Do one step; returns whether there is more to do."""
+        index = self._field.index
+        if self._documents is not None:
+            self._allow_some(self._documents)
+            return True
+        if self._merged is not None:
+            return self._read_some(self._merged)
+        if self._scans:
+            end = self._at + self._at_once
+            part = index.scan(self._query, self._wanted, self._radius, self._allowed, self._at, end)
+            self._at = end
+            if not self._wanted:
+                self.found += self._field.by_document(part, SplitDict(), self.newest)
+                return end < index.end()
+            if self._wanted > MOST_AT_ONCE:
+                self._runs.add(iter(part))
+                if end >= index.end():
+                    self._merged = islice(self._runs.drain(), self._wanted)
+                return True
+            self._vectors += part
+            self._vectors.sort()  # merges two sorted runs in one pass
+            del self._vectors[self._wanted :]
+            if end < index.end():
+                return True
+        elif self._wanted and self._ef <= 2 * self._nodes_at_once:
+            self._vectors = index.search(self._query, self._wanted, self._ef, self._allowed)
+        elif self._search_some():
+            return True
+        self._merged = iter(self._vectors)
+        return self._read_some(self._merged)
+
+    def _allow_some(self, documents: bytearray) -> None:
+        assert self._allowed is not None
+        first = self._documents_at
+        self._documents_at += ALLOWED_AT_ONCE // 8
+        self._field.mark_labels(documents, first, self._documents_at, self._allowed)
+        if self._documents_at >= len(documents):
+            self._documents = None
+
+    def _search_some(self) -> bool:
+        """Visit some nodes of the graph; returns whether there are more."""
+        search = self._graph_search
+        if search is None:
+            assert self._field.graph is not None
+            width = max(self._wanted, self._ef) if self._wanted else 0
+            search = self._field.graph.begin(self._query, width, self._radius, self._epsilon, self._allowed)
+            self._graph_search = search
+        if search.step(self._nodes_at_once):
+            return True
+        self._vectors = search.found(self._wanted)
+        self._graph_search = None
+        return False
+
+    def _read_some(self, merged: Iterator[tuple[float, int]]) -> bool:
+        """Find the documents of some vectors; returns whether there is more to do."""
+        part = list(islice(merged, MERGED_AT_ONCE))
+        self._read += len(part)
+        self.found += self._field.by_document(part, self._known, self.newest)
+        if self._count and len(self.found) >= self._count:
+            del self.found[self._count :]
+            return False
+        if len(part) == MERGED_AT_ONCE:
+            return True
+        if not self._wanted or self._read < self._wanted:
+            return False
+        self._search_again()
+        return True
+
+    def _search_again(self) -> None:
+        """Search for twice as many vectors: those found belong to too few documents."""
+        self._wanted *= 2
+        self._at = self._read = 0
+        self._merged = None
+        self._known = SplitDict()
+        self._vectors = []
+        self._runs = Merge()
+        self.found = []

@@ -1,0 +1,116 @@
+"""Attributes of query nodes, options of vector queries, and circles."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from miniredis.modules.search.base.ast import Around, Near, Node
+from miniredis.modules.search.base.schema import Field
+from miniredis.resp.errors import ReplyError
+
+#: The length of each unit in metres.
+UNITS: Final = {b"m": 1.0, b"km": 1000.0, b"ft": 0.3048, b"mi": 1609.34}
+#: Attributes of vector queries: the options, and the name of the distance.
+VECTOR_ATTRIBUTES: Final = frozenset(
+    b"yield_distance_as ef_runtime epsilon hybrid_policy batch_size shard_k_ratio search_window_size "
+    b"use_search_history search_buffer_capacity".split()
+)
+
+
+def apply_attribute(node: Node, name: bytes, value: bytes) -> None:
+    """Apply `=>{$name: value}` to a node.  Raises an error reply."""
+    lowered = name.lower()
+    if isinstance(node, Near) and lowered in VECTOR_ATTRIBUTES:
+        if lowered == b"yield_distance_as":
+            node.distance_name = value
+        else:
+            set_vector_option(node, name, value)
+        return
+    try:
+        if lowered == b"weight":
+            node.weight = float(value)
+            if node.weight < 0:
+                raise ValueError
+        elif lowered == b"slop":
+            node.slop = int(value)
+        elif lowered == b"inorder":
+            node.in_order = _truth(value)
+        elif lowered == b"phonetic":
+            node.phonetic = int(_truth(value))
+        else:
+            raise ReplyError(b"Invalid attribute " + name)
+    except ValueError:
+        raise ReplyError(b"Invalid value (" + value + b") for `" + name + b"`") from None
+
+
+def _truth(value: bytes) -> bool:
+    if value.lower() in (b"true", b"1"):
+        return True
+    if value.lower() in (b"false", b"0"):
+        return False
+    raise ValueError
+
+
+def set_vector_option(node: Near, name: bytes, value: bytes) -> None:
+    """Set an option of a vector query.  Those that only choose a search strategy are checked but have no effect."""
+    upper = name.upper()
+    try:
+        if upper in (b"EF_RUNTIME", b"SEARCH_WINDOW_SIZE"):
+            node.ef_runtime = int(value)
+            if node.ef_runtime <= 0:
+                raise ValueError
+        elif upper == b"EPSILON":
+            node.epsilon = float(value)
+            if node.epsilon <= 0:
+                raise ValueError
+        elif upper == b"SHARD_K_RATIO":
+            if not 0 < float(value) <= 1:
+                raise ValueError
+        elif upper == b"HYBRID_POLICY":
+            if value.upper() not in (b"BATCHES", b"ADHOC_BF"):
+                raise ReplyError(b"Error parsing vector similarity parameters: invalid hybrid policy was given")
+        elif upper not in (b"BATCH_SIZE", b"USE_SEARCH_HISTORY", b"SEARCH_BUFFER_CAPACITY"):
+            raise ReplyError(b"Error parsing vector similarity parameters: Invalid option")
+    except ValueError:
+        raise ReplyError(b"Error parsing vector similarity parameters: Invalid value was given") from None
+    node.options.append((name, value))
+
+
+def check_vector_options(node: Near, field: Field) -> None:
+    """Raise an error reply for options that do not fit the kind of query or of index."""
+    assert field.vector is not None
+    is_graph = field.vector.algorithm != b"FLAT"
+    is_range = node.count < 0
+    given: dict[bytes, bytes] = {}
+    for name, value in node.options:
+        upper = name.upper()
+        if upper in given:
+            raise _unfit(b"Parameter was specified twice")
+        given[upper] = value
+        if (upper == b"EF_RUNTIME" and (is_range or not is_graph)) or (upper == b"EPSILON" and not is_graph):
+            raise _unfit(b"Invalid option")
+        if upper == b"EPSILON" and not is_range:
+            raise _unfit(b"range query attributes were sent for a non-range query")
+        if upper in (b"BATCH_SIZE", b"HYBRID_POLICY") and not node.children:
+            raise _unfit(b"hybrid query attributes were sent for a non-hybrid query")
+        if upper == b"BATCH_SIZE" and not (value.isdigit() and int(value)):
+            raise _unfit(b"Invalid value was given")
+    if given.get(b"HYBRID_POLICY", b"").upper() == b"ADHOC_BF":
+        for name, shown in ((b"BATCH_SIZE", b"batch size"), (b"EF_RUNTIME", b"EF_RUNTIME")):
+            if name in given:
+                raise _unfit(b"'" + shown + b"' is irrelevant for 'ADHOC_BF' policy")
+
+
+def _unfit(reason: bytes) -> ReplyError:
+    return ReplyError(b"Error parsing vector similarity parameters: " + reason)
+
+
+def checked_circle(name: bytes, longitude: float, latitude: float, radius: float, unit: bytes) -> Around:
+    """Make a node for a circle.  Raises an error reply if it is invalid."""
+    if unit.lower() not in UNITS:
+        raise ReplyError(b"Invalid GeoFilter unit")
+    if radius <= 0:
+        raise ReplyError(b"Invalid GeoFilter radius")
+    if not (-180 <= longitude <= 180 and -90 <= latitude <= 90):
+        raise ReplyError(b"Invalid GeoFilter lat/lon")
+    return Around(name, longitude, latitude, radius, unit.lower())

@@ -1,0 +1,138 @@
+"""A query tree as text, as FT.EXPLAIN shows it."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from miniredis.modules.search.base.ast import (
+    ALL_FIELDS,
+    Affix,
+    All,
+    Any,
+    Around,
+    Everything,
+    Fuzzy,
+    Keys,
+    Missing,
+    Near,
+    Node,
+    Not,
+    Nothing,
+    Optional,
+    Pattern,
+    Range,
+    Shape,
+    Tags,
+    Word,
+)
+from miniredis.modules.search.base.schema import Definition
+
+#: Nodes that are written in one step.
+NODES_AT_ONCE: Final = 500
+
+
+class Explanation:
+    """Writes one line for each node, indented by two blanks a level, in steps."""
+
+    def __init__(self, tree: Node, definition: Definition) -> None:
+        self._definition = definition
+        #: The nodes to write with their levels, and the ends of those that are begun; the next one last.
+        self._waiting: list[tuple[Node | None, int, bytes]] = [(tree, 0, b"")]
+        #: The part that the last step wrote: whole lines.
+        self.part: bytes = b""
+
+    def step(self) -> bool:
+        """Write the next part; returns whether there is more."""
+        parts: list[bytes] = []
+        waiting = self._waiting
+        while waiting and len(parts) < NODES_AT_ONCE:
+            node, depth, text = waiting.pop()
+            if node is None:
+                parts.append(text)
+                continue
+            indent = b"  " * depth
+            end = self._attributes(node) + b"\n"
+            title, is_parent, closing = self._body(node)
+            parts.append(indent + self._fields(node) + title)
+            if is_parent:
+                parts.append(b"{\n")
+                waiting.append((None, 0, indent + b"}" + closing + end))
+                waiting += [(child, depth + 1, b"") for child in reversed(node.children)]
+            else:
+                parts.append(closing + end)
+        self.part = b"".join(parts)
+        return len(waiting) > 0
+
+    def _fields(self, node: Node) -> bytes:
+        if node.mask == ALL_FIELDS or isinstance(node, Range | Around):
+            return b""
+        names = [field.name for field in self._definition.text_fields if node.mask >> field.text_number & 1]
+        return b"@" + (b"|".join(names) or b"NULL") + b":"
+
+    def _body(self, node: Node) -> tuple[bytes, bool, bytes]:
+        """The text before the children, whether there are any in braces, and the text after them."""
+        if isinstance(node, All):
+            return b"EXACT " if node.exact else b"INTERSECT ", True, b""
+        if isinstance(node, Any):
+            return b"UNION ", True, b""
+        if isinstance(node, Not):
+            return b"NOT", True, b""
+        if isinstance(node, Optional):
+            return b"OPTIONAL", True, b""
+        if isinstance(node, Tags):
+            return b"TAG:@" + node.field + b" ", True, b""
+        if isinstance(node, Near):
+            has_children = len(node.children) > 0
+            return b"VECTOR ", has_children, (b" => " if has_children else b"") + self._vector(node) + b"}"
+        return self._leaf(node), False, b""
+
+    def _leaf(self, node: Node) -> bytes:
+        if isinstance(node, Word):
+            return (node.text or b'""') + (b"(expanded)" if node.expanded else b"")
+        if isinstance(node, Affix):
+            if node.opens:
+                return b"PREFIX{" + node.text + b"*}"
+            return b"SUFFIX{*" + node.text + b"}" if node.closes else b"INFIX{*" + node.text + b"*}"
+        if isinstance(node, Pattern):
+            return b"WILDCARD{" + node.text + b"}"
+        if isinstance(node, Fuzzy):
+            return b"FUZZY{" + node.text + b"}"
+        if isinstance(node, Range):
+            low, high = (b"<" if node.without_low else b"<="), (b"<" if node.without_high else b"<=")
+            return b"NUMERIC {%f %s @%s %s %f}" % (node.low, low, node.field, high, node.high)
+        if isinstance(node, Around):
+            return b"GEO %s:{%f,%f --> %f %s}" % (node.field, node.longitude, node.latitude, node.radius, node.unit)
+        if isinstance(node, Everything):
+            return b"<WILDCARD>"
+        if isinstance(node, Nothing):
+            return b"<empty>"
+        if isinstance(node, Shape):
+            return b"GEOSHAPE{%d " % node.relation + node.text + b"}"
+        if isinstance(node, Missing):
+            return b"ISMISSING{" + node.field + b"}"
+        assert isinstance(node, Keys)
+        return b"IDS {" + b",".join(node.keys) + b"}"
+
+    def _vector(self, node: Near) -> bytes:
+        if node.count >= 0:
+            what = b"{K=%d nearest vectors to `$%s` in" % (node.count, node.parameter)
+        else:
+            what = b"{Vectors that are within %g distance radius from `$%s` in" % (node.radius, node.parameter)
+        what += b" vector index associated with field @" + node.field
+        for name, value in node.options:
+            what += b", " + name + b" = " + value
+        if node.distance_name:
+            what += b", yields distance as `" + node.distance_name + b"`"
+        return what
+
+    def _attributes(self, node: Node) -> bytes:
+        if isinstance(node, Word):
+            return b"" if node.weight == 1.0 else b" => {$weight: %g;}" % node.weight
+        parts: list[bytes] = []
+        if node.weight != 1.0:
+            parts.append(b"$weight: %g;" % node.weight)
+        if node.slop != -1:
+            parts.append(b"$slop: %d;" % node.slop)
+        if node.in_order or node.slop != -1:
+            parts.append(b"$inorder: %s;" % (b"true" if node.in_order else b"false"))
+        return b" => { " + b" ".join(parts) + b" }" if parts else b""

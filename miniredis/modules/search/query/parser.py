@@ -1,0 +1,487 @@
+"""Parse queries of the dialects 1 to 4 into trees.
+
+From dialect 2 on, a field or a sign (`@title:`, `-`, `~`) applies to the next term only.  Terms side by side must all
+match, and `|` has a lower precedence than that.  In dialect 1, plain words side by side form one term, `|` has a higher
+precedence than other terms side by side, and a field or a sign applies to all alternatives.  Numbers, parameters and
+affixes belong to the term before them.
+
+Parameters are replaced by their values during parsing.  A syntax error is an error reply with its offset.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Generator
+from typing import Final
+
+from miniredis.modules.search.analysis.tokenizer import small_letters, split_words
+from miniredis.modules.search.base.ast import (
+    Affix,
+    All,
+    Everything,
+    Fuzzy,
+    Missing,
+    Near,
+    Node,
+    Not,
+    Nothing,
+    Optional,
+    Pattern,
+    Range,
+    Shape,
+    Tags,
+    Word,
+    both,
+    either,
+    phrase,
+)
+from miniredis.modules.search.base.schema import VECTOR, Definition
+from miniredis.modules.search.index.geoshape import RELATIONS
+from miniredis.modules.search.query.attributes import apply_attribute, checked_circle, set_vector_option
+from miniredis.modules.search.query.lexer import (
+    AFFIX,
+    ARROW,
+    COMPARISON,
+    END,
+    FIELD,
+    NUMBER,
+    PARAMETER,
+    PATTERN,
+    QUOTED,
+    SIGN,
+    WORD,
+)
+from miniredis.modules.search.query.token_reader import TokenReader
+from miniredis.resp.errors import ReplyError
+
+#: The limit for nested parentheses and signs.
+DEEPEST: Final = 200
+#: Tokens that belong to the term before them.
+BELONGING: Final = (AFFIX, NUMBER, PARAMETER, PATTERN)
+#: Tokens of which several can form one tag.
+TAG_WORDS: Final = (WORD, NUMBER, PARAMETER, QUOTED)
+#: A generator that parses one part of a query and returns its node; None if there is none.
+Parsing = Generator[None, None, Node | None]
+_escape: Final = re.compile(rb"\\([!-/:-@\[-`{-~\s])")
+
+
+def unescape(text: bytes) -> bytes:
+    """Remove the backslashes before punctuation and blanks."""
+    return _escape.sub(rb"\1", text) if b"\\" in text else text
+
+
+def parse_query(
+    query: bytes, definition: Definition, stopwords: frozenset[bytes], dialect: int, parameters: dict[bytes, bytes]
+) -> Node:
+    """Parse a query.  Raises an error reply."""
+    parser = QueryParser(query, definition, stopwords, dialect, parameters)
+    while parser.step():
+        pass
+    return parser.tree
+
+
+class QueryParser(TokenReader):
+    """Parses a query in steps.  Methods that can read many tokens are generators, which yield at the end of a step."""
+
+    def __init__(
+        self,
+        query: bytes,
+        definition: Definition,
+        stopwords: frozenset[bytes],
+        dialect: int,
+        parameters: dict[bytes, bytes],
+    ) -> None:
+        super().__init__(query, dialect, parameters)
+        self.definition = definition
+        self.stopwords = stopwords
+        self.depth: int = 0
+        #: Inside `@name:`, where only text may follow from dialect 2 on.
+        self.in_text = False
+        #: The result, after the last step.
+        self.tree: Node = Nothing()
+        self._steps = self._whole()
+
+    def step(self) -> bool:
+        """Parse a part; returns whether there is more.  Raises an error reply."""
+        for _ in self._steps:
+            return True
+        return False
+
+    # -- the query as a whole
+
+    def _whole(self) -> Generator[None, None, None]:
+        while self.lexer.step():
+            yield
+        if self.peek().kind == END:
+            return
+        node = self._star() or (yield from self._alternatives())
+        if self.peek().kind == ARROW and self.is_sign(b"[", 1) and self.dialect >= 2:
+            node = self._nearest(node)
+        if self.peek().kind != END:
+            raise self.syntax_error()
+        self.tree = node or Nothing()
+
+    def _star(self) -> Node | None:
+        """`*` as the whole query or as the whole filter of a KNN query."""
+        depth = 0
+        while self.dialect >= 2 and self.is_sign(b"(", depth):
+            depth += 1
+        if not self.is_sign(b"*", depth):
+            return None
+        self.at += depth + 1
+        for _ in range(depth):
+            self.demand(b")")
+        return Everything()
+
+    def _alternatives(self) -> Parsing:
+        if self.dialect < 2:
+            node = yield from self._old_alternatives()
+            while self._begins_term():
+                node = both(node, (yield from self._old_alternatives()))
+            return node
+        node = yield from self._sequence()
+        while self.take(b"|"):
+            node = either(node, (yield from self._sequence()))
+        return node
+
+    def _old_alternatives(self) -> Parsing:
+        node = yield from self._term()
+        while self.take(b"|"):
+            node = either(node, (yield from self._term()))
+        return node
+
+    def _sequence(self) -> Parsing:
+        node = yield from self._term()
+        while self._begins_term():
+            node = both(node, (yield from self._term()))
+        return node
+
+    def _begins_term(self) -> bool:
+        token = self.peek()
+        if token.kind in (WORD, NUMBER, FIELD, PARAMETER, AFFIX, PATTERN, QUOTED):
+            return True
+        return token.kind == SIGN and token.text in b'(-~%"'
+
+    def _term(self) -> Parsing:
+        if self.ends_step():
+            yield
+        self.depth += 1
+        if self.depth > DEEPEST:
+            raise ReplyError(b"Parser stack overflow. Try moving nested parentheses more to the left")
+        node = yield from self._term_within()
+        while self.peek().kind == ARROW and self.is_sign(b"{", 1):
+            self.at += 2
+            self._attributes(node or Nothing())
+        token = self.peek()
+        if self.dialect >= 2 and (token.kind in BELONGING or token.is_sign(b"%")):
+            node = both(node, (yield from self._term()))
+        self.depth -= 1
+        return node
+
+    def _term_within(self) -> Parsing:
+        if self.take(b"-"):
+            child = yield from self._operand(b'-~"')
+            return None if child is None else Not(child)
+        if self.take(b"~"):
+            child = yield from self._operand(b"~")
+            return None if child is None else Optional(child)
+        if self.take(b"("):
+            node = yield from self._alternatives()
+            self.demand(b")")
+            return node
+        if self.is_sign(b"%"):
+            return self._fuzzy()
+        if self.take(b'"'):
+            return self._old_phrase()
+        token = self.peek()
+        if token.kind == FIELD and (self.dialect < 2 or not self.in_text):
+            return (yield from self._field())
+        if self.dialect < 2:
+            return (yield from self._old_words())
+        if token.kind == WORD and token.text.lower() == b"ismissing":
+            return self._missing()
+        return self._text(False)
+
+    def _operand(self, ends: bytes) -> Parsing:
+        """The operand of `-` or `~`.  In dialect 1: all terms up to one that begins with a sign of `ends`."""
+        if self.dialect >= 2:
+            return (yield from self._term())
+        node = yield from self._old_alternatives()
+        while self._begins_term() and not (self.peek().kind == SIGN and self.peek().text in ends):
+            node = both(node, (yield from self._old_alternatives()))
+        return node
+
+    def _old_words(self) -> Parsing:
+        """Words side by side, in dialect 1."""
+        node = self._text(False)
+        while not isinstance(node, Affix) and self.peek().kind in (WORD, NUMBER):
+            if self.ends_step():
+                yield
+            node = both(node, self._text(False))
+        return node
+
+    # -- words
+
+    def _text(self, is_tag: bool) -> Node | None:
+        token = self.peek()
+        if token.kind == WORD or token.kind == NUMBER:
+            self.at += 1
+            if is_tag:
+                return Word(token.text)
+            text = small_letters(unescape(token.text))
+            if text in self.stopwords:
+                return None
+            return Word(text, self.dialect >= 2 and token.kind == NUMBER)
+        if token.kind == PARAMETER and self.dialect >= 2:
+            self.at += 1
+            value = self.parameter(token.text)
+            return Word(value if is_tag else small_letters(unescape(value)))
+        if token.kind == AFFIX and not (token.is_parameter and self.dialect < 2):
+            self.at += 1
+            text = self.parameter(token.text) if token.is_parameter else token.text
+            return Affix(text, token.opens, token.closes)
+        if token.kind == PATTERN:
+            self.at += 1
+            text = self.parameter(token.text) if token.is_parameter else token.text
+            return Pattern(text if is_tag else small_letters(text))
+        if token.kind == QUOTED and (token.quote == b'"' or not token.text):
+            self.at += 1
+            if not token.text:
+                return Word(b"", True)
+            return Word(token.text, True) if is_tag else phrase(split_words(token.text))
+        raise self.syntax_error()
+
+    def _old_phrase(self) -> Node | None:
+        """A quoted phrase, in dialect 1."""
+        words: list[bytes] = []
+        while not self.take(b'"'):
+            token = self.peek()
+            if token.kind not in (WORD, NUMBER):
+                raise self.syntax_error()
+            text = small_letters(unescape(token.text))
+            if text in self.stopwords and len(words) < 2:
+                raise self.syntax_error()
+            if text not in self.stopwords:
+                words.append(text)
+            self.at += 1
+        if not words:
+            raise self.syntax_error()
+        return Word(words[0], True) if len(words) == 1 else phrase(words)
+
+    def _fuzzy(self) -> Node:
+        distance = 0
+        while distance < 3 and self.take(b"%"):
+            distance += 1
+        token = self.peek()
+        if token.kind not in (WORD, NUMBER, PARAMETER):
+            raise self.syntax_error()
+        self.at += 1
+        text = self.parameter(token.text) if token.kind == PARAMETER else unescape(token.text)
+        for _ in range(distance):
+            self.demand(b"%")
+        return Fuzzy(small_letters(text), distance)
+
+    def _missing(self) -> Node:
+        if not self.is_sign(b"(", 1):
+            raise self.syntax_error()
+        self.at += 2
+        token = self.next()
+        if token.kind != FIELD:
+            self.at -= 1
+            raise self.syntax_error()
+        name = unescape(token.text)
+        self.demand(b")")
+        field = self.definition.field(name)
+        if field is None:
+            raise ReplyError(b"Syntax error: Field not found at offset %d near " % token.at + name)
+        if not field.index_missing:
+            raise ReplyError(b"'ismissing' requires field '" + name + b"' to be defined with 'INDEXMISSING'")
+        return Missing(name)
+
+    # -- fields
+
+    def _field(self) -> Parsing:
+        name = unescape(self.next().text)
+        names = [name]
+        while self.is_sign(b"|"):
+            self.at += 1
+            token = self.next()
+            if token.kind not in (WORD, NUMBER):
+                self.at -= 1
+                raise self.syntax_error()
+            names.append(unescape(token.text))
+        if self.peek().kind == COMPARISON:
+            return self._comparison(name)
+        self.demand(b":")
+        if len(names) == 1:
+            if self.take(b"{"):
+                return (yield from self._tags(name))
+            if self.take(b"["):
+                return self._brackets(name)
+        mask = 0
+        for each in names:
+            field = self.definition.field(each)
+            if field is not None and field.text_number >= 0:
+                mask |= 1 << field.text_number
+        was_in_text = self.in_text
+        self.in_text = True
+        node = yield from (self._term() if self.dialect >= 2 else self._old_alternatives())
+        self.in_text = was_in_text
+        if node is not None:
+            self._demand_empty_texts(node, names)
+            node.restrict(mask)
+        return node
+
+    def _demand_empty_texts(self, node: Node, names: list[bytes]) -> None:
+        """Raise an error reply for an empty text if a field has no INDEXEMPTY."""
+        if not isinstance(node, Word) or node.text:
+            return
+        for name in names:
+            field = self.definition.field(name)
+            if field is not None and not field.index_empty:
+                raise ReplyError(b"Use `INDEXEMPTY` in field creation in order to index and query for empty strings")
+
+    def _tags(self, name: bytes) -> Generator[None, None, Node]:
+        children: list[Node] = []
+        while True:
+            if self.ends_step():
+                yield
+            words: list[Node] = []
+            while not (self.is_sign(b"|") or self.is_sign(b"}")):
+                if words and not (isinstance(words[0], Word) and self.peek().kind in TAG_WORDS):
+                    # only plain words can form one tag together
+                    raise self.syntax_error()
+                node = self._text(True)
+                assert node is not None
+                self._demand_empty_texts(node, [name])
+                words.append(node)
+            if not words:
+                raise self.syntax_error()
+            children.append(words[0] if len(words) == 1 else All(words))
+            if self.take(b"}"):
+                return Tags(name, children)
+            self.at += 1
+
+    def _comparison(self, name: bytes) -> Node:
+        sign = self.next().text
+        number = self.number(b"range")
+        if sign == b"!=":
+            return Not(Range(name, number, number, False, False))
+        if sign == b"==":
+            return Range(name, number, number, False, False)
+        if sign.startswith(b">"):
+            return Range(name, number, float("inf"), sign == b">", False)
+        return Range(name, float("-inf"), number, False, sign == b"<")
+
+    def _brackets(self, name: bytes) -> Node:
+        token = self.peek()
+        if token.kind == WORD and self.dialect >= 2:
+            if token.text.upper() != b"VECTOR_RANGE":
+                return self._shape(name)
+            self.at += 1
+            radius = self.number(b"vector radius")
+            node = self._vector(name)
+            node.radius = radius
+            self.demand(b"]")
+            return node
+        without_low = self.take(b"(")
+        low = self.number(b"lower range")
+        if self.dialect >= 2 and not without_low and self.take(b"]"):
+            return Range(name, low, low, False, False)
+        without_high = self.take(b"(")
+        high = self.number(b"upper range")
+        if self.take(b"]"):
+            return Range(name, low, high, without_low, without_high)
+        if without_low or without_high:
+            raise self.syntax_error()
+        radius = self.number(b"radius")
+        token = self.next()
+        if token.kind not in (WORD, PARAMETER):
+            self.at -= 1
+            raise self.syntax_error()
+        unit = self.parameter(token.text) if token.kind == PARAMETER else token.text
+        self.demand(b"]")
+        return checked_circle(name, low, high, radius, unit)
+
+    def _shape(self, name: bytes) -> Node:
+        """`[WITHIN $shape]` or another relation."""
+        token = self.next()
+        relation = RELATIONS.get(token.text.upper())
+        if self.peek().kind != PARAMETER:
+            raise self.syntax_error()
+        if relation is None:
+            raise ReplyError(b"Syntax error: Expecting a geoshape predicate at offset %d" % self.peek().at)
+        text = self.parameter(self.next().text)
+        self.demand(b"]")
+        return Shape(name, relation, text)
+
+    # -- vectors
+
+    def _vector(self, name: bytes) -> Near:
+        token = self.peek()
+        if token.kind != PARAMETER:
+            raise self.syntax_error()
+        self.at += 1
+        vector = self.parameter(token.text)
+        field = self.definition.field(name)
+        if field is not None and field.kind == VECTOR and field.vector is not None:
+            expected = field.vector.vector_bytes()
+            if len(vector) != expected:
+                raise ReplyError(
+                    b"Error parsing vector similarity query: query vector blob size (%d) does not match index's "
+                    b"expected size (%d)." % (len(vector), expected)
+                )
+        return Near(name, token.text, vector)
+
+    def _nearest(self, filtered: Node | None) -> Node:
+        """`=>[KNN count @field $vector options AS name]`, after the filter."""
+        self.at += 2
+        token = self.next()
+        if token.kind != WORD or token.text.upper() != b"KNN":
+            self.at -= 1
+            raise self.syntax_error()
+        count = self.count()
+        token = self.next()
+        if token.kind != FIELD:
+            self.at -= 1
+            raise self.syntax_error()
+        name = unescape(token.text)
+        node = self._vector(name)
+        node.count = count
+        node.distance_name = b"__" + name + b"_score"
+        if filtered is not None and not isinstance(filtered, Everything):
+            node.children = [filtered]
+        while not self.take(b"]"):
+            option = self.next()
+            token = self.next()
+            if option.kind != WORD or token.kind not in (WORD, NUMBER, PARAMETER):
+                self.at -= 1
+                raise self.syntax_error()
+            value = self.parameter(token.text) if token.kind == PARAMETER else unescape(token.text)
+            if option.text.upper() == b"AS":
+                node.distance_name = value
+            else:
+                set_vector_option(node, option.text, value)
+        if self.peek().kind == ARROW and self.is_sign(b"{", 1):
+            self.at += 2
+            self._attributes(node)
+        return node
+
+    # -- attributes
+
+    def _attributes(self, node: Node) -> None:
+        """`{$name: value; ...}`"""
+        while not self.take(b"}"):
+            if self.take(b";"):
+                continue
+            token = self.next()
+            if token.kind != PARAMETER:
+                self.at -= 1
+                raise self.syntax_error()
+            self.demand(b":")
+            given = self.next()
+            if given.kind not in (WORD, NUMBER, PARAMETER):
+                self.at -= 1
+                raise self.syntax_error()
+            value = self.parameter(given.text) if given.kind == PARAMETER else unescape(given.text)
+            apply_attribute(node, token.text, value)

@@ -1,0 +1,115 @@
+"""The expressions of aggregations: operators, functions, missing values and error messages."""
+
+from __future__ import annotations
+
+import pytest
+
+from miniredis.modules.search.base.columns import Columns
+from miniredis.modules.search.base.values import NULL, text_of
+from miniredis.modules.search.expr.parser import DEEPEST, parse_expression
+from miniredis.modules.search.index.definition import parse_definition
+from miniredis.resp.errors import ReplyError
+
+VALUES: dict[bytes, object] = {b"t": b"hello world", b"n": 7.5, b"s": b"foo,bar"}
+SCHEMA = b"SCHEMA t TEXT SORTABLE n NUMERIC SORTABLE s TAG SORTABLE empty TEXT SORTABLE u TEXT".split()
+
+
+def computed(source: str) -> object:
+    """The value of an expression for a row, as replies encode it."""
+    columns = Columns(parse_definition(b"i", SCHEMA))
+    tree = parse_expression(source.encode())
+    tree.bind(columns)
+    return shown(tree.value([VALUES.get(name) for name in columns.names]))
+
+
+def shown(value: object) -> object:
+    if value is NULL:
+        return None
+    return [shown(each) for each in value] if isinstance(value, list) else text_of(value)
+
+
+@pytest.mark.parametrize(
+    ("source", "expected"),
+    [
+        ("1+2*3", b"7"),
+        ("2*2^3", b"64"),
+        ("10 - 5 - 2", b"3"),
+        ("2--1", b"3"),
+        ("-7%4", b"-3"),
+        ("7%0", b"nan"),
+        ("1||1&&0", b"0"),
+        ("!@n==1", b"1"),
+        ("'1'==1", b"1"),
+        ("NULL<1", b"1"),
+        ("0.1+0.2", b"0.3"),
+        ("1e17", b"100000000000000000"),
+        ("sqrt(0 - 1)", b"-nan"),
+        ("exists(@empty)", b"0"),
+        ("case(exists(@empty), @empty, 'none')", b"none"),
+        ("upper(@t)", b"HELLO WORLD"),
+        ("contains('aaa','aa')", b"2"),
+        ("substr('hello',-2,2)", b"lo"),
+        ("split(@s)", [b"foo", b"bar"]),
+        ("split(' a - b ','-',' ')", [b"a", b"b"]),
+        ("format('%s%%%s', 1, 'a')", b"1%a"),
+        ("timefmt(1700000000)", b"2023-11-14T22:13:20Z"),
+        ("timefmt(1700000000,'%A %j %U %V %p')", b"Tuesday 318 46 46 PM"),
+        ("parsetime('2023-11-14T22:13:20Z','%FT%TZ')", b"1700000000"),
+        ("parsetime('2020-13-01','%Y-%m-%d')", None),
+        ("month(1700000000)", b"1698796800"),
+        ("dayofyear(1700000000)", b"317"),
+        ("geodistance('1.0,2.0',1.1,2.1)", b"15724.74"),
+        ("geodistance('inf,0','1,1')", b"-nan"),
+        ("to_number('0x10')", b"16"),
+    ],
+)
+def test_expressions_return_their_value(source: str, expected: object) -> None:
+    assert computed(source) == expected
+
+
+@pytest.mark.parametrize(
+    ("source", "expected"),
+    [
+        ("1-1", b"Syntax error at offset 1 near '-1'"),
+        ("(1", b"Syntax error at offset 1 near '1'"),
+        ("foo", b"Unknown symbol 'foo'"),
+        ("1+foo", b"Missing (or badly formatted) value for expr->op.right"),
+        ("nosuch(1)", b"Unknown function name 'nosuch'"),
+        ("@u", b"Property `u` not loaded nor in pipeline"),
+        ("@empty", b"empty: has no value, consider using EXISTS if applicable"),
+        ("'a'+1", b"Could not convert value to a number"),
+        ("@t > 5", b"Error converting string 'hello world' to number"),
+        ("upper('a','b')", b"Invalid arguments for function 'upper'"),
+        ("(" * (DEEPEST + 1) + "1", b"Expression is nested too deeply"),
+    ],
+)
+def test_invalid_expressions_are_refused_with_the_reason(source: str, expected: bytes) -> None:
+    with pytest.raises(ReplyError) as refusal:
+        computed(source)
+    assert refusal.value.message == expected
+
+
+@pytest.mark.parametrize(
+    ("operand", "sign", "expected"), [("1", "+", b"3000"), ("@n", "-", b"-22485"), ("0", "||", b"0"), ("1", "==", b"1")]
+)
+def test_an_expression_may_have_thousands_of_operators(operand: str, sign: str, expected: bytes) -> None:
+    """Their number is not limited by the stack, as that of nested parentheses is."""
+    assert computed(f" {sign} ".join([operand] * 3000)) == expected
+
+
+@pytest.mark.parametrize("opening", ["(", "!", "abs(", "case(1, "])
+def test_the_deepest_expressions_are_computed(opening: str) -> None:
+    closing = {"(": ")", "!": "", "abs(": ")", "case(1, ": ", 1)"}[opening]
+    assert computed(opening * (DEEPEST - 1) + "1" + closing * (DEEPEST - 1)) in (b"0", b"1")
+    with pytest.raises(ReplyError, match="nested too deeply"):
+        parse_expression(opening.encode() * 1000)
+
+
+def test_a_long_text_without_an_end_is_refused() -> None:
+    """Searching for the end again from each quote would take hours."""
+    with pytest.raises(ReplyError, match="Syntax error"):
+        parse_expression(b'"' + rb"\"" * 300_000)
+
+
+def test_a_quote_without_an_end_is_skipped() -> None:
+    assert computed('\'1 + "2"') == b"3"

@@ -1,0 +1,136 @@
+"""A long document that is indexed in steps gives the same index as one that is indexed at once."""
+
+from __future__ import annotations
+
+from random import Random
+
+import pytest
+
+from miniredis.modules.search.analysis.tokenizer import split_words
+from miniredis.modules.search.index import long_documents
+from miniredis.modules.search.index.definition import parse_definition
+from miniredis.modules.search.index.long_documents import LongDocument, end_of_part, is_long
+from miniredis.modules.search.index.search_index import SearchIndex, Value
+from miniredis.modules.search.index.terms import Terms
+
+SCHEMA = (
+    b"SCHEMA t TEXT SORTABLE u TEXT WEIGHT 2 INDEXEMPTY INDEXMISSING tag TAG INDEXMISSING n NUMERIC g GEO "
+    b"v VECTOR FLAT 6 TYPE FLOAT32 DIM 1 DISTANCE_METRIC L2"
+)
+PIECES = [
+    "running",
+    "runs",
+    "Run",
+    "the",
+    "ΑΣ",
+    "ΣΑ",
+    "straße",
+    ",",
+    ", ",
+    " ",
+    "\\,",
+    "\\ ",
+    "\\\\ ",
+    ":",
+    ".",
+    '"',
+    "\t",
+]
+
+
+@pytest.fixture(autouse=True)
+def _short_parts(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(long_documents, "BYTES_AT_ONCE", 20)
+    monkeypatch.setattr(long_documents, "VALUES_AT_ONCE", 3)
+
+
+def any_text(random: Random) -> bytes:
+    return "".join(random.choices(PIECES, k=random.randrange(400))).encode()
+
+
+def postings_of(terms: Terms) -> list[tuple[bytes, list[int], list[bytes]]]:
+    assert terms.size() == len(terms.vocabulary.terms())
+    return [(term, terms.get(term).numbers, terms.get(term).details) for term in terms.vocabulary.terms()]
+
+
+def content(index: SearchIndex) -> list[object]:
+    """All that queries use."""
+    documents = [
+        (each.key, each.number, each.score, each.length, each.max_frequency, each.payload, each.sort_values)
+        for each in map(index.documents.find, index.documents.keys())
+    ]
+    measures = [
+        (each.scores, each.lengths, each.max_frequencies, sorted(each.sort_values)) for each in index.documents.measures
+    ]
+    return [
+        measures,
+        documents,
+        postings_of(index.terms),
+        {number: postings_of(tags) for number, tags in index.tags.items()},
+        {number: (missing.numbers, missing.details) for number, missing in index.missing.items()},
+        {number: sorted(index.vectors[number].search(b"abcd", 9, 0, None, 0).found) for number in index.vectors},
+        (index.records, index.failures, index.documents.total_length),
+    ]
+
+
+@pytest.mark.interpreted
+@pytest.mark.parametrize("seed", range(20))
+def test_steps_give_the_same_index(seed: int) -> None:
+    random = Random(seed)
+    definition = parse_definition(b"i", SCHEMA.split())
+    definition.on_json = seed % 2 == 0
+    definition.add_synonyms(b"group", [b"run"])
+    at_once, in_steps = SearchIndex(definition), SearchIndex(definition)
+    for number in range(12):
+        key = b"d%d" % random.randrange(5)
+        values: list[Value] = [
+            any_text(random),
+            random.choice([None, b"", b" ", any_text(random), [any_text(random), b"", any_text(random)]]),
+            random.choice([None, b"a", any_text(random), [b"x%d" % random.randrange(20) for _ in range(20)]]),
+            random.choice([None, 3.0, [1.0, 2.0, 3.0, 4.0, 5.0], b"7", b"none"]),
+            random.choice([None, b"1,2"]),
+            random.choice([None, b"abcd", b"dcba"]),
+        ]
+        at_once.put(key, values, 0.5, b"english", b"%d" % number)
+        document = LongDocument(in_steps, key, values, 0.5, b"english", b"%d" % number)
+        while document.step():
+            pass
+        assert content(in_steps) == content(at_once)
+
+
+@pytest.mark.interpreted
+def test_the_old_version_stays_until_the_last_step() -> None:
+    index = SearchIndex(parse_definition(b"i", b"SCHEMA t TEXT".split()))
+    index.put(b"a", [b"old"], 1.0, b"english", None)
+    old = index.documents.find(b"a")
+    document = LongDocument(index, b"a", [b"many new words " * 20], 1.0, b"english", None)
+    steps = 0
+    while document.step():
+        steps += 1
+        assert index.documents.find(b"a") is old
+        assert index.documents.get(old.number) is old
+        assert index.documents.following(1, index.documents.last_number, 9) == [old]
+    assert steps > 5
+    assert index.documents.find(b"a").length == 60
+    assert index.documents.get(old.number) is None
+
+
+@pytest.mark.interpreted
+@pytest.mark.parametrize("seed", range(20))
+def test_a_divided_text_has_the_same_words(seed: int) -> None:
+    text = any_text(Random(seed))
+    words: list[bytes] = []
+    at = 0
+    while at < len(text):
+        end = end_of_part(text, at)
+        words += split_words(text[at:end])
+        at = end
+    assert words == split_words(text)
+
+
+def test_documents_are_long_by_the_size_of_all_values() -> None:
+    assert not is_long([b"x" * 10_000, None, 1.0])
+    assert is_long([b"x" * 10_000, b"x" * 10_001])
+    assert is_long([[b"x" * 10_000] * 3])
+    assert is_long([[1.0] * 20_001])
+    assert not is_long([[]])
