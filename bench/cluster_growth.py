@@ -23,11 +23,11 @@ import tracemalloc
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from miniredis.cluster import binary_codec
-from miniredis.cluster.binary_codec import Dialect
-from miniredis.cluster.codec import Decoder, encode
-from miniredis.cluster.environment import Link
-from miniredis.cluster.messages import PING, Message, Ping
+from miniredis.cluster.bus import binary_codec
+from miniredis.cluster.bus.binary_codec import Dialect
+from miniredis.cluster.bus.codec import Decoder, encode
+from miniredis.cluster.protocol.environment import Link
+from miniredis.cluster.protocol.messages import PING, Message, Ping
 
 from cluster.connected import ConnectedCluster, without_garbage_collection
 from cluster.simulation import Machine, SimulatedCluster

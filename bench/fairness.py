@@ -31,7 +31,7 @@ def serve(port: int) -> None:
     reactor = import_reactor()
     from twisted.internet.task import LoopingCall
 
-    from miniredis.app.options import start_or_exit
+    from miniredis.app.programs.options import start_or_exit
     from miniredis.app.service import MiniRedisService
 
     words = ["--port", str(port), "--save", "", "--bind", "127.0.0.1"]

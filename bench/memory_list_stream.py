@@ -18,9 +18,9 @@ from multiprocessing import get_context
 from pathlib import Path
 
 from miniredis.datatypes.limits import EncodingLimits
-from miniredis.datatypes.lists import ListValue
-from miniredis.datatypes.stream_ids import make_id
-from miniredis.datatypes.streams import StreamValue
+from miniredis.datatypes.lists.lists import ListValue
+from miniredis.datatypes.streams.stream_ids import make_id
+from miniredis.datatypes.streams.streams import StreamValue
 
 BATCH = 1000
 

@@ -36,7 +36,7 @@ def member_of(number: int) -> bytes:
 
 def measure_ours(sets: int, size: int) -> float:
     from miniredis.datatypes.limits import EncodingLimits
-    from miniredis.datatypes.sorted_sets import SortedSet
+    from miniredis.datatypes.sorted_sets.sorted_sets import SortedSet
 
     limits = EncodingLimits()
     chance = random.Random(1)

@@ -18,7 +18,7 @@ from clients import Client, Watch
 from figures import write_figures
 from servers import Server, grid, running_pair
 
-from miniredis.datatypes.vector_index import FlatIndex
+from miniredis.datatypes.vectors.vector_index import FlatIndex
 
 BATCH = 50
 WANTED = 10

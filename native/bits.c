@@ -1,5 +1,6 @@
-/* Bit operations on strings in C.  The same functions exist in Python, in miniredis/datatypes/bitmaps.py, murmur.py
- * and hyperloglog.py, which document them and are used if this file was not compiled.  The tests compare both.
+/* Bit operations on strings in C.  The same functions exist in Python, in miniredis/datatypes/strings/bitmaps.py,
+ * murmur.py and hyperloglog.py, which document them and are used if this file was not compiled.  The tests compare
+ * both.
  */
 
 #define PY_SSIZE_T_CLEAN
@@ -434,7 +435,8 @@ static PyMethodDef methods[] = {
 };
 
 static struct PyModuleDef module = {
-    PyModuleDef_HEAD_INIT, "_bits", "Bits in C; see miniredis/datatypes/bitmaps.py.", -1, methods, NULL, NULL, NULL, NULL,
+    PyModuleDef_HEAD_INIT, "_bits", "Bits in C; see miniredis/datatypes/strings/bitmaps.py.",
+    -1, methods, NULL, NULL, NULL, NULL,
 };
 
 PyMODINIT_FUNC

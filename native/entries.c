@@ -1,6 +1,6 @@
 /* Entries of streams in C: encodes them for a block, as append_entry_in_python does, and decodes them for the reply of
- * XRANGE.  miniredis/datatypes/stream_entries.py documents the format, and is used if this file was not compiled.  The
- * tests compare both.
+ * XRANGE.  miniredis/datatypes/streams/stream_entries.py documents the format, and is used if this file was not
+ * compiled.  The tests compare both.
  */
 
 #define PY_SSIZE_T_CLEAN
@@ -420,8 +420,8 @@ static PyMethodDef methods[] = {
 };
 
 static struct PyModuleDef module = {
-    PyModuleDef_HEAD_INIT, "_entries", "Entries of streams in C; see miniredis/datatypes/stream_entries.py.", -1, methods,
-    NULL, NULL, NULL, NULL,
+    PyModuleDef_HEAD_INIT, "_entries", "Entries of streams in C; see miniredis/datatypes/streams/stream_entries.py.",
+    -1, methods, NULL, NULL, NULL, NULL,
 };
 
 PyMODINIT_FUNC

@@ -1,4 +1,5 @@
-/* Writes listpacks, element by element; miniredis/formats/listpack.py documents the format and writes the same bytes.
+/* Writes listpacks, element by element; miniredis/formats/compact/listpack.py documents the format and writes the same
+ * bytes.
  */
 
 #ifndef MINIREDIS_LISTPACK_H

@@ -1,4 +1,5 @@
-/* Reads listpacks, element by element.  miniredis/formats/listpack.py does the same and reports errors in detail. */
+/* Reads listpacks, element by element.  miniredis/formats/compact/listpack.py does the same and reports errors in
+ * detail. */
 
 #ifndef MINIREDIS_LISTPACK_READING_H
 #define MINIREDIS_LISTPACK_READING_H

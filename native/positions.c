@@ -1,5 +1,5 @@
-/* Searches members of a sorted set near a position, in C.  within_in_python in miniredis/datatypes/geo.py does the
- * same, documents it, and is used if this file was not compiled.  The tests compare both.
+/* Searches members of a sorted set near a position, in C.  within_in_python in miniredis/datatypes/sorted_sets/geo.py
+ * does the same, documents it, and is used if this file was not compiled.  The tests compare both.
  */
 
 #define PY_SSIZE_T_CLEAN
@@ -125,7 +125,8 @@ static PyMethodDef methods[] = {
 };
 
 static struct PyModuleDef module = {
-    PyModuleDef_HEAD_INIT, "_positions", "Distances in C; see miniredis/datatypes/geo.py.", -1, methods, NULL, NULL, NULL, NULL,
+    PyModuleDef_HEAD_INIT, "_positions", "Distances in C; see miniredis/datatypes/sorted_sets/geo.py.",
+    -1, methods, NULL, NULL, NULL, NULL,
 };
 
 PyMODINIT_FUNC

@@ -12,7 +12,7 @@
 #define BLOB_LIMIT 4096 /* this and the next two: as in miniredis/datatypes/packed.py */
 #define ENTRY_LIMIT 128
 #define ITEM_LIMIT 255
-#define SCORES_LIMIT 256 /* as PACKED_ENTRIES in miniredis/datatypes/packed_scores.py */
+#define SCORES_LIMIT 256 /* as PACKED_ENTRIES in miniredis/datatypes/sorted_sets/packed_scores.py */
 #define SHARED_FROM 4 /* as in miniredis/datatypes/shared_names.py */
 #define MOST_SHARED 1024 /* the largest blob for which HashValue.share_names looks for shared names */
 #define NODE_LIMIT (1 << 17)

@@ -363,8 +363,8 @@ static PyMethodDef methods[] = {
 };
 
 static struct PyModuleDef module = {
-    PyModuleDef_HEAD_INIT, "_sorting", "Sorting in C; see miniredis/datatypes/sorting.py.", -1, methods, NULL, NULL, NULL,
-    NULL,
+    PyModuleDef_HEAD_INIT, "_sorting", "Sorting in C; see miniredis/datatypes/sorted_sets/sorting.py.",
+    -1, methods, NULL, NULL, NULL, NULL,
 };
 
 PyMODINIT_FUNC

@@ -1,5 +1,5 @@
-/* Indexes of vectors in C.  miniredis/datatypes/vector_index.py documents them and has the same classes in Python.  The
- * tests compare both.
+/* Indexes of vectors in C.  miniredis/datatypes/vectors/vector_index.py documents them and has the same classes in
+ * Python.  The tests compare both.
  *
  * All functions hold the interpreter's lock and keep no references to their arguments, so that no other thread can see
  * an index in the middle of a change.  One call adds one vector, runs one search, or runs one step of a long search;
@@ -503,8 +503,8 @@ static PyMethodDef methods[] = {
 };
 
 static struct PyModuleDef module = {
-    PyModuleDef_HEAD_INIT, "_vectors", "Indexes of vectors in C; see miniredis/datatypes/vector_index.py.", -1, methods,
-    NULL, NULL, NULL, NULL,
+    PyModuleDef_HEAD_INIT, "_vectors", "Indexes of vectors in C; see miniredis/datatypes/vectors/vector_index.py.",
+    -1, methods, NULL, NULL, NULL, NULL,
 };
 
 PyMODINIT_FUNC

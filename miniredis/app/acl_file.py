@@ -8,7 +8,7 @@ from pathlib import Path
 from miniredis import operating_system
 from miniredis.config.reader import ConfigError
 from miniredis.config.saved_text import NotText, plain_text
-from miniredis.dispatch.acl import AccessControl, AclError
+from miniredis.dispatch.acl.acl import AccessControl, AclError
 
 BOTH = (
     b"Configuring Redis with users defined in redis.conf and at the same setting an ACL file path is invalid. This "

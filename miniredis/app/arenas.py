@@ -13,8 +13,8 @@ from collections.abc import Callable
 from typing import Any, Final
 
 from miniredis.datatypes.discarded import DISCARDED
-from miniredis.dispatch.command_log import LoggedCommand
 from miniredis.dispatch.executor import Engine
+from miniredis.dispatch.stats.command_log import LoggedCommand
 
 #: The interval between two checks.
 EVERY_NS: Final = 2_000_000_000

@@ -8,42 +8,27 @@ from typing import Final
 
 from miniredis.app.users import load_users
 from miniredis.app.wiring import follow_config
-from miniredis.cluster import client_commands as cluster_client_commands
-from miniredis.cluster import commands as cluster_commands
-from miniredis.cluster import import_commands, migration_commands, moving, node_commands, slot_commands
-from miniredis.commands import (
-    array_search,
-    arrays,
-    bitfields,
-    bitmaps,
-    bless,
-    counters,
-    expiry,
-    generic,
+from miniredis.cluster.commands import client_commands as cluster_client_commands
+from miniredis.cluster.commands import commands as cluster_commands
+from miniredis.cluster.commands import import_commands, migration_commands, node_commands, slot_commands
+from miniredis.cluster.migration import moving
+from miniredis.commands import server
+from miniredis.commands.arrays import array_search, arrays
+from miniredis.commands.declaration import CommandGroup
+from miniredis.commands.hashes import hash_expiry, hash_getex, hash_import, hashes
+from miniredis.commands.keys import bless, expiry, generic, objects, scan, serialization, sort
+from miniredis.commands.lists import list_blocking, list_moves, list_pops, lists
+from miniredis.commands.sets import set_algebra, set_expiry, sets
+from miniredis.commands.sorted_sets import (
     geo,
     geo_search,
-    hash_expiry,
-    hash_getex,
-    hash_import,
-    hashes,
-    hyperloglog,
-    list_blocking,
-    list_moves,
-    list_pops,
-    lists,
-    objects,
-    scan,
-    serialization,
-    server,
-    set_algebra,
-    set_expiry,
-    sets,
-    sort,
     sorted_set_algebra,
     sorted_set_moves,
     sorted_set_pops,
     sorted_set_ranges,
     sorted_sets,
+)
+from miniredis.commands.streams import (
     stream_deletion,
     stream_groups,
     stream_info,
@@ -51,11 +36,16 @@ from miniredis.commands import (
     stream_reading,
     stream_releasing,
     streams,
+)
+from miniredis.commands.strings import (
+    bitfields,
+    bitmaps,
+    counters,
+    hyperloglog,
     string_conditions,
     string_edits,
     strings,
 )
-from miniredis.commands.declaration import CommandGroup
 from miniredis.config.config import Config
 from miniredis.config.reader import ConfigError
 from miniredis.dispatch.executor import Engine

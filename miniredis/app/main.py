@@ -17,7 +17,7 @@ from types import FrameType
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
-    from miniredis.app.options import Start
+    from miniredis.app.programs.options import Start
 
 
 def main(words: Sequence[str] | None = None) -> None:
@@ -27,7 +27,7 @@ def main(words: Sequence[str] | None = None) -> None:
     name of a file, as redis-server does.
     """
     prepare_process()
-    from miniredis.app.options import start_or_exit
+    from miniredis.app.programs.options import start_or_exit
 
     run(start_or_exit(sys.argv[1:] if words is None else words, "miniredis"))
 
@@ -35,7 +35,7 @@ def main(words: Sequence[str] | None = None) -> None:
 def server(words: Sequence[str] | None = None) -> None:
     """Run miniredis-server."""
     prepare_process()
-    from miniredis.app.options import start_or_exit
+    from miniredis.app.programs.options import start_or_exit
 
     run(start_or_exit(sys.argv[1:] if words is None else words, "miniredis-server"))
 
@@ -43,7 +43,7 @@ def server(words: Sequence[str] | None = None) -> None:
 def sentinel(words: Sequence[str] | None = None) -> None:
     """Run miniredis-sentinel."""
     prepare_process()
-    from miniredis.app.options import start_or_exit
+    from miniredis.app.programs.options import start_or_exit
 
     run(start_or_exit(sys.argv[1:] if words is None else words, "miniredis-sentinel", sentinel=True))
 
@@ -51,7 +51,7 @@ def sentinel(words: Sequence[str] | None = None) -> None:
 def cluster(words: Sequence[str] | None = None) -> None:
     """Run miniredis-cluster [nodes] [--directive word ...]: a test cluster on this machine."""
     prepare_process()
-    from miniredis.app.options import is_question, start_or_exit
+    from miniredis.app.programs.options import is_question, start_or_exit
 
     given = list(sys.argv[1:] if words is None else words)
     if not is_question(given):
@@ -148,7 +148,7 @@ def run_cluster(start: Start) -> None:
     from twisted.logger import globalLogBeginner
 
     from miniredis.app.late_imports import end_substitutes
-    from miniredis.app.local_cluster import LocalCluster
+    from miniredis.app.programs.local_cluster import LocalCluster
 
     end_substitutes()
     reactor: Any = installed_reactor

@@ -24,18 +24,18 @@ from twisted.logger import ILogObserver
 from twisted.python.components import Componentized
 
 from miniredis import operating_system
-from miniredis.app.activation import handed_over, inherited_sockets
 from miniredis.app.log import LogFile, ServerLog
 from miniredis.app.memory import WORTH_BYTES, Allocator, growth_switch, release_code_pages
 from miniredis.app.open_files import ClientCapacity, TooFewFiles
-from miniredis.app.options import Start, fatal, find_files, read_file
 from miniredis.app.platform import build_warning
+from miniredis.app.ports.activation import handed_over, inherited_sockets
+from miniredis.app.programs.options import Start, fatal, find_files, read_file
 from miniredis.app.service import ListenFailed, MiniRedisService
 from miniredis.app.supervisor import Supervisor
 from miniredis.config.reader import ConfigError
 from miniredis.config.rewriter import rewrite
+from miniredis.dispatch.clients.pause import FOR_SHUTDOWN
 from miniredis.dispatch.gates import GATE_BUSY
-from miniredis.dispatch.pause import FOR_SHUTDOWN
 from miniredis.dispatch.port import ShutdownRequest
 from miniredis.resp.errors import ReplyError, error
 

@@ -23,20 +23,20 @@ from twisted.python.failure import Failure
 
 from miniredis import REDIS_VERSION, __version__, real_time
 from miniredis.app.acl_file import keep_users_in_file
-from miniredis.app.activation import Inherited
 from miniredis.app.arenas import ArenaRelease, release_arenas
 from miniredis.app.assembly import build_engine
-from miniredis.app.further_ports import EndpointFailed, FurtherPorts
 from miniredis.app.memory import Allocator, MemoryReturn
 from miniredis.app.platform import describe_platform, queued_reader
-from miniredis.app.tls import TlsFailed, TlsService
-from miniredis.app.unix_port import UnixPortFailed, listen_unix
+from miniredis.app.ports.activation import Inherited
+from miniredis.app.ports.further_ports import EndpointFailed, FurtherPorts
+from miniredis.app.ports.tls import TlsFailed, TlsService
+from miniredis.app.ports.unix_port import UnixPortFailed, listen_unix
 from miniredis.app.upkeep import Upkeep
-from miniredis.cluster.link import ReactorLinks
+from miniredis.cluster.migration.link import ReactorLinks
 from miniredis.config.config import Config
 from miniredis.config.values import Refused
+from miniredis.dispatch.acl.protected_mode import PROTECTED, TOO_MANY_CLIENTS, refusal  # noqa: F401 (released names)
 from miniredis.dispatch.port import Port, TimeSource
-from miniredis.dispatch.protected_mode import PROTECTED, TOO_MANY_CLIENTS, refusal  # noqa: F401 (released names)
 from miniredis.persistence.child import Child, may_fork, start_silent_child
 from miniredis.persistence.disk import Disk
 from miniredis.persistence.free_memory import available_bytes

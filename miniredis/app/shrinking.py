@@ -8,10 +8,10 @@ from __future__ import annotations
 
 from typing import Final
 
+from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_LOADING
 from miniredis.dispatch.port import DelayedCall
-from miniredis.dispatch.session import Session
 
 SLICE_NS: Final = 1_500_000
 PAUSE_SECONDS: Final = 0.002

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from twisted.application.service import Service
 
-from miniredis.app.local_cluster import LocalCluster
-from miniredis.app.options import Options
 from miniredis.app.process import ServerProcess
+from miniredis.app.programs.local_cluster import LocalCluster
+from miniredis.app.programs.options import Options
 
 __all__ = ["Options", "makeService"]
 

@@ -10,8 +10,8 @@ from collections.abc import Callable
 from typing import Final
 
 from miniredis.app.shrinking import Shrinking
+from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
-from miniredis.dispatch.session import Session
 
 #: The percentage of a round that active expiry may use at the lowest `active-expire-effort`.
 EXPIRY_SHARE: Final = 25

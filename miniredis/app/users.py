@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from miniredis.config.config import Config
 from miniredis.config.reader import ConfigError, Line
-from miniredis.dispatch.acl import AccessControl, AclError
+from miniredis.dispatch.acl.acl import AccessControl, AclError
 
 
 def load_users(acl: AccessControl, config: Config) -> None:

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Final
 
-from miniredis.dispatch.command_log import LARGE_REPLY, LARGE_REQUEST, SLOW
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_LOG_REQUESTS
+from miniredis.dispatch.stats.command_log import LARGE_REPLY, LARGE_REQUEST, SLOW
 
 #: Larger than any reply: no reply is logged.
 NEVER_BYTES: Final = 1 << 62

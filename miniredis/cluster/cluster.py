@@ -7,10 +7,10 @@ from __future__ import annotations
 
 from miniredis.cluster.figures import add_figures
 from miniredis.cluster.host import EngineEnvironment, settings_of
-from miniredis.cluster.import_tasks import ImportTasks
 from miniredis.cluster.local_node import LocalNode
+from miniredis.cluster.migration.import_tasks import ImportTasks
+from miniredis.cluster.migration.slot_migration import Migrations
 from miniredis.cluster.single_database import forbid_other_databases
-from miniredis.cluster.slot_migration import Migrations
 from miniredis.cluster.slot_usage import SlotUsage
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_CLUSTER

@@ -5,11 +5,11 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from miniredis.cluster.host import slot_health
-from miniredis.cluster.node import FAIL, PFAIL, ClusterNode, Link
+from miniredis.cluster.protocol.node import FAIL, PFAIL, ClusterNode, Link
 
 if TYPE_CHECKING:
     from miniredis.cluster.local_node import LocalNode
-    from miniredis.cluster.slot_migration import Migrations
+    from miniredis.cluster.migration.slot_migration import Migrations
 
 Fields = list[tuple[str, object]]
 #: Redis counts these while it deletes keys of lost slots in steps; here they are always 0.

@@ -8,16 +8,16 @@ from __future__ import annotations
 from collections.abc import Callable
 from random import Random
 
-from miniredis.cluster.environment import Environment, Settings
-from miniredis.cluster.messages import ClientAddress
-from miniredis.cluster.node import FAIL, PFAIL, ClusterNode, Link
-from miniredis.cluster.view import ClusterView
-from miniredis.dispatch.blocking import Waiter
+from miniredis.cluster.protocol.environment import Environment, Settings
+from miniredis.cluster.protocol.messages import ClientAddress
+from miniredis.cluster.protocol.node import FAIL, PFAIL, ClusterNode, Link
+from miniredis.cluster.protocol.view import ClusterView
+from miniredis.dispatch.clients.blocking import Waiter
+from miniredis.dispatch.clients.pause import FOR_FAILOVER, FOR_SLOT_MIGRATION
+from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
-from miniredis.dispatch.pause import FOR_FAILOVER, FOR_SLOT_MIGRATION
 from miniredis.dispatch.port import Port
 from miniredis.dispatch.routing import Directory, Routing, cluster_down
-from miniredis.dispatch.session import Session
 from miniredis.keyspace.slots import COMING, ELSEWHERE, LEAVING, OURS, REPLICATED, SLOTS, UNSERVED, KeysBySlot, key_slot
 from miniredis.resp.encoder import encode_reply
 from miniredis.resp.errors import ReplyError

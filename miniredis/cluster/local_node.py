@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from miniredis.cluster.host import EngineEnvironment, settings_of
-from miniredis.cluster.nodes_file import load, own_id
-from miniredis.cluster.participant import Participant
-from miniredis.cluster.view import ClusterView
+from miniredis.cluster.protocol.nodes_file import load, own_id
+from miniredis.cluster.protocol.participant import Participant
+from miniredis.cluster.protocol.view import ClusterView
 from miniredis.dispatch.executor import Engine
 
 

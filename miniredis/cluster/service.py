@@ -8,13 +8,13 @@ from typing import Any, Final
 from twisted.internet.error import CannotListenError
 from twisted.internet.task import LoopingCall
 
-from miniredis.cluster.bus import Bus
+from miniredis.cluster.bus.bus import Bus
 from miniredis.cluster.cluster import Cluster
 from miniredis.cluster.disk import NodesFile, NodesFileInUse
 from miniredis.cluster.host import EngineEnvironment
-from miniredis.cluster.node import ClusterNode, Link
-from miniredis.cluster.nodes_file import BadNodesFile
-from miniredis.cluster.participant import TICK_MS
+from miniredis.cluster.protocol.node import ClusterNode, Link
+from miniredis.cluster.protocol.nodes_file import BadNodesFile
+from miniredis.cluster.protocol.participant import TICK_MS
 from miniredis.config.saved_text import NotText
 from miniredis.config.values import Refused
 from miniredis.dispatch.executor import Engine

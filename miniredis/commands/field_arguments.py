@@ -9,7 +9,7 @@ from typing import Final
 
 from miniredis.commands.arguments import INT32_MAX, INT64_MAX, parse_int
 from miniredis.commands.context import Context
-from miniredis.commands.expiry import ExpiryCondition
+from miniredis.commands.keys.expiry import ExpiryCondition
 from miniredis.datatypes.field_expiry import NO_EXPIRY
 from miniredis.resp.errors import ReplyError, error, invalid_expire, printed, wrong_number_of_arguments
 from miniredis.resp.numbers import parse_int64

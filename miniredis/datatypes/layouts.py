@@ -13,18 +13,18 @@ from typing import Final
 from miniredis.datatypes.field_expiry import FieldExpiry
 from miniredis.datatypes.hashes import HashValue
 from miniredis.datatypes.limits import EncodingLimits
-from miniredis.datatypes.list_blocks import Block
-from miniredis.datatypes.lists import ListValue
-from miniredis.datatypes.packed_scores import PackedScores
-from miniredis.datatypes.score_index import Block as ScoreBlock
-from miniredis.datatypes.score_index import ScoreIndex
+from miniredis.datatypes.lists.list_blocks import Block
+from miniredis.datatypes.lists.lists import ListValue
 from miniredis.datatypes.sets import SetValue
 from miniredis.datatypes.shards import learn_layout
-from miniredis.datatypes.sorted_sets import SortedSet
-from miniredis.datatypes.stream_blocks import StreamBlock
-from miniredis.datatypes.stream_groups import Group
-from miniredis.datatypes.stream_producers import Producers
-from miniredis.datatypes.streams import StreamValue
+from miniredis.datatypes.sorted_sets.packed_scores import PackedScores
+from miniredis.datatypes.sorted_sets.score_index import Block as ScoreBlock
+from miniredis.datatypes.sorted_sets.score_index import ScoreIndex
+from miniredis.datatypes.sorted_sets.sorted_sets import SortedSet
+from miniredis.datatypes.streams.stream_blocks import StreamBlock
+from miniredis.datatypes.streams.stream_groups import Group
+from miniredis.datatypes.streams.stream_producers import Producers
+from miniredis.datatypes.streams.streams import StreamValue
 from miniredis.datatypes.table import Table
 
 Learn = Callable[[str, object, dict[str, object]], None]

@@ -21,6 +21,8 @@ from miniredis.commands.declaration import (
     WRITE,
     Command,
 )
+from miniredis.dispatch.acl.protected_commands import demand_permission
+from miniredis.dispatch.clients.session import QueuedCommand, Session
 from miniredis.dispatch.gates import (
     GATE_ACL,
     GATE_BUSY,
@@ -42,8 +44,6 @@ from miniredis.dispatch.gates import (
     GATE_SUBSCRIBED,
     GATE_WRITES_REFUSED,
 )
-from miniredis.dispatch.protected_commands import demand_permission
-from miniredis.dispatch.session import QueuedCommand, Session
 from miniredis.dispatch.state import ServerState
 from miniredis.resp.errors import ReplyError, loading, no_authentication
 from miniredis.resp.replies import QUEUED

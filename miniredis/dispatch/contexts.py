@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from miniredis.commands.context import Context
+from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
-from miniredis.dispatch.session import Session
 
 
 def session_of(ctx: Context) -> Session:

@@ -17,18 +17,18 @@ from twisted.internet.defer import Deferred
 from miniredis.commands.context import NOT_READY, Context, RetryAfter, Serve
 from miniredis.commands.declaration import FAST, Command
 from miniredis.config.config import Config
-from miniredis.dispatch.blocking import Waiter
-from miniredis.dispatch.call_timer import CallTimer
-from miniredis.dispatch.command_log import SLOW, CommandLog
+from miniredis.dispatch.clients.blocking import Waiter
+from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.failed_writes import after_defect
 from miniredis.dispatch.freeing import Freeing
 from miniredis.dispatch.gates import GATE_ACL
-from miniredis.dispatch.latency import LatencyMonitor
 from miniredis.dispatch.port import Log, TimeSource
 from miniredis.dispatch.registry import CommandTable
-from miniredis.dispatch.session import Session
 from miniredis.dispatch.sinks import FOR_ALL, FOR_REPLICAS, Replay
 from miniredis.dispatch.state import ServerState
+from miniredis.dispatch.stats.call_timer import CallTimer
+from miniredis.dispatch.stats.command_log import SLOW, CommandLog
+from miniredis.dispatch.stats.latency import LatencyMonitor
 from miniredis.keyspace.effects import GROUP_DESTROYED
 from miniredis.keyspace.keyspace import Keyspace
 from miniredis.resp.errors import ReplyError, internal_error

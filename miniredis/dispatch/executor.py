@@ -19,11 +19,13 @@ from miniredis.commands.context import Context
 from miniredis.commands.declaration import Command
 from miniredis.commands.help import help_reply
 from miniredis.config.config import Config
-from miniredis.dispatch.acl import AccessControl
+from miniredis.dispatch.acl.acl import AccessControl
 from miniredis.dispatch.admission import admit, admit_queued
-from miniredis.dispatch.call_timer import RUN_ARGUMENTS
-from miniredis.dispatch.client_limits import ClientLimits
-from miniredis.dispatch.command_log import LARGE_REQUEST, SmallRequests
+from miniredis.dispatch.clients.client_limits import ClientLimits
+from miniredis.dispatch.clients.pause import Pause
+from miniredis.dispatch.clients.pubsub import KeyspaceNotifications, PubSub, subscription_confirmations
+from miniredis.dispatch.clients.session import REPLY_ON, REPLY_SKIP, REPLY_SKIP_NEXT, QueuedCommand, Session
+from miniredis.dispatch.clients.tracking import Tracking
 from miniredis.dispatch.delivery import Delivery
 from miniredis.dispatch.failed_writes import after_defect, after_refusal
 from miniredis.dispatch.gates import (
@@ -38,14 +40,12 @@ from miniredis.dispatch.gates import (
 )
 from miniredis.dispatch.held_keys import HeldKeys
 from miniredis.dispatch.memory_limit import MemoryLimit
-from miniredis.dispatch.monitors import Monitors
-from miniredis.dispatch.pause import Pause
 from miniredis.dispatch.port import Log, Port, TimeSource
-from miniredis.dispatch.pubsub import KeyspaceNotifications, PubSub, subscription_confirmations
 from miniredis.dispatch.registry import CommandTable
 from miniredis.dispatch.routing import read_from_replica
-from miniredis.dispatch.session import REPLY_ON, REPLY_SKIP, REPLY_SKIP_NEXT, QueuedCommand, Session
-from miniredis.dispatch.tracking import Tracking
+from miniredis.dispatch.stats.call_timer import RUN_ARGUMENTS
+from miniredis.dispatch.stats.command_log import LARGE_REQUEST, SmallRequests
+from miniredis.dispatch.stats.monitors import Monitors
 from miniredis.keyspace.effects import NOTIFY_FIELDS, NOTIFY_OVERWRITTEN, NOTIFY_TYPE_CHANGED
 from miniredis.keyspace.keyspace import Keyspace
 from miniredis.keyspace.slots import OURS

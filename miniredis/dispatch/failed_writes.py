@@ -11,7 +11,7 @@ from typing import Final
 
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import WRITE, Command
-from miniredis.commands.serialization import replay_as_restore
+from miniredis.commands.keys.serialization import replay_as_restore
 from miniredis.datatypes.value import Value
 from miniredis.dispatch.state import ServerState
 

@@ -11,10 +11,10 @@ from collections.abc import Callable
 from twisted.internet.defer import Deferred
 
 from miniredis.commands.declaration import MAY_REPLICATE, WRITE, Command
+from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.gates import GATE_HELD_KEYS
 from miniredis.dispatch.routing import positions
 from miniredis.dispatch.rules import Rule
-from miniredis.dispatch.session import Session
 from miniredis.dispatch.state import ServerState
 
 Execute = Callable[[Session, list[bytes]], object]

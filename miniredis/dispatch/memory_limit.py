@@ -10,11 +10,11 @@ from typing import Final
 
 from miniredis.commands.declaration import DENYOOM, Command
 from miniredis.datatypes.value import Value
+from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.delivery import Delivery
 from miniredis.dispatch.gates import GATE_BUSY, GATE_LOADING, GATE_MEMORY
 from miniredis.dispatch.port import Port
 from miniredis.dispatch.rules import Rule
-from miniredis.dispatch.session import Session
 from miniredis.dispatch.sinks import EventSink
 from miniredis.dispatch.state import ServerState
 from miniredis.keyspace.effects import Effects

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import Final
 
+from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_PRIMARY_LINK
 from miniredis.dispatch.port import Port
-from miniredis.dispatch.session import Session
 from miniredis.formats.aof import COMMAND, AofReader
 from miniredis.formats.errors import FormatError
 from miniredis.formats.first_release import NEXT_IS_FIRST_RELEASE, with_default_arguments

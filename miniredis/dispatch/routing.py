@@ -12,9 +12,9 @@ from typing import Final
 from mypy_extensions import mypyc_attr
 
 from miniredis.commands.declaration import ASKING, PUBSUB, WRITE, Command
+from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.gates import GATE_MULTI, GATE_SLOT_READS
 from miniredis.dispatch.rules import Rule
-from miniredis.dispatch.session import Session
 from miniredis.dispatch.state import ServerState
 from miniredis.keyspace.slots import COMING, LEAVING, OURS, REPLICATED, SLOTS, UNSERVED, key_slot
 from miniredis.resp.bytework import mark_of_key

@@ -8,7 +8,7 @@ from __future__ import annotations
 from mypy_extensions import mypyc_attr
 
 from miniredis.commands.declaration import Command
-from miniredis.dispatch.session import Session
+from miniredis.dispatch.clients.session import Session
 
 
 @mypyc_attr(allow_interpreted_subclasses=True)

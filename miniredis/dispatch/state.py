@@ -11,8 +11,10 @@ from typing import Final
 from miniredis.commands.context import Server
 from miniredis.commands.declaration import Command
 from miniredis.config.config import Config
-from miniredis.dispatch.blocking import WaitingClients
-from miniredis.dispatch.client_memory import ClientMemory
+from miniredis.dispatch.clients.blocking import WaitingClients
+from miniredis.dispatch.clients.client_memory import ClientMemory
+from miniredis.dispatch.clients.session import Session
+from miniredis.dispatch.clients.watching import WatchedKeys
 from miniredis.dispatch.function_libraries import FunctionLibraries
 from miniredis.dispatch.log_buffer import LogBuffer
 from miniredis.dispatch.parts import Parts
@@ -20,9 +22,7 @@ from miniredis.dispatch.port import Log, Platform, ShutdownRequest, TimeSource
 from miniredis.dispatch.registry import CommandTable
 from miniredis.dispatch.roles import Replication
 from miniredis.dispatch.rules import Rule
-from miniredis.dispatch.session import Session
 from miniredis.dispatch.sinks import EventSink, LogSink
-from miniredis.dispatch.watching import WatchedKeys
 from miniredis.keyspace.expiry import ActiveExpiry
 from miniredis.keyspace.key_prefixes import KeyPrefixes
 from miniredis.keyspace.keyspace import Keyspace

@@ -8,9 +8,9 @@ from __future__ import annotations
 from typing import Final
 
 from miniredis.commands.declaration import WRITE, Command
+from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.gates import GATE_WRITES_REFUSED
 from miniredis.dispatch.rules import Rule
-from miniredis.dispatch.session import Session
 from miniredis.dispatch.state import ServerState
 from miniredis.resp.errors import ReplyError
 

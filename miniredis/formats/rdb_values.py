@@ -6,18 +6,18 @@ from miniredis.datatypes.arrays import ArrayValue
 from miniredis.datatypes.expiring_sets import ExpiringSet
 from miniredis.datatypes.hashes import HashValue
 from miniredis.datatypes.limits import EncodingLimits
-from miniredis.datatypes.lists import ListValue
+from miniredis.datatypes.lists.lists import ListValue
 from miniredis.datatypes.sets import SetValue
-from miniredis.datatypes.sorted_sets import SortedSet
-from miniredis.datatypes.streams import StreamValue
-from miniredis.formats.array_codec import ArrayCodec
-from miniredis.formats.hash_codec import HashCodec
-from miniredis.formats.list_codec import ListCodec
+from miniredis.datatypes.sorted_sets.sorted_sets import SortedSet
+from miniredis.datatypes.streams.streams import StreamValue
+from miniredis.formats.codecs.array_codec import ArrayCodec
+from miniredis.formats.codecs.hash_codec import HashCodec
+from miniredis.formats.codecs.list_codec import ListCodec
+from miniredis.formats.codecs.set_codec import SetCodec
+from miniredis.formats.codecs.sorted_set_codec import SortedSetCodec
+from miniredis.formats.codecs.stream_codec import StreamCodec
+from miniredis.formats.codecs.string_codec import StringCodec
 from miniredis.formats.registry import ValueRegistry
-from miniredis.formats.set_codec import SetCodec
-from miniredis.formats.sorted_set_codec import SortedSetCodec
-from miniredis.formats.stream_codec import StreamCodec
-from miniredis.formats.string_codec import StringCodec
 
 
 def build_registry(limits: EncodingLimits) -> ValueRegistry:

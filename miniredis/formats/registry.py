@@ -13,11 +13,11 @@ from typing import Final
 from mypy_extensions import mypyc_attr
 
 from miniredis.datatypes.limits import EncodingLimits
+from miniredis.formats.compact.packed import BATCH, PackedReader
 from miniredis.formats.digest import EXPIRY_MARK, digest_mix, digest_mix_number, digest_xor
 from miniredis.formats.errors import FormatError, IncompleteError
 from miniredis.formats.module_aux import ModuleAux
 from miniredis.formats.module_items import MODULE_END, skip_module_item
-from miniredis.formats.packed import BATCH, PackedReader
 from miniredis.formats.rdb_primitives import RdbSink, RdbSource
 from miniredis.formats.rdb_versions import FIELD_EXPIRY_RDB_VERSION as FIELD_EXPIRY_RDB_VERSION
 from miniredis.formats.rdb_versions import RDB_VERSION as RDB_VERSION

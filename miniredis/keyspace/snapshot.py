@@ -12,13 +12,13 @@ from miniredis.datatypes.expiring_sets import ExpiringSet
 from miniredis.datatypes.layouts import learn_layouts
 from miniredis.datatypes.limits import EncodingLimits
 from miniredis.datatypes.shards import value_records
-from miniredis.datatypes.streams import StreamValue
+from miniredis.datatypes.streams.streams import StreamValue
 from miniredis.formats import rdb_file
+from miniredis.formats.codecs.set_codec import TYPE_EXPIRY
 from miniredis.formats.errors import FormatError
 from miniredis.formats.rdb_file import RdbReader, RdbWriter
 from miniredis.formats.rdb_versions import FIELD_EXPIRY_RDB_VERSION, RDB_VERSION, VALKEY_RDB_VERSION, rdb_version_of
 from miniredis.formats.registry import module_type_name
-from miniredis.formats.set_codec import TYPE_EXPIRY
 from miniredis.keyspace.database import Database
 from miniredis.keyspace.keyspace import Keyspace
 

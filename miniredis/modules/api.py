@@ -22,10 +22,10 @@ from miniredis.commands.context import NOT_READY, Context
 from miniredis.commands.declaration import NOSCRIPT, CommandGroup
 from miniredis.commands.key_specs import READ
 from miniredis.config.directive import Directive
+from miniredis.dispatch.clients.session import QueuedCommand, Session
 from miniredis.dispatch.contexts import engine_of, session_of
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.port import DelayedCall, Port
-from miniredis.dispatch.session import QueuedCommand, Session
 from miniredis.dispatch.sinks import EventSink
 from miniredis.keyspace.effects import NOTIFY_MODULE, Effects
 from miniredis.modules.items import ItemReader, ItemWriter

@@ -7,8 +7,8 @@ from typing import Final
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.config.config import SetFailed
+from miniredis.dispatch.acl.protected_commands import demand_permission
 from miniredis.dispatch.contexts import engine_of, session_of
-from miniredis.dispatch.protected_commands import demand_permission
 from miniredis.modules.loading import CannotLoad, CannotUnload, LoadedModules, refusal_of
 from miniredis.resp.replies import OK
 

@@ -21,7 +21,8 @@ from twisted.python.failure import Failure
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import MAY_REPLICATE, WRITE
 from miniredis.dispatch.admission import refuse_by_state
-from miniredis.dispatch.blocking import Waiter
+from miniredis.dispatch.clients.blocking import Waiter
+from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.contexts import engine_of, session_of
 from miniredis.dispatch.failed_writes import after_defect, after_refusal, after_unrepeatable
 from miniredis.dispatch.gates import (
@@ -33,7 +34,6 @@ from miniredis.dispatch.gates import (
     GATE_PAUSED,
     GATE_TRACKING,
 )
-from miniredis.dispatch.session import Session
 from miniredis.modules.api import cannot_wait, client_error
 from miniredis.modules.user_replies import NotAReply, to_reply
 from miniredis.resp.errors import ReplyError, error

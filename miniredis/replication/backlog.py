@@ -21,7 +21,7 @@ from typing import Final
 
 from mypy_extensions import i64
 
-from miniredis.dispatch.session import Session
+from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.sinks import FOR_REPLICAS, LogSink, Replay
 from miniredis.dispatch.state import ServerState
 from miniredis.formats.aof import encode_command

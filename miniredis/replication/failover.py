@@ -11,8 +11,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final
 
+from miniredis.dispatch.clients.pause import FOR_FAILOVER
 from miniredis.dispatch.executor import Engine
-from miniredis.dispatch.pause import FOR_FAILOVER
 from miniredis.dispatch.roles import FAILOVER_IN_PROGRESS, NO_FAILOVER, ONLINE, WAITING_FOR_SYNC
 from miniredis.keyspace.database import EXPIRE_DELETE, EXPIRE_HIDE
 from miniredis.replication.follower import Follower

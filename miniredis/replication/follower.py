@@ -8,8 +8,8 @@ ONLINE           the stream is sent: immediately after +CONTINUE; after a stream
 
 from __future__ import annotations
 
+from miniredis.dispatch.clients.session import REPLY_OFF, Session
 from miniredis.dispatch.roles import ONLINE, WAIT_SNAPSHOT
-from miniredis.dispatch.session import REPLY_OFF, Session
 from miniredis.replication.backlog import Reader
 
 

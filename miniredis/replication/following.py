@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Final
 
+from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.gates import GATE_BUSY
-from miniredis.dispatch.session import Session
 from miniredis.formats.errors import FormatError
 from miniredis.formats.first_release import is_first_release_sync
 from miniredis.replication.connection import CONNECTED, HANDSHAKE, TRANSFER, PrimaryConnection

@@ -9,10 +9,10 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final
 
+from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.port import DelayedCall, Port
 from miniredis.dispatch.roles import ONLINE, WAIT_SNAPSHOT
-from miniredis.dispatch.session import Session
 from miniredis.dispatch.write_refusals import refuse_writes
 from miniredis.formats.aof import encode_command
 from miniredis.replication.follower import Follower

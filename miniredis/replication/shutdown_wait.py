@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final
 
+from miniredis.dispatch.clients.pause import FOR_SHUTDOWN
 from miniredis.dispatch.executor import Engine
-from miniredis.dispatch.pause import FOR_SHUTDOWN
 from miniredis.dispatch.roles import ONLINE
 from miniredis.replication.follower import Follower
 from miniredis.replication.history import History

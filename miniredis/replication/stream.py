@@ -11,10 +11,10 @@ from collections.abc import Callable
 from typing import Final
 
 from miniredis.commands.declaration import WRITE
+from miniredis.dispatch.clients.session import REPLY_OFF, Session
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_PRIMARY_LINK, GATE_WRITES_REFUSED
 from miniredis.dispatch.port import Port
-from miniredis.dispatch.session import REPLY_OFF, Session
 from miniredis.dispatch.write_refusals import disk_refuses_writes
 from miniredis.formats.first_release import with_default_arguments
 from miniredis.keyspace.database import EXPIRE_HIDE, EXPIRE_IGNORE

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from miniredis.commands.context import NOT_READY, Context
-from miniredis.dispatch.blocking import Waiter
+from miniredis.dispatch.clients.blocking import Waiter
 from miniredis.dispatch.contexts import session_of
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.port import DelayedCall

@@ -7,8 +7,8 @@ from typing import Final
 from miniredis.commands.arguments import parse_int
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
+from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.contexts import engine_of, session_of
-from miniredis.dispatch.session import Session
 from miniredis.resp.errors import ReplyError, error
 from miniredis.resp.replies import OK, Several, Status
 from miniredis.scripting.connect import runner_of

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 from miniredis.commands.declaration import DENYOOM, MAY_REPLICATE, NOSCRIPT, STALE, WRITE, Command
+from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import (
     GATE_ACL,
@@ -16,7 +17,6 @@ from miniredis.dispatch.gates import (
     GATE_WRITES_REFUSED,
 )
 from miniredis.dispatch.routing import Routing, refusal_in_script
-from miniredis.dispatch.session import Session
 from miniredis.dispatch.sinks import FOR_ALL
 from miniredis.resp.errors import ReplyError, error
 from miniredis.scripting.shebang import ALLOW_CROSS_SLOT, ALLOW_OOM, ALLOW_STALE, NO_CLUSTER, NO_WRITES, UNDECLARED

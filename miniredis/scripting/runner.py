@@ -15,12 +15,12 @@ from twisted.internet.defer import Deferred
 from miniredis import REDIS_VERSION
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import Command
+from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.contexts import session_of
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_ACL, GATE_BUSY, GATE_PRIMARY_LINK
 from miniredis.dispatch.port import Port
 from miniredis.dispatch.rules import Rule
-from miniredis.dispatch.session import Session
 from miniredis.dispatch.sinks import FOR_ALL
 from miniredis.resp.errors import ReplyError, error
 from miniredis.resp.numbers import INT64_MAX, INT64_MIN

@@ -15,9 +15,9 @@ from typing import Final
 from mypy_extensions import i64, mypyc_attr
 
 from miniredis import operating_system
+from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.port import Port
-from miniredis.dispatch.session import Session
 
 EVENTS_A_TURN: Final = 256
 #: How long the hub waits for the next requests of clients, and for how long it may keep the reactor waiting that way.

@@ -20,9 +20,9 @@ from twisted.python.failure import Failure
 from zope.interface import implementer
 
 from miniredis import operating_system
+from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.port import Port
-from miniredis.dispatch.session import Session
 from miniredis.server.hub import HubReader
 from miniredis.server.interfaces import IDirectSessions
 

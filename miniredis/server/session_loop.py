@@ -9,8 +9,8 @@ from collections import deque
 from socket import IPPROTO_TCP, TCP_NODELAY, socket
 from typing import Final
 
+from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
-from miniredis.dispatch.session import Session
 from miniredis.server.hub_loop import BROKEN, READABLE, WRITABLE, Hub, HubConnection
 from miniredis.server.receiving import receive_into
 

@@ -15,8 +15,8 @@ from typing import Any, Final
 
 from OpenSSL import SSL
 
+from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
-from miniredis.dispatch.session import Session
 from miniredis.server.hub import HubReader
 from miniredis.server.hub_loop import READABLE, WRITABLE, Hub, HubConnection
 from miniredis.server.listener import SessionPort

@@ -17,7 +17,7 @@ from twisted.internet.interfaces import (
 from twisted.protocols.tls import TLSMemoryBIOFactory, TLSMemoryBIOProtocol
 from zope.interface import implementer
 
-from miniredis.dispatch.session import Session
+from miniredis.dispatch.clients.session import Session
 from miniredis.server.protocol import SessionFactory, SessionProtocol
 from miniredis.server.tls_identity import CheckedConnection, is_address
 from miniredis.server.tls_socket import acknowledge_handshake

@@ -6,9 +6,9 @@ from typing import Final
 
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CATEGORIES, CommandGroup
-from miniredis.dispatch.acl import DEFAULT, AclError
-from miniredis.dispatch.acl_rules import RuleError, has_blanks
-from miniredis.dispatch.acl_users import (
+from miniredis.dispatch.acl.acl import DEFAULT, AclError
+from miniredis.dispatch.acl.acl_rules import RuleError, has_blanks
+from miniredis.dispatch.acl.acl_users import (
     ALLOWED,
     DENIED_COMMAND,
     DENIED_DATABASE,

@@ -7,10 +7,10 @@ from typing import Final
 from miniredis import REDIS_VERSION
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
+from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.contexts import engine_of, session_of
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_NO_AUTH
-from miniredis.dispatch.session import Session
 from miniredis.resp.errors import ReplyError, error, printed, syntax_error
 from miniredis.resp.numbers import parse_int64
 from miniredis.resp.replies import OK, MapReply

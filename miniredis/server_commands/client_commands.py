@@ -7,10 +7,10 @@ from typing import Final
 from miniredis.commands.arguments import parse_milliseconds
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
-from miniredis.dispatch.clients import Filter, describe, find_by_address, is_printable, matching, parse_filters
+from miniredis.dispatch.clients.clients import Filter, describe, find_by_address, is_printable, matching, parse_filters
+from miniredis.dispatch.clients.session import REPLY_OFF, REPLY_ON, REPLY_SKIP_NEXT, Session
 from miniredis.dispatch.contexts import engine_of, session_of
 from miniredis.dispatch.gates import GATE_IMPORT
-from miniredis.dispatch.session import REPLY_OFF, REPLY_ON, REPLY_SKIP_NEXT, Session
 from miniredis.resp.errors import ReplyError, error, not_an_integer, printed, subcommand_syntax_error, syntax_error
 from miniredis.resp.numbers import parse_int64
 from miniredis.resp.replies import NO_REPLY, OK, Verbatim

@@ -8,9 +8,9 @@ from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.config.config import SetFailed
 from miniredis.config.reader import ConfigError
+from miniredis.dispatch.acl.protected_commands import is_local
 from miniredis.dispatch.contexts import engine_of, session_of
 from miniredis.dispatch.executor import Engine
-from miniredis.dispatch.protected_commands import is_local
 from miniredis.resp.errors import error, syntax_error
 from miniredis.resp.replies import OK, MapReply
 

@@ -13,12 +13,12 @@ from miniredis.commands.arguments import parse_int
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.commands.help import help_lines
-from miniredis.commands.objects import encoding_name
+from miniredis.commands.keys.objects import encoding_name
 from miniredis.datatypes.hashes import HashValue
 from miniredis.datatypes.sets import SetValue
-from miniredis.datatypes.sorted_sets import SortedSet
+from miniredis.datatypes.sorted_sets.sorted_sets import SortedSet
+from miniredis.dispatch.acl.protected_commands import demand_permission
 from miniredis.dispatch.contexts import engine_of, session_of
-from miniredis.dispatch.protected_commands import demand_permission
 from miniredis.formats.digest import digest_mix_number, digest_text
 from miniredis.formats.rdb_primitives import RdbSink
 from miniredis.resp.encoder import one_line

@@ -7,7 +7,7 @@ from typing import Final
 
 from miniredis.commands.arguments import parse_int
 from miniredis.commands.context import Context
-from miniredis.dispatch.clients import memory_of
+from miniredis.dispatch.clients.clients import memory_of
 from miniredis.dispatch.contexts import engine_of
 from miniredis.resp.errors import error
 from miniredis.resp.glob import Glob

@@ -5,9 +5,9 @@ from __future__ import annotations
 from typing import Final
 
 from miniredis.commands.context import Context
-from miniredis.commands.objects import encoding_name
+from miniredis.commands.keys.objects import encoding_name
 from miniredis.config.values import parse_memory
-from miniredis.datatypes.lists import ListValue
+from miniredis.datatypes.lists.lists import ListValue
 from miniredis.datatypes.value import Value
 from miniredis.dispatch.contexts import engine_of
 from miniredis.resp.errors import error, no_such_key

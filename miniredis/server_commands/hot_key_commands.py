@@ -9,8 +9,8 @@ from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.dispatch.contexts import engine_of
 from miniredis.dispatch.executor import Engine
-from miniredis.dispatch.hot_keys import HeaviestKeys, HotKeys
 from miniredis.dispatch.routing import Routing
+from miniredis.dispatch.stats.hot_keys import HeaviestKeys, HotKeys
 from miniredis.keyspace.slots import LEAVING, OURS, REPLICATED, SLOTS
 from miniredis.resp.errors import error, syntax_error
 from miniredis.resp.numbers import parse_int64

@@ -10,9 +10,9 @@ from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.dispatch.contexts import engine_of
 from miniredis.dispatch.executor import Engine
-from miniredis.dispatch.hot_keys import HotKeys
-from miniredis.dispatch.latency import percentile_us
 from miniredis.dispatch.state import Rate
+from miniredis.dispatch.stats.hot_keys import HotKeys
+from miniredis.dispatch.stats.latency import percentile_us
 from miniredis.resp.replies import Verbatim
 from miniredis.server_commands.info_lines import info_line
 from miniredis.server_commands.key_sizes import size_fields

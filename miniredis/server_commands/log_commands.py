@@ -6,9 +6,9 @@ from typing import Final
 
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import Command, CommandGroup
-from miniredis.dispatch.command_log import KINDS, SLOW, CommandLog
 from miniredis.dispatch.contexts import engine_of, session_of
-from miniredis.dispatch.latency import LatencyEvent, cumulative_by_power
+from miniredis.dispatch.stats.command_log import KINDS, SLOW, CommandLog
+from miniredis.dispatch.stats.latency import LatencyEvent, cumulative_by_power
 from miniredis.resp.errors import error, printed, subcommand_syntax_error
 from miniredis.resp.numbers import parse_int64
 from miniredis.resp.replies import OK, MapReply, Verbatim

@@ -6,7 +6,7 @@ tables of keys, the clients, and what scripts, indexes and modules hold outside 
 
 from __future__ import annotations
 
-from miniredis.dispatch.clients import memory_of
+from miniredis.dispatch.clients.clients import memory_of
 from miniredis.dispatch.state import EMPTY_BYTES, ServerState
 from miniredis.keyspace.database import KEY_OVERHEAD
 

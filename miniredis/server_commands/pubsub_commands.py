@@ -7,9 +7,9 @@ from typing import Final
 
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
+from miniredis.dispatch.clients.pubsub import Subscribers
+from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.contexts import engine_of, session_of
-from miniredis.dispatch.pubsub import Subscribers
-from miniredis.dispatch.session import Session
 from miniredis.resp.errors import error, subcommand_syntax_error
 from miniredis.resp.glob import Glob
 from miniredis.resp.replies import Push, Several

@@ -6,9 +6,9 @@ from typing import Final
 
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
+from miniredis.dispatch.clients.tracking_options import TrackingOptions
 from miniredis.dispatch.contexts import engine_of, session_of
 from miniredis.dispatch.executor import Engine
-from miniredis.dispatch.tracking_options import TrackingOptions
 from miniredis.resp.errors import ReplyError, error, not_an_integer, syntax_error
 from miniredis.resp.numbers import parse_int64
 from miniredis.resp.replies import OK, MapReply, SetReply

@@ -16,47 +16,52 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from miniredis.testing import aioredis as aioredis
     from miniredis.testing.data import Scores as Scores
-    from miniredis.testing.fake_asyncio import FakeAsyncConnection as FakeAsyncConnection
-    from miniredis.testing.fake_asyncio import FakeAsyncRedis as FakeAsyncRedis
-    from miniredis.testing.fake_asyncio import FakeAsyncRedisConnection as FakeAsyncRedisConnection
-    from miniredis.testing.fake_cluster import FakeCluster as FakeCluster
-    from miniredis.testing.fake_redis import FakeConnection as FakeConnection
-    from miniredis.testing.fake_redis import FakeRedis as FakeRedis
-    from miniredis.testing.fake_redis import FakeRedisConnection as FakeRedisConnection
-    from miniredis.testing.fake_redis import FakeStrictRedis as FakeStrictRedis
-    from miniredis.testing.fake_sentinel import FakeSentinel as FakeSentinel
-    from miniredis.testing.fake_server import FakeServer as FakeServer
-    from miniredis.testing.fake_tcp import TcpFakeServer as TcpFakeServer
-    from miniredis.testing.fake_valkey import FakeAsyncValkey as FakeAsyncValkey
-    from miniredis.testing.fake_valkey import FakeStrictValkey as FakeStrictValkey
-    from miniredis.testing.fake_valkey import FakeValkey as FakeValkey
-    from miniredis.testing.memory_stage import StartFailed as StartFailed
+    from miniredis.testing.fakes.fake_asyncio import FakeAsyncConnection as FakeAsyncConnection
+    from miniredis.testing.fakes.fake_asyncio import FakeAsyncRedis as FakeAsyncRedis
+    from miniredis.testing.fakes.fake_asyncio import FakeAsyncRedisConnection as FakeAsyncRedisConnection
+    from miniredis.testing.fakes.fake_cluster import FakeCluster as FakeCluster
+    from miniredis.testing.fakes.fake_redis import FakeConnection as FakeConnection
+    from miniredis.testing.fakes.fake_redis import FakeRedis as FakeRedis
+    from miniredis.testing.fakes.fake_redis import FakeRedisConnection as FakeRedisConnection
+    from miniredis.testing.fakes.fake_redis import FakeStrictRedis as FakeStrictRedis
+    from miniredis.testing.fakes.fake_sentinel import FakeSentinel as FakeSentinel
+    from miniredis.testing.fakes.fake_server import FakeServer as FakeServer
+    from miniredis.testing.fakes.fake_tcp import TcpFakeServer as TcpFakeServer
+    from miniredis.testing.fakes.fake_valkey import FakeAsyncValkey as FakeAsyncValkey
+    from miniredis.testing.fakes.fake_valkey import FakeStrictValkey as FakeStrictValkey
+    from miniredis.testing.fakes.fake_valkey import FakeValkey as FakeValkey
+    from miniredis.testing.in_memory.memory_stage import StartFailed as StartFailed
     from miniredis.testing.server import MiniRedis as MiniRedis
 
 #: Each name -> the module that defines it.
 PLACES = {
     "MiniRedis": "server",
     "Scores": "data",
-    "StartFailed": "memory_stage",
-    "FakeServer": "fake_server",
-    "FakeRedis": "fake_redis",
-    "FakeStrictRedis": "fake_redis",
-    "FakeConnection": "fake_redis",
-    "FakeRedisConnection": "fake_redis",
-    "FakeAsyncRedis": "fake_asyncio",
-    "FakeAsyncConnection": "fake_asyncio",
-    "FakeAsyncRedisConnection": "fake_asyncio",
-    "FakeValkey": "fake_valkey",
-    "FakeStrictValkey": "fake_valkey",
-    "FakeAsyncValkey": "fake_valkey",
-    "FakeValkeyConnection": "fake_valkey",
-    "FakeAsyncValkeyConnection": "fake_valkey",
-    "TcpFakeServer": "fake_tcp",
-    "FakeCluster": "fake_cluster",
-    "FakeSentinel": "fake_sentinel",
+    "StartFailed": "in_memory.memory_stage",
+    "FakeServer": "fakes.fake_server",
+    "FakeRedis": "fakes.fake_redis",
+    "FakeStrictRedis": "fakes.fake_redis",
+    "FakeConnection": "fakes.fake_redis",
+    "FakeRedisConnection": "fakes.fake_redis",
+    "FakeAsyncRedis": "fakes.fake_asyncio",
+    "FakeAsyncConnection": "fakes.fake_asyncio",
+    "FakeAsyncRedisConnection": "fakes.fake_asyncio",
+    "FakeValkey": "fakes.fake_valkey",
+    "FakeStrictValkey": "fakes.fake_valkey",
+    "FakeAsyncValkey": "fakes.fake_valkey",
+    "FakeValkeyConnection": "fakes.fake_valkey",
+    "FakeAsyncValkeyConnection": "fakes.fake_valkey",
+    "TcpFakeServer": "fakes.fake_tcp",
+    "FakeCluster": "fakes.fake_cluster",
+    "FakeSentinel": "fakes.fake_sentinel",
 }
 #: The modules above that need a client library -> that library.
-LIBRARIES = {"fake_redis": "redis", "fake_asyncio": "redis", "fake_sentinel": "redis", "fake_valkey": "valkey"}
+LIBRARIES = {
+    "fakes.fake_redis": "redis",
+    "fakes.fake_asyncio": "redis",
+    "fakes.fake_sentinel": "redis",
+    "fakes.fake_valkey": "valkey",
+}
 #: The version of fakeredis that the Fake classes replace.  It is `__version__`, by which suites choose their tests.
 FAKEREDIS_VERSION = "2.42.0"
 

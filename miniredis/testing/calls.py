@@ -8,8 +8,8 @@ from dataclasses import dataclass
 from typing import Any, Final
 
 from miniredis.commands.declaration import Command
+from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
-from miniredis.dispatch.session import Session
 
 #: Older calls are dropped.
 MOST_CALLS: Final = 100_000

@@ -14,10 +14,10 @@ from typing import Any, Final
 from twisted.internet.defer import Deferred
 
 from miniredis.commands.declaration import Command
+from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_INTERCEPTED
 from miniredis.dispatch.rules import Rule
-from miniredis.dispatch.session import Session
 from miniredis.resp.drawn import DrawnReply
 from miniredis.resp.encoder import append_reply
 from miniredis.resp.errors import ReplyError

@@ -9,7 +9,7 @@ from miniredis.config.config import Config
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.port import DelayedCall, Log, Port, TimeSource
 from miniredis.resp.encoder import encode_command
-from miniredis.testing.memory_clock import MemoryClock
+from miniredis.testing.in_memory.memory_clock import MemoryClock
 
 #: The initial time: 2026-01-01 00:00:00 UTC, in milliseconds.
 START_MS = 1_767_225_600_000

@@ -36,7 +36,7 @@ from miniredis.testing.calls import CallLog
 from miniredis.testing.data import Database, Databases, Direct
 from miniredis.testing.fault_commands import fault_group
 from miniredis.testing.faults import FaultRule, Faults
-from miniredis.testing.memory_stage import MemoryStage, Stage
+from miniredis.testing.in_memory.memory_stage import MemoryStage, Stage
 from miniredis.testing.real_threads import real_threads
 
 if TYPE_CHECKING:
@@ -200,7 +200,7 @@ class MiniRedis:
         """A `redis.asyncio.Redis` of redis-py; the caller closes it, in the event loop that used it."""
         stage = self.stage
         if isinstance(stage, MemoryStage):
-            from miniredis.testing.async_sockets import memory_client
+            from miniredis.testing.in_memory.async_sockets import memory_client
 
             return memory_client(stage, **self._with_defaults(options))
         from redis.asyncio import Redis
@@ -219,7 +219,7 @@ class MiniRedis:
         stage = self.stage
         options = self._with_defaults(options)
         if isinstance(stage, MemoryStage):
-            from miniredis.testing.sockets import memory_pool
+            from miniredis.testing.in_memory.sockets import memory_pool
 
             pool = memory_pool(stage, **options)
         else:

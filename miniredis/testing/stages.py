@@ -21,7 +21,7 @@ from miniredis.server.listener import bind_tcp
 from miniredis.testing.background import background
 from miniredis.testing.clock import MOST_CALLS_OF_NODES, ClockReactor, MovableClock
 from miniredis.testing.disk import FullDisk
-from miniredis.testing.memory_stage import Stage, StartFailed
+from miniredis.testing.in_memory.memory_stage import Stage, StartFailed
 
 HOST = "127.0.0.1"
 #: The cluster bus uses the node's port plus 10000.

@@ -12,7 +12,7 @@ from itertools import accumulate
 from typing import Final
 
 from miniredis.dispatch.executor import Engine
-from miniredis.dispatch.latency import BUCKETS, upper_bound_us
+from miniredis.dispatch.stats.latency import BUCKETS, upper_bound_us
 
 #: Upper bounds of the buckets in microseconds, up to 17 seconds.  Prometheus requires that they never change.
 BOUNDS_US: Final = tuple(1 << power for power in range(25))

@@ -8,7 +8,7 @@ from typing import Any, Final
 from twisted.internet.task import LoopingCall
 
 from miniredis.dispatch.executor import Engine
-from miniredis.dispatch.latency import BUCKETS, percentile_us
+from miniredis.dispatch.stats.latency import BUCKETS, percentile_us
 from miniredis.web.figures import ProcessFigures, info_fields
 from miniredis.web.metrics import replicas_of
 

@@ -14,9 +14,9 @@ from prometheus_client.registry import Collector, CollectorRegistry
 
 from miniredis import __version__
 from miniredis.config.structured import CLIENT_CLASSES
-from miniredis.dispatch.command_log import SLOW
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.port import Port
+from miniredis.dispatch.stats.command_log import SLOW
 from miniredis.resp.replies import Verbatim
 from miniredis.web.figures import ProcessFigures, info_fields, subfields
 from miniredis.web.histogram import cumulative

@@ -10,7 +10,7 @@ from __future__ import annotations
 import ipaddress
 from collections.abc import Sequence
 
-from miniredis.dispatch import protected_commands
+from miniredis.dispatch.acl import protected_commands
 
 #: Headers that a proxy adds: then the peer's address is the proxy's, not the user's.
 PROXY_HEADERS = ("forwarded", "x-forwarded-for", "x-forwarded-host", "x-real-ip", "via")

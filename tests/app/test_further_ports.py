@@ -12,7 +12,7 @@ from twisted.internet.defer import Deferred
 from twisted.internet.epollreactor import EPollReactor
 from twisted.internet.error import CannotListenError
 
-from miniredis.app.further_ports import EndpointFailed, FurtherPorts
+from miniredis.app.ports.further_ports import EndpointFailed, FurtherPorts
 from miniredis.app.service import ListenFailed, MiniRedisService
 from miniredis.config.config import Config
 from miniredis.server.busy import BusyTurns

@@ -12,10 +12,10 @@ from twisted.internet.error import ProcessDone
 from twisted.internet.task import Clock
 from twisted.python.failure import Failure
 
-from miniredis.app.cluster_forming import Access, Forming, FormingFailed, count_primaries
-from miniredis.app.local_cluster import LocalCluster, access_of, node_config
-from miniredis.app.options import Start
-from miniredis.cluster.moving import NotConnected, Replies, Target, TargetLinks
+from miniredis.app.programs.cluster_forming import Access, Forming, FormingFailed, count_primaries
+from miniredis.app.programs.local_cluster import LocalCluster, access_of, node_config
+from miniredis.app.programs.options import Start
+from miniredis.cluster.migration.moving import NotConnected, Replies, Target, TargetLinks
 from miniredis.config.config import Config
 from miniredis.config.reader import read_lines
 from miniredis.resp.encoder import encode_command

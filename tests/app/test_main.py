@@ -14,7 +14,7 @@ from pathlib import Path
 
 import pytest
 
-from miniredis.app.gencert import CertificateOptions, make_all
+from miniredis.app.programs.gencert import CertificateOptions, make_all
 
 from oracle.servers import ServerProcess, die_with_parent, free_port
 

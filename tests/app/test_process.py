@@ -22,9 +22,9 @@ from twisted.internet.error import CannotListenError
 from twisted.internet.testing import MemoryReactorClock
 from twisted.logger import ILogObserver, globalLogPublisher
 
-from miniredis.app.activation import Inherited
-from miniredis.app.options import Options, start_or_exit
+from miniredis.app.ports.activation import Inherited
 from miniredis.app.process import ServerProcess, why_not_writable, write_file
+from miniredis.app.programs.options import Options, start_or_exit
 from miniredis.app.service import GC_THRESHOLDS
 from miniredis.app.tap import makeService
 from miniredis.config.config import SetFailed

@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 from twisted.internet.task import Clock
 
-from miniredis.app.activation import handed_over, inherited_sockets
+from miniredis.app.ports.activation import handed_over, inherited_sockets
 from miniredis.app.supervisor import Supervisor
 
 

@@ -13,8 +13,8 @@ import pytest
 from twisted.logger import globalLogPublisher
 
 from app.test_process import Reactor, log_of, observer_of
-from miniredis.app.options import start_or_exit
 from miniredis.app.process import ServerProcess
+from miniredis.app.programs.options import start_or_exit
 from miniredis.config.config import SetFailed
 from server.tls_edge import make_files
 

@@ -7,11 +7,11 @@ from pathlib import Path
 
 import pytest
 
-from miniredis.app.options import find_files, read_file, start_or_exit
+from miniredis.app.programs.options import find_files, read_file, start_or_exit
 from miniredis.app.users import load_users
 from miniredis.config.reader import ConfigError
 from miniredis.config.rewriter import rewrite
-from miniredis.dispatch.acl import AccessControl
+from miniredis.dispatch.acl.acl import AccessControl
 from miniredis.testing.memory import MemoryServer
 
 Load = Callable[[], AccessControl]

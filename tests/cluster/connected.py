@@ -10,9 +10,9 @@ import gc
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from miniredis.cluster.node import MYSELF, ClusterNode
-from miniredis.cluster.participant import TICK_MS, Participant
-from miniredis.cluster.view import ClusterView
+from miniredis.cluster.protocol.node import MYSELF, ClusterNode
+from miniredis.cluster.protocol.participant import TICK_MS, Participant
+from miniredis.cluster.protocol.view import ClusterView
 
 from cluster.simulation import Machine, SimulatedCluster, SimulatedLink, World
 

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from random import Random
 
+from miniredis.cluster.bus.codec import Decoder, encode
 from miniredis.cluster.cluster import Cluster
-from miniredis.cluster.codec import Decoder, encode
 from miniredis.cluster.host import EngineEnvironment
-from miniredis.cluster.messages import Message
-from miniredis.cluster.node import ClusterNode, Link
-from miniredis.cluster.participant import Participant
-from miniredis.cluster.ranges import ranges_of
-from miniredis.cluster.view import ClusterView
+from miniredis.cluster.protocol.messages import Message
+from miniredis.cluster.protocol.node import ClusterNode, Link
+from miniredis.cluster.protocol.participant import Participant
+from miniredis.cluster.protocol.ranges import ranges_of
+from miniredis.cluster.protocol.view import ClusterView
 from miniredis.config.config import Config
 from miniredis.dispatch.roles import Replication
 from miniredis.keyspace.slots import SLOTS

@@ -13,16 +13,16 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from random import Random
 
-from miniredis.cluster import binary_codec
-from miniredis.cluster.binary_codec import Dialect
-from miniredis.cluster.codec import Decoder, encode
-from miniredis.cluster.environment import Environment, Settings
-from miniredis.cluster.messages import Message, Vote
-from miniredis.cluster.node import FAIL, PFAIL, ClusterNode, Link
-from miniredis.cluster.nodes_file import load, own_id
-from miniredis.cluster.participant import TICK_MS, Participant
-from miniredis.cluster.ranges import Ranges
-from miniredis.cluster.view import ClusterView
+from miniredis.cluster.bus import binary_codec
+from miniredis.cluster.bus.binary_codec import Dialect
+from miniredis.cluster.bus.codec import Decoder, encode
+from miniredis.cluster.protocol.environment import Environment, Settings
+from miniredis.cluster.protocol.messages import Message, Vote
+from miniredis.cluster.protocol.node import FAIL, PFAIL, ClusterNode, Link
+from miniredis.cluster.protocol.nodes_file import load, own_id
+from miniredis.cluster.protocol.participant import TICK_MS, Participant
+from miniredis.cluster.protocol.ranges import Ranges
+from miniredis.cluster.protocol.view import ClusterView
 from miniredis.keyspace.slots import SLOTS
 
 START_MS = 10_000_000

@@ -7,12 +7,12 @@ from random import Random
 
 import pytest
 
-from miniredis.cluster import messages
 from miniredis.cluster.cluster import Cluster
-from miniredis.cluster.environment import Environment
 from miniredis.cluster.host import EngineEnvironment, settings_of
-from miniredis.cluster.messages import Fail, Gossip, Ping, Publish, Update, Vote, VoteRequest
-from miniredis.cluster.node import FAIL, HANDSHAKE, NOADDR, PFAIL, PRIMARY, ClusterNode, Link
+from miniredis.cluster.protocol import messages
+from miniredis.cluster.protocol.environment import Environment
+from miniredis.cluster.protocol.messages import Fail, Gossip, Ping, Publish, Update, Vote, VoteRequest
+from miniredis.cluster.protocol.node import FAIL, HANDSHAKE, NOADDR, PFAIL, PRIMARY, ClusterNode, Link
 from miniredis.config.config import Config
 from miniredis.testing.memory import MemoryServer
 

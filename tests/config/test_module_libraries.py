@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from miniredis.app.local_cluster import node_config
+from miniredis.app.programs.local_cluster import node_config
 from miniredis.config.config import Config, SetFailed
 from miniredis.config.module_libraries import library_name
 from miniredis.config.reader import ConfigError, read_lines

@@ -8,13 +8,16 @@ from collections.abc import Callable, Iterator
 
 import pytest
 
-from miniredis.datatypes import field_expiry, hashes, list_row, packed_scores, sets, stream_blocks, streams
+from miniredis.datatypes import field_expiry, hashes, sets
 from miniredis.datatypes.hashes import HashValue
 from miniredis.datatypes.limits import EncodingLimits
-from miniredis.datatypes.lists import ListValue
+from miniredis.datatypes.lists import list_row
+from miniredis.datatypes.lists.lists import ListValue
 from miniredis.datatypes.sets import SetValue
-from miniredis.datatypes.sorted_sets import SortedSet
-from miniredis.datatypes.streams import StreamValue
+from miniredis.datatypes.sorted_sets import packed_scores
+from miniredis.datatypes.sorted_sets.sorted_sets import SortedSet
+from miniredis.datatypes.streams import stream_blocks, streams
+from miniredis.datatypes.streams.streams import StreamValue
 from miniredis.datatypes.value import Value
 from native_build import build_native
 

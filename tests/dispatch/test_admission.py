@@ -6,8 +6,8 @@ import pytest
 
 from miniredis.commands.declaration import Command
 from miniredis.dispatch import gates
+from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.rules import Rule
-from miniredis.dispatch.session import Session
 from miniredis.resp.errors import ReplyError
 from miniredis.testing.memory import MemoryServer
 

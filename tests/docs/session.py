@@ -40,7 +40,7 @@ PROGRAMS = {
     "miniredis-sentinel": "miniredis.app.main:sentinel",
     "miniredis-cluster": "miniredis.app.main:cluster",
     "miniredis-benchmark": "miniredis.benchmark.main:main",
-    "miniredis-gencert": "miniredis.app.gencert:main",
+    "miniredis-gencert": "miniredis.app.programs.gencert:main",
     "miniredis-check-aof": "miniredis.persistence.check_aof:main",
     "miniredis-check-rdb": "miniredis.persistence.check_rdb:main",
     "twistd": "twisted.scripts.twistd:run",

@@ -16,11 +16,11 @@ from miniredis.datatypes.expiring_sets import ExpiringSet
 from miniredis.datatypes.hashes import HashValue
 from miniredis.datatypes.layouts import learn_layouts, teach_layouts
 from miniredis.datatypes.limits import EncodingLimits
-from miniredis.datatypes.lists import ListValue
+from miniredis.datatypes.lists.lists import ListValue
 from miniredis.datatypes.sets import SetValue
-from miniredis.datatypes.sorted_sets import SortedSet
-from miniredis.datatypes.stream_groups import Group
-from miniredis.datatypes.streams import StreamValue
+from miniredis.datatypes.sorted_sets.sorted_sets import SortedSet
+from miniredis.datatypes.streams.stream_groups import Group
+from miniredis.datatypes.streams.streams import StreamValue
 from miniredis.formats import dump
 from miniredis.formats.lzf import LzfCompressor
 from miniredis.formats.rdb_file import HEADER, KEY, UNDER_WAY, RdbReader, RdbWriter

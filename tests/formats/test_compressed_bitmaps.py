@@ -6,9 +6,9 @@ from struct import pack
 
 import pytest
 
-from miniredis.datatypes.bitmaps import set_bit
 from miniredis.datatypes.limits import EncodingLimits
-from miniredis.formats.bitmap_loader import MOST_BYTES
+from miniredis.datatypes.strings.bitmaps import set_bit
+from miniredis.formats.codecs.bitmap_loader import MOST_BYTES
 from miniredis.formats.errors import FormatError, IncompleteError
 from miniredis.formats.rdb_primitives import RdbSink, RdbSource
 from miniredis.formats.rdb_values import build_registry

@@ -12,16 +12,18 @@ from hypothesis import strategies as st
 from budget import examples
 from miniredis.datatypes.hashes import HashValue
 from miniredis.datatypes.limits import EncodingLimits
-from miniredis.datatypes.stream_blocks import StreamBlock
-from miniredis.datatypes.streams import StreamValue
-from miniredis.formats import listpack, rdb_primitives, stream_codec, stream_loader
+from miniredis.datatypes.streams.stream_blocks import StreamBlock
+from miniredis.datatypes.streams.streams import StreamValue
+from miniredis.formats import rdb_primitives
+from miniredis.formats.codecs import stream_codec, stream_loader
+from miniredis.formats.codecs.stream_codec import _node_elements
+from miniredis.formats.compact import listpack
+from miniredis.formats.compact.listpack import encode_in_python
 from miniredis.formats.dump import dump_value, restore_value
 from miniredis.formats.errors import FormatError
-from miniredis.formats.listpack import encode_in_python
 from miniredis.formats.rdb_primitives import RdbSink
 from miniredis.formats.rdb_values import build_registry
 from miniredis.formats.rdb_versions import RDB_VERSION
-from miniredis.formats.stream_codec import _node_elements
 from native_build import build_native
 
 EDGES = [0, -1, 127, 128, 4095, 4096, -4096, -4097, 32767, 32768, -32769, 8388607, 8388608, -8388609, 2147483647]

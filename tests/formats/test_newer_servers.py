@@ -7,10 +7,10 @@ import pytest
 from miniredis.datatypes.limits import EncodingLimits
 from miniredis.datatypes.table import Table
 from miniredis.formats import rdb_file
+from miniredis.formats.compact.listpack import encode
 from miniredis.formats.crc64 import crc64
 from miniredis.formats.dump import dump_value, payload_version, restore_value
 from miniredis.formats.errors import FormatError
-from miniredis.formats.listpack import encode
 from miniredis.formats.module_aux import ModuleAux
 from miniredis.formats.module_items import MODULE_DOUBLE, MODULE_FLOAT, MODULE_SIGNED, MODULE_STRING, MODULE_UNSIGNED
 from miniredis.formats.rdb_primitives import RdbSink

@@ -8,9 +8,9 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from budget import examples
-from miniredis.formats import intset, listpack, ziplist, zipmap
+from miniredis.formats.compact import intset, listpack, ziplist, zipmap
+from miniredis.formats.compact.packed import PackedReader
 from miniredis.formats.errors import FormatError
-from miniredis.formats.packed import PackedReader
 
 TEXTS = st.one_of(
     st.binary(max_size=80),

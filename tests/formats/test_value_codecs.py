@@ -9,14 +9,14 @@ import pytest
 from miniredis.datatypes.expiring_sets import ExpiringSet
 from miniredis.datatypes.hashes import HashValue
 from miniredis.datatypes.limits import EncodingLimits
-from miniredis.datatypes.lists import ListValue
+from miniredis.datatypes.lists.lists import ListValue
 from miniredis.datatypes.sets import SetValue
-from miniredis.datatypes.sorted_sets import SortedSet
-from miniredis.datatypes.stream_groups import UNKNOWN_READ
-from miniredis.datatypes.stream_ids import make_id
-from miniredis.datatypes.streams import StreamValue
+from miniredis.datatypes.sorted_sets.sorted_sets import SortedSet
+from miniredis.datatypes.streams.stream_groups import UNKNOWN_READ
+from miniredis.datatypes.streams.stream_ids import make_id
+from miniredis.datatypes.streams.streams import StreamValue
 from miniredis.datatypes.value import Value
-from miniredis.formats import intset, listpack
+from miniredis.formats.compact import intset, listpack
 from miniredis.formats.errors import FormatError, IncompleteError
 from miniredis.formats.rdb_primitives import RdbSink, RdbSource
 from miniredis.formats.rdb_values import build_registry
@@ -178,7 +178,7 @@ def make_stream(limits: EncodingLimits, count: int) -> StreamValue:
 
 
 def make_groups(value: StreamValue) -> StreamValue:
-    from miniredis.datatypes.stream_groups import Group
+    from miniredis.datatypes.streams.stream_groups import Group
 
     group = Group(value.last_id, 5)
     value.groups[b"readers"] = group
@@ -355,7 +355,7 @@ def test_encodings_of_other_servers_are_loaded(name: str, registry: ValueRegistr
 
 
 def test_values_stored_as_ziplists_are_loaded(registry: ValueRegistry) -> None:
-    from miniredis.formats import ziplist
+    from miniredis.formats.compact import ziplist
 
     blob = b"\x17\0\0\0\x13\0\0\0\x04\0" + b"\0\x01f" + b"\x03\x01v" + b"\x03\x01g" + b"\x03\xfe\x0c" + b"\xff"
     assert ziplist.decode(blob) == HASH_ITEMS

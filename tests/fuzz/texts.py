@@ -10,18 +10,29 @@ import contextlib
 from fuzz.loop import Target
 from fuzz.reference import glob
 from fuzz.values import Server
-from miniredis.cluster import binary_codec
-from miniredis.cluster.codec import BadFrame, Decoder, encode
-from miniredis.cluster.framing import Frames, is_binary
-from miniredis.cluster.messages import NO_AGE, ClientAddress, Fail, Gossip, Header, Message, Ping, Publish, Update, Vote
-from miniredis.cluster.nodes_file import BadNodesFile, load, own_id, render
-from miniredis.cluster.seal import NotAuthentic, Seal
-from miniredis.cluster.view import ClusterView
+from miniredis.cluster.bus import binary_codec
+from miniredis.cluster.bus.codec import BadFrame, Decoder, encode
+from miniredis.cluster.bus.framing import Frames, is_binary
+from miniredis.cluster.bus.seal import NotAuthentic, Seal
+from miniredis.cluster.protocol.messages import (
+    NO_AGE,
+    ClientAddress,
+    Fail,
+    Gossip,
+    Header,
+    Message,
+    Ping,
+    Publish,
+    Update,
+    Vote,
+)
+from miniredis.cluster.protocol.nodes_file import BadNodesFile, load, own_id, render
+from miniredis.cluster.protocol.view import ClusterView
 from miniredis.config.config import Config
 from miniredis.config.reader import ConfigError, expand_includes, read_lines
 from miniredis.config.rewriter import rewrite
-from miniredis.dispatch.acl import AccessControl, AclError
-from miniredis.dispatch.acl_rules import RuleError
+from miniredis.dispatch.acl.acl import AccessControl, AclError
+from miniredis.dispatch.acl.acl_rules import RuleError
 from miniredis.formats.crc64 import crc64
 from miniredis.formats.errors import FormatError
 from miniredis.formats.manifest import Manifest, parse_manifest

@@ -68,10 +68,10 @@ MISTAKES: Final[list[tuple[str, str]]] = [
     ),
     (
         "a bus without authentication or bounds",
-        "cluster/test_seal.py test_a_frame_signed_with_another_secret_is_refused | "
-        "cluster/test_seal.py test_a_repeated_frame_is_refused | "
-        "cluster/test_bus.py test_an_invalid_frame_ends_the_link_and_changes_nothing | "
-        "cluster/test_cluster_codec.py test_invalid_lines_are_refused",
+        "cluster/bus/test_seal.py test_a_frame_signed_with_another_secret_is_refused | "
+        "cluster/bus/test_seal.py test_a_repeated_frame_is_refused | "
+        "cluster/bus/test_bus.py test_an_invalid_frame_ends_the_link_and_changes_nothing | "
+        "cluster/bus/test_cluster_codec.py test_invalid_lines_are_refused",
     ),
     (
         "globs by regular expressions",
@@ -86,8 +86,8 @@ MISTAKES: Final[list[tuple[str, str]]] = [
     ),
     (
         "secrets",
-        "dispatch/test_acl.py test_auth_needs_the_password_of_an_enabled_user | "
-        "dispatch/test_acl.py test_logs_and_monitors_do_not_show_passwords | "
+        "dispatch/acl/test_acl.py test_auth_needs_the_password_of_an_enabled_user | "
+        "dispatch/acl/test_acl.py test_logs_and_monitors_do_not_show_passwords | "
         f"{MISTAKES_FILE} test_passwords_are_compared_in_constant_time | "
         "app/test_process.py test_identifiers_come_from_the_random_source_of_the_system | "
         "app/test_process.py test_a_unix_socket_never_has_wider_permissions_than_configured",
@@ -116,7 +116,7 @@ PAST_VULNERABILITIES: Final[list[tuple[str, str]]] = [
     (
         "RESTORE of corrupt payloads",
         f"{PAST} test_a_payload_with_flipped_bits_is_an_error_or_a_value | "
-        "commands/test_serialization.py test_restore_refuses_a_corrupt_value_with_a_valid_checksum | "
+        "commands/keys/test_serialization.py test_restore_refuses_a_corrupt_value_with_a_valid_checksum | "
         "formats/test_dump.py test_corrupt_values_are_refused",
     ),
     ("corrupt HyperLogLogs", f"{PAST} test_a_forged_hyperloglog_is_an_error_or_counts"),
@@ -145,12 +145,12 @@ PAST_VULNERABILITIES: Final[list[tuple[str, str]]] = [
     ),
     (
         "the bus: counts longer than the frame",
-        "cluster/test_cluster_codec.py test_invalid_lines_are_refused | "
-        "cluster/test_cluster_codec.py test_a_published_message_over_the_limit_is_refused",
+        "cluster/bus/test_cluster_codec.py test_invalid_lines_are_refused | "
+        "cluster/bus/test_cluster_codec.py test_a_published_message_over_the_limit_is_refused",
     ),
     (
         "malformed selectors of ACL rules",
-        f"dispatch/test_acl.py test_invalid_rules_are_refused | {PAST} test_any_acl_rule_is_accepted_or_refused",
+        f"dispatch/acl/test_acl.py test_invalid_rules_are_refused | {PAST} test_any_acl_rule_is_accepted_or_refused",
     ),
     (
         "a unix socket that is open before its permissions are set",

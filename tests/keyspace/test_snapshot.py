@@ -8,9 +8,9 @@ import pytest
 
 from miniredis.datatypes.expiring_sets import ExpiringSet
 from miniredis.datatypes.hashes import HashValue
+from miniredis.formats.codecs.set_codec import TYPE_EXPIRY
 from miniredis.formats.errors import FormatError
 from miniredis.formats.rdb_versions import rdb_version_of
-from miniredis.formats.set_codec import TYPE_EXPIRY
 from miniredis.keyspace.keyspace import Keyspace
 from miniredis.keyspace.replacement import ReplacementData
 from miniredis.keyspace.slots import KeysBySlot, key_slot

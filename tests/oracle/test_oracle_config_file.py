@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 import reference_servers
-from miniredis.app.options import find_files
+from miniredis.app.programs.options import find_files
 from miniredis.config.arguments import UsageError, parse_arguments
 from miniredis.config.config import Config
 from miniredis.config.reader import ConfigError

@@ -14,7 +14,7 @@ import sys
 from dataclasses import dataclass
 from random import Random
 
-from miniredis.datatypes.lists import ListValue
+from miniredis.datatypes.lists.lists import ListValue
 from replication.world import Node, World
 
 FAULT_EVERY_S = 1.5

@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from miniredis.dispatch.session import Session
+from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.sinks import FOR_FILE, FOR_REPLICAS, Replay
 from miniredis.formats.aof import encode_command
 from miniredis.replication.backlog import Backlog, Reader

@@ -7,9 +7,9 @@ import hashlib
 import pytest
 
 from miniredis.commands.declaration import Command
+from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.gates import GATE_CLUSTER, GATE_PRIMARY_LINK, GATE_REPLICA, GATE_STALE
 from miniredis.dispatch.rules import Rule
-from miniredis.dispatch.session import Session
 from miniredis.dispatch.write_refusals import refuse_writes
 from miniredis.resp.errors import ReplyError
 from miniredis.scripting.runner import ScriptRunner

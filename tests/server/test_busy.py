@@ -15,10 +15,10 @@ from twisted.internet.epollreactor import EPollReactor
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import Command
 from miniredis.config.config import Config
+from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.gates import GATE_BUSY
 from miniredis.dispatch.log_buffer import LogBuffer
 from miniredis.dispatch.rules import Rule
-from miniredis.dispatch.session import Session
 from miniredis.resp.errors import ReplyError
 from miniredis.server.busy import BusyTurns
 from miniredis.server.endpoint import HubEndpoint

@@ -10,9 +10,9 @@ from twisted.internet.protocol import connectionDone
 from twisted.internet.testing import MemoryReactorClock, StringTransport
 from twisted.python.failure import Failure
 
-from miniredis.cluster.bus import Bus
-from miniredis.cluster.link import ReactorLinks
-from miniredis.cluster.node import ClusterNode
+from miniredis.cluster.bus.bus import Bus
+from miniredis.cluster.migration.link import ReactorLinks
+from miniredis.cluster.protocol.node import ClusterNode
 from miniredis.replication.interfaces import ConnectionUser
 from miniredis.replication.link import TcpNetwork
 from miniredis.server.outgoing import OutgoingProtocol

@@ -12,7 +12,7 @@ import pytest
 from twisted.internet.protocol import ClientFactory, Factory, Protocol
 from twisted.python.failure import Failure
 
-from miniredis.app.gencert import (
+from miniredis.app.programs.gencert import (
     SERVER,
     CertificateOptions,
     main,

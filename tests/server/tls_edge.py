@@ -11,8 +11,8 @@ from typing import Any
 
 from twisted.internet.epollreactor import EPollReactor
 
-from miniredis.app.gencert import CertificateOptions, make_all
-from miniredis.app.tls import TlsService
+from miniredis.app.ports.tls import TlsService
+from miniredis.app.programs.gencert import CertificateOptions, make_all
 from miniredis.config.config import Config
 from miniredis.server.busy import BusyTurns
 from miniredis.server.hub import HubReader

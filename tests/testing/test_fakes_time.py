@@ -13,7 +13,7 @@ import pytest
 import redis
 
 from miniredis.testing import FakeAsyncRedis, FakeRedis, FakeServer, MiniRedis
-from miniredis.testing.fake_stage import FakeStage
+from miniredis.testing.fakes.fake_stage import FakeStage
 
 
 @pytest.fixture(autouse=True)

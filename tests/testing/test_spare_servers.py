@@ -10,8 +10,9 @@ from typing import Any
 
 import pytest
 
-from miniredis.dispatch.command_log import SLOW
-from miniredis.testing import FakeRedis, FakeServer, spare_servers
+from miniredis.dispatch.stats.command_log import SLOW
+from miniredis.testing import FakeRedis, FakeServer
+from miniredis.testing.in_memory import spare_servers
 
 #: Attributes that depend on the time, or that say that a command was copied for this server.
 OF_THE_MOMENT = {

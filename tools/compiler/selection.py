@@ -29,10 +29,10 @@ COMPILED = """
 #: Exceptions from COMPILED: they run at the start, for an administrator or for the files of other servers, or they
 #: leave their work to a library or a twin in C.
 INTERPRETED = """
-    commands.bless commands.hash_import commands.help commands.stream_info commands.syntax
-    datatypes.graph_search datatypes.layouts datatypes.vector_graph
-    dispatch.acl_log dispatch.acl_rules dispatch.load_delay
-    formats.bitmap_loader formats.manifest formats.module_aux formats.ziplist formats.zipmap
+    commands.keys.bless commands.hashes.hash_import commands.help commands.streams.stream_info commands.syntax
+    datatypes.vectors.graph_search datatypes.layouts datatypes.vectors.vector_graph
+    dispatch.acl.acl_log dispatch.acl.acl_rules dispatch.load_delay
+    formats.codecs.bitmap_loader formats.manifest formats.module_aux formats.compact.ziplist formats.compact.zipmap
     scripting.lua_api scripting.lua_base scripting.lua_json scripting.lua_libraries
     scripting.lua_msgpack scripting.lua_replies
     modules.search.expr.calendar modules.search.query.explain modules.search.index.geoshape

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from miniredis.commands.key_specs import CHANGE_KEY, READ_KEY
-from miniredis.commands.serialization import replay_as_restore
+from miniredis.commands.keys.serialization import replay_as_restore
 from miniredis.formats.errors import FormatError
 from miniredis.modules.api import NOTIFY_MODULE, CommandGroup, Context, read_value, write_value
 from miniredis.modules.bloom.bloom_filter import TIGHTENING, BloomFilter, FilterFull, bytes_needed

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from math import isfinite
 
 from miniredis.commands.key_specs import CHANGE_KEY, READ_KEY
-from miniredis.commands.string_edits import length_limit
+from miniredis.commands.strings.string_edits import length_limit
 from miniredis.modules.api import CommandGroup, Context
 from miniredis.modules.json.documents import (
     BOOLEAN,

@@ -11,7 +11,7 @@ from itertools import count
 from typing import Final
 
 from miniredis.datatypes.table import Table
-from miniredis.datatypes.vector_index import Graph, VectorIndex, project
+from miniredis.datatypes.vectors.vector_index import Graph, VectorIndex, project
 from miniredis.modules.values import ModuleValue
 from miniredis.modules.vectors.filter import Filter
 

@@ -10,7 +10,7 @@ from __future__ import annotations
 from math import inf
 from typing import Final
 
-from miniredis.datatypes.vector_index import IS_NATIVE, GraphSearch
+from miniredis.datatypes.vectors.vector_index import IS_NATIVE, GraphSearch
 from miniredis.modules.vectors.elements import Decisions
 from miniredis.modules.vectors.value import VectorSet
 

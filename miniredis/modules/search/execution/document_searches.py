@@ -8,7 +8,7 @@ from __future__ import annotations
 from bisect import bisect_left
 from typing import Final
 
-from miniredis.datatypes.geo import Circle
+from miniredis.datatypes.sorted_sets.geo import Circle
 from miniredis.modules.search.base.ast import Around, Keys, Near, Node, Shape
 from miniredis.modules.search.base.marking import Numbers, mark
 from miniredis.modules.search.base.schema import GEO, GEOSHAPE, VECTOR

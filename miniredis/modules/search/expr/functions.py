@@ -6,7 +6,7 @@ import math
 from collections.abc import Callable
 from typing import Final
 
-from miniredis.datatypes.geo import distance_m
+from miniredis.datatypes.sorted_sets.geo import distance_m
 from miniredis.modules.search.base.values import NEGATIVE_NAN, NULL, Null, number_of, parsed_number, text_of
 from miniredis.modules.search.expr.calendar import TIME_FUNCTIONS, format_time, parse_time
 from miniredis.modules.search.expr.nodes import Function

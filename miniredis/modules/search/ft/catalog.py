@@ -7,7 +7,7 @@ from collections.abc import Callable
 from typing import Final
 
 from miniredis.datatypes.hashes import HashValue
-from miniredis.dispatch.acl_users import KeyPattern
+from miniredis.dispatch.acl.acl_users import KeyPattern
 from miniredis.dispatch.executor import Engine
 from miniredis.keyspace.field_expiry import settle_fields
 from miniredis.keyspace.key_prefixes import KeyPrefixes

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from typing import Final
 
-from miniredis.datatypes.vector_index import MOST_DIMENSIONS
+from miniredis.datatypes.vectors.vector_index import MOST_DIMENSIONS
 from miniredis.modules.search.base.schema import (
     COMPRESSIONS,
     ELEMENT_BYTES,

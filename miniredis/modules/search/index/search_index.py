@@ -10,7 +10,7 @@ import math
 from typing import Any, Final
 
 from miniredis.datatypes.discarded import DISCARDED, LARGE
-from miniredis.datatypes.geo import is_position, score_of
+from miniredis.datatypes.sorted_sets.geo import is_position, score_of
 from miniredis.modules.search.analysis.document_terms import BETWEEN_TEXTS, FIELD_PLACES, DocumentTerms
 from miniredis.modules.search.analysis.tokenizer import (
     STOPWORDS,

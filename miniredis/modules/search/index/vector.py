@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from itertools import islice
 from typing import Final
 
-from miniredis.datatypes.vector_index import IS_NATIVE, FlatIndex, Graph, GraphSearch, VectorIndex, Vectors
+from miniredis.datatypes.vectors.vector_index import IS_NATIVE, FlatIndex, Graph, GraphSearch, VectorIndex, Vectors
 from miniredis.modules.search.base.schema import VectorOptions
 from miniredis.modules.search.base.sorted_runs import Merge
 from miniredis.modules.search.base.split_dict import SplitDict

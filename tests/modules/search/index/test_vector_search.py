@@ -6,7 +6,7 @@ import struct
 
 import pytest
 
-from miniredis.datatypes.vector_index import IS_NATIVE
+from miniredis.datatypes.vectors.vector_index import IS_NATIVE
 from miniredis.modules.search.base.schema import VectorOptions
 from miniredis.modules.search.index.vector import VectorField, VectorSearch
 

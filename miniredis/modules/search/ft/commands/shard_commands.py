@@ -9,7 +9,7 @@ from twisted.internet.defer import Deferred
 
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import WRITE, Command, CommandCode, CommandGroup
-from miniredis.dispatch.acl_users import KeyPattern
+from miniredis.dispatch.acl.acl_users import KeyPattern
 from miniredis.dispatch.contexts import engine_of, session_of
 from miniredis.modules.search.ft.commands.hybrid import hybrid_part
 from miniredis.modules.search.ft.coordinator.aggregate_merging import aggregate_part

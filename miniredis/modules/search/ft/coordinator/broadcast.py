@@ -6,8 +6,8 @@ from collections.abc import Callable
 
 from twisted.internet.defer import Deferred, DeferredList
 
-from miniredis.cluster.moving import NotConnected, NotSent
-from miniredis.cluster.node import FAIL
+from miniredis.cluster.migration.moving import NotConnected, NotSent
+from miniredis.cluster.protocol.node import FAIL
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandCode
 from miniredis.dispatch.contexts import engine_of

@@ -12,8 +12,8 @@ from typing import Final
 from twisted.internet.defer import Deferred
 
 from miniredis.cluster.cluster import Cluster
-from miniredis.cluster.moving import NotConnected, NotSent
-from miniredis.cluster.node import ClusterNode
+from miniredis.cluster.migration.moving import NotConnected, NotSent
+from miniredis.cluster.protocol.node import ClusterNode
 from miniredis.modules.search.ft.catalog import Catalog
 from miniredis.modules.search.ft.coordinator.shards import ANSWER_S, READ, ask_with_definitions
 

@@ -11,9 +11,9 @@ from typing import Final
 from twisted.internet.defer import Deferred, maybeDeferred
 
 from miniredis.cluster.cluster import Cluster
-from miniredis.cluster.migration import authentication
-from miniredis.cluster.moving import NotConnected, NotSent, Target, TargetLinks
-from miniredis.cluster.node import FAIL, HANDSHAKE, NOADDR, PFAIL, ClusterNode
+from miniredis.cluster.migration.migration import authentication
+from miniredis.cluster.migration.moving import NotConnected, NotSent, Target, TargetLinks
+from miniredis.cluster.protocol.node import FAIL, HANDSHAKE, NOADDR, PFAIL, ClusterNode
 from miniredis.commands.context import Context
 from miniredis.dispatch.contexts import engine_of, session_of
 from miniredis.dispatch.executor import Engine

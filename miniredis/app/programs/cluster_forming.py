@@ -1,0 +1,139 @@
+"""Creates a cluster from running nodes, as `redis-cli --cluster create` does."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from contextlib import suppress
+from dataclasses import dataclass, field
+from typing import Any, Final
+
+from twisted.internet.defer import inlineCallbacks
+
+from miniredis.cluster.migration.moving import NotConnected, NotSent, Target, TargetLinks
+from miniredis.keyspace.slots import SLOTS
+from miniredis.resp.errors import ReplyError
+
+ANSWER_S: Final = 10.0
+RETRY_EVERY_S: Final = 0.2
+MOST_ATTEMPTS: Final = 300
+#: From this number of nodes on, half of them are replicas.
+WITH_REPLICAS: Final = 6
+
+Wait = Callable[[float], Any]
+
+
+class FormingFailed(Exception):
+    """A node replied with an error, or the nodes did not agree in time."""
+
+
+@dataclass
+class Access:
+    """What the nodes' configuration changes about talking to them."""
+
+    #: The arguments of AUTH; empty without a password.
+    login: list[bytes] = field(default_factory=list)
+    #: The new names of commands, by their usual names in upper case.
+    renamed: dict[bytes, bytes] = field(default_factory=dict)
+    #: The `cluster-port` of the first node; 0 for the usual one.
+    bus_port: int = 0
+
+
+def count_primaries(nodes: int) -> int:
+    return nodes if nodes < WITH_REPLICAS else nodes // 2
+
+
+class Forming:
+    """Creates a cluster from the nodes on these `ports` of this machine; `wait(seconds)` returns a Deferred."""
+
+    def __init__(self, links: TargetLinks, ports: list[int], wait: Wait, access: Access | None = None) -> None:
+        self.links = links
+        self.ports = ports
+        self.wait = wait
+        self.access = access or Access()
+        self._targets: list[Target] = []
+
+    @inlineCallbacks
+    def ask(self, number: int, *words: bytes) -> Any:
+        """Send a command to a node and return its reply.  Fails with `FormingFailed`."""
+        argv = [self.access.renamed.get(words[0], words[0]), *words[1:]]
+        try:
+            replies = yield self._targets[number].ask([argv], ANSWER_S)
+        except NotSent:
+            raise FormingFailed(f"port {self.ports[number]}: connection lost, or no reply in time") from None
+        if isinstance(replies[0], ReplyError):
+            raise FormingFailed(f"port {self.ports[number]}: {replies[0].message.decode(errors='replace')}")
+        return replies[0]
+
+    @inlineCallbacks
+    def reach(self) -> Any:
+        """Connect to all nodes and wait for a reply from each.
+
+        Fails with `FormingFailed` if a node does not listen or reply yet.
+        """
+        try:
+            for number, port in enumerate(self.ports):
+                target = yield self.links.connect(b"127.0.0.1", port, ANSWER_S)
+                self._targets.append(target)
+                if self.access.login:
+                    with suppress(FormingFailed):  # the next command fails if the node does need a password
+                        yield self.ask(number, b"AUTH", *self.access.login)
+                yield self.ask(number, b"CLUSTER", b"NODES")
+        except NotConnected:
+            self.close()
+            raise FormingFailed(f"port {self.ports[len(self._targets)]}: no server listens there") from None
+        except FormingFailed:
+            self.close()
+            raise
+
+    @inlineCallbacks
+    def run(self) -> Any:
+        """Create the cluster and wait until all nodes report it as ok; call `reach` first.
+
+        Nodes that already form a cluster are not changed.
+        """
+        try:
+            known = yield self.ask(0, b"CLUSTER", b"NODES")
+            if known.count(b"\n") == 1:
+                yield self._meet()
+                yield self._follow()
+            for number in range(len(self.ports)):
+                yield self._until(number, b"INFO", b"cluster_state:ok", 1)
+        finally:
+            self.close()
+
+    def close(self) -> None:
+        for target in self._targets:
+            target.close()
+
+    @inlineCallbacks
+    def _meet(self) -> Any:
+        primaries = count_primaries(len(self.ports))
+        share = SLOTS / primaries
+        bus_port = [b"%d" % self.access.bus_port] if self.access.bus_port else []
+        for number in range(len(self.ports)):
+            yield self.ask(number, b"CLUSTER", b"SET-CONFIG-EPOCH", b"%d" % (number + 1))
+            if number < primaries:
+                first, last = round(number * share), round((number + 1) * share) - 1
+                yield self.ask(number, b"CLUSTER", b"ADDSLOTSRANGE", b"%d" % first, b"%d" % last)
+            if number > 0:
+                yield self.ask(number, b"CLUSTER", b"MEET", b"127.0.0.1", b"%d" % self.ports[0], *bus_port)
+        for number in range(len(self.ports)):
+            yield self._until(number, b"NODES", b"master", len(self.ports))
+
+    @inlineCallbacks
+    def _follow(self) -> Any:
+        primaries = count_primaries(len(self.ports))
+        for number in range(primaries, len(self.ports)):
+            primary = yield self.ask(number % primaries, b"CLUSTER", b"MYID")
+            yield self._until(number, b"NODES", primary + b" ", 1)
+            yield self.ask(number, b"CLUSTER", b"REPLICATE", primary)
+
+    @inlineCallbacks
+    def _until(self, number: int, what: bytes, text: bytes, count: int) -> Any:
+        """Wait until CLUSTER NODES or INFO of a node contains `text` `count` times, and no handshake is left."""
+        for _ in range(MOST_ATTEMPTS):
+            reply = yield self.ask(number, b"CLUSTER", what)
+            if reply.count(text) >= count and b"handshake" not in reply:
+                return
+            yield self.wait(RETRY_EVERY_S)
+        raise FormingFailed(f"port {self.ports[number]} does not see the cluster")

@@ -1,0 +1,248 @@
+"""`--cluster-local N` and miniredis-cluster: runs a test cluster on this machine, which stops with its parent process.
+
+Each node is a process with a folder of its own: in `dir` if that is set, otherwise in a temporary folder that is
+deleted at the end.
+"""
+
+from __future__ import annotations
+
+import os
+import shutil
+import signal
+import sys
+import tempfile
+from collections import deque
+from collections.abc import Callable
+from contextlib import suppress
+from typing import Any, Final
+
+from twisted.application.service import Service
+from twisted.internet.defer import Deferred, DeferredList
+from twisted.internet.protocol import ProcessProtocol
+from twisted.internet.task import deferLater
+from twisted.logger import Logger, LogLevel
+from twisted.python.failure import Failure
+
+from miniredis.app.log import ServerLog
+from miniredis.app.process import open_log_file
+from miniredis.app.programs.cluster_forming import ANSWER_S, Access, Forming
+from miniredis.app.programs.options import Start, find_files
+from miniredis.cluster.migration.link import ReactorLinks
+from miniredis.config.config import Config
+from miniredis.config.rewriter import rewrite, written_line
+from miniredis.modules.files import is_file_name
+
+FIRST_PORT: Final = 30001
+LEAST_NODES: Final = 3
+KILL_AFTER_S: Final = 10.0
+START_TRIES: Final = 600
+#: The log file of a node in its folder, and how many of its last lines are shown when the node exits.
+LOG: Final = "log"
+LAST_LINES: Final = 10
+RUN_NODE: Final = "from miniredis.app.main import run_node; run_node()"
+#: Directives that the nodes do not get; the lines of an `include` are part of the configuration already.
+OF_PARENT: Final = (
+    "cluster-local", "port", "dir", "daemonize", "pidfile", "port-file", "logfile", "supervised", "include"
+)  # fmt: skip
+#: Files that all nodes read.  Other relative paths, such as `unixsocket`, are in the folder of each node.
+SHARED_FILES: Final = (
+    "aclfile", "tls-cert-file", "tls-key-file", "tls-client-cert-file", "tls-client-key-file", "tls-ca-cert-file",
+    "tls-ca-cert-dir", "tls-dh-params-file",
+)  # fmt: skip
+#: Like `port`, these are the ports of the first node; the others use the next ones.
+FURTHER_PORTS: Final = ("tls-port", "cluster-port", "metrics-port", "web-port")
+
+
+def node_config(config: Config) -> bytes:
+    """The text of a configuration file for all nodes, with the directives that the parent was started with."""
+    theirs = Config()
+    folder = config.text("dir")
+    for directive in config.directives():
+        name = directive.name
+        if config.is_default(name) or name in OF_PARENT:
+            continue
+        if name == "loadmodule":
+            theirs.assign_lines(name, [[_module_path(folder, path), *words] for path, *words in config.lines(name)])
+        elif directive.file_only:
+            theirs.assign_lines(name, config.lines(name))
+        elif name in SHARED_FILES:
+            theirs.assign(name, os.path.join(folder, config.text(name)))
+        else:
+            theirs.assign(name, config.render(name))
+    if config.is_default("masterauth"):
+        theirs.assign("masterauth", _default_password(config))  # or the replicas could not log in
+    of_modules = [written_line(line.name, line.words) + b"\n" for line in config.unclaimed]
+    return rewrite(b"", theirs, find_files) + b"".join(of_modules)
+
+
+def _module_path(folder: bytes, path: bytes) -> bytes:
+    return os.path.join(folder, path) if is_file_name(os.fsdecode(path)) else path
+
+
+def _default_password(config: Config) -> bytes:
+    """A password of the default user, if the configuration has one in clear text."""
+    rules = [rule for name, *rules in config.lines("user") if name == b"default" for rule in rules]
+    passwords = [rule[1:] for rule in rules if rule.startswith(b">")]
+    return passwords[-1] if passwords else config.text("requirepass")
+
+
+def access_of(config: Config) -> Access:
+    """How the parent talks to its nodes: as the default user if it knows that password, else as replicas do."""
+    password = _default_password(config)
+    login = [password] if password else [config.text("masteruser"), config.text("masterauth")]
+    renamed = {old.upper(): new for old, new in config.lines("rename-command") if new}
+    return Access([word for word in login if word], renamed, config.int("cluster-port"))
+
+
+class NodeProcess(ProcessProtocol):
+    """The process of one node.  `ended` fires when it has exited."""
+
+    def __init__(self, port: int, folder: str, on_end: Callable[[NodeProcess], None]) -> None:
+        self.port = port
+        self.folder = folder
+        self.on_end = on_end
+        self.ended: Deferred[None] = Deferred()
+        self.is_gone = False
+
+    def processEnded(self, reason: Failure) -> None:
+        self.is_gone = True
+        self.on_end(self)
+        self.ended.callback(None)
+
+    def last_words(self) -> list[str]:
+        """The last lines of its log; none if the node exited before it wrote one."""
+        try:
+            with open(os.path.join(self.folder, LOG), errors="replace") as file:
+                return [line.rstrip("\n") for line in deque(file, LAST_LINES)]
+        except OSError:
+            return []
+
+    def end(self, with_signal: str) -> None:
+        transport: Any = self.transport
+        if not self.is_gone:
+            with suppress(OSError):
+                transport.signalProcess(with_signal)
+
+
+class LocalCluster(Service):
+    """The parent process: starts the nodes, creates the cluster and stops the nodes."""
+
+    def __init__(self, start: Start, reactor: Any) -> None:
+        self.config = start.config
+        self.reactor = reactor
+        self.log = ServerLog(self.config, open_log_file(start.log_path), lambda: "M")
+        self._log = Logger(namespace="miniredis")
+        self.nodes: list[NodeProcess] = []
+        self.on_ready: Deferred[None] = Deferred()
+        self.is_formed = False
+        #: The cluster could not be created: the parent exits with a non-zero status.
+        self.has_failed = False
+        self._stopping = False
+        self._temporary = ""
+
+    def log_line(self, text: str, level: str = "notice") -> None:
+        kind = LogLevel.warn if level == "warning" else LogLevel.info
+        self._log.emit(kind, "{text}", text=text, redis_level=level)
+
+    def ports(self) -> list[int]:
+        first = FIRST_PORT if self.config.is_default("port") else self.config.int("port")
+        return [first + number for number in range(max(self.config.int("cluster-local"), LEAST_NODES))]
+
+    def startService(self) -> None:
+        self.running = 1
+        self.reactor.callWhenRunning(self._install_signal_handlers)
+        folder = self.config.string("dir")
+        # Reading the options changed the current folder to `dir`; PWD still names the folder of the shell.
+        if os.path.realpath(os.environ.get("PWD", folder)) == os.path.realpath(folder):
+            folder = self._temporary = tempfile.mkdtemp(prefix="miniredis-cluster-")
+        text = node_config(self.config)
+        for port in self.ports():
+            self._start_node(port, os.path.join(folder, str(port)), text)
+        self.log_line(f"Starting {len(self.nodes)} nodes in {folder}")
+        self._try_to_reach(START_TRIES)
+
+    def _start_node(self, port: int, folder: str, text: bytes) -> None:
+        os.makedirs(folder, exist_ok=True)
+        path = os.path.join(folder, "node.conf")
+        with open(path, "wb") as file:
+            file.write(text)
+        words = [path, "--port", str(port), "--cluster-enabled", "yes", "--dir", folder, "--logfile", LOG]
+        for name in FURTHER_PORTS:
+            if self.config.int(name):
+                words += [f"--{name}", str(self.config.int(name) + len(self.nodes))]
+        node = NodeProcess(port, folder, self._node_ended)
+        self.nodes.append(node)
+        self.reactor.spawnProcess(
+            node, sys.executable, [sys.executable, "-c", RUN_NODE, *words], env=os.environ, childFDs={0: 0, 1: 1, 2: 2}
+        )
+
+    def _install_signal_handlers(self) -> None:
+        for number in (signal.SIGTERM, signal.SIGINT):
+            signal.signal(number, lambda *_: self.reactor.callFromThread(self.end))
+
+    def end(self) -> None:
+        if not self._stopping:
+            self._stopping = True
+            self.reactor.stop()
+
+    def _try_to_reach(self, tries: int) -> None:
+        """Connect to all nodes; retry while they are starting."""
+        if self._stopping or not self.running:
+            return
+        links = ReactorLinks(self.reactor)
+        access = access_of(self.config)
+        forming = Forming(links, self.ports(), lambda seconds: deferLater(self.reactor, seconds, lambda: None), access)
+
+        def failed(failure: Failure) -> None:
+            if tries > 0:
+                self.reactor.callLater(ANSWER_S / 100, self._try_to_reach, tries - 1)
+            else:
+                self._give_up(failure.getErrorMessage())
+
+        forming.reach().addCallbacks(lambda _: self._form(forming), failed)
+
+    def _form(self, forming: Forming) -> None:
+        if not self._stopping:
+            forming.run().addCallbacks(self._formed, lambda failure: self._give_up(failure.getErrorMessage()))
+
+    def _formed(self, _: None) -> None:
+        ports = self.ports()
+        self.is_formed = True
+        self.log_line(f"The cluster is ready: {len(ports)} nodes, ports {ports[0]} to {ports[-1]}. "
+                 f"Try: redis-cli -c -p {ports[0]}")  # fmt: skip
+        self.on_ready.callback(None)
+
+    def _give_up(self, why: str) -> None:
+        if not self._stopping:
+            self.has_failed = True
+            self.log_line(f"The cluster could not be created: {why}", "warning")
+            self.end()
+
+    def _node_ended(self, node: NodeProcess) -> None:
+        """Log that a node has exited, with the end of its log, because a temporary folder is deleted soon."""
+        if self._stopping or not self.running:
+            return
+        self.log_line(f"The node on port {node.port} has ended. The end of its log:", "warning")
+        for line in node.last_words():
+            self.log_line(f"  {line}", "warning")
+        if not self.is_formed:
+            self._give_up(f"the node on port {node.port} has ended")
+
+    def stopService(self) -> Deferred[Any]:
+        self.running = 0
+        self._stopping = True
+        for node in self.nodes:
+            node.end("TERM")
+        killing = self.reactor.callLater(KILL_AFTER_S, self._kill)
+
+        def done(result: object) -> None:
+            if killing.active():
+                killing.cancel()
+            if self._temporary:
+                shutil.rmtree(self._temporary, ignore_errors=True)
+
+        return DeferredList([node.ended for node in self.nodes]).addCallback(done)
+
+    def _kill(self) -> None:
+        for node in self.nodes:
+            node.end("KILL")

@@ -1,0 +1,184 @@
+"""Command-line arguments and configuration files, for all entry points."""
+
+from __future__ import annotations
+
+import glob
+import os
+import sys
+from collections.abc import Sequence
+from typing import NoReturn
+
+from twisted.python import usage
+
+from miniredis import REDIS_VERSION
+from miniredis.app.programs.help import help_for, hint_for, version_for
+from miniredis.app.reactor import install_reactor
+from miniredis.config.arguments import Invocation, UsageError, parse_arguments
+from miniredis.config.config import Config
+from miniredis.config.reader import ConfigError
+from miniredis.config.saved_text import NotText, plain_text
+
+
+def find_files(pattern: bytes) -> list[tuple[str, bytes]]:
+    """The paths and texts of the files that an `include` names.
+
+    A pattern may match no file; a plain name must exist.  Raises `OSError`.
+    """
+    name = os.fsdecode(pattern)
+    names = sorted(glob.glob(name)) if glob.has_magic(name) else [name]
+    return [(each, read_file(each)) for each in names]
+
+
+def read_file(path: str) -> bytes:
+    """The text of a file with normalised encoding and line ends.  Raises `OSError` and `ConfigError`."""
+    with open(path, "rb") as file:
+        return as_text(file.read(), path)
+
+
+def as_text(data: bytes, where: str) -> bytes:
+    """Convert `data` for the configuration parser.  Raises `ConfigError` if it is not text."""
+    try:
+        return plain_text(data)
+    except NotText as problem:
+        reason = f"The file '{where}' cannot be read: {problem}"
+        raise ConfigError("", 0, b"", reason.encode("utf-8", "surrogateescape")) from problem
+
+
+def enter_folder(path: bytes) -> None:
+    """Make `path` the current folder. Raises `OSError`."""
+    os.chdir(path)
+
+
+class Start:
+    """The configuration of a server, the path of its file, and warnings to log at the start."""
+
+    def __init__(self, config: Config, config_file: str, warnings: Sequence[str] = (), folder: str = "") -> None:
+        self.config = config
+        #: The folder in which the process was started; `dir` may have changed the current one.
+        self.folder = folder
+        #: Absolute path; empty if there is no file.
+        self.config_file = config_file
+        self.warnings = list(warnings)
+        #: The path of the log file; twistd's own option replaces `logfile`.
+        self.log_path = config.string("logfile")
+
+
+def current_folder() -> str:
+    """The folder for relative paths.  Raises `ConfigError` if it has been deleted."""
+    try:
+        return os.getcwd()
+    except OSError as problem:
+        reason = f"The current folder cannot be used: {problem.strerror}. Start the server in another one."
+        raise ConfigError("", 0, b"", reason.encode()) from problem
+
+
+def read_start(asked: Invocation) -> Start:
+    """Read the files that the arguments name, and change to the folder of `dir`.  Raises `ConfigError`."""
+    began = current_folder()
+    path = os.path.normpath(os.path.join(began, asked.file)) if asked.file else ""
+    asked.file = path
+    text = b""
+    if path:
+        try:
+            text = read_file(path)
+        except OSError as problem:
+            raise ConfigError(
+                "", 0, b"", f"Fatal error, can't open config file '{path}': {problem.strerror}".encode()
+            ) from problem
+    input_text = as_text(sys.stdin.buffer.read(), "standard input") if asked.reads_input else b""
+    config = asked.configuration(text, input_text, find_files, enter_folder)
+    config.assign("dir", os.fsencode(current_folder()))
+    if config.sentinel and not path:
+        raise ConfigError("", 0, b"", b"Sentinel needs config file on disk to save state. Exiting...")
+    return Start(config, path, other_encoding(text, path), began)
+
+
+def other_encoding(text: bytes, path: str) -> list[str]:
+    """A warning about the first line that is not UTF-8: clients may send the same value in another encoding."""
+    try:
+        text.decode()
+    except UnicodeDecodeError:
+        for number, line in enumerate(text.split(b"\n"), start=1):
+            if not line.lstrip().startswith(b"#") and line.decode(errors="replace").encode() != line:
+                return [f"{path}, line {number} is not UTF-8: its bytes are used unchanged. Save the file as UTF-8."]
+    return []
+
+
+def is_question(words: Sequence[str]) -> bool:
+    """Whether the arguments only ask for --help or --version."""
+    return list(words) in (["-h"], ["--help"], ["-v"], ["--version"])
+
+
+def start_or_exit(words: Sequence[str], command: str, sentinel: bool = False) -> Start:
+    """Parse the arguments and read the configuration; for --help and --version print the text and exit."""
+    try:
+        asked = parse_arguments(words, sentinel)
+        if asked.wants == "help":
+            sys.stdout.write(help_for(command))
+            raise SystemExit(0)
+        if asked.wants == "version":
+            sys.stdout.write(version_for(command) + "\n")
+            raise SystemExit(0)
+        return read_start(asked)
+    except UsageError as problem:
+        fatal(ConfigError("", 0, b"", f"{problem}. Try {command} --help".encode("utf-8", "surrogateescape")))
+    except ConfigError as problem:
+        fatal(problem)
+
+
+def fatal(problem: ConfigError) -> NoReturn:
+    """Print the error to standard error and exit with status 1."""
+    sys.stderr.write(problem.report(REDIS_VERSION))
+    hint = hint_for(problem)
+    if hint:
+        sys.stderr.write(hint + "\n")
+    raise SystemExit(1)
+
+
+class Options(usage.Options):
+    """The options of `twistd miniredis`.  twistd's own options come before the word `miniredis` and take precedence."""
+
+    synopsis = "[/path/to/redis.conf] [--directive word ...] ... [-]"
+
+    start: Start | None = None
+
+    def parseOptions(self, options: Sequence[str] | None = None) -> None:
+        """Parse the arguments as redis-server does; getopt allows only one value per option, and abbreviations."""
+        began = os.getcwd()
+        start = start_or_exit(sys.argv[1:] if options is None else options, "twistd -n miniredis")
+        self.start = start
+        if self.parent is not None:
+            self._apply_twistd_options(start, self.parent, began)
+            install_reactor()  # twistd has handled its --reactor by now, and has not yet installed the default
+
+    def _apply_twistd_options(self, start: Start, twistd: usage.Options, began: str) -> None:
+        """Use twistd's own options where both have one, and add a warning for each directive that has no effect.
+
+        `began` is the folder in which twistd was started: its paths are relative to that folder, even if `dir` is
+        another one.
+        """
+        config = start.config
+        if twistd.get("nodaemon") and config.flag("daemonize"):
+            start.warnings.append("daemonize yes has no effect: twistd stays in the foreground.")
+        if not twistd.get("nodaemon") and not config.flag("daemonize"):
+            start.warnings.append("daemonize no has no effect: twistd goes to the background without -n.")
+        path = config.string("pidfile")
+        given = twistd.get("pidfile") or ""
+        if path and given == "twistd.pid":
+            twistd["pidfile"] = os.path.abspath(path)
+        elif given:
+            twistd["pidfile"] = os.path.join(began, given)
+            if path and os.path.abspath(path) != twistd["pidfile"]:
+                start.warnings.append(f"pidfile {path} has no effect: twistd uses {given}.")
+        given = twistd.get("logfile") or ""
+        if given:
+            path = "" if given == "-" else os.path.join(began, given)
+            if start.log_path and os.path.abspath(start.log_path) != path:
+                start.warnings.append(f"logfile {start.log_path} has no effect: twistd uses {given}.")
+            start.log_path = path
+
+    @property
+    def config(self) -> Config:
+        """The configuration, once parsed."""
+        assert self.start is not None
+        return self.start.config

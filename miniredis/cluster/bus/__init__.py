@@ -1,0 +1,1 @@
+"""The cluster bus: connections between nodes, and the encodings of their messages."""

@@ -1,0 +1,304 @@
+"""The cluster bus in a reactor: each node keeps one connection to every other node.
+
+The length of a frame is checked before its content: a frame that is too long, malformed or not authentic closes its
+link and changes nothing.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from secrets import token_bytes
+from typing import Any, Final
+
+from twisted.internet.protocol import Factory, connectionDone
+from twisted.python.failure import Failure
+
+from miniredis.cluster.bus import binary_codec
+from miniredis.cluster.bus.binary_codec import OURS, UNKNOWN, Dialect, decode
+from miniredis.cluster.bus.codec import BadFrame, Decoder, encode, holds_all, sender_of
+from miniredis.cluster.bus.framing import Frames, is_binary
+from miniredis.cluster.bus.seal import NONCE_BYTES, NotAuthentic, Seal
+from miniredis.cluster.protocol.messages import Message, Publish
+from miniredis.cluster.protocol.node import ClusterNode, Link
+from miniredis.cluster.protocol.participant import Participant
+from miniredis.server.outgoing import OutgoingProtocol, Wrap, without_tls
+
+#: The default limit for frames that wait for a slow peer; the configuration can change it.
+HARD_LIMIT_BYTES: Final = 256 * 1024 * 1024
+
+
+class BusProtocol(OutgoingProtocol):
+    """One connection of the bus, incoming or outgoing.
+
+    The node that connects begins in binary, like Redis, with a mark that it also reads lines.  If both nodes read
+    lines, they continue in lines, which are shorter; a ping that lines cannot express is still sent in binary.  An
+    older miniredis, which reads only lines, rejects the first frame; the next link to it begins with a line
+    (`ClusterNode.reads_lines_only`).  With a secret, all frames are lines.
+    """
+
+    def __init__(self, bus: Bus, link: BusLink) -> None:
+        self.bus = bus
+        self.link = link
+        link.protocol = self
+        self.seal: Seal | None = None
+        self.decoder = Decoder()
+        self.frames = Frames()
+        self.dialect = UNKNOWN
+        self.writes_lines = bool(bus.secret) or (link.node is not None and link.node.reads_lines_only)
+        self.reads_binary = not self.writes_lines
+        self.has_received = False
+        self._is_dropped = False
+        #: Bytes of lines that are not yet a complete message.
+        self._received = 0
+
+    def connectionMade(self) -> None:
+        super().connectionMade()
+        link = self.link
+        link.peer_ip = self.transport.getPeer().host.encode()
+        link.local_ip = self.transport.getHost().host.encode()
+        self.bus.protocols.add(self)
+        if self.bus.secret:
+            self.seal = Seal(self.bus.secret, token_bytes(NONCE_BYTES), link.node is not None)
+            self._send(self.seal.hello() + b"\n")
+        else:
+            self.bus.link_ready(link)
+
+    def dataReceived(self, data: bytes) -> None:
+        try:
+            self.frames.add(data)
+            while not self._is_dropped:
+                frame = self.frames.next()
+                if frame is None:
+                    return
+                message = self._read_binary(frame) if is_binary(frame) else self._read_line(frame)
+                if message is not None:
+                    size, self._received = self._received, 0
+                    self.bus.received(self.link, message, size)
+        except (BadFrame, NotAuthentic) as problem:
+            self.bus.refused += 1
+            self.bus.log("warning", f"A frame from {self.link.peer_ip.decode()} was refused: {problem}")
+            self.drop()
+
+    def _read_line(self, line: bytes) -> Message | None:
+        if self.seal is not None:
+            if not self.seal.is_ready:
+                self.seal.greeted(line)
+                self.bus.link_ready(self.link)
+                return None
+            line = self.seal.open(line)
+        message = self.decoder.decode(line, self.bus.knows(sender_of(line)))
+        if not self.has_received:
+            # A node that answers a binary frame with a line reads both formats; one that begins with a line may be
+            # older.
+            self.reads_binary = self.reads_binary and self.link.node is not None
+            self.dialect = OURS
+        self._note_frame(writes_lines=True)
+        self._received += len(line) + 1
+        return message
+
+    def _read_binary(self, frame: bytes) -> Message | None:
+        if self.seal is not None:
+            raise NotAuthentic("nodes of Redis and Valkey have no cluster-secret")
+        message, self.dialect = decode(frame, self.bus.wall_ms(), self.bus.uses_tls)
+        self._note_frame(writes_lines=self.writes_lines or self.dialect.reads_lines)
+        self._received += len(frame)
+        if message is not None and message.header is not None:
+            self.frames.keeps_published = self.bus.knows(message.header.node_id)
+        return message
+
+    def _note_frame(self, writes_lines: bool) -> None:
+        self.has_received = True
+        self.writes_lines = writes_lines
+        node = self.link.node
+        if node is not None and not writes_lines:
+            node.reads_lines_only = False
+
+    def drop(self) -> None:
+        """Close the connection at once, and ignore the data that it has already received."""
+        self._is_dropped = True
+        self.abort()
+
+    def write(self, message: Message) -> int:
+        """Send a message; return its size in bytes."""
+        if not self.writes_lines or (self.reads_binary and not holds_all(message)):
+            data = self.bus.frame_of(message, self.dialect, not self.has_received)
+        elif self.seal is None:
+            data = b"\n".join([*self.bus.lines_of(message), b""])
+        else:
+            data = b"".join([self.seal.close(line) + b"\n" for line in self.bus.lines_of(message)])
+        self._send(data)
+        return len(data)
+
+    def _send(self, data: bytes) -> None:
+        self.transport.write(data)
+
+    def connection_failed(self, reason: Failure) -> None:
+        self.link.protocol = None
+        self.bus.link_gone(self.link)
+
+    def connectionLost(self, reason: Failure = connectionDone) -> None:
+        super().connectionLost()
+        node = self.link.node
+        if node is not None and not self.has_received and not self.link.is_closed and not self.bus.secret:
+            # The node may not have understood the first frame: begin the next link to it in the other format.
+            node.reads_lines_only = not node.reads_lines_only
+        self.bus.protocols.discard(self)
+        self.link.protocol = None
+        self.bus.link_gone(self.link)
+
+
+class BusLink(Link):
+    """A link and its BusProtocol, from the attempt to connect to its end."""
+
+    def __init__(self, bus: Bus, node: ClusterNode | None, created_ms: int) -> None:
+        super().__init__(node, created_ms)
+        self.bus = bus
+        self.protocol: BusProtocol | None = None
+        self.is_closed = False
+
+    def send(self, message: Message) -> None:
+        protocol = self.protocol
+        if protocol is None or not protocol.connected or self.is_closed:
+            return
+        size = protocol.write(message)
+        self.bus.bytes_sent += size
+        if isinstance(message, Publish):
+            self.bus.pubsub_bytes_sent += size
+        limit = self.bus.send_limit_bytes or HARD_LIMIT_BYTES
+        if self.unsent_bytes() > limit:
+            self.bus.limit_exceeded += 1
+            protocol.drop()
+
+    def close(self) -> None:
+        self.is_closed = True
+        self.is_up = False
+        if self.protocol is not None:
+            self.protocol.drop()
+
+    def unsent_bytes(self) -> int:
+        transport = self.protocol.transport if self.protocol is not None else None
+        buffered = len(getattr(transport, "dataBuffer", b"")) - getattr(transport, "offset", 0)
+        unsent: int = buffered + getattr(transport, "_tempDataLen", 0)
+        return unsent
+
+
+class Answering(Factory):
+    """Accepts connections from other nodes."""
+
+    noisy = False
+
+    def __init__(self, bus: Bus) -> None:
+        self.bus = bus
+
+    def buildProtocol(self, addr: Any) -> Any:
+        return BusProtocol(self.bus, BusLink(self.bus, None, self.bus.now_ms()))
+
+
+class Bus:
+    """All bus connections of one node.  `reactor` listens, connects and schedules."""
+
+    def __init__(self, reactor: Any, secret: bytes, now_ms: Callable[[], int], log: Callable[[str, str], None]) -> None:
+        self.reactor = reactor
+        self.secret = secret
+        self.now_ms = now_ms
+        self.log = log
+        #: Unix time, which binary frames contain.
+        self.wall_ms = now_ms
+        self.uses_tls = False
+        self.participant: Participant | None = None
+        #: Called before received data is processed, to update the server's clock.
+        self.begin_turn: Callable[[], None] = _nothing
+        self.send_limit_bytes = 0
+        self.source_address = ""
+        self.wrap: Wrap = without_tls
+        #: Adds TLS to the factory that accepts connections, if it is configured.
+        self.wrap_answering: Callable[[Any], Any] = _as_it_is
+        self.protocols: set[BusProtocol] = set()
+        self.refused = 0
+        self.limit_exceeded = 0
+        self.bytes_sent = 0
+        self.bytes_received = 0
+        self.pubsub_bytes_sent = 0
+        self.pubsub_bytes_received = 0
+        self._ports: list[Any] = []
+        self._is_stopped = False
+        self._encoded: Message | None = None
+        self._lines: list[bytes] = []
+        self._frames: dict[tuple[Dialect, bool], bytes] = {}
+
+    def listen(self, port: int, interface: str) -> None:
+        """Listen on a port.  Raises Twisted's CannotListenError."""
+        self._ports.append(self.reactor.listenTCP(port, self.wrap_answering(Answering(self)), interface=interface))
+
+    def connect(self, node: ClusterNode, timeout_s: float) -> Link | None:
+        link = BusLink(self, node, self.now_ms())
+        protocol = BusProtocol(self, link)
+        protocol.connect(self.reactor, node.ip.decode(), node.bus_port, timeout_s, self.wrap, self.source_address)
+        return link
+
+    def stop(self) -> None:
+        self._is_stopped = True
+        for port in self._ports:
+            port.stopListening()
+        self._ports = []
+        for protocol in list(self.protocols):
+            protocol.link.close()
+
+    def lines_of(self, message: Message) -> list[bytes]:
+        """The encoded lines of a message, cached because every receiver gets the same."""
+        self._begin(message)
+        if not self._lines:
+            self._lines = encode(message)
+        return self._lines
+
+    def frame_of(self, message: Message, dialect: Dialect, is_first: bool) -> bytes:
+        """The encoded frame of a message, cached because receivers with the same features get the same."""
+        self._begin(message)
+        found = self._frames.get((dialect, is_first))
+        if found is None:
+            found = binary_codec.encode(message, dialect, self.wall_ms(), self.uses_tls, tells_lines=is_first)
+            self._frames[dialect, is_first] = found
+        return found
+
+    def _begin(self, message: Message) -> None:
+        if message is not self._encoded:
+            self._encoded = message
+            self._lines = []
+            self._frames = {}
+
+    def knows(self, node_id: bytes) -> bool:
+        participant = self.participant
+        if participant is None:
+            return False
+        node = participant.view.find(node_id)
+        return node is not None and not node.is_in_handshake
+
+    # -- events
+
+    def link_ready(self, link: BusLink) -> None:
+        link.is_up = True
+        if link.node is not None and self.participant is not None and not self._is_stopped:
+            self.begin_turn()
+            self.participant.link_up(link)
+
+    def link_gone(self, link: BusLink) -> None:
+        link.is_up = False
+        if self.participant is not None and not link.is_closed and not self._is_stopped:
+            self.begin_turn()
+            self.participant.link_lost(link)
+
+    def received(self, link: BusLink, message: Message, size: int) -> None:
+        self.bytes_received += size
+        if isinstance(message, Publish):
+            self.pubsub_bytes_received += size
+        if self.participant is not None and not self._is_stopped:
+            self.begin_turn()
+            self.participant.receive(link, message)
+
+
+def _nothing() -> None:
+    """Used when the clock needs no update."""
+
+
+def _as_it_is(factory: Any) -> Any:
+    return factory

@@ -1,0 +1,1 @@
+"""CLUSTER and the other commands of cluster mode."""

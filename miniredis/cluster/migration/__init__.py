@@ -1,0 +1,1 @@
+"""Moves keys and slots to other nodes, also to those of Redis and Valkey."""

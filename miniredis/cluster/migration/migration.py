@@ -1,0 +1,70 @@
+"""Common parts of both sides of a slot migration: its state, and the login to the other node."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from miniredis.cluster.local_node import LocalNode
+from miniredis.cluster.protocol.ranges import Ranges, format_range, slots_in
+from miniredis.config.config import Config
+from miniredis.resp.replies import MapReply
+
+#: The timeout for a reply of the other node.
+ANSWER_S: Final = 10.0
+#: The command that nodes use for slot migrations.
+SYNCSLOTS: Final = (b"CLUSTER", b"SYNCSLOTS")
+
+
+class Migration:
+    """A slot migration, on either side, as CLUSTER GETSLOTMIGRATIONS shows it."""
+
+    operation = b""
+
+    def __init__(self, cluster: LocalNode, name: bytes, source_id: bytes, target_id: bytes, ranges: Ranges) -> None:
+        self.cluster = cluster
+        self.name = name
+        self.source_id = source_id
+        self.target_id = target_id
+        self.ranges = ranges
+        self.slots = set(slots_in(ranges))
+        self.state = b"connecting"
+        self.message = b""
+        self.is_over = False
+        self.created_ms = self.started_ms = self._now_ms()
+        self.updated_s = self.acked_s = self.created_ms // 1000
+        #: When writes were paused, and when the migration ended; -1: not yet.
+        self.paused_ms = -1
+        self.ended_ms = -1
+
+    def _now_ms(self) -> int:
+        return self.cluster.engine.time.wall_ms()
+
+    def enter(self, state: bytes, message: bytes = b"") -> None:
+        self.state = state
+        self.message = message
+        now_ms = self._now_ms()
+        self.updated_s = now_ms // 1000
+        if state == b"failover-paused":
+            self.paused_ms = now_ms
+        if self.is_over:
+            self.ended_ms = now_ms
+
+    def describe(self) -> MapReply:
+        ranges = b" ".join([format_range(first, last) for first, last in self.ranges])
+        return MapReply(
+            [
+                b"name", self.name, b"operation", self.operation, b"slot_ranges", ranges,
+                b"target_node", self.target_id, b"source_node", self.source_id, b"create_time", self.created_ms // 1000,
+                b"last_update_time", self.updated_s, b"last_ack_time", self.acked_s, b"state", self.state,
+                b"message", self.message, b"cow_size", 0, b"remaining_repl_size", 0,
+            ]
+        )  # fmt: skip
+
+
+def authentication(config: Config) -> list[list[bytes]]:
+    """The AUTH command with the credentials of replication, if there are any; sent first to another node."""
+    password = config.text("masterauth")
+    if not password:
+        return []
+    user = config.text("masteruser")
+    return [[b"AUTH", user, password] if user else [b"AUTH", password]]

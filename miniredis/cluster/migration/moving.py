@@ -1,0 +1,334 @@
+"""MIGRATE: send keys to another server, then delete them here.
+
+Other clients are served meanwhile; the keys can be read but not written (dispatch/held_keys.py), so that no write is
+lost.  The local copies are deleted only after the other server has confirmed that it stored them.  Some values have a
+different format for some servers: then the other server is first asked for its version.
+"""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+
+from twisted.internet.defer import Deferred
+from twisted.python.failure import Failure
+
+from miniredis.cluster.migration.target_format import QUESTIONS, format_of
+from miniredis.commands.arguments import parse_int
+from miniredis.commands.context import Context
+from miniredis.commands.declaration import CommandGroup
+from miniredis.dispatch.contexts import engine_of
+from miniredis.dispatch.executor import Engine
+from miniredis.dispatch.port import Port
+from miniredis.formats.dump import dump_value
+from miniredis.formats.errors import FormatError
+from miniredis.formats.rdb_file import shown_key
+from miniredis.formats.rdb_versions import RDB_VERSION, rdb_version_of
+from miniredis.resp.errors import ReplyError, error, syntax_error
+from miniredis.resp.replies import OK, Status
+
+Replies = list[object]
+
+group = CommandGroup("generic")
+
+DEFAULT_TIMEOUT_MS = 1000
+
+
+class NotConnected(Exception):
+    """The connection to the other server failed."""
+
+
+class NotSent(Exception):
+    """The connection was lost, or the reply timed out."""
+
+
+class Listener(ABC):
+    """Receives the data of a connection on which both sides send without being asked."""
+
+    @abstractmethod
+    def receive(self, word: object) -> None:
+        """Handle a request (as a list) or a reply."""
+
+    @abstractmethod
+    def lost(self) -> None:
+        """Handle the loss of the connection."""
+
+
+class Target(ABC):
+    """A connection to another server."""
+
+    def __init__(self) -> None:
+        #: The selected database of the connection; -1: unknown.
+        self.db_index = -1
+        #: It was used before: the other server may have closed it in the meantime.
+        self.is_reused = False
+        #: It was closed because no reply came in time; the other server may have run the request.
+        self.has_timed_out = False
+        self.credentials: list[bytes] = []
+        #: The RDB version for its payloads (0: the lowest that can store a value); -1: not yet requested.
+        self.form = -1
+        #: The size of the last request.
+        self.asked_bytes = 0
+        self.heard_bytes = 0
+        #: The other side reads slowly: its send buffer is full.
+        self.is_full = False
+
+    @abstractmethod
+    def ask(self, commands: list[list[bytes]], timeout_s: float) -> Deferred[Replies]:
+        """Send commands; the Deferred returns one reply for each, or fails with `NotSent`."""
+
+    def listen(self, listener: Listener) -> None:
+        """From now on requests are sent with `send`, and `listener` gets everything that is received.
+
+        Only slot migrations use this.
+        """
+        raise NotImplementedError
+
+    def send(self, commands: list[list[bytes]]) -> int:
+        """Send requests without waiting for replies; return their size in bytes."""
+        raise NotImplementedError
+
+    @abstractmethod
+    def close(self) -> None:
+        """Close the connection."""
+
+
+class TargetLinks:
+    """Opens and reuses connections to other servers."""
+
+    def connect(self, host: bytes, port: int, timeout_s: float) -> Deferred[Target]:
+        """Open or reuse a connection.  Fails with `NotConnected`."""
+        raise NotImplementedError
+
+    def connect_as(self, host: bytes, port: int, timeout_s: float, credentials: list[bytes]) -> Deferred[Target]:
+        """Open or reuse a connection for these credentials only.
+
+        `target.credentials` are those with which it has logged in: empty for a new connection.
+        """
+        return self.connect(host, port, timeout_s)
+
+    def give_back(self, target: Target) -> None:
+        """Keep the connection for another request."""
+        raise NotImplementedError
+
+
+class Request:
+    """The arguments of MIGRATE."""
+
+    def __init__(self, argv: list[bytes]) -> None:
+        self.copies = False
+        self.replaces = False
+        self.credentials: list[bytes] = []
+        self.keys = [argv[3]]
+        at = 6
+        while at < len(argv):
+            word = argv[at].upper()
+            left = len(argv) - at - 1
+            if word == b"COPY":
+                self.copies = True
+            elif word == b"REPLACE":
+                self.replaces = True
+            elif word == b"AUTH" and left:
+                self.credentials = argv[at + 1 : at + 2]
+                at += 1
+            elif word == b"AUTH2" and left >= 2:
+                self.credentials = argv[at + 1 : at + 3]
+                at += 2
+            elif word == b"KEYS":
+                if argv[3]:
+                    raise error(b"When using MIGRATE KEYS option, the key argument must be set to the empty string")
+                self.keys = argv[at + 1 :]
+                break
+            else:
+                raise syntax_error()
+            at += 1
+        self.host = argv[1]
+        timeout_ms = parse_int(argv[5])
+        self.db_index = parse_int(argv[4])
+        self.timeout_s = (timeout_ms if timeout_ms > 0 else DEFAULT_TIMEOUT_MS) / 1000
+        port = parse_int(argv[2])
+        self.port = port if 0 < port < 65536 else 0
+
+
+def keys_of_migrate(argv: list[bytes]) -> list[int]:
+    """The key before the options, or those after KEYS; none if there are both."""
+    at = 6
+    while at + 1 < len(argv):
+        word = argv[at].upper()
+        if word == b"KEYS":
+            return [] if argv[3] else list(range(at + 1, len(argv)))
+        at += {b"AUTH": 2, b"AUTH2": 3}.get(word, 1)
+    return [3] if len(argv) > 3 else []
+
+
+@group.command(
+    "MIGRATE",
+    arity=-6,
+    flags="write movablekeys",
+    keys="index:3>range:last0/step1/limit0[RW+access+delete]; "
+    "kw:KEYS@-2>range:last-1/step1/limit0[RW+access+delete+incomplete]",
+    since="2.6.0",
+    complexity="DUMP and DEL here, RESTORE at the other server, and the transfer of O(N) bytes.",
+    summary="Moves keys to another server.",
+    syntax='host port <key | ""> destination-db timeout [COPY] [REPLACE] [AUTH password | AUTH2 username password] '
+    "[KEYS key [key ...]]",
+    acl="dangerous",
+    tips="nondeterministic_output",
+    key_search=keys_of_migrate,
+)
+def migrate(ctx: Context, argv: list[bytes]) -> object:
+    request = Request(argv)
+    engine = engine_of(ctx)
+    links = engine.parts.find(TargetLinks)
+    found: list[bytes] = []
+    for key in dict.fromkeys(request.keys):
+        if ctx.db.lookup(key) is not None:
+            found.append(key)
+    ctx.replay_nothing()
+    if not found:
+        return Status(b"NOKEY")
+    if links is None:
+        raise error(b"this server cannot connect to others")
+    if not ctx.may_block:
+        raise error(b"MIGRATE waits for another server: it cannot be part of a transaction or a script")
+    return Move(engine, links, request, ctx.db.index, found).begin()
+
+
+class Move:
+    """One MIGRATE in progress."""
+
+    def __init__(self, engine: Engine, links: TargetLinks, request: Request, db_index: int, keys: list[bytes]) -> None:
+        self.engine = engine
+        self.links = links
+        self.request = request
+        self.db_index = db_index
+        self.keys = keys
+        self.reply: Deferred[object] = Deferred()
+        self._prefix = 0  # the number of commands before the first RESTORE
+        self._sent: list[bytes] = []
+        self._asks = False
+
+    def begin(self) -> Deferred[object]:
+        self.engine.held_keys.hold(self.db_index, self.keys)
+        self._connect()
+        return self.reply
+
+    def _connect(self) -> None:
+        request = self.request
+        self.links.connect(request.host, request.port, request.timeout_s).addCallbacks(self._send, self._not_connected)
+
+    def _not_connected(self, failure: Failure) -> None:
+        failure.trap(NotConnected)
+        self._end(ReplyError(b"IOERR error or timeout connecting to the client"))
+
+    def _send(self, target: Target) -> None:
+        request = self.request
+        commands: list[list[bytes]] = []
+        if request.credentials != target.credentials:
+            commands.append([b"AUTH", *request.credentials])
+        if request.db_index != target.db_index:
+            commands.append([b"SELECT", b"%d" % request.db_index])
+        self._prefix = len(commands)
+        self._asks = target.form < 0 and self._has_several_formats()
+        try:
+            commands += list(QUESTIONS) if self._asks else self._restores(max(target.form, 0))
+        except FormatError as problem:
+            self.links.give_back(target)
+            self._end(ReplyError(b"ERR Target instance cannot take a key: " + str(problem).encode()))
+            return
+        target.ask(commands, request.timeout_s).addCallbacks(
+            self._answered, self._broken, callbackArgs=(target,), errbackArgs=(target,)
+        )
+
+    def _has_several_formats(self) -> bool:
+        """Whether a value has a different format for some servers."""
+        values = self.engine.keyspace.values
+        db = self.engine.keyspace.databases[self.db_index]
+        found = [value for key in self.keys if (value := db.peek(key)) is not None]
+        return any(rdb_version_of(values.codec(value).code_for(value)) > RDB_VERSION for value in found)
+
+    def _restores(self, form: int) -> list[list[bytes]]:
+        """RESTORE for the current value of each key that still exists.
+
+        Raises FormatError if the other server cannot load a value.
+        """
+        engine = self.engine
+        db = engine.keyspace.databases[self.db_index]
+        verb = b"RESTORE-ASKING" if engine.mode == b"cluster" else b"RESTORE"
+        compressed = engine.config.flag("rdbcompression")
+        now_ms = engine.keyspace.clock.now_ms
+        commands: list[list[bytes]] = []
+        sent: list[bytes] = []
+        for key in self.keys:
+            value = db.peek(key)
+            if value is None:
+                continue
+            expires_ms = db.expiry(key)
+            ttl_ms = max(expires_ms - now_ms, 1) if expires_ms >= 0 else 0
+            try:
+                payload = dump_value(engine.keyspace.values, value, compressed, form)
+            except FormatError as problem:
+                raise FormatError(f"{problem}: {shown_key(key)}") from None
+            words = [verb, key, b"%d" % ttl_ms, payload]
+            commands.append([*words, b"REPLACE"] if self.request.replaces else words)
+            sent.append(key)
+        self._sent = sent
+        return commands
+
+    def _broken(self, failure: Failure, target: Target) -> None:
+        failure.trap(NotSent)
+        if target.is_reused and not target.has_timed_out:
+            # The reused connection may have been lost before the request: retry once with a new one.
+            self._connect()
+            return
+        self._end(ReplyError(b"IOERR error or timeout reading to target instance"))
+
+    def _answered(self, replies: Replies, target: Target) -> None:
+        problem: ReplyError | None = None
+        for reply in replies[: self._prefix]:
+            if isinstance(reply, ReplyError):
+                problem = problem or reply
+        if self._asks:
+            self._receive_version(problem, replies[self._prefix :], target)
+            return
+        moved: list[bytes] = []
+        for key, reply in zip(self._sent, replies[self._prefix :], strict=True):
+            if isinstance(reply, ReplyError):
+                problem = problem or reply
+            else:
+                moved.append(key)
+        if problem is None or not self._prefix:
+            target.credentials = self.request.credentials
+            target.db_index = self.request.db_index
+            self.links.give_back(target)
+        else:
+            target.credentials = [b"unknown"]
+        if moved and not self.request.copies:
+            self._remove(moved)
+        if problem is not None:
+            self._end(ReplyError(b"ERR Target instance replied with error: " + problem.message))
+        else:
+            self._end(OK)
+
+    def _receive_version(self, problem: ReplyError | None, answers: Replies, target: Target) -> None:
+        """Continue with the version of the other server: now the keys can be sent."""
+        if problem is not None:
+            target.credentials = [b"unknown"]
+            self._end(ReplyError(b"ERR Target instance replied with error: " + problem.message))
+            return
+        target.form = format_of(answers)
+        target.credentials = self.request.credentials
+        target.db_index = self.request.db_index
+        self._send(target)
+
+    def _remove(self, keys: list[bytes]) -> None:
+        """Delete the keys like a client's DEL, with effects for the log and the replicas."""
+        engine = self.engine
+        engine.begin_turn()
+        session = engine.own_session(Port())
+        session.context.db = engine.keyspace.databases[self.db_index]
+        engine.call(session, engine.commands.commands[b"del"], [b"DEL", *keys])
+
+    def _end(self, reply: object) -> None:
+        self.engine.begin_turn()
+        self.reply.callback(reply)
+        self.engine.held_keys.release(self.db_index, self.keys)

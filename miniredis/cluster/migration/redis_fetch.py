@@ -1,0 +1,213 @@
+"""Import slots from a node of Redis 8.4 or later, in its protocol.
+
+One connection sends every key once, the other the changes, which are queued here until all keys are received.  Redis
+then pauses writes and reports the end of the changes (STREAM-EOF); from that moment this node owns the slots.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Final
+
+from twisted.python.failure import Failure
+
+from miniredis.cluster.migration.migration import ANSWER_S, SYNCSLOTS
+from miniredis.cluster.migration.moving import Listener, NotConnected, NotSent, Replies, Target, TargetLinks
+from miniredis.cluster.migration.slot_import import Import, ImportRequest
+from miniredis.cluster.migration.slot_migration import Migrations
+from miniredis.dispatch.clients.session import Session
+from miniredis.dispatch.gates import GATE_SLOT_READS
+from miniredis.dispatch.port import DelayedCall, Port
+from miniredis.resp.encoder import command_size
+from miniredis.resp.errors import ReplyError
+
+#: The user name for connections between nodes of Redis.
+INTERNAL: Final = b"internal connection"
+ACK_S: Final = 0.02
+
+
+def take_slots(session: Session) -> None:
+    """Allow a session to write to slots that are being imported."""
+    session.takes_slots = True
+    session.asking = True
+    session.gates |= GATE_SLOT_READS
+
+
+class Channel(Listener):
+    """One of the two connections."""
+
+    def __init__(self, link: Target, take: Callable[[list[bytes]], None], end: Callable[[bytes], None]) -> None:
+        self.link = link
+        self.is_closed = False
+        self._take = take
+        self._end = end
+        link.listen(self)
+
+    def receive(self, word: object) -> None:
+        if self.is_closed:
+            return
+        if isinstance(word, list) and word and all(isinstance(each, bytes) for each in word):
+            self._take(word)
+        elif isinstance(word, ReplyError):
+            self._end(b"The source refused: " + word.message)
+
+    def lost(self) -> None:
+        if not self.is_closed:
+            self._end(b"The connection to the source broke")
+
+    def close(self) -> None:
+        if not self.is_closed:
+            self.is_closed = True
+            self.link.close()
+
+
+class RedisFetch:
+    """`link`: a connection to the node that owns the slots of `task`."""
+
+    def __init__(self, task: ImportRequest, migrations: Migrations, link: Target, links: TargetLinks) -> None:
+        self.task = task
+        self.cluster = migrations.cluster
+        self.engine = migrations.cluster.engine
+        self._migrations = migrations
+        self._links = links
+        self._main = link
+        self._changes: Channel | None = None
+        self._keys: Channel | None = None
+        self._job: Import | None = None
+        self._has_keys = False
+        self._waiting: list[list[bytes]] = []
+        self._applied = 0
+        self._timer: DelayedCall | None = None
+        self._is_over = False
+        self._session = session = self.engine.own_session(Port())
+        session.is_primary = True  # no limit or pause delays it
+        session.context.may_block = False
+        take_slots(session)
+        introduction = [*SYNCSLOTS, b"CONF", b"NODE-ID", self.cluster.view.myself.id]
+        asked = link.ask([self._password(), introduction], ANSWER_S)
+        asked.addCallbacks(self._start_stream, self._broken, callbackArgs=(link, [b"SYNC", task.name, *task.bounds()]))
+
+    def _password(self) -> list[bytes]:
+        return [b"AUTH", INTERNAL, self.cluster.view.internal_secret]
+
+    def _start_stream(self, replies: Replies, link: Target, words: list[bytes]) -> None:
+        """Send the subcommand that starts the stream of this connection.
+
+        It is sent after the other replies have come, since its own reply would overtake them.
+        """
+        self.engine.begin_turn()
+        if self._is_refused(replies):
+            link.close()
+            return
+        accepted = self._accepted if link is self._main else self._receive_keys
+        link.ask([[*SYNCSLOTS, *words]], ANSWER_S).addCallbacks(accepted, self._broken, callbackArgs=(link,))
+
+    def _broken(self, failure: Failure) -> None:
+        failure.trap(NotConnected, NotSent)
+        self.engine.begin_turn()
+        self.fail(b"The connection to the source broke")
+
+    def _is_refused(self, replies: Replies) -> bool:
+        for reply in replies:
+            if isinstance(reply, ReplyError):
+                self.fail(b"The source refused: " + reply.message)
+                return True
+        return self._is_over
+
+    def _accepted(self, replies: Replies, link: Target) -> None:
+        self.engine.begin_turn()
+        if self._is_refused(replies):
+            link.close()
+            return
+        task = self.task
+        try:
+            self._job = self._migrations.establish(self._session, task.source_id, task.name, task.slots)
+        except ReplyError as problem:
+            self.fail(problem.message)
+            link.close()
+            return
+        self._changes = Channel(link, self._take_change, self.fail)
+        source = self.cluster.view.find(task.source_id)
+        assert source is not None  # establish() has checked it
+        port = source.port_by(self.engine.config.flag("tls-cluster"))
+        self._links.connect(source.ip, port, ANSWER_S).addCallbacks(self._request_keys, self._broken)
+
+    def _request_keys(self, link: Target) -> None:
+        if self._is_over:
+            link.close()
+            return
+        asked = link.ask([self._password()], ANSWER_S)
+        asked.addCallbacks(self._start_stream, self._broken, callbackArgs=(link, [b"RDBCHANNEL", self.task.name]))
+
+    def _receive_keys(self, replies: Replies, link: Target) -> None:
+        self.engine.begin_turn()
+        if self._is_refused(replies):
+            link.close()
+            return
+        self._keys = Channel(link, self._take_key, self.fail)
+
+    # -- received commands
+
+    def _take_key(self, argv: list[bytes]) -> None:
+        if argv != [*SYNCSLOTS, b"SNAPSHOT-EOF"]:
+            self._run(argv)
+            return
+        assert self._keys is not None
+        self._keys.close()
+        self._has_keys = True
+        # Both streams start in database 0.
+        self._session.context.db = self.engine.keyspace.databases[0]
+        waiting, self._waiting = self._waiting, []
+        for each in waiting:
+            self._take_change(each)
+        self._acknowledge()
+
+    def _take_change(self, argv: list[bytes]) -> None:
+        if not self._has_keys:
+            self._waiting.append(argv)
+        elif argv == [*SYNCSLOTS, b"STREAM-EOF"]:
+            assert self._job is not None
+            self._count_bytes()
+            self._job.finish()
+            self.close()
+        else:
+            self._run(argv)
+            self._applied += command_size(argv)
+
+    def _run(self, argv: list[bytes]) -> None:
+        if argv[:2] == list(SYNCSLOTS) or self._is_over:
+            return  # information such as the sizes of slots
+        self.engine.begin_turn()
+        reply = self.engine.execute(self._session, argv)
+        if isinstance(reply, ReplyError):
+            self.fail(b"A command of the source fails here: " + argv[0] + b": " + reply.message)
+
+    def _acknowledge(self) -> None:
+        if self._changes is not None and not self._is_over:
+            self._count_bytes()
+            self._changes.link.send([[*SYNCSLOTS, b"ACK", b"wait-stream-eof", b"%d" % self._applied]])
+            self._timer = self.engine.time.call_later(ACK_S, self._acknowledge)
+
+    def _count_bytes(self) -> None:
+        keys = self._keys.link.heard_bytes if self._keys is not None else 0
+        self._session.bytes_in = self._main.heard_bytes + keys
+
+    # -- end
+
+    def fail(self, message: bytes) -> None:
+        if self._is_over:
+            return
+        self._is_over = True
+        if self._job is not None:
+            self._job.fail(message)
+        else:
+            self.task.fail(message)
+        self.close()
+
+    def close(self) -> None:
+        self._is_over = True
+        if self._timer is not None and self._timer.active():
+            self._timer.cancel()
+        for channel in (self._changes, self._keys):
+            if channel is not None:
+                channel.close()

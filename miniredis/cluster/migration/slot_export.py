@@ -1,0 +1,258 @@
+"""The source's side of a slot migration."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from twisted.internet.defer import Deferred, succeed
+from twisted.python.failure import Failure
+
+from miniredis.cluster.local_node import LocalNode
+from miniredis.cluster.migration.migration import ANSWER_S, SYNCSLOTS, Migration, authentication
+from miniredis.cluster.migration.moving import NotConnected, NotSent, Replies, Target, TargetLinks
+from miniredis.cluster.migration.slot_feed import SlotFeed
+from miniredis.cluster.migration.target_format import QUESTIONS, format_of, kind_of, modules_of
+from miniredis.cluster.protocol.node import ClusterNode
+from miniredis.cluster.protocol.ranges import Ranges
+from miniredis.resp.errors import ReplyError
+
+NO_LINKS: Final = b"this server cannot connect to others"
+
+
+class Delivery:
+    """Sends the keys of an export in the protocol of another server (slot_senders.py)."""
+
+    #: Whether the target may take the slots.
+    is_granted = False
+
+    def begin(self) -> None:
+        raise NotImplementedError
+
+    def close(self) -> None:
+        """The export has ended."""
+        raise NotImplementedError
+
+
+class Exports:
+    """The functions of `Migrations` that an export calls."""
+
+    def valkey_sender(self, export: Export, link: Target) -> Delivery:
+        """Send to a Valkey; it has accepted ESTABLISH on this connection."""
+        raise NotImplementedError
+
+    def resume_writes(self) -> None:
+        """Resume paused writes, unless another export still needs the pause."""
+        raise NotImplementedError
+
+
+class Export(Migration):
+    """The source's side of a migration.
+
+    It sends to another miniredis itself; a `SlotSender` sends to other servers (slot_senders.py).
+    """
+
+    operation = b"EXPORT"
+
+    def __init__(self, cluster: LocalNode, name: bytes, target: ClusterNode, ranges: Ranges, exports: Exports) -> None:
+        Migration.__init__(self, cluster, name, cluster.view.myself.id, target.id, ranges)
+        self.node = target
+        self.engine = cluster.engine
+        self.feed = SlotFeed(cluster, self.slots, self._flushed)
+        self.sender: Delivery | None = None
+        self._exports = exports
+        self.target: Target | None = None
+        self._kind = b""  # the target's kind of server
+        self._is_handing_over = False
+        #: Fires when a Redis has replied with the name of its import task.
+        self._task_named: Deferred[None] = succeed(None)
+        #: The export has failed, and a Redis has not yet confirmed the end of its import task.
+        self.is_cancelling = False
+
+    # -- the steps
+
+    def begin(self) -> None:
+        links = self.engine.parts.find(TargetLinks)
+        if links is None:
+            self.fail(NO_LINKS)
+            return
+        node = self.node
+        # Connections to other nodes use TLS if the bus does.
+        port = node.port_by(self.engine.config.flag("tls-cluster"))
+        links.connect(node.ip, port, ANSWER_S).addCallbacks(self._request_version, self._broken)
+
+    def _request_version(self, target: Target) -> None:
+        """Ask for the target's version first: a Redis closes the connection after an unknown subcommand."""
+        if self.is_over:
+            target.close()
+            return
+        self.target = target
+        asked = target.ask([*authentication(self.engine.config), *QUESTIONS], ANSWER_S)
+        asked.addCallbacks(self._choose_protocol, self._broken)
+
+    def _choose_protocol(self, replies: Replies) -> None:
+        """Continue in the protocol of the target."""
+        self.engine.begin_turn()
+        if self.is_over or self.target is None:
+            return
+        replies = replies[-len(QUESTIONS) :]
+        self._kind, _ = kind_of(replies[0])
+        if self._kind in (b"redis", b"valkey"):
+            self.feed.form = format_of(replies)
+        if self._kind == b"redis":
+            self.feed.modules = modules_of(replies[1])
+        if self.sender is not None:
+            # The target has requested the slots itself.
+            self.sender.begin()
+            return
+        bounds = [b"%d" % slot for each in self.ranges for slot in each]
+        if self._kind == b"redis":
+            # A Redis accepts slots only if it requests them itself.
+            asked = self.target.ask([[b"CLUSTER", b"MIGRATION", b"IMPORT", *bounds]], ANSWER_S)
+            self._task_named = asked.addCallbacks(self._will_fetch, self._broken)
+            return
+        words = [b"ESTABLISH", b"SOURCE", self.source_id, b"NAME", self.name, b"SLOTSRANGE", *bounds]
+        self._ask([[*SYNCSLOTS, *words]])
+
+    def _ask(self, commands: list[list[bytes]]) -> None:
+        assert self.target is not None
+        answered = self.target.ask(commands, ANSWER_S)
+        self.engine.counters.slot_export_bytes += self.target.asked_bytes
+        answered.addCallbacks(self._answered, self._broken)
+
+    def unanswered_bytes(self) -> int:
+        """The size of the last request, which may still be unsent."""
+        return self.target.asked_bytes if self.target is not None else 0
+
+    def acknowledged(self) -> None:
+        self.acked_s = self._now_ms() // 1000
+
+    def _answered(self, replies: Replies) -> None:
+        self.engine.begin_turn()
+        self.acknowledged()
+        if self.is_over:
+            return
+        for reply in replies:
+            if isinstance(reply, ReplyError):
+                self.fail(b"The target refused: " + reply.message)
+                return
+        if self._is_handing_over:
+            self._target_owns_slots(replies[-1])
+            return
+        if self._kind == b"valkey":
+            assert self.target is not None
+            self.sender = self._exports.valkey_sender(self, self.target)
+            self.sender.begin()
+            return
+        if self.state == b"connecting":
+            self.feed.begin()
+            self.enter(b"snapshotting")
+        self._send_some()
+
+    def _will_fetch(self, replies: Replies) -> None:
+        """A Redis has created an import task; it connects to us now (`Migrations.serve`)."""
+        self.engine.begin_turn()
+        [reply] = replies
+        if isinstance(reply, bytes):
+            self.name = reply
+        else:
+            self.fail(b"The target refused: " + (reply.message if isinstance(reply, ReplyError) else b"no task"))
+
+    def choose_format(self) -> None:
+        """The target waits for the keys: find out their format and send them."""
+        if self.sender is not None and self.feed.modules is not None:
+            self.sender.begin()
+        elif not self.is_over:
+            self.begin()
+
+    def pause(self) -> None:
+        """Pause writes; clients that are already waiting continue when the migration ends."""
+        self.cluster.world.pause_writes(self.longest_pause_ms(), is_migration=True)
+        self.enter(b"failover-paused")
+
+    def longest_pause_ms(self) -> int:
+        return self.engine.config.int("cluster-slot-migration-write-pause-timeout")
+
+    def _send_some(self) -> None:
+        feed = self.feed
+        feed.gather()
+        if self.state == b"snapshotting" and feed.is_nearly_done():
+            self.pause()
+        if feed.is_empty():
+            self._is_handing_over = True
+            self.enter(b"failover-granted")
+            self._ask([[*SYNCSLOTS, b"FINISH", self.name]])
+            return
+        self._ask(feed.take(is_asking=True))
+
+    def _target_owns_slots(self, reply: object) -> None:
+        """The target owns the slots from now on."""
+        view = self.cluster.view
+        epoch = reply if isinstance(reply, int) else 0
+        node = self.node
+        node.config_epoch = max(node.config_epoch, epoch)
+        view.current_epoch = max(view.current_epoch, epoch)
+        mine = [slot for slot in self.slots if view.owners[slot] is view.myself]
+        for slot in mine:
+            view.assign(slot, node)
+        view.save_later(sync=True)
+        view.must_update = True
+        if not view.myself.slots and self.cluster.world.settings.allow_migration:
+            view.follow(node)
+        self.succeed()
+        self.cluster.world.drop_keys(mine)
+
+    # -- end
+
+    def has_lost_slots(self) -> bool:
+        """Whether the bus has reported another owner of the slots."""
+        view = self.cluster.view
+        return all(view.owners[slot] is not view.myself for slot in self.slots)
+
+    def succeed(self) -> None:
+        self._end(b"success")
+        self.cluster.participant.settle()
+        self._exports.resume_writes()
+
+    def _flushed(self) -> None:
+        self.fail(b"The database was flushed")
+
+    def _broken(self, failure: Failure) -> None:
+        failure.trap(NotConnected, NotSent)
+        self.engine.begin_turn()
+        self.fail(b"The connection to the target broke")
+
+    def fail(self, message: bytes, state: bytes = b"failed") -> None:
+        if self.is_over:
+            return
+        was_paused = self.state.startswith(b"failover")
+        may_be_taken = self._is_handing_over or (self.sender is not None and self.sender.is_granted)
+        self._end(state, message)
+        if was_paused and not may_be_taken:
+            self._exports.resume_writes()
+        # If the target was asked to take over the slots, writes stay paused until it is known whether it has, or until
+        # the pause times out.
+
+    def _end(self, state: bytes, message: bytes = b"") -> None:
+        self.is_over = True
+        self.enter(state, message)
+        self.feed.end()
+        if self.sender is not None:
+            self.sender.close()
+        target = self.target
+        if target is not None and self._kind == b"redis" and state != b"success":
+            self._cancel_import(target)
+        elif target is not None:
+            target.close()
+
+    def _cancel_import(self, target: Target) -> None:
+        """Cancel the task of a Redis, which would retry it.  The reply with its name may still be on its way."""
+
+        def cancel(_: None) -> Deferred[Replies]:
+            return target.ask([[b"CLUSTER", b"MIGRATION", b"CANCEL", b"ID", self.name]], ANSWER_S)
+
+        def close(_: object) -> None:
+            self.is_cancelling = False
+            target.close()
+
+        self.is_cancelling = True
+        self._task_named.addCallback(cancel).addBoth(close)

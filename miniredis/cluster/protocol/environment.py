@@ -1,0 +1,107 @@
+"""The interface of a node to its environment: clock, random source, links, nodes.conf, server.
+
+Rules: `now_ms` never decreases; `save` returns only when the text is as durable as requested; no method here calls the
+node before it returns.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from random import Random
+
+from miniredis.cluster.protocol.messages import SAME_AS_NODES, ClientAddress
+from miniredis.cluster.protocol.node import ClusterNode, Link
+
+
+@dataclass(slots=True)
+class Settings:
+    """The cluster-* directives of a node, and its announced addresses."""
+
+    node_timeout_ms: int = 15000
+    validity_factor: int = 10
+    ping_replica_period_s: int = 10
+    migration_barrier: int = 1
+    allow_migration: bool = True
+    no_failover: bool = False
+    full_coverage: bool = True
+    manual_failover_timeout_ms: int = 5000
+    blacklist_ms: int = 60_000
+    gossip_percent: int = 10
+    ip: bytes = b""
+    port: int = 0
+    tls_port: int = 0
+    bus_port: int = 0
+    hostname: bytes = b""
+    human_name: bytes = b""
+    client: ClientAddress = SAME_AS_NODES
+    zone: bytes = b""
+
+
+class Environment:
+    """The environment of one node."""
+
+    def __init__(self, random: Random) -> None:
+        self.random = random
+        self.settings = Settings()
+
+    def now_ms(self) -> int:
+        raise NotImplementedError
+
+    def wall_offset_ms(self) -> int:
+        """The difference between Unix time and `now_ms`."""
+        return 0
+
+    def log(self, level: str, text: str) -> None:
+        """Write a line to the server's log."""
+
+    # -- the bus
+
+    def connect(self, node: ClusterNode) -> Link | None:
+        """Start to connect; `link_up` or `link_lost` reports the result.  None: it failed at once."""
+        raise NotImplementedError
+
+    # -- the disk
+
+    def save(self, text: bytes, sync: bool) -> bool:
+        """Replace the text of nodes.conf; `sync`: it must survive a crash of the machine."""
+        raise NotImplementedError
+
+    # -- the server
+
+    def follow(self, node: ClusterNode) -> None:
+        """Replicate from this node."""
+
+    def keep_following(self, node: ClusterNode) -> None:
+        """Called at each tick: follow again if the node's address or the server's primary has changed."""
+
+    def promote(self) -> None:
+        """Stop replicating."""
+
+    def offset(self) -> int:
+        """The replication offset of the data."""
+        return 0
+
+    def data_age_ms(self) -> int:
+        """On a replica: the time since the last data of our primary."""
+        return 0
+
+    def keys_in(self, slot: int) -> int:
+        return 0
+
+    def drop_keys(self, slots: list[int]) -> None:
+        """Delete the keys of slots that another node owns now."""
+
+    def pause_writes(self, timeout_ms: int, is_migration: bool = False) -> None:
+        """Pause clients' writes for a manual failover, or for the end of a slot migration."""
+
+    def resume_writes(self, is_migration: bool = False) -> None:
+        """End the pause for a manual failover or a slot migration."""
+
+    def published(self, channel: bytes, message: bytes, is_sharded: bool) -> None:
+        """Deliver a message published by a client of another node."""
+
+    def node_joined(self, node: ClusterNode) -> None:
+        """Another node has become known."""
+
+    def routes_changed(self) -> None:
+        """Slots, roles or the state of the cluster have changed."""

@@ -1,0 +1,23 @@
+"""List lookup for commands: checks the type."""
+
+from __future__ import annotations
+
+from miniredis.commands.context import Context
+from miniredis.datatypes.lists.lists import ListValue
+from miniredis.resp.errors import wrong_type
+
+
+def read_list(ctx: Context, key: bytes) -> ListValue | None:
+    """The list at `key` for a command that only reads."""
+    value = ctx.db.lookup(key)
+    if value is None or isinstance(value, ListValue):
+        return value
+    raise wrong_type()
+
+
+def write_list(ctx: Context, key: bytes) -> ListValue | None:
+    """The list at `key` for a command that changes it."""
+    value = ctx.db.lookup_write(key)
+    if value is None or isinstance(value, ListValue):
+        return value
+    raise wrong_type()

@@ -1,0 +1,1 @@
+"""Commands for sorted sets, and for the geographic positions in them."""

@@ -1,0 +1,291 @@
+"""Common parts of the stream commands: parsers for IDs, intervals and trimming, group lookup, entries as replies."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from miniredis.commands.arguments import parse_int
+from miniredis.commands.context import Context
+from miniredis.datatypes.limits import EncodingLimits
+from miniredis.datatypes.streams.stream_blocks import StreamEntry
+from miniredis.datatypes.streams.stream_groups import Consumer, Group
+from miniredis.datatypes.streams.stream_ids import MAX_ID, SEQ_MAX, format_id, parse_id
+from miniredis.datatypes.streams.streams import DROP_REFERENCES, KEEP_REFERENCES, WHEN_ACKNOWLEDGED, StreamValue
+from miniredis.keyspace.effects import NOTIFY_STREAM
+from miniredis.resp.errors import ReplyError, error, invalid_stream_id, printed, syntax_error, wrong_type
+from miniredis.resp.numbers import parse_int64
+
+
+def read_stream(ctx: Context, key: bytes) -> StreamValue | None:
+    """The stream at `key` for a command that only reads."""
+    value = ctx.db.lookup(key)
+    if value is None or isinstance(value, StreamValue):
+        if ctx.db.memory.active and value is not None and value.groups:
+            ctx.db.recount_later(key)  # consumers and pending entries change without an event
+        return value
+    raise wrong_type()
+
+
+def write_stream(ctx: Context, key: bytes) -> StreamValue | None:
+    """The stream at `key` for a command that changes it."""
+    value = ctx.db.lookup_write(key)
+    if value is None or isinstance(value, StreamValue):
+        if ctx.db.memory.active and value is not None and value.groups:
+            ctx.db.recount_later(key)  # consumers and pending entries change without an event
+        return value
+    raise wrong_type()
+
+
+# -- IDs
+
+
+def parse_strict_id(argument: bytes, missing_seq: int = 0) -> int:
+    """Parse an ID, `ms-seq` or `ms`; the latter is completed with `missing_seq`."""
+    entry_id = parse_id(argument, missing_seq)
+    if entry_id < 0:
+        raise invalid_stream_id()
+    return entry_id
+
+
+def parse_any_id(argument: bytes, missing_seq: int = 0) -> int:
+    """Parse an ID, or `-` and `+` for the lowest and the highest one."""
+    if argument == b"-":
+        return 0
+    if argument == b"+":
+        return MAX_ID
+    return parse_strict_id(argument, missing_seq)
+
+
+def parse_start(argument: bytes) -> int:
+    """Parse the start of an interval; returns the first ID in it.  `(` before the ID excludes that ID."""
+    if len(argument) > 1 and argument[0] == 40:
+        entry_id = parse_strict_id(argument[1:])
+        if entry_id == MAX_ID:
+            raise error(b"invalid start ID for the interval")
+        return entry_id + 1
+    return parse_any_id(argument)
+
+
+def parse_end(argument: bytes) -> int:
+    """Parse the end of an interval; returns the last ID in it.  `(` before the ID excludes that ID."""
+    if len(argument) > 1 and argument[0] == 40:
+        entry_id = parse_strict_id(argument[1:], SEQ_MAX)
+        if entry_id == 0:
+            raise error(b"invalid end ID for the interval")
+        return entry_id - 1
+    return parse_any_id(argument, SEQ_MAX)
+
+
+# -- references of consumer groups to entries that are deleted
+
+NOT_GIVEN: Final = -1
+
+
+def parse_references(option: bytes) -> int:
+    """Parse KEEPREF, DELREF or ACKED in lower case; returns NOT_GIVEN for anything else."""
+    if option == b"keepref":
+        return KEEP_REFERENCES
+    if option == b"delref":
+        return DROP_REFERENCES
+    return WHEN_ACKNOWLEDGED if option == b"acked" else NOT_GIVEN
+
+
+class NumberedIds:
+    """The options `[KEEPREF | DELREF | ACKED] IDS numids id [id ...]`, in any order."""
+
+    def __init__(self, argv: list[bytes], index: int) -> None:
+        self.references: int = NOT_GIVEN
+        self.arguments: list[bytes] = []
+        while index < len(argv):
+            option = argv[index].lower()
+            references = parse_references(option) if self.references == NOT_GIVEN else NOT_GIVEN
+            if references != NOT_GIVEN:
+                self.references = references
+                index += 1
+            elif option == b"ids" and index + 1 < len(argv):
+                count = parse_int64(argv[index + 1])
+                if count is None or count < 1:
+                    raise error(b"Number of IDs must be a positive integer")
+                if count > len(argv) - index - 2:
+                    raise error(b"The `numids` parameter must match the number of arguments")
+                self.arguments = argv[index + 2 : index + 2 + count]
+                index += 2 + count
+            else:
+                raise syntax_error()
+        if not self.arguments:
+            raise error(b"IDS option is required")
+
+    def parse(self) -> list[int]:
+        return [parse_strict_id(argument) for argument in self.arguments]
+
+
+# -- trimming
+
+TRIM_NOT: Final = 0
+TRIM_LENGTH: Final = 1
+TRIM_ID: Final = 2
+
+
+class Trimming:
+    """The options MAXLEN, MINID and LIMIT, and KEEPREF, DELREF or ACKED."""
+
+    def __init__(self) -> None:
+        self.strategy: int = TRIM_NOT
+        self.approximate: bool = False
+        self.border: int = 0  # a length or an ID
+        self.limit: int = 0
+        self.limit_given: bool = False
+        self.references: int = NOT_GIVEN
+        self._last_gone: int = 0  # the highest deleted ID: lower ones may still exist, because a group needs them
+
+    def take(self, argv: list[bytes], index: int) -> int:
+        """Parse one of the options at `index`; returns the index after it, or `index` if it is another option."""
+        option = argv[index].lower()
+        more = len(argv) - 1 - index
+        if more > 0 and (option == b"maxlen" or option == b"minid"):
+            return self._take_border(argv, index + 1, option == b"maxlen")
+        if more > 0 and option == b"limit":
+            self.limit = parse_int(argv[index + 1])
+            if self.limit < 0:
+                raise error(b"The LIMIT argument must be >= 0.")
+            self.limit_given = True
+            return index + 2
+        if self.references == NOT_GIVEN:
+            self.references = parse_references(option)
+            if self.references != NOT_GIVEN:
+                return index + 1
+        return index
+
+    def _take_border(self, argv: list[bytes], index: int, is_length: bool) -> int:
+        """Parse `[= | ~] threshold` at `index`; returns the index after it."""
+        if self.strategy != TRIM_NOT:
+            raise error(b"syntax error, MAXLEN and MINID options at the same time are not compatible")
+        self.approximate = False
+        if index + 1 < len(argv) and argv[index] in (b"~", b"="):
+            self.approximate = argv[index] == b"~"
+            index += 1
+        if is_length:
+            self.border = parse_int(argv[index])
+            if self.border < 0:
+                raise error(b"The MAXLEN argument must be >= 0.")
+            self.strategy = TRIM_LENGTH
+        else:
+            self.border = parse_strict_id(argv[index])
+            self.strategy = TRIM_ID
+        return index + 1
+
+    def finish(self, limits: EncodingLimits, is_replayed: bool) -> None:
+        """Check the combination of options, and set the default limit of approximate trimming.
+
+        Redis replays approximate trimming as `= threshold` but keeps the LIMIT after it, so that is valid in replayed
+        commands.
+        """
+        if self.limit > 0 and self.strategy == TRIM_NOT:
+            raise error(b"syntax error, LIMIT cannot be used without specifying a trimming strategy")
+        if self.limit_given:
+            if not self.approximate:
+                if not is_replayed:
+                    raise error(b"syntax error, LIMIT cannot be used without the special ~ option")
+                self.limit = 0
+        elif self.approximate:
+            entries = 100 * limits.stream_node_max_entries
+            self.limit = min(entries if entries > 0 else 10_000, 1_000_000)
+
+    def apply(self, stream: StreamValue) -> int:
+        """Trim the stream; returns the number of deleted entries."""
+        if self.references > KEEP_REFERENCES:
+            by_length = self.strategy == TRIM_LENGTH
+            gone, self._last_gone = stream.trim_with_groups(self.references, by_length, self.border, self.limit)
+            return gone
+        if self.strategy == TRIM_LENGTH:
+            return stream.trim_to_length(self.border, self.approximate, self.limit)
+        return stream.trim_to_id(self.border, self.approximate, self.limit)
+
+    def replayed(self, stream: StreamValue) -> list[bytes]:
+        """Options that repeat exactly the trimming that was just done."""
+        if self.references > KEEP_REFERENCES:
+            word = b"DELREF" if self.references == DROP_REFERENCES else b"ACKED"
+            if self.strategy == TRIM_LENGTH:
+                return [b"MAXLEN", b"=", b"%d" % (stream.size() if self.approximate else self.border), word]
+            return [b"MINID", b"=", format_id(self._last_gone + 1 if self.approximate else self.border), word]
+        if self.strategy == TRIM_LENGTH:
+            return [b"MAXLEN", b"=", b"%d" % (stream.size() if self.approximate else self.border)]
+        if not self.approximate:
+            return [b"MINID", b"=", format_id(self.border)]
+        return [b"MINID", b"=", format_id(stream.first_id if stream.size() > 0 else MAX_ID)]
+
+
+# -- groups
+
+
+def no_group(key: bytes, name: bytes) -> ReplyError:
+    return ReplyError(b"NOGROUP No such key '" + printed(key) + b"' or consumer group '" + printed(name) + b"'")
+
+
+def existing_group(stream: StreamValue | None, key: bytes, name: bytes) -> Group:
+    group = None if stream is None else stream.groups.get(name)
+    if group is None:
+        raise no_group(key, name)
+    return group
+
+
+def active_consumer(ctx: Context, key: bytes, group_name: bytes, group: Group, name: bytes) -> Consumer:
+    """The consumer that a command names; created if it does not exist."""
+    consumer = group.consumers.get(name)
+    if consumer is None:
+        consumer = group.consumer(name, ctx.now_ms)
+        ctx.dirty(1)
+        ctx.notify(NOTIFY_STREAM, b"xgroup-createconsumer", key)
+        ctx.replay_as([b"XGROUP", b"CREATECONSUMER", key, group_name, name])
+    consumer.seen_ms = ctx.now_ms
+    return consumer
+
+
+def replay_claim(
+    ctx: Context, key: bytes, group_name: bytes, group: Group, consumer: bytes, entry_id: int, time_ms: int, times: int
+) -> None:
+    """Replay the delivery of an entry to a consumer."""
+    if not ctx.effects.replaying:
+        return
+    ctx.replay_as(
+        [
+            b"XCLAIM", key, group_name, consumer, b"0", format_id(entry_id), b"TIME", b"%d" % time_ms,
+            b"RETRYCOUNT", b"%d" % times, b"FORCE", b"JUSTID", b"LASTID", format_id(group.last_id),
+        ]
+    )  # fmt: skip
+
+
+def replay_group_position(ctx: Context, key: bytes, group_name: bytes, group: Group) -> None:
+    """Replay up to which entry a group has read."""
+    ctx.replay_as(
+        [
+            b"XGROUP", b"SETID", key, group_name, format_id(group.last_id),
+            b"ENTRIESREAD", b"%d" % group.entries_read,
+        ]
+    )  # fmt: skip
+
+
+# -- replies
+
+
+def entry_reply(entry: StreamEntry) -> list[object]:
+    return [format_id(entry.id), entry.items]
+
+
+def entry_replies(entries: list[StreamEntry]) -> list[object]:
+    found: list[object] = []
+    for entry in entries:
+        found.append([format_id(entry.id), entry.items])
+    return found
+
+
+def parse_optional_count(argv: list[bytes], first: int) -> int:
+    """Parse `[COUNT count]`, which must be all that is left; returns -1 without it, otherwise 0 or more."""
+    count = -1
+    index = first
+    while index < len(argv):
+        if argv[index].lower() != b"count" or index + 1 == len(argv):
+            raise syntax_error()
+        count = max(parse_int(argv[index + 1]), 0)
+        index += 2
+    return count

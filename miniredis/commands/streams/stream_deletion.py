@@ -1,0 +1,96 @@
+"""XDELEX and XACKDEL: delete stream entries, with options for entries that consumer groups still reference."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from miniredis.commands.context import Context
+from miniredis.commands.declaration import CommandGroup
+from miniredis.commands.key_specs import DELETE_KEY
+from miniredis.commands.streams.stream_arguments import NumberedIds, read_stream, write_stream
+from miniredis.datatypes.streams.streams import DROP_REFERENCES, WHEN_ACKNOWLEDGED, StreamValue
+from miniredis.keyspace.effects import NOTIFY_STREAM
+
+group = CommandGroup("stream")
+
+ACKNOWLEDGE_AND_DELETE: Final = "index:1>range:last0/step1/limit0[RW+update+delete]"
+# Replies of both commands for each ID.
+NOT_FOUND: Final = -1
+DELETED: Final = 1
+STILL_REFERENCED: Final = 2
+
+
+class Deletion:
+    """Deletes entries one by one and counts them."""
+
+    def __init__(self, stream: StreamValue, references: int) -> None:
+        self.stream: StreamValue = stream
+        self.references: int = references
+        self.deleted: int = 0
+        self.acknowledged: int = 0  # entries that were only removed from pending lists
+
+    def delete(self, entry_id: int) -> int:
+        """Delete an entry, unless ACKED was given and a group references it; returns the reply for it."""
+        stream = self.stream
+        if self.references == WHEN_ACKNOWLEDGED and stream.is_referenced(entry_id):
+            return STILL_REFERENCED
+        was_pending = self.references == DROP_REFERENCES and stream.drop_references(entry_id)
+        if stream.delete(entry_id):
+            self.deleted += 1
+            return DELETED
+        if was_pending:
+            self.acknowledged += 1
+        return NOT_FOUND
+
+    def notify(self, ctx: Context, key: bytes) -> None:
+        """Report the changes, if there were any."""
+        ctx.dirty(self.acknowledged)
+        if self.deleted > 0:
+            ctx.changed(NOTIFY_STREAM, b"xdel", key)
+            ctx.dirty(self.deleted - 1)
+
+
+@group.command(
+    "XDELEX",
+    flags="write fast",
+    keys=DELETE_KEY,
+    since="8.2.0",
+    summary="Deletes entries of a stream, with options for those that consumer groups reference.",
+    syntax="key [KEEPREF | DELREF | ACKED] <IDS numids:integer id [id ...]>",
+)
+def xdelex(ctx: Context, argv: list[bytes]) -> object:
+    stream = write_stream(ctx, argv[1])
+    ids = NumberedIds(argv, 2)
+    if stream is None:
+        return [NOT_FOUND] * len(ids.arguments)
+    deletion = Deletion(stream, ids.references)
+    replies: list[object] = [deletion.delete(entry_id) for entry_id in ids.parse()]
+    deletion.notify(ctx, argv[1])
+    return replies
+
+
+@group.command(
+    "XACKDEL",
+    flags="write fast",
+    keys=ACKNOWLEDGE_AND_DELETE,
+    since="8.2.0",
+    summary="Acknowledges pending entries of a group and deletes them from the stream.",
+    syntax="key group [KEEPREF | DELREF | ACKED] <IDS numids:integer id [id ...]>",
+)
+def xackdel(ctx: Context, argv: list[bytes]) -> object:
+    stream = read_stream(ctx, argv[1])
+    ids = NumberedIds(argv, 3)
+    found = None if stream is None else stream.groups.get(argv[2])
+    if stream is None or found is None:
+        return [NOT_FOUND] * len(ids.arguments)
+    deletion = Deletion(stream, ids.references)
+    replies: list[object] = []
+    for entry_id in ids.parse():
+        if found.acknowledge(entry_id):
+            deletion.acknowledged += 1
+            # An entry that was deleted earlier is reported as deleted.
+            replies.append(STILL_REFERENCED if deletion.delete(entry_id) == STILL_REFERENCED else DELETED)
+        else:
+            replies.append(NOT_FOUND)
+    deletion.notify(ctx, argv[1])
+    return replies

@@ -1,0 +1,359 @@
+"""XREAD and XREADGROUP, which can block until there are entries.
+
+XREAD waits for entries after the given IDs.  XREADGROUP waits for entries that its group has not received, and with
+CLAIM also for those that other consumers have not acknowledged in time.  A blocked client tries its whole command again
+when one of its keys changes.  Deliveries to a consumer are replayed as XCLAIM, one for each entry, followed by the
+position of the group.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from miniredis.commands.arguments import parse_int, parse_milliseconds
+from miniredis.commands.context import NOT_READY, Context
+from miniredis.commands.declaration import CommandGroup
+from miniredis.commands.streams.stream_arguments import (
+    active_consumer,
+    parse_strict_id,
+    read_stream,
+    replay_claim,
+    replay_group_position,
+)
+from miniredis.commands.streams.stream_replies import ReadReply
+from miniredis.datatypes.streams.stream_groups import Consumer, Group, Pending
+from miniredis.datatypes.streams.stream_ids import MAX_ID
+from miniredis.datatypes.streams.streams import StreamValue
+from miniredis.resp.errors import (
+    ReplyError,
+    error,
+    printed,
+    syntax_error,
+)
+from miniredis.resp.numbers import parse_int64
+from miniredis.resp.replies import NULL_ARRAY
+
+group = CommandGroup("stream")
+
+STREAM_KEYS_1: Final = "kw:STREAMS@1>range:last-1/step1/limit2[RO+access]"
+STREAM_KEYS_4: Final = "kw:STREAMS@4>range:last-1/step1/limit2[RO+access]"
+NEW: Final = MAX_ID  # the ID `>`
+#: The number of idle entries in one lookup.
+BATCH: Final = 64
+#: The shortest time after which a blocked client looks for idle entries again.
+SHORTEST_WAIT_MS: Final = 10
+
+
+class Reading:
+    """The arguments of XREAD or XREADGROUP, and the code that reads their keys."""
+
+    def __init__(self, argv: list[bytes], of_group: bool, now_ms: int) -> None:
+        self.count: int = 0
+        self.most: int = 0  # limit of entries for all keys together; 0: no limit
+        self.most_bytes: int = 0
+        self.timeout_ms: int = -1  # -1: do not block
+        self.no_ack: bool = False
+        self.min_idle_ms: int = -1  # -1: do not claim entries
+        self.group_name: bytes = b""
+        self.consumer_name: bytes = b""
+        self.keys: list[bytes] = []
+        self.id_arguments: list[bytes] = []
+        self.ids: list[int] = []
+        self.of_group: bool = of_group
+        self._parse(argv, now_ms)
+
+    def _parse(self, argv: list[bytes], now_ms: int) -> None:
+        has_group = False
+        index = 1
+        last = len(argv) - 1
+        while index <= last:
+            option = argv[index].lower()
+            more = last - index
+            if option == b"block" and more > 0:
+                self.timeout_ms = parse_milliseconds(argv[index + 1], now_ms)
+                index += 2
+            elif option == b"count" and more > 0:
+                self.count = max(parse_int(argv[index + 1]), 0)
+                index += 2
+            elif option == b"streams" and more > 0:
+                if more % 2 == 1:
+                    raise self._unbalanced()
+                self.keys = argv[index + 1 : index + 1 + more // 2]
+                self.id_arguments = argv[index + 1 + more // 2 :]
+                break
+            elif option == b"group" and more >= 2:
+                self._only_for_groups(b"GROUP")
+                has_group = True
+                self.group_name = argv[index + 1]
+                self.consumer_name = argv[index + 2]
+                index += 3
+            elif option == b"noack":
+                self._only_for_groups(b"NOACK")
+                self.no_ack = True
+                index += 1
+            elif option == b"claim" and more > 0:
+                self._only_for_groups(b"CLAIM")
+                self.min_idle_ms = parse_claim(argv[index + 1])
+                index += 2
+            elif option == b"maxcount" and more > 0:
+                self.most = parse_most(argv[index + 1], b"MAXCOUNT")
+                index += 2
+            elif option == b"maxsize" and more > 0:
+                self.most_bytes = parse_most(argv[index + 1], b"MAXSIZE")
+                index += 2
+            else:
+                raise syntax_error()
+        if not self.keys:
+            raise syntax_error()
+        if self.of_group and not has_group:
+            raise error(b"Missing GROUP option for XREADGROUP")
+        if 0 < self.most < self.count:
+            raise error(b"MAXCOUNT must be greater than or equal to COUNT")
+
+    def _only_for_groups(self, option: bytes) -> None:
+        if not self.of_group:
+            raise error(b"The " + option + b" option is only supported by XREADGROUP. You called XREAD instead.")
+
+    def _unbalanced(self) -> ReplyError:
+        name, ids = (b"xreadgroup", b"ID or '>'") if self.of_group else (b"xread", b"ID, '+', or '$'")
+        return error(
+            b"Unbalanced '" + name + b"' list of streams: for each stream key an " + ids + b" must be specified."
+        )
+
+    def resolve(self, ctx: Context) -> None:
+        """Check that the groups exist, and convert `$`, `+`, `>` and IDs to numbers."""
+        self.ids = []
+        for index in range(len(self.keys)):
+            key = self.keys[index]
+            argument = self.id_arguments[index]
+            stream = read_stream(ctx, key)
+            if self.of_group and (stream is None or self.group_name not in stream.groups):
+                raise ReplyError(
+                    b"NOGROUP No such key '" + printed(key) + b"' or consumer group '" + printed(self.group_name)
+                    + b"' in XREADGROUP with GROUP option"
+                )  # fmt: skip
+            if argument == b"$":
+                if self.of_group:
+                    raise self._meaningless(b"$")
+                self.ids.append(0 if stream is None else stream.last_id)
+            elif argument == b"+":
+                if self.of_group:
+                    raise self._meaningless(b"+")
+                self.ids.append(0 if stream is None else max(stream.last_living_id() - 1, 0))
+            elif argument == b">":
+                if not self.of_group:
+                    raise error(
+                        b"The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer>"
+                        b" option."
+                    )
+                self.ids.append(NEW)
+            else:
+                self.ids.append(parse_strict_id(argument))
+
+    def _meaningless(self, argument: bytes) -> ReplyError:
+        return error(
+            b"The " + argument + b" ID is meaningless in the context of XREADGROUP: you want to read the history of"
+            b" this consumer by specifying a proper ID, or use the > ID to get new messages. The " + argument +
+            b" ID would just return an empty result set."
+        )  # fmt: skip
+
+    def remember_positions(self) -> None:
+        """Replace `$` by the present last ID before the client blocks: later tries must not use a newer one."""
+        for index in range(len(self.keys)):
+            if self.id_arguments[index] == b"$":
+                self.id_arguments[index] = b"%d-%d" % divmod(self.ids[index], 1 << 64)
+
+    def read_all(self, ctx: Context) -> object:
+        """Read the entries that are available; None if there are none."""
+        reply = ReadReply(ctx.resp, self.count, self.most, self.most_bytes)
+        for index in range(len(self.keys)):
+            if reply.is_full():
+                break
+            key = self.keys[index]
+            after = self.ids[index]
+            stream = read_stream(ctx, key)
+            if stream is None:
+                continue
+            reply.begin(key)
+            if self.of_group:
+                self._read_for_group(ctx, key, stream, after, reply)
+            elif after < stream.last_id:
+                reply.add(stream.range(after + 1, MAX_ID, reply.room()), False)
+            reply.end(self.of_group and after != NEW)
+        return reply.finish()
+
+    def _read_for_group(self, ctx: Context, key: bytes, stream: StreamValue, after: int, reply: ReadReply) -> None:
+        found = stream.groups[self.group_name]
+        consumer = active_consumer(ctx, key, self.group_name, found, self.consumer_name)
+        if after != NEW:
+            self.min_idle_ms = -1  # as in Redis, CLAIM applies only to the streams before this one
+            self._history(ctx, stream, found, consumer, after, reply)
+            return
+        if self.min_idle_ms >= 0:
+            self._claim(ctx, key, stream, found, consumer, reply)
+        if found.last_id < stream.last_id and reply.room() > 0:
+            self._give(ctx, key, stream, found, consumer, reply)
+
+    def _history(
+        self, ctx: Context, stream: StreamValue, found: Group, consumer: Consumer, after: int, reply: ReadReply
+    ) -> None:
+        """Reply the consumer's pending entries after an ID; deleted ones have no fields."""
+        for pending in consumer.pending.range(after + 1, MAX_ID, reply.room()):
+            if reply.room() == 0:
+                break
+            entry = stream.get(pending.id)
+            if entry is None:
+                reply.add_missing(pending.id)
+            else:
+                reply.add([entry], False)
+                found.give_again(pending, ctx.now_ms)
+
+    # Claiming entries that other consumers have not acknowledged in time.
+
+    def _claim(
+        self, ctx: Context, key: bytes, stream: StreamValue, found: Group, consumer: Consumer, reply: ReadReply
+    ) -> None:
+        """Claim the entries that are idle long enough: released ones first, then in order of their idle time."""
+        now_ms = ctx.now_ms
+        # Claimed entries get a position after this limit, so that they are not found again, even for an idle time of 0.
+        limit = found.age_limit(now_ms - self.min_idle_ms)
+        for pending in list(found.released.values()):
+            self._take_over(ctx, key, stream, found, pending, consumer, reply)
+        after = -1
+        while reply.room() > 0:
+            batch = found.longest_idle(after, limit, BATCH)
+            if not batch:
+                break
+            after = batch[-1].age_key
+            for pending in batch:
+                self._take_over(ctx, key, stream, found, pending, consumer, reply)
+
+    def _take_over(
+        self, ctx: Context, key: bytes, stream: StreamValue, found: Group, pending: Pending, consumer: Consumer,
+        reply: ReadReply,
+    ) -> None:  # fmt: skip
+        if reply.room() == 0:
+            return
+        entry = stream.get(pending.id)
+        if entry is None:
+            return
+        now_ms = ctx.now_ms
+        reply.add_claimed(entry, now_ms - pending.delivered_ms, pending.deliveries)
+        ctx.dirty(1)
+        pending.count_delivery()
+        found.give(pending.id, consumer, now_ms, pending.deliveries)
+        consumer.active_ms = now_ms
+        replay_claim(ctx, key, self.group_name, found, self.consumer_name, pending.id, now_ms, pending.deliveries)
+
+    def _give(
+        self, ctx: Context, key: bytes, stream: StreamValue, found: Group, consumer: Consumer, reply: ReadReply
+    ) -> None:
+        """Deliver the entries that the group has not received yet."""
+        now_ms = ctx.now_ms
+        entries = reply.add(stream.range(found.last_id + 1, MAX_ID, reply.room()), self.min_idle_ms >= 0)
+        if not entries:
+            return
+        ctx.dirty(1)
+        for entry in entries:
+            stream.advance(found, entry.id)
+            if not self.no_ack:
+                found.give(entry.id, consumer, now_ms, 1)
+                consumer.active_ms = now_ms
+                replay_claim(ctx, key, self.group_name, found, self.consumer_name, entry.id, now_ms, 1)
+        # An XCLAIM does not contain the number of entries read, from which the lag of the group is computed.
+        replay_group_position(ctx, key, self.group_name, found)
+
+    # Blocking.
+
+    def serve(self, ctx: Context, key: bytes) -> object:
+        """Try again for a blocked client, after one of its keys changed."""
+        if not self.of_group and not isinstance(ctx.db.peek(key), StreamValue):
+            return NOT_READY
+        ctx.replay_nothing()
+        self.resolve(ctx)
+        reply = self.read_all(ctx)
+        return NOT_READY if reply is None else reply
+
+    def retry_after_ms(self, ctx: Context) -> int:
+        """Milliseconds until an entry may be idle long enough to be claimed; -1 without CLAIM."""
+        if self.min_idle_ms < 0:
+            return -1
+        # Entries that are delivered later cannot be idle long enough before this.
+        wait_ms = self.min_idle_ms
+        for key in self.keys:
+            stream = ctx.db.peek(key)
+            found = stream.groups.get(self.group_name) if isinstance(stream, StreamValue) else None
+            if isinstance(stream, StreamValue) and found is not None:
+                oldest = first_living(stream, found, found.age_limit(ctx.now_ms))
+                if oldest is not None:
+                    wait_ms = min(wait_ms, oldest.delivered_ms + self.min_idle_ms - ctx.now_ms)
+        return max(wait_ms, SHORTEST_WAIT_MS)
+
+
+def first_living(stream: StreamValue, found: Group, limit: int) -> Pending | None:
+    """The pending entry with the longest idle time that still exists in the stream."""
+    after = -1
+    while batch := found.longest_idle(after, limit, BATCH):
+        for pending in batch:
+            if stream.get(pending.id) is not None:
+                return pending
+        after = batch[-1].age_key
+    return None
+
+
+def parse_claim(argument: bytes) -> int:
+    min_idle_ms = parse_int64(argument)
+    if min_idle_ms is None:
+        raise error(b"min-idle-time is not an integer or out of range")
+    if min_idle_ms < 0:
+        raise error(b"min-idle-time must be a positive integer")
+    return min_idle_ms
+
+
+def parse_most(argument: bytes, option: bytes) -> int:
+    most = parse_int(argument)
+    if most <= 0:
+        raise error(option + b" must be a positive integer")
+    return most
+
+
+def read_or_wait(ctx: Context, argv: list[bytes], of_group: bool) -> object:
+    reading = Reading(argv, of_group, ctx.now_ms)
+    ctx.replay_nothing()
+    reading.resolve(ctx)
+    reply = reading.read_all(ctx)
+    if reply is not None:
+        return reply
+    if reading.timeout_ms < 0:
+        return NULL_ARRAY
+    reading.remember_positions()
+    retry_after = reading.retry_after_ms if reading.min_idle_ms >= 0 else None
+    return ctx.wait_for_keys(reading.keys, reading.timeout_ms, reading.serve, NULL_ARRAY, of_group, retry_after)
+
+
+@group.command(
+    "XREAD",
+    flags="readonly blocking movablekeys",
+    keys=STREAM_KEYS_1,
+    since="5.0.0",
+    complexity="",
+    summary="Returns the entries after given IDs of several streams; can block until there are some.",
+    syntax="[COUNT count] [MAXCOUNT maxcount:integer] [MAXSIZE maxsize:integer] [BLOCK milliseconds] "
+    "<STREAMS key [key ...] id [id ...]>",
+)
+def xread(ctx: Context, argv: list[bytes]) -> object:
+    return read_or_wait(ctx, argv, False)
+
+
+@group.command(
+    "XREADGROUP",
+    flags="write blocking movablekeys",
+    keys=STREAM_KEYS_4,
+    since="5.0.0",
+    complexity="",
+    summary="Returns new or pending entries to a consumer of a group; can block until there are new ones.",
+    syntax="<GROUP group consumer> [COUNT count] [MAXCOUNT maxcount:integer] [MAXSIZE maxsize:integer] "
+    "[BLOCK milliseconds] [CLAIM min-idle-time] [NOACK] <STREAMS key [key ...] id [id ...]>",
+)
+def xreadgroup(ctx: Context, argv: list[bytes]) -> object:
+    return read_or_wait(ctx, argv, True)

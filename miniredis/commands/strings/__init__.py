@@ -1,0 +1,1 @@
+"""Commands for strings, and for the numbers, bits and HyperLogLogs in them."""

@@ -1,0 +1,1 @@
+"""Streams: IDs, blocks of entries, consumer groups and producers."""

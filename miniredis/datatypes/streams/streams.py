@@ -1,0 +1,447 @@
+"""Streams: entries with ascending IDs, in blocks found by binary search, and consumer groups.
+
+add: O(1).  range, from both ends: O(log n + block + m).  delete: O(log n + block).  trim: O(removed blocks) and one
+block.  A deleted entry is only marked; a block is removed when all its entries are deleted.  These rules and the limits
+of a block are those of Redis, because approximate trimming depends on them.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_right
+from typing import Final
+
+from mypy_extensions import mypyc_attr
+
+from miniredis.datatypes.collector import untrack
+from miniredis.datatypes.limits import EncodingLimits
+from miniredis.datatypes.streams.stream_blocks import StreamBlock, StreamEntry
+from miniredis.datatypes.streams.stream_entries import EncodeEntries
+from miniredis.datatypes.streams.stream_groups import UNKNOWN_READ, Group
+from miniredis.datatypes.streams.stream_ids import MAX_ID, SEQ_BITS, SEQ_MAX, make_id, radix_tree_nodes
+from miniredis.datatypes.streams.stream_producers import Producers
+from miniredis.datatypes.value import Value
+
+MAX_BLOCK_BYTES: Final = 1 << 30
+BLOCK_OVERHEAD: Final = 250  # bytes for a block's objects, its ID and its list entries
+EVERYTHING: Final = (1 << 63) - 1  # as a number of entries: no limit
+
+# What happens to references from consumer groups when entries are deleted (KEEPREF, DELREF, ACKED):
+KEEP_REFERENCES: Final = 0  # they stay pending
+DROP_REFERENCES: Final = 1  # they are acknowledged
+WHEN_ACKNOWLEDGED: Final = 2  # only entries that all groups have read and acknowledged are deleted
+
+
+def _block_bytes(block: StreamBlock) -> int:
+    return BLOCK_OVERHEAD + len(block.data) + sum([len(field) for field in block.fields])
+
+
+@mypyc_attr(acyclic=True)
+class StreamValue(Value):
+    """A stream.  IDs are integers from `stream_ids`; 0 is 0-0, which no entry can have."""
+
+    def __init__(self, limits: EncodingLimits) -> None:
+        self.limits: EncodingLimits = limits
+        self._blocks: list[StreamBlock] = []
+        self._master_ids: list[int] = []
+        untrack(self._blocks)
+        untrack(self._master_ids)
+        self._full_bytes: int = 0  # size of all blocks but the last, which alone can grow
+        self._length: int = 0
+        self.first_id: int = 0
+        self.last_id: int = 0
+        self.max_deleted_id: int = 0
+        self.entries_added: int = 0
+        self.groups: dict[bytes, Group] = {}
+        #: None until a producer sends message IDs, or XCFGSET sets other limits than those of the configuration.
+        self.producers: Producers | None = None
+
+    def type_name(self) -> bytes:
+        return b"stream"
+
+    def encoding(self) -> bytes:
+        return b"stream"
+
+    def size(self) -> int:
+        """The number of entries; the key of an empty stream is kept."""
+        return self._length
+
+    def copy(self) -> StreamValue:
+        twin = StreamValue(self.limits)
+        twin._blocks = [block.copy() for block in self._blocks]
+        twin._master_ids = list(self._master_ids)
+        twin._full_bytes = self._full_bytes
+        twin._length = self._length
+        twin.first_id = self.first_id
+        twin.last_id = self.last_id
+        twin.max_deleted_id = self.max_deleted_id
+        twin.entries_added = self.entries_added
+        for name, group in self.groups.items():
+            twin.groups[name] = group.copy()
+        if self.producers is not None:
+            twin.producers = self.producers.copy()
+        return twin
+
+    def memory(self) -> int:
+        blocks = self._blocks
+        total = 250 + self._full_bytes + (_block_bytes(blocks[-1]) if blocks else 0)
+        if self.producers is not None:
+            total += self.producers.memory()
+        return total + sum(len(name) + group.memory() for name, group in self.groups.items())
+
+    def producers_or_default(self) -> Producers:
+        """The producers of this stream, or new ones with the configured limits, which are not stored."""
+        if self.producers is not None:
+            return self.producers
+        return Producers(self.limits.stream_idmp_duration, self.limits.stream_idmp_maxsize)
+
+    def needed_producers(self) -> Producers:
+        """The producers of this stream; they are created if needed."""
+        producers = self.producers_or_default()
+        self.producers = producers
+        return producers
+
+    def set_remembered(self, seconds: int, most: int) -> bool:
+        """Set for how many seconds and how many message IDs per producer are remembered (-1: unchanged).
+
+        Returns True if a limit changed; all known message IDs are then forgotten.
+        """
+        producers = self.producers_or_default()
+        seconds = producers.seconds if seconds < 0 else seconds
+        most = producers.most if most < 0 else most
+        if seconds == producers.seconds and most == producers.most:
+            return False
+        producers.seconds = seconds
+        producers.most = most
+        producers.clear()
+        self.producers = producers
+        return True
+
+    # Adding.
+
+    def next_id(self, now_ms: int) -> int:
+        """The ID for an entry added now; -1 if the highest possible ID is in use."""
+        if now_ms > self.last_id >> SEQ_BITS:
+            return make_id(now_ms, 0)
+        return self.last_id + 1 if self.last_id < MAX_ID else -1
+
+    def next_id_at(self, ms: int) -> int:
+        """The next free ID in this millisecond; -1 if it is in the past or has none left."""
+        last_ms = self.last_id >> SEQ_BITS
+        if ms > last_ms:
+            return make_id(ms, 0)
+        if ms < last_ms or self.last_id & SEQ_MAX == SEQ_MAX:
+            return -1
+        return self.last_id + 1
+
+    def add(self, entry_id: int, items: list[bytes]) -> None:
+        """Append an entry (fields and values, alternating); its ID must be greater than `last_id`."""
+        blocks = self._blocks
+        if not blocks or self._is_full(blocks[-1], items):
+            fields = items[::2]
+            if blocks:
+                blocks[-1].shrink_to_fit()
+                if blocks[-1].fields == fields:
+                    fields = blocks[-1].fields
+            self._append_block(StreamBlock(entry_id, fields))
+        blocks[-1].append(entry_id, items)
+        self._length += 1
+        self.entries_added += 1
+        self.last_id = entry_id
+        if self._length == 1:
+            self.first_id = entry_id
+
+    def _append_block(self, block: StreamBlock) -> None:
+        if self._blocks:
+            self._full_bytes += _block_bytes(self._blocks[-1])
+        self._blocks.append(block)
+        self._master_ids.append(block.master_id)
+
+    def _remove_blocks(self, first: int, end: int) -> None:
+        blocks = self._blocks
+        # If the last block goes, the one before these becomes the last.
+        for block in blocks[first:end] if end < len(blocks) else blocks[max(first - 1, 0) : end - 1]:
+            self._full_bytes -= _block_bytes(block)
+        del blocks[first:end]
+        del self._master_ids[first:end]
+
+    def _is_full(self, block: StreamBlock, items: list[bytes]) -> bool:
+        limits = self.limits
+        max_entries = limits.stream_node_max_entries
+        if max_entries > 0 and block.count + block.deleted >= max_entries:
+            return True
+        size = block.listpack_bytes()
+        for item in items:
+            size += len(item)
+        max_bytes = limits.stream_node_max_bytes
+        return size >= (max_bytes if 0 < max_bytes < MAX_BLOCK_BYTES else MAX_BLOCK_BYTES)
+
+    # Reading.
+
+    def range(self, start: int, end: int, count: int = EVERYTHING) -> list[StreamEntry]:
+        """The first `count` entries with IDs from `start` to `end`, without deleted ones."""
+        found: list[StreamEntry] = []
+        blocks = self._blocks
+        place = max(bisect_right(self._master_ids, start) - 1, 0)
+        while place < len(blocks) and blocks[place].master_id <= end and len(found) < count:
+            blocks[place].read_into(found, start, end, count - len(found))
+            place += 1
+        return found
+
+    def reverse_range(self, start: int, end: int, count: int = EVERYTHING) -> list[StreamEntry]:
+        """As `range`, but in descending order, from `end` to `start`."""
+        found: list[StreamEntry] = []
+        blocks = self._blocks
+        place = bisect_right(self._master_ids, end) - 1
+        while place >= 0 and blocks[place].last_id >= start and len(found) < count:
+            blocks[place].read_backwards_into(found, start, end, count - len(found))
+            place -= 1
+        return found
+
+    def encoded_range(
+        self, encode: EncodeEntries, start: int, end: int, count: int, backwards: bool
+    ) -> tuple[list[bytes], int]:
+        """The entries of `range` or `reverse_range`, encoded for a reply, in pieces, and their number."""
+        pieces: list[bytes] = []
+        left = count
+        first = (start >> SEQ_BITS, start & SEQ_MAX)
+        last = (end >> SEQ_BITS, end & SEQ_MAX)
+        blocks = self._blocks
+        lowest = max(bisect_right(self._master_ids, start) - 1, 0)
+        above = bisect_right(self._master_ids, end)
+        places = range(above - 1, lowest - 1, -1) if backwards else range(lowest, above)
+        for place in places:
+            block = blocks[place]
+            master = (block.master_id >> SEQ_BITS, block.master_id & SEQ_MAX)
+            piece, found = encode(block.data, block.skipped, master, block.fields, first, last, left, backwards)
+            pieces.append(piece)
+            left -= found
+            if left == 0:
+                break
+        return pieces, count - left
+
+    def get(self, entry_id: int) -> StreamEntry | None:
+        found = self.range(entry_id, entry_id, 1)
+        return found[0] if found else None
+
+    def last_living_id(self) -> int:
+        """The ID of the last entry that is not deleted; 0 when there is none."""
+        found = self.reverse_range(0, MAX_ID, 1)
+        return found[0].id if found else 0
+
+    # Removing.
+
+    def delete(self, entry_id: int) -> bool:
+        """Delete an entry as XDEL does, and update `max_deleted_id`; False if it does not exist."""
+        place = bisect_right(self._master_ids, entry_id) - 1
+        if place < 0 or not self._blocks[place].mark_deleted(entry_id):
+            return False
+        self._length -= 1
+        if self._blocks[place].count == 0:
+            self._remove_blocks(place, place + 1)
+        self.max_deleted_id = max(self.max_deleted_id, entry_id)
+        if self._length == 0 or entry_id == self.first_id:
+            self._find_first()
+        return True
+
+    def trim_to_length(self, max_length: int, approximate: bool, limit: int) -> int:
+        """Delete the oldest entries until `max_length` are left, and return the number deleted.
+
+        If `approximate`, only whole blocks are deleted.  Trimming stops before a block with which more than `limit`
+        entries (0: no limit) would be deleted.
+        """
+        blocks = self._blocks
+        gone = 0
+        whole = 0
+        while whole < len(blocks) and self._length - gone > max_length:
+            count = blocks[whole].count
+            if limit > 0 and gone + count > limit:
+                break
+            if self._length - gone - count < max_length:
+                if not approximate:
+                    gone += blocks[whole].trim(MAX_ID, self._length - gone - max_length)
+                break
+            gone += count
+            whole += 1
+        self._drop_first(whole, gone)
+        return gone
+
+    def trim_to_id(self, min_id: int, approximate: bool, limit: int) -> int:
+        """As `trim_to_length`, but delete the entries with IDs below `min_id`."""
+        blocks = self._blocks
+        gone = 0
+        whole = 0
+        while whole < len(blocks):
+            count = blocks[whole].count
+            if limit > 0 and gone + count > limit:
+                break
+            if blocks[whole].last_id >= min_id:
+                if not approximate:
+                    gone += blocks[whole].trim(min_id, count)
+                break
+            gone += count
+            whole += 1
+        self._drop_first(whole, gone)
+        return gone
+
+    def trim_with_groups(self, references: int, by_length: bool, border: int, limit: int) -> tuple[int, int]:
+        """Trim exactly to a length or an ID, with DROP_REFERENCES or WHEN_ACKNOWLEDGED.
+
+        Returns the number of deleted entries and the highest ID among them.
+        """
+        gone = 0
+        last_gone = 0
+        place = 0
+        stop = False
+        while place < len(self._blocks) and not stop:
+            block = self._blocks[place]
+            if (by_length and self._length <= border) or (limit > 0 and gone + block.count > limit):
+                break
+            for entry_id, offset in block.living():
+                stop = self._length <= border if by_length else entry_id >= border
+                if stop:
+                    break
+                if references == DROP_REFERENCES:
+                    self.drop_references(entry_id)
+                elif self.is_referenced(entry_id):
+                    continue
+                block.mark_place_deleted(offset)
+                self._length -= 1
+                gone += 1
+                last_gone = entry_id
+            if block.count == 0:
+                self._remove_blocks(place, place + 1)
+            else:
+                place += 1
+        if gone > 0:
+            self._find_first()
+        return gone, last_gone
+
+    def is_referenced(self, entry_id: int) -> bool:
+        """Whether any consumer group has not read this entry yet, or not acknowledged it.  O(groups)."""
+        for group in self.groups.values():
+            if group.last_id < entry_id or group.pending.get(entry_id) is not None:
+                return True
+        return False
+
+    def drop_references(self, entry_id: int) -> bool:
+        """Acknowledge this entry in all consumer groups; False if it was not pending in any.  O(groups)."""
+        was_pending = False
+        for group in self.groups.values():
+            if group.acknowledge(entry_id):
+                was_pending = True
+        return was_pending
+
+    def _drop_first(self, blocks: int, entries: int) -> None:
+        if blocks > 0:
+            self._remove_blocks(0, blocks)
+        if entries > 0:
+            self._length -= entries
+            self._find_first()
+
+    def _find_first(self) -> None:
+        self.first_id = 0
+        for block in self._blocks:
+            living = block.first_living()
+            if living >= 0:
+                self.first_id = living
+                return
+
+    # Positions of consumer groups.
+
+    def has_tombstones(self, start: int) -> bool:
+        """Whether XDEL may have deleted an entry with an ID from `start` on."""
+        return self._length > 0 and self.max_deleted_id > 0 and start <= self.max_deleted_id
+
+    def entries_read_at(self, entry_id: int) -> int:
+        """The number of entries ever added up to this ID; UNKNOWN_READ if deletions make that impossible to compute."""
+        if self.entries_added == 0:
+            return 0
+        if self._length == 0 and entry_id <= self.last_id:
+            return self.entries_added
+        if 0 < entry_id < self.max_deleted_id:
+            return UNKNOWN_READ
+        if entry_id == self.last_id:
+            return self.entries_added
+        if entry_id > self.last_id:
+            return UNKNOWN_READ
+        if self.max_deleted_id == 0 or self.max_deleted_id < self.first_id:
+            if entry_id < self.first_id:
+                return self.entries_added - self._length
+            if entry_id == self.first_id:
+                return self.entries_added - self._length + 1
+        return UNKNOWN_READ
+
+    def lag(self, group: Group) -> int | None:
+        """The number of entries that the group has not read yet; None if it cannot be computed."""
+        if self.entries_added == 0 or self._length == 0:
+            return 0
+        if group.last_id < self.first_id and self.max_deleted_id < self.first_id:
+            return self._length
+        if group.entries_read != UNKNOWN_READ and not self.has_tombstones(group.last_id):
+            return self.entries_added - group.entries_read
+        read = self.entries_read_at(group.last_id)
+        return None if read == UNKNOWN_READ else self.entries_added - read
+
+    def advance(self, group: Group, entry_id: int) -> None:
+        """Record that this entry was delivered to the group."""
+        if entry_id > group.last_id:
+            is_known = group.entries_read != UNKNOWN_READ and group.last_id >= self.first_id
+            if is_known and not self.has_tombstones(group.last_id):
+                group.entries_read += 1
+            elif self.entries_added > 0:
+                group.entries_read = self.entries_read_at(entry_id)
+            group.last_id = entry_id
+
+    # Blocks, for persistence, digests and XINFO.
+
+    def block_count(self) -> int:
+        return len(self._blocks)
+
+    def block(self, place: int) -> StreamBlock:
+        return self._blocks[place]
+
+    def tree_nodes(self) -> int:
+        """The number of nodes that Redis's radix tree of the blocks would have."""
+        return radix_tree_nodes(self._master_ids)
+
+    def load_block(self, master_id: int, fields: list[bytes], entries: list[StreamEntry]) -> None:
+        """Append a node read from a file; the caller sets the counters and IDs of the stream itself."""
+        block = StreamBlock(master_id, fields)
+        for entry in entries:
+            place = len(block.data)
+            block.append(entry.id, entry.items)
+            if entry.is_deleted:
+                block.mark_place_deleted(place)
+        block.shrink_to_fit()
+        self._append_block(block)
+        self._length += block.count
+
+    def load_packed_block(
+        self, master_id: int, fields: list[bytes], data: bytearray, counts: tuple[int, int], last_id: int, size: int
+    ) -> None:
+        """As `load_block`, with the packed data of a block, its existing and deleted entries, and its listpack size."""
+        if self._blocks and self._blocks[-1].fields == fields:
+            fields = self._blocks[-1].fields
+        block = StreamBlock(master_id, fields)
+        block.load(data, counts, last_id, size)
+        self._append_block(block)
+        self._length += block.count
+
+    def _check(self) -> None:
+        assert self._master_ids == [block.master_id for block in self._blocks] == sorted(self._master_ids)
+        length = 0
+        previous = -1
+        for block in self._blocks:
+            block._check()
+            assert previous < block.master_id
+            previous = block.last_id
+            length += block.count
+        assert length == self._length
+        assert self._full_bytes == sum([_block_bytes(block) for block in self._blocks[:-1]])
+        found = self.range(0, MAX_ID, 1)
+        assert self.first_id == (found[0].id if found else 0)
+        assert self.last_id >= self.last_living_id()
+        for group in self.groups.values():
+            group._check()
+        if self.producers is not None:
+            self.producers._check()

@@ -1,0 +1,432 @@
+"""The indexes of datatypes/vectors/vector_index.py in Python, used where the C versions were not built.
+
+The algorithm is exactly that of native/vector_links.h: the same vectors give the same graph.
+"""
+
+from __future__ import annotations
+
+from array import array
+from collections.abc import Callable
+from heapq import heappush, heapreplace
+from operator import mul
+from typing import Final
+
+from miniredis.datatypes.vectors.graph_search import (
+    MOST_LABELS,
+    Filter,
+    GraphSearchInPython,
+    Near,
+    Node,
+    nearest_first,
+)
+from miniredis.datatypes.vectors.vector_numbers import Measure, Point, rounded
+
+HIGHEST_LEVEL: Final = 16
+#: At most this many neighbours of a node are compared with each other.
+MANY: Final = 64
+WORD: Final = (1 << 64) - 1
+
+
+class FlatIndexInPython:
+    """An index without a graph: a search measures the distance to every vector."""
+
+    def __init__(self, dimension: int, metric: bytes, storage: bytes) -> None:
+        self._measure: Measure = Measure(dimension, metric, storage)
+        self._nodes: dict[int, Node] = {}
+
+    def __len__(self) -> int:
+        return len(self._nodes)
+
+    def add(self, label: int, vector: bytes, effort: int = 0) -> None:
+        if not 0 <= label < MOST_LABELS:
+            raise ValueError("a label must be from 0 to 2147483646")
+        self._nodes[label] = Node(self._measure.read(vector), [])
+
+    def remove(self, label: int) -> bool:
+        return self._nodes.pop(label, None) is not None
+
+    def search(
+        self,
+        query: bytes,
+        count: int,
+        ef: int,
+        allowed: bytearray | None,
+        known: bytearray | None = None,
+        ask: Callable[[int], bool] | None = None,
+        effort: int = 0,
+    ) -> list[Near]:
+        point = self._measure.read(query)
+        if count < 1 or not self._nodes:
+            return []
+        chosen = None if allowed is None else Filter(allowed, known, ask, effort)
+        return self._search(point, count, ef, chosen)[:count]
+
+    def _search(self, point: Point, count: int, ef: int, chosen: Filter | None) -> list[Near]:
+        return self._scan(point, count, chosen)
+
+    def _scan(self, point: Point, width: int, chosen: Filter | None) -> list[Near]:
+        found: list[Near] = []
+        for label, node in self._nodes.items():
+            if chosen is not None and chosen.known is None and not chosen.accepts(label):
+                continue
+            near = (-self._measure.between(point, node.point), -label)
+            if len(found) >= width and near < found[0]:
+                continue
+            if chosen is not None and chosen.known is not None and not chosen.accepts(label):
+                continue
+            if len(found) < width:
+                heappush(found, near)
+            else:
+                heapreplace(found, near)
+        return nearest_first(found)
+
+    def within(self, query: bytes, radius: float, epsilon: float, allowed: bytearray | None) -> list[Near]:
+        """Measure every vector, even if there is a graph, so that none is missed."""
+        point = self._measure.read(query)
+        chosen = None if allowed is None else Filter(allowed, None, None, 0)
+        return [near for near in self._scan(point, max(len(self._nodes), 1), chosen) if near[0] <= radius]
+
+    def scan(
+        self, query: bytes, count: int, radius: float, allowed: bytearray | None, first: int, end: int
+    ) -> list[Near]:
+        if count < 0 or first < 0 or end < first:
+            raise ValueError("no such part of an index: `count` or `first` is negative, or `end` is below `first`")
+        point = self._measure.read(query)
+        chosen = None if allowed is None else Filter(allowed, None, None, 0)
+        found: list[Near] = []
+        for label in range(first, min(end, self.end())):
+            node = self._nodes.get(label)
+            if node is not None and (chosen is None or chosen.accepts(label)):
+                distance = self._measure.between(point, node.point)
+                if distance <= radius:
+                    found.append((distance, label))
+        found.sort()
+        return found[:count] if count else found
+
+    def end(self) -> int:
+        return max(self._nodes, default=-1) + 1
+
+    def vector(self, label: int) -> bytes | None:
+        node = self._nodes.get(label)
+        return None if node is None else self._measure.write(node.point)
+
+    def stored(self, label: int) -> tuple[bytes, float, float] | None:
+        node = self._nodes.get(label)
+        return None if node is None else (node.point.raw, node.point.norm, node.point.range)
+
+    def links(self, label: int) -> list[list[int]]:
+        node = self._nodes.get(label)
+        return [] if node is None else [list(links) for links in node.levels]
+
+    def distance(self, one: int, other: int) -> float:
+        return self._measure.between(self._nodes[one].point, self._nodes[other].point)
+
+    def load(self, nodes: list[tuple[bytes, float, float, list[list[int]]]]) -> None:
+        raise ValueError("the vectors or their links are corrupt")
+
+    def highest_level(self) -> int:
+        return max([len(node.levels) for node in self._nodes.values()], default=1) - 1
+
+    def memory(self) -> int:
+        """An estimate: a list holds a float and a reference for each number."""
+        return len(self._nodes) * (500 + 32 * self._measure.dimension)
+
+
+class VectorIndexInPython(FlatIndexInPython):
+    """A graph with links in both directions (HNSW)."""
+
+    def __init__(self, dimension: int, metric: bytes, storage: bytes, m: int = 16, ef_construction: int = 200) -> None:
+        super().__init__(dimension, metric, storage)
+        if not 2 <= m <= 4096 or ef_construction < 1:
+            raise ValueError("the dimension, metric, storage, m or ef_construction of the index is invalid")
+        self._m: int = m
+        self._effort: int = ef_construction
+        self._entry: int = -1
+        self._hidden: int = -1
+        self._draws: int = 0
+
+    # -- changing
+
+    def add(self, label: int, vector: bytes, effort: int = 0) -> None:
+        if not 0 <= label < MOST_LABELS:
+            raise ValueError("a label must be from 0 to 2147483646")
+        point = self._measure.read(vector)
+        self.remove(label)
+        level = self._draw_level()
+        self._nodes[label] = Node(point, [[] for _ in range(level + 1)])
+        if self._entry >= 0:
+            self._link_node(label, effort or self._effort)
+        if self._entry < 0 or level >= len(self._nodes[self._entry].levels):
+            self._entry = label
+
+    def remove(self, label: int) -> bool:
+        gone = self._nodes.pop(label, None)
+        if gone is None:
+            return False
+        for level in range(len(gone.levels) - 1, -1, -1):
+            for other in gone.levels[level]:
+                drop_link(self._nodes[other].levels[level], label)
+            self._join(gone.levels[level], level)
+        if self._entry == label:
+            top = gone.levels[-1]
+            self._entry = top[0] if top else self._highest_but(label)
+        for level in range(len(gone.levels) - 1, -1, -1):
+            for other in gone.levels[level]:
+                if not self._nodes[other].levels[level] and len(self._nodes) > 1:
+                    self._link_node(other, self._effort)
+        return True
+
+    def load(self, nodes: list[tuple[bytes, float, float, list[list[int]]]]) -> None:
+        most = 3 * self._m
+        for label, (raw, norm, range_, levels) in enumerate(nodes):
+            if len(raw) != self._measure.stored_bytes or not 1 <= len(levels) <= HIGHEST_LEVEL + 1:
+                raise ValueError("the vectors or their links are corrupt")
+            self._nodes[label] = Node(Point(raw, norm, range_, self._measure.kind), [sorted(each) for each in levels])
+            if self._entry < 0 or len(levels) > len(self._nodes[self._entry].levels):
+                self._entry = label
+        both_ways = {
+            (one, other, at)
+            for one, node in self._nodes.items()
+            for at, links in enumerate(node.levels)
+            for other in links
+        }
+        for label, node in self._nodes.items():
+            for level, links in enumerate(node.levels):
+                if len(links) > (most if level == 0 else 2 * self._m) or len(set(links)) < len(links) or label in links:
+                    raise ValueError("the vectors or their links are corrupt")
+                for other in links:
+                    if (other, label, level) not in both_ways:
+                        raise ValueError("the vectors or their links are corrupt")
+        self._draws = len(nodes)
+
+    def _draw_level(self) -> int:
+        self._draws += 1
+        bits = self._draws * 0x9E3779B97F4A7C15 & WORD
+        bits = (bits ^ bits >> 30) * 0xBF58476D1CE4E5B9 & WORD
+        bits = (bits ^ bits >> 27) * 0x94D049BB133111EB & WORD
+        part = ((bits ^ bits >> 31) >> 11) * 2.0**-53
+        border = 1.0 / self._m
+        level = 0
+        while part < border and level < HIGHEST_LEVEL:
+            part /= border
+            level += 1
+        return level
+
+    def _highest_but(self, label: int) -> int:
+        best = -1
+        highest = 0
+        for each in sorted(self._nodes):
+            if each != label and len(self._nodes[each].levels) > highest:
+                highest = len(self._nodes[each].levels)
+                best = each
+        return best
+
+    def _link_node(self, label: int, effort: int) -> None:
+        """Find neighbours for a node at each of its levels and link them; it must not be the only node."""
+        node = self._nodes[label]
+        entry = self._highest_but(label) if self._entry == label else self._entry
+        level = min(len(node.levels), len(self._nodes[entry].levels)) - 1
+        self._hidden = label
+        near = self._enter(node.point, entry, level)
+        while level >= 0:
+            found = self._search_level(node.point, near, effort, level, None)
+            if found:
+                near = found[0]
+            self._choose_links(label, found, level)
+            level -= 1
+        self._hidden = -1
+
+    def _choose_links(self, label: int, found: list[Near], level: int) -> None:
+        """Link a node to near nodes in different directions, then, if it has few links, to any other near ones."""
+        links = self._nodes[label].levels[level]
+        most = self._m if level else 2 * self._m
+        for is_needed in (False, True):
+            for at, (distance, near) in enumerate(found):
+                if len(links) >= (self._m // 2 if is_needed else self._m):
+                    break
+                if not is_needed and at > 0 and self._are_copies(found[at], found[at - 1]):
+                    continue
+                if near == label or near in links or (not is_needed and self._is_behind(near, distance, links)):
+                    continue
+                back = self._nodes[near].levels[level]
+                if len(back) >= most and not self._make_place(near, (distance, label), level, is_needed):
+                    continue
+                links.append(near)
+                back.append(label)
+
+    def _are_copies(self, one: Near, other: Near) -> bool:
+        """Whether two nodes with their distances from a third one have the same vector.
+
+        Their own distance does not tell: it is not 0 for inner products, nor for cosines after rounding.
+        """
+        return one[0] == other[0] and self._nodes[one[1]].point.raw == self._nodes[other[1]].point.raw
+
+    def _is_behind(self, far: int, distance: float, others: list[int]) -> bool:
+        """Whether one of the `others` is nearer to the node `far` than `distance`, so that a search can reach it from
+        there.
+
+        Of several equal vectors one link is enough; the others should lead elsewhere.
+        """
+        point = self._nodes[far].point
+        for other in others:
+            to_other = self._measure.between(point, self._nodes[other].point)
+            if to_other < distance or to_other == 0:
+                break
+        else:
+            return False
+        return True
+
+    def _make_place(self, owner: int, fresh: Near, level: int, is_needed: bool) -> bool:
+        """Remove a link of a full node to make room for one to `fresh`; True if that is possible."""
+        point = self._nodes[owner].point
+        links = self._nodes[owner].levels[level]
+        near = [(self._measure.between(point, self._nodes[label].point), label) for label in links]
+        near.append(fresh)
+        near.sort()
+        for at in range(len(near) - 1, 0, -1):
+            distance, far = near[at]
+            back = self._nodes[far].levels[level]
+            if is_needed if far == fresh[1] else len(back) <= self._m // 2:
+                continue
+            for other in near[: min(at, MANY)]:
+                by = other[1]
+                to_other = 0.0
+                if not self._are_copies(near[at], other):
+                    to_other = self._measure.between(self._nodes[far].point, self._nodes[by].point)
+                if to_other >= distance and to_other > 0:
+                    continue
+                if far == fresh[1]:
+                    return False
+                if to_other > 0 or by in back:
+                    drop_link(links, far)
+                    drop_link(back, owner)
+                    return True
+        own = self._nodes[fresh[1]].levels[level]
+        if not is_needed or len(own) + 2 > (self._m if level else 2 * self._m):
+            return False
+        # `owner` is full, but `fresh` has room: it is put between `owner` and one of its neighbours.
+        at = len(near) - 1
+        while near[at][1] == fresh[1] or near[at][1] in own:
+            at -= 1
+        far = near[at][1]
+        drop_link(links, far)
+        drop_link(self._nodes[far].levels[level], owner)
+        own.append(far)
+        self._nodes[far].levels[level].append(fresh[1])
+        return True
+
+    def _join(self, labels: list[int], level: int) -> None:
+        """Link the nodes that lost a link because a node was removed, nearest pairs first.
+
+        The first pass connects groups that are no longer linked; the second gives a new link to each node that has none
+        yet.
+        """
+        count = len(labels)
+        groups = list(range(count))
+        pairs: list[tuple[float, int]] = []
+        for one in range(count):
+            node = self._nodes[labels[one]]
+            for other in range(one + 1, min(count, one + MANY + 1)):
+                if labels[other] in node.levels[level]:
+                    groups[group_of(groups, one)] = group_of(groups, other)
+                else:
+                    distance = self._measure.between(node.point, self._nodes[labels[other]].point)
+                    pairs.append((distance, one * count + other))
+        pairs.sort()
+        most = self._m if level else 2 * self._m
+        joined: set[int] = set()
+        for is_first in (True, False):
+            for _, pair in pairs:
+                first = labels[pair // count]
+                second = labels[pair % count]
+                links = self._nodes[first].levels[level]
+                back = self._nodes[second].levels[level]
+                if len(links) >= most or len(back) >= most or second in links:
+                    continue
+                group = group_of(groups, pair // count)
+                second_group = group_of(groups, pair % count)
+                if group == second_group if is_first else first in joined or second in joined:
+                    continue
+                links.append(second)
+                back.append(first)
+                groups[group] = second_group
+                joined.add(first)
+                joined.add(second)
+
+    # -- searching
+
+    def _search(self, point: Point, count: int, ef: int, chosen: Filter | None) -> list[Near]:
+        width = min(max(count, ef), len(self._nodes))
+        if ef < 0:
+            return self._scan(point, count, chosen)
+        if chosen is None or chosen.known is None:
+            # Measuring all vectors is faster if most of them are wanted, or if few are allowed.
+            if width >= len(self._nodes) // 8:
+                return self._scan(point, count, chosen)
+            allowed = len(self._nodes) if chosen is None else int.from_bytes(chosen.allowed, "little").bit_count()
+            if chosen is not None and allowed * allowed <= 10 * width * len(self._nodes):
+                return self._scan(point, count, chosen)
+        return self._search_level(point, self._enter(point, self._entry, 0), width, 0, chosen)
+
+    def _enter(self, point: Point, entry: int, level: int) -> Near:
+        """The node nearest to `point` that a search through the levels above `level` finds."""
+        near = (self._measure.between(point, self._nodes[entry].point), entry)
+        for above in range(len(self._nodes[entry].levels) - 1, level, -1):
+            while True:
+                best = near
+                for label in self._nodes[near[1]].levels[above]:
+                    each = (self._measure.between(point, self._nodes[label].point), label)
+                    if each[0] < best[0] and label != self._hidden:
+                        best = each
+                if best[1] == near[1]:
+                    break
+                near = best
+        return near
+
+    def _search_level(self, point: Point, start: Near, width: int, level: int, chosen: Filter | None) -> list[Near]:
+        """The `width` nearest nodes of a level, nearest first."""
+        search = GraphSearchInPython(self._nodes, self._measure, point, width, level, chosen)
+        search.begin(start, self._hidden)
+        search.step(MOST_LABELS)
+        return search.found(0)
+
+    def begin(
+        self, query: bytes, width: int, radius: float, epsilon: float, allowed: bytearray | None
+    ) -> GraphSearchInPython:
+        point = self._measure.read(query)
+        chosen = None if allowed is None else Filter(allowed, None, None, 0)
+        search = GraphSearchInPython(self._nodes, self._measure, point, width, 0, chosen)
+        if width and self._nodes:
+            search.begin(self._enter(point, self._entry, 0), self._hidden)
+        elif not width:
+            search.take(self.within(query, radius, epsilon, allowed))
+        return search
+
+
+def group_of(groups: list[int], place: int) -> int:
+    """The representative of the group of `place` (union-find)."""
+    while groups[place] != place:
+        place = groups[place]
+    return place
+
+
+def drop_link(links: list[int], label: int) -> None:
+    """Remove a link; the last link moves to its index."""
+    if label in links:
+        links[links.index(label)] = links[-1]
+        links.pop()
+
+
+def project_in_python(matrix: bytes, vector: bytes) -> bytes:
+    if not vector or len(vector) % 4 or len(matrix) % len(vector):
+        raise ValueError("the length of the vector is not that of a row of the matrix")
+    weights = array("f", matrix)
+    numbers = array("f", vector)
+    width = len(numbers)
+    projected: list[float] = []
+    for row in range(0, len(weights), width):
+        total = 0.0
+        for product in array("f", list(map(mul, weights[row : row + width], numbers))):
+            total = rounded(total + product)
+        projected.append(total)
+    return array("f", projected).tobytes()

@@ -1,0 +1,397 @@
+"""Access control: a server's users, the authentication of clients, and the permission check of each command.
+
+Sessions of unrestricted users do not have GATE_ACL set, so their commands are not checked.  A change of a user takes
+effect at once: the gates of its clients are updated, and clients are disconnected if their subscriptions are no longer
+allowed or their user was deleted.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from hmac import compare_digest
+from typing import Final
+
+from miniredis.commands.declaration import Command
+from miniredis.dispatch.acl.acl_log import AclLog
+from miniredis.dispatch.acl.acl_rules import UNKNOWN, RuleError, apply_rules, has_blanks
+from miniredis.dispatch.acl.acl_users import (
+    ALLOWED,
+    DENIED_CHANNEL,
+    DENIED_COMMAND,
+    DENIED_DATABASE,
+    DENIED_KEY,
+    REASON_BITS,
+    REASON_MASK,
+    KeyPattern,
+    Selector,
+    User,
+    hash_password,
+)
+from miniredis.dispatch.clients.clients import describe
+from miniredis.dispatch.clients.session import Session
+from miniredis.dispatch.gates import GATE_ACL, GATE_MULTI, GATE_NO_AUTH
+from miniredis.dispatch.rules import Rule
+from miniredis.dispatch.state import ServerState
+from miniredis.resp.errors import ReplyError
+
+DEFAULT: Final = b"default"
+#: The user name with which one Redis 8 cluster node authenticates to another; no ACL user can have a space in its name.
+NODE: Final = b"internal connection"
+EVERYTHING: Final = [b"on", b"nopass", b"allkeys", b"allchannels", b"allcommands"]
+
+REASONS: Final[dict[int, bytes]] = {
+    DENIED_DATABASE: b"database",
+    DENIED_COMMAND: b"command",
+    DENIED_KEY: b"key",
+    DENIED_CHANNEL: b"channel",
+}
+WITHIN_EXEC: Final[dict[int, bytes]] = {
+    DENIED_DATABASE: b"no permission",
+    DENIED_COMMAND: b"no permission to execute the command or subcommand",
+    DENIED_KEY: b"no permission to touch the specified keys",
+    DENIED_CHANNEL: b"no permission to access one of the channels used as arguments",
+}
+#: Redis 8's error texts for denied databases, keys and channels.
+NO_ACCESS: Final[dict[int, bytes]] = {
+    DENIED_DATABASE: b"No permissions to access database",
+    DENIED_KEY: b"No permissions to access a key",
+    DENIED_CHANNEL: b"No permissions to access a channel",
+}
+
+
+class AclError(Exception):
+    """The users cannot be loaded.  `message` explains why; `at` is the index of the faulty line, or -1."""
+
+    def __init__(self, message: bytes, at: int = -1) -> None:
+        super().__init__(message.decode("utf-8", "replace"))
+        self.message = message
+        self.at = at
+
+
+class AccessControl(Rule):
+    """The users of one server."""
+
+    def __init__(self, state: ServerState) -> None:
+        self.state = state
+        self.log = AclLog()
+        #: How often access was denied since the start, by reason; tls_cert counts certificates that name no user.
+        self.denied: dict[bytes, int] = dict.fromkeys(
+            (b"auth", b"command", b"key", b"channel", b"database", b"tls_cert"), 0
+        )
+        #: Whether new users may use all channels or none (acl-pubsub-default).
+        self.all_channels = False
+        self.users: dict[bytes, User] = {}
+        #: Functions that read and write the ACL file and may raise `OSError`; None if no ACL file is configured.
+        self.read_file: Callable[[], bytes] | None = None
+        self.write_file: Callable[[bytes], None] | None = None
+        #: The name of the ACL file, for error messages.
+        self.file_name = b""
+        self.default: User = self._new_default()
+        self.users[DEFAULT] = self.default
+        state.rules[GATE_ACL] = self
+
+    def _new_default(self) -> User:
+        user = User(DEFAULT, self.state.commands, True)
+        apply_rules(user, EVERYTHING, True)
+        return user
+
+    # -- authentication
+
+    def needs_authentication(self) -> bool:
+        """Whether new clients must authenticate before they can run commands."""
+        return not (self.default.no_password and self.default.enabled)
+
+    def user_for(self, name: bytes) -> User | None:
+        """The user with this name, or None."""
+        return self.users.get(name)
+
+    def begin(self, session: Session) -> None:
+        """Assign the default user to a new client, which is authenticated unless that user needs a password."""
+        session.user = self.default
+        session.user_name = DEFAULT
+        session.is_authenticated = not self.needs_authentication()
+        self._set_gates(session)
+
+    def log_in(self, session: Session, user: User) -> None:
+        """Make the client an authenticated session of `user`."""
+        session.user = user
+        session.user_name = user.name
+        session.is_authenticated = True
+        self._set_gates(session)
+
+    def authenticate(self, session: Session, name: bytes, password: bytes) -> bool:
+        """Log the client in as user `name` if the password is right; return whether it was.  Failures go to ACL LOG."""
+        if name == NODE and self._is_node(password):
+            session.user = None
+            session.user_name = NODE
+            session.is_authenticated = True
+            self._set_gates(session)
+            return True
+        user = self.users.get(name)
+        if user is None:
+            hash_password(password)  # takes as long as for an existing user, so timing does not reveal names
+        elif user.accepts(password):
+            self.log_in(session, user)
+            return True
+        self._note(session, b"auth", self._context(session), b"AUTH", name)
+        return False
+
+    def _is_node(self, password: bytes) -> bool:
+        """Whether `password` is the secret that the nodes of this cluster share."""
+        secret = self.state.node_secret()
+        return len(secret) > 0 and compare_digest(secret, password)
+
+    def _set_gates(self, session: Session) -> None:
+        # If the default user needs no password, unauthenticated clients may run commands.
+        if session.is_authenticated or not self.needs_authentication():
+            session.gates &= ~GATE_NO_AUTH
+            session.decoder.authenticated = True
+        else:
+            session.gates |= GATE_NO_AUTH
+            session.decoder.authenticated = False
+        if session.user is None or session.user.is_unrestricted():
+            session.gates &= ~GATE_ACL
+        else:
+            session.gates |= GATE_ACL
+
+    # -- permission checks
+
+    def check(self, session: Session, command: Command, argv: list[bytes], database: int) -> int:
+        """ALLOWED (0), or the denial: the reason, and above REASON_BITS the index of the denied argument.
+
+        `database` is the current database; in a script, the one that the script selected.
+        """
+        if session.user is None:
+            return ALLOWED
+        return session.user.check(command, argv, database, len(self.state.keyspace.databases))
+
+    def apply(self, session: Session, command: Command, argv: list[bytes]) -> object:
+        self.demand(session, command, argv, session.context.db.index)
+        return None
+
+    def demand(self, session: Session, command: Command, argv: list[bytes], database: int) -> None:
+        """Raise and log an error if the command is not allowed."""
+        denial = self.check(session, command, argv, database)
+        if denial != ALLOWED:
+            raise self.refuse(session, command, argv, denial)
+
+    def allows(self, session: Session, command: Command, argv: list[bytes], database: int) -> bool:
+        """Whether the command is allowed; does not log a denial."""
+        return self.check(session, command, argv, database) == ALLOWED
+
+    # Some commands find their keys only while they run: those of an index, or series with a label.  As for declared
+    # keys, one selector must allow both the running command and all of the keys.
+
+    def allows_keys(self, session: Session, argv: list[bytes], keys: list[bytes], access: int) -> bool:
+        """Whether the running command may have this access (READ and WRITE bits) to keys; does not log a denial."""
+        return not session.gates & GATE_ACL or any(
+            selector.all_keys or all(selector.allows_key(key, access) for key in keys)
+            for selector in self._selectors_for(session, argv)
+        )
+
+    def admit_keys(self, session: Session, argv: list[bytes], keys: list[bytes], access: int) -> bool:
+        """The same, but a denial is logged."""
+        if self.allows_keys(session, argv, keys, access):
+            return True
+        denied = next((key for key in keys if not self.allows_keys(session, argv, [key], access)), b"".join(keys[:1]))
+        self._note(session, b"key", self._context(session), denied, session.user_name)
+        return False
+
+    def admit_prefixes(self, session: Session, argv: list[bytes], prefixes: list[bytes], access: int) -> bool:
+        """Whether the running command may access all keys of database 0 with these prefixes.  A denial is logged."""
+        for selector in self._selectors_for(session, argv):
+            if (selector.all_databases or 0 in selector.databases) and (
+                selector.all_keys or all(selector.allows_prefix(prefix, access) for prefix in prefixes)
+            ):
+                return True
+        shown = b" ".join([prefix + b"*" for prefix in prefixes])
+        self._note(session, b"key", self._context(session), shown, session.user_name)
+        return False
+
+    def key_patterns_for(self, session: Session, argv: list[bytes]) -> list[KeyPattern] | None:
+        """The patterns of all selectors that allow the running command; None if it may access every key."""
+        if not session.gates & GATE_ACL:
+            return None
+        selectors = self._selectors_for(session, argv)
+        if any(selector.all_keys for selector in selectors):
+            return None
+        return [pattern for selector in selectors for pattern in selector.key_patterns]
+
+    def _selectors_for(self, session: Session, argv: list[bytes]) -> list[Selector]:
+        """The selectors of a restricted user that allow the running command."""
+        user, command = session.user, session.last_command
+        assert user is not None
+        assert command is not None
+        database, count = session.context.db.index, len(self.state.keyspace.databases)
+        return [selector for selector in user.selectors if selector.check(command, argv, database, count) == ALLOWED]
+
+    def refuse(self, session: Session, command: Command, argv: list[bytes], denial: int) -> ReplyError:
+        """Log a denial and return the error to reply."""
+        reason = denial & REASON_MASK
+        context = self._context(session)
+        position = denial >> REASON_BITS
+        shown = argv[position] if position > 0 else command.full_name
+        if not session.access_context:  # otherwise the client's own command is EXEC or a script
+            session.last_command = command
+        self._note(session, REASONS[reason], context, shown, session.user_name)
+        if reason == DENIED_COMMAND:
+            text = b"User " + session.user_name + b" has no permissions to run the '" + command.full_name + b"' command"
+        else:
+            text = NO_ACCESS[reason]
+        if context == b"lua":
+            return ReplyError(b"ERR ACL failure in script: " + text)
+        if session.access_context == b"multi":
+            return ReplyError(
+                b"NOPERM ACLs rules changed between the moment the transaction was accumulated and the EXEC call. "
+                b"This command is no longer allowed for the following reason: " + WITHIN_EXEC[reason]
+            )
+        return ReplyError(b"NOPERM " + text)
+
+    def _context(self, session: Session) -> bytes:
+        if session.access_context:
+            return session.access_context
+        return b"multi" if session.gates & GATE_MULTI else b"toplevel"
+
+    def _note(self, session: Session, reason: bytes, context: bytes, shown: bytes, name: bytes) -> None:
+        self.denied[reason] += 1
+        client = describe(session, self.state)
+        self.log.note(reason, context, shown, name, client, self.state.keyspace.clock.now_ms)
+
+    # -- changes of users
+
+    def set_user(self, name: bytes, words: list[bytes]) -> None:
+        """Create or change a user by applying all `words`, or none if one is invalid.  Raises `RuleError`."""
+        known = self.users.get(name)
+        changed = known.copy() if known is not None else User(name, self.state.commands, self.all_channels)
+        apply_rules(changed, words, self.all_channels)
+        if known is None:
+            self.users[name] = changed
+        else:
+            known.take(changed)
+            self._act_on_clients(known)
+
+    def delete_user(self, name: bytes) -> bool:
+        """Delete a user and disconnect its clients; return whether it existed."""
+        user = self.users.pop(name, None)
+        if user is None:
+            return False
+        for session in list(self.state.sessions.values()):
+            if session.user is user:
+                self._disconnect(session)
+        return True
+
+    def set_default_password(self, password: bytes) -> None:
+        """Set the default user's password as `requirepass` does; an empty password means that none is needed."""
+        apply_rules(self.default, [b"resetpass", b">" + password] if password else [b"nopass"], self.all_channels)
+        self._act_on_clients(self.default)
+
+    def _act_on_clients(self, user: User) -> None:
+        """Update the gates of a changed user's clients; disconnect those whose subscriptions are no longer allowed."""
+        for session in list(self.state.sessions.values()):
+            if session.user is user:
+                self._set_gates(session)
+                channels = [*session.channels, *session.shard_channels]
+                if session.subscriptions() > 0 and not user.may_listen(channels, list(session.patterns)):
+                    self._disconnect(session)
+
+    def _disconnect(self, session: Session) -> None:
+        """Close a connection; the client whose command is running gets its reply first."""
+        if session is self.state.running:
+            session.close_after_output()
+        else:
+            session.closing = True
+            session.port.close(True)
+
+    # -- rules as text
+
+    def describe(self) -> list[bytes]:
+        """One line for each user, sorted by name."""
+        return [b"user " + name + b" " + self.users[name].describe() for name in sorted(self.users)]
+
+    def config_lines(self) -> list[list[bytes]]:
+        """The `user` lines for CONFIG REWRITE: none if an ACL file is used or if `requirepass` describes all users."""
+        if self.read_file is not None:
+            return []
+        expected = self._new_default()
+        password = self.state.config.text("requirepass")
+        if password:
+            apply_rules(expected, [b"resetpass", b">" + password], True)
+        if len(self.users) == 1 and self.default.describe() == expected.describe():
+            return []
+        return [line.split(b" ")[1:] for line in self.describe()]
+
+    def load_lines(self, lines: list[list[bytes]]) -> None:
+        """Apply the `user` lines of a configuration file, each a name and its rules.  Raises `AclError`."""
+        seen: set[bytes] = set()
+        for at, words in enumerate(lines):
+            name = words[0]
+            if has_blanks(name):
+                raise AclError(b"Usernames can't contain spaces or null characters", at)
+            if name in seen:
+                raise AclError(
+                    b"Error in user declaration '" + name + b"': "
+                    b"Duplicate user found. A user can only be defined once in config files",
+                    at,
+                )
+            seen.add(name)
+            user = self.users.setdefault(name, User(name, self.state.commands, self.all_channels))
+            try:
+                apply_rules(user, [b"reset", *words[1:]] if user is self.default else words[1:], self.all_channels)
+            except RuleError as problem:
+                rule = b", rule '" + problem.rule + b"'" if problem.rule else b""
+                raise AclError(
+                    b"Error in declaration of user '" + name + b"'" + rule + b": " + problem.reason, at
+                ) from (problem)
+
+    def load_text(self, text: bytes) -> None:
+        """Replace all users by those of an ACL file's text.  If it has errors, raise `AclError` with all of them."""
+        loaded: dict[bytes, User] = {}
+        errors: list[bytes] = []
+        for number, raw in enumerate(text.split(b"\n"), start=1):
+            words = [word for word in raw.strip(b"\r\n").replace(b"\t", b" ").split(b" ") if word]
+            place = self.file_name + b":%d" % number
+            if not words or words[0].startswith(b"#"):
+                continue
+            if words[0].lower() != b"user" or len(words) < 2:
+                odd = b"It has no-break spaces; type ordinary ones. " if b"\xc2\xa0" in raw else b""
+                errors.append(place + b" should start with user keyword followed by the username. " + odd)
+                continue
+            name = words[1]
+            if has_blanks(name):
+                errors.append(place + b": username '" + name + b"' contains invalid characters. ")
+                continue
+            if name in loaded:
+                errors.append(b"WARNING: Duplicate user '" + name + b"' found on line %d. " % number)
+                continue
+            user = loaded[name] = User(name, self.state.commands, self.all_channels)
+            try:
+                apply_rules(user, words[2:], self.all_channels)
+            except RuleError as problem:
+                if not problem.rule:
+                    errors.append(place + b": Unmatched parenthesis in selector definition.")
+                    continue
+                # Show the rule only if its command or category is unknown: any other could be a mistyped password.
+                operation = (
+                    b"Error in applying operation '" + problem.rule + b"': " if problem.reason == UNKNOWN else b""
+                )
+                errors.append(place + b": " + operation + problem.reason + b". ")
+        if errors:
+            raise AclError(
+                b"".join(errors)
+                + b"WARNING: ACL errors detected, no change to the previously active ACL rules was performed"
+            )
+        self._replace_users(loaded)
+
+    def _replace_users(self, loaded: dict[bytes, User]) -> None:
+        """Replace all users.  Clients keep their user by name; clients of deleted users are disconnected."""
+        loaded.setdefault(DEFAULT, self._new_default())
+        for name in list(self.users):
+            if name not in loaded:
+                self.delete_user(name)
+        for name, user in loaded.items():
+            known = self.users.get(name)
+            if known is None:
+                self.users[name] = user
+            else:
+                known.take(user)
+                self._act_on_clients(known)

@@ -1,0 +1,32 @@
+"""Decides which connections are accepted.
+
+In protected mode, a server whose default user has no password accepts connections from this machine only.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from miniredis.dispatch.acl.protected_commands import is_loopback
+from miniredis.dispatch.executor import Engine
+from miniredis.resp.encoder import encode_error
+
+TOO_MANY_CLIENTS: Final = b"ERR max number of clients reached"
+PROTECTED: Final = (
+    b"DENIED Redis is running in protected mode because protected mode is enabled and no password is set for the "
+    b"default user. In this mode connections are only accepted from the loopback interface. Set a password, bind "
+    b"to chosen addresses, or turn protected mode off with CONFIG SET protected-mode no from this machine."
+)
+
+
+def refusal(engine: Engine, host: str) -> bytes:
+    """The error for a new connection, or an empty string to accept it.  `host`: its IP address, empty without one."""
+    config = engine.config
+    if len(engine.sessions) >= config.int("maxclients"):
+        error = TOO_MANY_CLIENTS
+    elif host and not is_loopback(host) and config.flag("protected-mode") and not engine.has_default_password():
+        error = PROTECTED
+    else:
+        return b""
+    engine.counters.rejected_connections += 1
+    return encode_error(error)

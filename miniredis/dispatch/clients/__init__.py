@@ -1,0 +1,1 @@
+"""The state of clients: sessions, limits, blocking, watched keys, subscriptions and tracking."""

@@ -1,0 +1,149 @@
+"""CLIENT PAUSE: delays all commands, or only those that may write, until the pause ends.
+
+A delayed command is a Deferred that runs the command when the pause ends, so the following requests of the connection
+wait as well.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Final
+
+from twisted.internet.defer import Deferred
+
+from miniredis.commands.declaration import MAY_REPLICATE, WRITE, Command
+from miniredis.dispatch.clients.session import Session
+from miniredis.dispatch.gates import GATE_MULTI, GATE_PAUSED
+from miniredis.dispatch.port import DelayedCall
+from miniredis.dispatch.rules import Rule
+from miniredis.dispatch.state import ServerState
+
+Execute = Callable[[Session, list[bytes]], object]
+
+#: Reasons for a pause, as INFO shows them.
+BY_CLIENT: Final = "client_pause"
+FOR_FAILOVER: Final = "failover_in_progress"
+FOR_SHUTDOWN: Final = "shutdown_in_progress"
+FOR_SLOT_MIGRATION: Final = "slot_migration_in_progress"
+
+
+class PauseRequest:
+    """The pause for one reason."""
+
+    def __init__(self, until_ns: int, writes_only: bool) -> None:
+        self.until_ns: int = until_ns
+        self.writes_only: bool = writes_only
+
+
+class Pause(Rule):
+    """The pause of one server, which combines the pauses for all reasons: the longest time, the strictest mode.
+
+    Starting a pause again for the same reason keeps the later end and the new mode.  Ending a pause affects only its
+    own reason.  During a pause no key is expired or evicted: expired keys are invisible, but not deleted.
+    """
+
+    def __init__(self, state: ServerState, execute: Execute, begin_turn: Callable[[], None]) -> None:
+        self.state = state
+        self.execute = execute
+        self._begin_turn = begin_turn
+        self.writes_only = False
+        #: The reason of the pause that ends last.
+        self.reason: str = BY_CLIENT
+        self._requests: dict[str, PauseRequest] = {}
+        self._held: list[tuple[Session, list[bytes], Deferred[object]]] = []
+        self._timer: DelayedCall | None = None
+        state.rules[GATE_PAUSED] = self
+
+    def is_on(self) -> bool:
+        return bool(self.state.gates & GATE_PAUSED)
+
+    def left_ms(self) -> int:
+        """The remaining time in milliseconds; 0 without a pause."""
+        if not self.is_on():
+            return 0
+        return max(self._requests[self.reason].until_ns - self.state.time.monotonic_ns(), 0) // 1_000_000
+
+    def begin(self, timeout_ms: int, writes_only: bool, reason: str = BY_CLIENT) -> None:
+        request = PauseRequest(self.state.time.monotonic_ns() + timeout_ms * 1_000_000, writes_only)
+        known = self._requests.get(reason)
+        if known is not None:
+            request.until_ns = max(request.until_ns, known.until_ns)
+        self._requests[reason] = request
+        self._settle()
+        if known is not None and known.writes_only != writes_only:
+            self._release()
+
+    def end(self, reason: str = BY_CLIENT) -> None:
+        """End the pause for this reason; run the delayed commands in order, unless another reason still delays them."""
+        self._requests.pop(reason, None)
+        self._settle()
+        self._release()
+
+    def _end_expired(self) -> None:
+        self._begin_turn()  # the delayed commands need the present time
+        now_ns = self.state.time.monotonic_ns()
+        for reason, request in list(self._requests.items()):
+            if request.until_ns <= now_ns:
+                del self._requests[reason]
+        self._settle()
+        self._release()
+
+    def _settle(self) -> None:
+        """Combine the pauses for all reasons, and set the timer for the first one that ends."""
+        if self._timer is not None and self._timer.active():
+            self._timer.cancel()
+        self._timer = None
+        requests = self._requests
+        self.state.keyspace.set_frozen(len(requests) > 0)
+        if not requests:
+            self.state.gates &= ~GATE_PAUSED
+            return
+        self.state.gates |= GATE_PAUSED
+        self.writes_only = True
+        longest_ns = -1
+        next_ns = -1
+        for reason, request in requests.items():
+            self.writes_only = self.writes_only and request.writes_only
+            if request.until_ns > longest_ns:
+                longest_ns = request.until_ns
+                self.reason = reason
+            if next_ns < 0 or request.until_ns < next_ns:
+                next_ns = request.until_ns
+        left_s = max(next_ns - self.state.time.monotonic_ns(), 0) / 1e9
+        self._timer = self.state.time.call_later(left_s, self._end_expired)
+
+    def _release(self) -> None:
+        """Run the delayed commands; `apply` delays them again if the pause continues."""
+        held, self._held = self._held, []
+        for session, argv, deferred in held:
+            if session.closed:
+                continue
+            reply = self.execute(session, argv)
+            if isinstance(reply, Deferred):  # delayed again, by the pause or another rule
+                reply.addCallbacks(deferred.callback, deferred.errback)
+            else:
+                deferred.callback(reply)
+
+    def apply(self, session: Session, command: Command, argv: list[bytes]) -> object:
+        if session.is_replica or session.is_primary:
+            return None
+        if self.writes_only and not self._may_write(session, command, argv):
+            return None
+        if command.full_name in (b"reset", b"quit") or command.container == b"client":
+            # These must run, or clients could not inspect or end the pause.
+            return None
+        session.last_command = command
+        deferred: Deferred[object] = Deferred()
+        self._held.append((session, argv, deferred))
+        return deferred
+
+    def _may_write(self, session: Session, command: Command, argv: list[bytes]) -> bool:
+        if command.name == b"exec" and session.gates & GATE_MULTI:
+            return any(self._writes(each.command, each.argv) for each in session.queued)
+        return self._writes(command, argv)
+
+    def _writes(self, command: Command, argv: list[bytes]) -> bool:
+        if command.flags & WRITE:
+            return True
+        only_reads = self.state.only_reads
+        return bool(command.flags & MAY_REPLICATE) and (only_reads is None or not only_reads(command, argv))

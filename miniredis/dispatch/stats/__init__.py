@@ -1,0 +1,1 @@
+"""What commands cost: their times, the slow log, hot keys and MONITOR."""

@@ -1,0 +1,1 @@
+"""The RDB codec of each type of value."""

@@ -1,0 +1,1 @@
+"""The compact encodings of Redis that RDB values contain."""

@@ -1,0 +1,37 @@
+"""`FakeRedis`: replaces `redis.Redis`, and uses a server in memory."""
+
+from __future__ import annotations
+
+import sys
+
+import redis
+import redis.connection
+
+# From their modules: a test may have patched `redis.Redis` when it first uses a name of this one.
+from redis.client import Redis
+from redis.connection import Connection, ConnectionPool
+
+from miniredis.testing.fakes.fake_clients import BlockingClient, BlockingConnection, quiet_options_of
+from miniredis.testing.in_memory.sockets import PlainParser
+
+
+class FakeConnection(BlockingConnection, Connection):
+    """A connection class for any pool of redis-py, for instance that of Django, django-redis or rq."""
+
+    failure = redis.ConnectionError
+    library = ("redis-py", redis.__version__)
+    tcp_class = Connection
+    plain_parser = PlainParser
+    default_timeout_s = getattr(redis.connection, "DEFAULT_SOCKET_TIMEOUT", None)
+
+
+class FakeRedis(BlockingClient, Redis):
+    """`redis.Redis` without a network."""
+
+    connection_class = FakeConnection
+    pool_class = ConnectionPool
+    quiet_options = quiet_options_of(Redis.__init__, sys.modules.get("redis.maint_notifications"))
+
+
+FakeStrictRedis = FakeRedis
+FakeRedisConnection = FakeConnection

@@ -1,0 +1,92 @@
+"""Bit and HyperLogLog functions in C, which is compiled here, compared with those in Python."""
+
+from __future__ import annotations
+
+from random import Random
+from types import ModuleType
+
+import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
+
+from budget import examples
+from miniredis.datatypes.murmur import MASK_64, hash32_in_python, hash64_in_python
+from miniredis.datatypes.strings.bitmaps import combine_in_python, count_ones_in_python
+from miniredis.datatypes.strings.hyperloglog import (
+    REGISTERS,
+    count_in_python,
+    greatest_in_python,
+    pack_in_python,
+    raise_in_python,
+    unpack_in_python,
+)
+from native_build import build_native
+
+strings = st.binary(max_size=700) | st.binary(max_size=700).map(bytearray) | st.just(b"\xff" * 600)
+
+
+@pytest.fixture(scope="session")
+def native(tmp_path_factory: pytest.TempPathFactory) -> ModuleType:
+    return build_native("bits", tmp_path_factory.mktemp("native"))
+
+
+@settings(max_examples=examples(200))
+@given(strings, st.integers(0, 700), st.integers(0, 700))
+def test_count_ones_is_equal_in_c_and_python(
+    native: ModuleType, value: bytes | bytearray, start: int, end: int
+) -> None:
+    end = min(end, len(value))
+    assert native.count_ones(value, start, end) == count_ones_in_python(value, start, end)
+
+
+@settings(max_examples=examples(200))
+@given(st.lists(strings, min_size=1, max_size=4), st.integers(0, 2))
+def test_combine_is_equal_in_c_and_python(native: ModuleType, values: list[bytes | bytearray], operation: int) -> None:
+    assert native.combine(values, operation) == combine_in_python(values, operation)
+
+
+@settings(max_examples=examples(200))
+@given(st.binary(max_size=40), st.integers(0, MASK_64))
+def test_hashes_are_equal_in_c_and_python(native: ModuleType, element: bytes, seed: int) -> None:
+    assert native.hash64(element, seed) == hash64_in_python(element, seed)
+    assert native.hash32(element, seed) == hash32_in_python(element, seed)
+
+
+@settings(max_examples=examples(30))
+@given(st.lists(st.integers(0, 1000), min_size=1, max_size=3))
+def test_register_functions_are_equal_in_c_and_python(native: ModuleType, seeds: list[int]) -> None:
+    each = [bytes(Random(seed).choices(range(64), k=REGISTERS)) for seed in seeds]
+    packed = native.pack_registers(each[0])
+    assert packed == pack_in_python(each[0])
+    assert native.unpack_registers(packed) == unpack_in_python(packed) == each[0]
+    assert native.greatest_registers(each) == greatest_in_python(each)
+    assert native.count_registers(each[0]) == count_in_python(each[0])
+    header = bytes(16)
+    here, there = bytearray(header + packed), bytearray(header + packed)
+    for registers in each[1:]:
+        native.raise_registers(here, header + pack_in_python(registers))
+        raise_in_python(there, header + pack_in_python(registers))
+    assert here == there == header + native.pack_registers(greatest_in_python(each))
+
+
+def test_register_functions_refuse_other_lengths_and_types(native: ModuleType) -> None:
+    for function in (native.pack_registers, native.unpack_registers, native.count_registers):
+        with pytest.raises(ValueError):
+            function(bytes(100))
+    with pytest.raises(ValueError):
+        native.greatest_registers([bytes(REGISTERS), b""])
+    with pytest.raises(TypeError):
+        native.greatest_registers([])
+    with pytest.raises(ValueError):
+        native.raise_registers(bytearray(16 + 12288), bytes(12288))
+    with pytest.raises(TypeError):
+        native.raise_registers(bytes(16 + 12288), bytes(16 + 12288))
+
+
+def test_bit_functions_refuse_ranges_outside_the_value(native: ModuleType) -> None:
+    with pytest.raises(IndexError):
+        native.count_ones(b"abc", 0, 4)
+    with pytest.raises(IndexError):
+        native.count_ones(b"abc", -1, 2)
+    with pytest.raises(TypeError):
+        native.combine(["text"], 0)

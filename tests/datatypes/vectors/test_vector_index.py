@@ -1,0 +1,483 @@
+"""Vector indexes compared with plain arithmetic, and the C and Python implementations with each other."""
+
+from __future__ import annotations
+
+import random
+import struct
+from array import array
+from math import inf, nan, sqrt
+from typing import Any
+
+import pytest
+
+from miniredis.datatypes.vectors.vector_graph import FlatIndexInPython, VectorIndexInPython, project_in_python
+from miniredis.datatypes.vectors.vector_numbers import Measure, Point
+from native_build import build_native
+
+
+@pytest.fixture(scope="session")
+def native(tmp_path_factory: pytest.TempPathFactory) -> Any:
+    return build_native("vectors", tmp_path_factory.mktemp("native"))
+
+
+@pytest.fixture(params=[pytest.param("C", marks=pytest.mark.external), "Python"])
+def kinds(request: pytest.FixtureRequest) -> tuple[Any, Any]:
+    """The graph and the flat index, in C or in Python."""
+    if request.param == "Python":
+        return VectorIndexInPython, FlatIndexInPython
+    built = request.getfixturevalue("native")
+    return built.VectorIndex, built.FlatIndex
+
+
+def f32(*numbers: float) -> bytes:
+    return array("f", numbers).tobytes()
+
+
+def distance_of(metric: bytes, one: list[float], other: list[float]) -> float:
+    product = sum(a * b for a, b in zip(one, other, strict=True))
+    if metric == b"L2":
+        return sum((a - b) ** 2 for a, b in zip(one, other, strict=True))
+    if metric == b"COSINE":
+        product /= sqrt(sum(a * a for a in one)) * sqrt(sum(b * b for b in other))
+    return 1 - product
+
+
+def check_graph(index: Any, labels: list[int], m: int) -> None:
+    """Check that links are mutual, without duplicates or links to the node itself, and that level 0 is connected."""
+    links = {label: index.links(label) for label in labels}
+    for label, levels in links.items():
+        for level, others in enumerate(levels):
+            assert len(set(others)) == len(others) <= (m if level else 2 * m)
+            assert label not in others
+            assert all(label in links[other][level] for other in others)
+    if labels:
+        reached = {labels[0]}
+        waiting = [labels[0]]
+        while waiting:
+            fresh = set(links[waiting.pop()][0]) - reached
+            reached |= fresh
+            waiting += fresh
+        assert len(reached) >= 0.99 * len(labels)
+
+
+@pytest.mark.parametrize("metric", [b"COSINE", b"L2", b"IP"])
+@pytest.mark.parametrize("storage", [b"f32", b"f64", b"f16", b"bf16", b"q8"])
+def test_distances_agree_with_plain_arithmetic(kinds: tuple[Any, Any], metric: bytes, storage: bytes) -> None:
+    chance = random.Random(5)
+    letter, tolerance = {b"f64": ("d", 1e-9), b"f16": ("e", 0.02), b"bf16": ("f", 0.1), b"q8": ("f", 0.1)}.get(
+        storage, ("f", 1e-4)
+    )
+    for dimension in (1, 7, 33, 80):
+        vectors = [[chance.uniform(-1, 1) for _ in range(dimension)] for _ in range(20)]
+        packed = [struct.pack(f"{dimension}{letter}", *vector) for vector in vectors]
+        if storage == b"bf16":
+            packed = [b"".join(data[at + 2 : at + 4] for at in range(0, len(data), 4)) for data in packed]
+        for kind in kinds:
+            index = kind(dimension, metric, storage)
+            for label, data in enumerate(packed[1:]):
+                index.add(label, data)
+            found = index.search(packed[0], 19, 100, None)
+            assert sorted(found) == found
+            assert sorted(label for _, label in found) == list(range(19))
+            for distance, label in found:
+                expected = distance_of(metric, vectors[0], vectors[label + 1])
+                assert distance == pytest.approx(expected, abs=tolerance * (1 + dimension / 10))
+
+
+@pytest.fixture(scope="session")
+def plain_kernels(tmp_path_factory: pytest.TempPathFactory) -> tuple[Any, Any]:
+    """The indexes in C as they run without AVX2, for instance on Arm."""
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("MINIREDIS_PLAIN_KERNELS", "1")
+        built = build_native("vectors", tmp_path_factory.mktemp("plain"))
+    return built.VectorIndex, built.FlatIndex
+
+
+@pytest.mark.parametrize("metric", [b"COSINE", b"L2", b"IP"])
+@pytest.mark.parametrize("storage", [b"f32", b"f64", b"f16", b"bf16", b"q8"])
+def test_distances_without_avx2_agree_with_plain_arithmetic(plain_kernels, metric: bytes, storage: bytes) -> None:
+    test_distances_agree_with_plain_arithmetic(plain_kernels, metric, storage)
+
+
+def test_binary_vectors_without_avx2_keep_only_the_signs(plain_kernels) -> None:
+    test_binary_vectors_keep_only_the_signs(plain_kernels)
+
+
+def test_binary_vectors_keep_only_the_signs(kinds: tuple[Any, Any]) -> None:
+    for metric, expected in ((b"COSINE", 1.0), (b"L2", 8.0), (b"IP", 1.0)):
+        index = kinds[0](4, metric, b"bin")
+        index.add(0, f32(1, 2, -3, 0))
+        assert index.vector(0) == f32(1, 1, -1, -1)
+        assert index.search(f32(1, 1, 1, 1), 1, 1, None) == [(expected, 0)]
+
+
+@pytest.mark.parametrize("seed", range(4))
+def test_the_graph_finds_the_nearest_vectors_of_a_flat_search(kinds: tuple[Any, Any], native: Any, seed: int) -> None:
+    """After random additions, replacements and deletions."""
+    chance = random.Random(seed)
+    is_c = kinds[0] is native.VectorIndex
+    steps = 6000 if is_c else 500
+    dimension = chance.choice([3, 8, 24])
+    metric = chance.choice([b"COSINE", b"L2"])
+    m = chance.choice([5, 16])
+    index = kinds[0](dimension, metric, b"f32", m, 60)
+    flat = native.FlatIndex(dimension, metric, b"f32")
+    for step in range(steps):
+        label = chance.randrange(steps // 3)
+        if chance.random() < 0.3:
+            assert index.remove(label) == flat.remove(label)
+        else:
+            vector = f32(*[chance.gauss(0, 1) for _ in range(dimension)])
+            index.add(label, vector)
+            flat.add(label, vector)
+        if step % (steps // 4) == steps // 4 - 1:
+            labels = [label for label in range(steps) if flat.vector(label) is not None]
+            assert len(index) == len(flat) == len(labels)
+            check_graph(index, labels, m)
+            hits = 0
+            for _ in range(20):
+                query = f32(*[chance.gauss(0, 1) for _ in range(dimension)])
+                truth = {label for _, label in flat.search(query, 10, 0, None)}
+                assert {label for _, label in index.search(query, 10, -1, None)} == truth
+                hits += len(truth & {label for _, label in index.search(query, 10, 100, None)})
+            assert hits >= 190
+    for label in labels:
+        assert index.remove(label)
+    assert len(index) == 0
+    assert index.search(f32(*[1.0] * dimension), 5, 10, None) == []
+
+
+def test_graphs_in_c_and_python_have_equal_links(native: Any) -> None:
+    """Sums of small integers are exact, so both implementations compute equal distances."""
+    chance = random.Random(11)
+    for m in (2, 4, 16):
+        pair = [kind(6, b"L2", b"f32", m, 30) for kind in (native.VectorIndex, VectorIndexInPython)]
+        for _ in range(700):
+            label = chance.randrange(200)
+            vector = f32(*[chance.randrange(-9, 10) for _ in range(6)])
+            if chance.random() < 0.3:
+                assert len({index.remove(label) for index in pair}) == 1
+            else:
+                for index in pair:
+                    index.add(label, vector)
+        assert pair[0].highest_level() == pair[1].highest_level() > 0
+        for label in range(200):
+            assert pair[0].links(label) == pair[1].links(label)
+            assert pair[0].stored(label) == pair[1].stored(label)
+        for _ in range(50):
+            vector = f32(*[chance.randrange(-9, 10) for _ in range(6)])
+            allowed = bytearray(chance.randbytes(25))
+            for chosen in (None, allowed):
+                assert pair[0].search(vector, 5, 12, chosen) == pair[1].search(vector, 5, 12, chosen)
+            asked = [
+                index.search(vector, 5, 12, bytearray(25), bytearray(25), lambda label: label % 3 == 0, 40)
+                for index in pair
+            ]
+            assert asked[0] == asked[1]
+
+
+def test_equal_vectors_do_not_make_others_unreachable(kinds: tuple[Any, Any]) -> None:
+    chance = random.Random(6)
+    base = [f32(*[chance.gauss(0, 1) for _ in range(4)]) for _ in range(5)]
+    index = kinds[0](4, b"L2", b"f32", 4, 20)
+    for label in range(400):
+        index.add(label, chance.choice(base))
+    check_graph(index, list(range(400)), 4)
+    for label in range(0, 400, 2):
+        index.remove(label)
+    check_graph(index, list(range(1, 400, 2)), 4)
+    for vector in base:
+        assert index.search(vector, 1, 10, None)[0][0] == 0
+
+
+def test_within_finds_the_vectors_in_a_radius(kinds: tuple[Any, Any]) -> None:
+    chance = random.Random(2)
+    vectors = [f32(*[chance.gauss(0, 1) for _ in range(4)]) for _ in range(400)]
+    indexes = [kind(4, b"L2", b"f32") for kind in kinds]
+    for label, vector in enumerate(vectors):
+        for index in indexes:
+            index.add(label, vector)
+    even = bytearray(b"\x55" * 50)
+    for query in vectors[:20]:
+        truth = indexes[1].within(query, 1.5, 0.0, None)
+        found = indexes[0].within(query, 1.5, 0.5, None)
+        assert set(found) <= set(truth)
+        assert len(found) >= 0.9 * len(truth)
+        assert found == sorted(found)
+        assert all(label % 2 == 0 for _, label in indexes[0].within(query, 1.5, 0.5, even))
+    assert indexes[0].within(vectors[0], -1.0, 0.0, None) == []
+
+
+def test_search_returns_only_allowed_labels(kinds: tuple[Any, Any]) -> None:
+    index = kinds[0](2, b"L2", b"f32")
+    for label in range(300):
+        index.add(label, f32(label, 0))
+    some = bytearray(40)
+    for label in (10, 200, 299, 310):
+        some[label >> 3] |= 1 << (label & 7)
+    assert [label for _, label in index.search(f32(0, 0), 5, 5, some)] == [10, 200, 299]
+    most = bytearray(b"\xfe" * 40)
+    assert [label for _, label in index.search(f32(0, 0), 5, 20, most)] == [1, 2, 3, 4, 5]
+    assert index.search(f32(0, 0), 5, 20, bytearray()) == []
+
+
+def test_a_filter_function_is_called_once_for_each_label(kinds: tuple[Any, Any]) -> None:
+    index = kinds[0](2, b"L2", b"f32")
+    for label in range(64):
+        index.add(label, f32(label, 0))
+    asked: list[int] = []
+
+    def is_odd(label: int) -> bool:
+        asked.append(label)
+        return label % 2 == 1
+
+    allowed, known = bytearray(8), bytearray(8)
+    for _ in range(2):
+        found = index.search(f32(0, 0), 4, 64, allowed, known, is_odd, 0)
+        assert [label for _, label in found] == [1, 3, 5, 7]
+    assert sorted(asked) == list(range(64))
+
+    def fail(label: int) -> bool:
+        raise KeyError(label)
+
+    with pytest.raises(KeyError):
+        index.search(f32(0, 0), 4, 64, allowed, bytearray(8), fail, 0)
+    assert len(index.search(f32(0, 0), 4, 64, None)) == 4
+
+
+def test_a_flat_index_filters_only_the_nearest_labels(kinds: tuple[Any, Any]) -> None:
+    index = kinds[1](2, b"L2", b"f32")
+    for label in range(64):
+        index.add(label, f32(label, 0))
+    asked: list[int] = []
+
+    def is_odd(label: int) -> bool:
+        asked.append(label)
+        return label % 2 == 1
+
+    found = index.search(f32(0, 0), 2, 0, bytearray(8), bytearray(8), is_odd, 0)
+    assert [label for _, label in found] == [1, 3]
+    assert asked == [0, 1, 2, 3]
+
+
+def test_search_refuses_an_incomplete_filter(kinds: tuple[Any, Any]) -> None:
+    for kind in kinds:
+        index = kind(2, b"L2", b"f32")
+        index.add(0, f32(1, 0))
+        with pytest.raises(TypeError):
+            index.search(f32(0, 0), 1, 1, bytearray(1), bytearray(1), None, 0)
+        with pytest.raises(TypeError):
+            index.search(f32(0, 0), 1, 1, bytearray(1), bytearray(2), bool, 0)
+
+
+def test_an_index_is_saved_and_loaded_with_its_links(kinds: tuple[Any, Any]) -> None:
+    chance = random.Random(4)
+    index = kinds[0](8, b"COSINE", b"q8", 4, 20)
+    for label in range(150):
+        index.add(label, f32(*[chance.gauss(0, 1) for _ in range(8)]))
+    nodes = [(*index.stored(label), index.links(label)) for label in range(150)]
+    twin = kinds[0](8, b"COSINE", b"q8", 4, 20)
+    twin.load(nodes)
+    for label in range(150):
+        assert twin.stored(label) == index.stored(label)
+        assert twin.vector(label) == index.vector(label)
+        assert [sorted(links) for links in twin.links(label)] == [sorted(links) for links in index.links(label)]
+    query = f32(*range(8))
+    assert twin.search(query, 10, 50, None) == index.search(query, 10, 50, None)
+    twin.add(150, query)
+    check_graph(twin, list(range(151)), 4)
+
+
+def test_corrupt_links_are_refused(kinds: tuple[Any, Any]) -> None:
+    vector = f32(1, 0)
+    for links in (
+        [[[1]], [[]]],  # not mutual
+        [[[0]], [[0]]],  # to the node itself
+        [[[1, 1]], [[0, 0]]],  # duplicate
+        [[[2]], [[0]]],  # to a missing node
+        [[[1], [1]], [[0]]],  # to a node that does not reach the level
+        [[[]] * 18, [[]]],  # too many levels
+        [[], []],  # no level
+    ):
+        with pytest.raises(ValueError, match="corrupt"):
+            kinds[0](2, b"COSINE", b"f32").load([(vector, 1.0, 0.0, levels) for levels in links])
+    with pytest.raises(ValueError, match="corrupt"):
+        kinds[0](3, b"COSINE", b"f32").load([(vector, 1.0, 0.0, [[]])])
+    with pytest.raises(ValueError, match="corrupt"):  # a flat index has no links
+        kinds[1](2, b"COSINE", b"f32").load([(vector, 1.0, 0.0, [[]])])
+
+
+def test_an_index_refuses_invalid_numbers_of_links(kinds: tuple[Any, Any]) -> None:
+    for m, effort in ((1, 10), (4097, 10), (16, 0)):
+        with pytest.raises(ValueError):
+            kinds[0](2, b"L2", b"f32", m, effort)
+
+
+def test_invalid_vectors_and_arguments_are_refused_and_change_nothing(kinds: tuple[Any, Any]) -> None:
+    for kind in kinds:
+        for dimension, metric, storage in (
+            (0, b"L2", b"f32"),
+            (65537, b"L2", b"f32"),
+            (3, b"X", b"f32"),
+            (3, b"L2", b"x"),
+        ):
+            with pytest.raises(ValueError):
+                kind(dimension, metric, storage)
+        index = kind(2, b"L2", b"f32")
+        index.add(3, f32(1, 2))
+        for vector in (b"", b"1234567", f32(1, 2, 3)):
+            with pytest.raises(ValueError):
+                index.add(3, vector)
+            with pytest.raises(ValueError):
+                index.search(vector, 1, 1, None)
+        with pytest.raises(ValueError):
+            index.add(-1, f32(1, 2))
+        assert index.vector(3) == f32(1, 2)
+        assert index.vector(4) is None
+        assert index.remove(4) is False
+        assert index.search(f32(1, 2), 0, 0, None) == []
+        assert index.search(f32(1, 2), -5, 0, None) == []
+
+
+def test_zero_vectors_and_vectors_with_nan_are_the_farthest(kinds: tuple[Any, Any]) -> None:
+    for kind in kinds:
+        for storage in (b"f32", b"q8", b"bin"):
+            index = kind(2, b"COSINE", storage)
+            for label, vector in enumerate(
+                (f32(1, 0), f32(0, 0), f32(nan, 1), f32(inf, 1), f32(-inf, nan), f32(1, 0.1))
+            ):
+                index.add(label, vector)
+            found = index.search(f32(1, 0), 6, 100, None)
+            assert len(found) == 6
+            assert found == sorted(found)
+            assert index.remove(2)
+            assert len(index.search(f32(nan, nan), 6, 100, None)) == 5
+
+
+def test_a_vector_is_returned_with_the_precision_of_its_storage(kinds: tuple[Any, Any]) -> None:
+    for kind in kinds:
+        index = kind(3, b"COSINE", b"f32")
+        index.add(0, f32(3, 4, 12))
+        assert list(array("f", index.vector(0))) == pytest.approx([3, 4, 12], rel=1e-6)
+        index = kind(3, b"L2", b"f16")
+        index.add(0, struct.pack("3e", 1.5, -65504, 6e-8))
+        assert index.vector(0) == struct.pack("3e", 1.5, -65504, 6e-8)
+        index = kind(3, b"COSINE", b"q8")
+        index.add(0, f32(3, -4, 12))
+        assert list(array("f", index.vector(0))) == pytest.approx([3, -4, 12], abs=0.06)
+
+
+def test_project_multiplies_a_matrix_with_a_vector(native: Any) -> None:
+    for project in (native.project, project_in_python):
+        assert project(f32(1, 2, 3, 4, 5, 6), f32(1, 0, -1)) == f32(-2, -2)
+        with pytest.raises(ValueError):
+            project(f32(1, 2, 3), f32(1, 2))
+
+
+def test_scan_measures_a_part_of_the_index(kinds: tuple[Any, Any]) -> None:
+    graph, flat = kinds
+    for index in (graph(1, b"L2", b"f32"), flat(1, b"L2", b"f32")):
+        assert index.end() == 0
+        for label in range(100):
+            index.add(label, f32(label))
+        index.remove(31)
+        assert index.end() == 100
+        query = f32(30)
+        assert index.scan(query, 2, inf, None, 20, 40) == [(0.0, 30), (1.0, 29)]
+        assert index.scan(query, 0, 4.0, None, 31, 1000) == [(4.0, 32)]
+        allowed = bytearray(13)
+        allowed[5] = 0b11  # 40 and 41
+        assert index.scan(query, 5, inf, allowed, 0, 41) == [(100.0, 40)]
+        parts = [near for first in range(0, 100, 7) for near in index.scan(query, 3, inf, None, first, first + 7)]
+        assert sorted(parts)[:3] == index.search(query, 3, -1, None)
+        for count, first, end in ((-1, 0, 5), (1, -1, 5), (1, 5, 4)):
+            with pytest.raises(ValueError, match="no such part"):
+                index.scan(query, count, inf, None, first, end)
+        with pytest.raises(ValueError, match="bytes"):
+            index.scan(b"", 1, inf, None, 0, 5)
+
+
+@pytest.mark.parametrize("chosen", [False, True])
+def test_a_search_in_steps_finds_the_same(kinds: tuple[Any, Any], chosen: bool) -> None:
+    graph = kinds[0](4, b"L2", b"f32", 8, 20)
+    chance = random.Random(5)
+    for label in range(300):
+        graph.add(label, f32(*[chance.random() for _ in range(4)]))
+    allowed = bytearray(b"\xee" * 38) if chosen else None
+    query = f32(0.5, 0.5, 0.5, 0.5)
+    search = graph.begin(query, 20, 0.0, 0.0, allowed)
+    steps = 1
+    while search.step(5):
+        steps += 1
+    assert steps >= 20 // 5
+    assert search.found(10) == graph.search(query, 10, 20, allowed)
+    assert len(search.found(0)) == 20
+    within = graph.begin(query, 0, 0.1, 0.1, allowed)
+    while within.step(5):
+        pass
+    assert within.found(0) == graph.within(query, 0.1, 0.1, allowed)
+
+
+def test_a_search_in_steps_survives_changes(kinds: tuple[Any, Any]) -> None:
+    graph = kinds[0](1, b"L2", b"f32", 8, 20)
+    for label in range(300):
+        graph.add(label, f32(label))
+    search = graph.begin(f32(0), 40, 0.0, 0.0, None)
+    gone = 0
+    while search.step(1):
+        graph.remove(gone)
+        graph.add(1000 + gone, f32(gone + 0.5))
+        gone += 1
+    assert gone > 5
+    assert all(label >= gone for _, label in search.found(0))
+    empty = graph.begin(f32(0), 40, 0.0, 0.0, None)
+    for label in range(2000):
+        graph.remove(label)
+    assert not empty.step(1)
+    assert empty.found(0) == []
+
+
+def test_a_search_in_steps_refuses_wrong_arguments(native: Any) -> None:
+    graph = native.VectorIndex(2, b"L2", b"f32")
+    with pytest.raises(ValueError, match="has 8 bytes"):
+        graph.begin(b"abc", 1, 0.0, 0.0, None)
+    with pytest.raises(ValueError, match="steps"):
+        native.FlatIndex(2, b"L2", b"f32").begin(f32(1, 2), 1, 0.0, 0.0, None)
+    with pytest.raises(ValueError, match="steps"):
+        graph.begin(f32(1, 2), -1, 0.0, 0.0, None)
+    with pytest.raises(TypeError):
+        graph.begin(f32(1, 2), 1, 0.0, 0.0, 5)
+    with pytest.raises(ValueError, match="at least one"):
+        graph.begin(f32(1, 2), 1, 0.0, 0.0, None).step(0)
+
+
+@pytest.mark.interpreted
+@pytest.mark.parametrize("metric", [b"L2", b"COSINE", b"IP"])
+def test_copies_of_a_vector_are_added_with_no_more_distances_than_different_vectors(
+    metric: bytes, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    between = Measure.between
+    counts: list[int] = []
+
+    def counted(measure: Measure, one: Point, other: Point) -> float:
+        counts[-1] += 1
+        return between(measure, one, other)
+
+    monkeypatch.setattr(Measure, "between", counted)
+    chance = random.Random(3)
+    for vectors in ([f32(0.1, 0.7, 0.3)] * 300, [f32(*[chance.gauss(0, 1) for _ in range(3)]) for _ in range(300)]):
+        counts.append(0)
+        index = VectorIndexInPython(3, metric, b"f32", 4, 10)
+        for label, vector in enumerate(vectors):
+            index.add(label, vector)
+    assert counts[0] <= counts[1]
+
+
+@pytest.mark.parametrize("metric", [b"L2", b"IP"])
+def test_copies_of_vectors_get_equal_links_in_c_and_python(native: Any, metric: bytes) -> None:
+    pair = [kind(2, metric, b"f32", 4, 10) for kind in (native.VectorIndex, VectorIndexInPython)]
+    for label in range(200):
+        for index in pair:
+            index.add(label, f32(label % 2, 2))
+    assert [pair[0].links(label) for label in range(200)] == [pair[1].links(label) for label in range(200)]
+    check_graph(pair[0], list(range(200)), 4)
