@@ -20,16 +20,17 @@ def _file_name(name: str) -> str:
 
 
 def compile_native(name: str, folder: Path, more_flags: Sequence[str] = ()) -> Path:
-    """Compile native/NAME.c to an extension module in `folder`."""
+    """Compile NAME.c to an extension module in `folder`."""
     library = folder / _file_name(name)
     flags = ["-shared", "-fPIC", "-O1", "-Wall", "-Wextra", "-Wno-unused-parameter", "-Wno-cast-function-type"]
     flags += ["-Wno-missing-field-initializers", "-Werror", "-I", sysconfig.get_paths()["include"], *more_flags]
-    subprocess.run([*COMPILER, *flags, str(SOURCES / f"{name}.c"), "-o", str(library)], check=True)
+    (source,) = SOURCES.glob(f"*/{name}.c")
+    subprocess.run([*COMPILER, *flags, str(source), "-o", str(library)], check=True)
     return library
 
 
 def build_native(name: str, folder: Path) -> ModuleType:
-    """Import a new copy of native/NAME.c from `folder`; `make sanitize` has built it already."""
+    """Import a new copy of NAME.c from `folder`; `make sanitize` has built it already."""
     built = os.environ.get("MINIREDIS_NATIVE_FOLDER")
     if built:
         return load_native(Path(shutil.copy(Path(built, _file_name(name)), folder)))

@@ -72,7 +72,7 @@ def calls() -> dict[str, int]:
     for notes in (FOLDER / "native").glob("*.gcno"):
         report = subprocess.run(["gcov", "--json-format", "--stdout", notes], capture_output=True, check=True)
         for entry in json.loads(report.stdout)["files"]:
-            path = Path(entry["file"])
+            path = Path(entry["file"]).resolve()
             for function in entry["functions"] if path.is_relative_to(ROOT / "native") else ():
                 name = f"{path.name}:{function['name']}"
                 found[name] = found.get(name, 0) + function["execution_count"]

@@ -10,6 +10,7 @@ import ast
 import importlib
 import re
 import subprocess
+from collections import Counter
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
@@ -76,6 +77,7 @@ IMPURE_CALLS = {"open", "input", "print", "eval", "exec", "compile"}
 #: The only name of `random` that inner packages may import: the type of an argument.
 RANDOM_NAMES = {"Random"}
 MOST_LINES = 520
+MAX_FILES = 25
 FORBIDDEN_WORDS = {"manager", "handler", "helper", "utils", "misc"}
 
 
@@ -268,6 +270,12 @@ def test_inner_packages_use_no_clock_random_numbers_files_or_sockets() -> None:
 def test_no_module_is_too_long() -> None:
     long = [f"{source.at(1)}: {count} lines" for source in SOURCES if (count := source.text.count("\n")) > MOST_LINES]
     assert not long, "split by meaning:\n" + "\n".join(long)
+
+
+def test_no_folder_has_too_many_files() -> None:
+    files = [path for path in tracked_files() if path.relative_to(ROOT).parts[0] in ("miniredis", "native")]
+    counts = Counter(path.parent.relative_to(ROOT) for path in files)
+    assert {str(folder): count for folder, count in counts.items() if count > MAX_FILES} == {}, "group by subject"
 
 
 def name_words(name: str) -> set[str]:

@@ -13,7 +13,7 @@ from miniredis.native import from_native
 
 
 def untrack_in_python(container: object) -> None:
-    """Exclude a list or an array from garbage collection.  Only the C version (native/shards.c) can: do nothing."""
+    """Exclude a list or an array from garbage collection.  Only the C version can, so this does nothing."""
 
 
 #: For containers whose items never refer to other objects that can refer back.

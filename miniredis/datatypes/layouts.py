@@ -1,4 +1,4 @@
-"""Example values from which the C code learns the memory layout of their attributes (native/attributes.h).
+"""Example values from which the C code learns the memory layout of their attributes (native/datatypes/attributes.h).
 
 It can then write snapshot records without changing reference counts, so that a forked child keeps sharing the memory of
 the values with the server.

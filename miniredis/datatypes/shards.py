@@ -1,7 +1,7 @@
 """Shards: the small hash tables that a `Table` consists of, each with dozens of pairs, in Python and in C.
 
-The C version (native/shards.c) is used if it was built.  It needs 22 bytes per pair and touches four cache lines for a
-look-up; a dict needs 40 bytes and touches five or six.  The tests compare both versions.
+The C version (native/datatypes/shards.c) is used if it was built.  It needs 22 bytes per pair and touches four cache
+lines for a look-up; a dict needs 40 bytes and touches five or six.  The tests compare both versions.
 """
 
 from __future__ import annotations

@@ -2,8 +2,8 @@
 
 The compressed data is a sequence of runs.  A byte below 32 is followed by that many plus one literal bytes.  Any other
 byte contains a length (3 bits, 7 meaning "add the next byte", plus 2) and the high 5 bits of a distance, whose low 8
-bits follow.  native/lzf.c has faster versions of both functions, used if they were built; their output is identical to
-that of Redis.
+bits follow.  native/formats/lzf.c has faster versions of both functions, used if they were built; their output is
+identical to that of Redis.
 """
 
 from __future__ import annotations

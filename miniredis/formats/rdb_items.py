@@ -1,4 +1,4 @@
-"""Functions in C (native/rdb_items.c) that encode and decode the contents of collections in RDB files.
+"""Functions in C (native/formats/rdb_items.c) that encode and decode the contents of collections in RDB files.
 
 They are None if they were not built; RdbSink, `listpack.encode` and StreamCodec then use their Python versions.  The
 tests compare both.

@@ -2,8 +2,8 @@
 
 With a child the snapshot is exact, and commands need no code for it.  The server pays for the fork itself (the page
 tables) and for copies of memory pages that change meanwhile.  Python stores reference counts in the objects, so a child
-copies the pages of all objects it uses.  The C code for strings and common collections (native/rdb_records.h) does not
-change reference counts.  `may_fork` checks whether there is enough memory for the copies.
+copies the pages of all objects it uses.  The C code for strings and common collections (native/formats/rdb_records.h)
+does not change reference counts.  `may_fork` checks whether there is enough memory for the copies.
 
 The child has no reactor, no log, no signal handlers and none of the server's descriptors.  It reports errors through a
 pipe and its progress through a page of shared memory, and ends with `_exit`.  It runs with a lower priority than the

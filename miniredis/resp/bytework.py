@@ -1,4 +1,4 @@
-"""Byte operations in Python, each replaced by its C version from native/bytework.c where that was built.
+"""Byte operations in Python, each replaced by its C version from native/resp/bytework.c where that was built.
 
 The tests compare both versions.  `split_requests` exists in C only: without it, RequestDecoder reads requests one by
 one.

@@ -34,7 +34,7 @@ local concat, byte, dump, gsub = table.concat, string.byte, string.dump, string.
 local pairs, ipairs, next, tostring, tonumber = pairs, ipairs, next, tostring, tonumber
 local collectgarbage = collectgarbage
 local as_function = python.as_function
--- If native/lua_bridge.c was built, it makes the calls between Lua and Python.
+-- If native/scripting/lua_bridge.c was built, it makes the calls between Lua and Python.
 local is_over, touch, redis_call, redis_pcall, enter_by = as_function(host.is_over), function() end
 local attach = host.bridge and package.loadlib(host.bridge_library, "attach_bridge")
 if attach then redis_call, redis_pcall, is_over, touch, enter_by = attach(host.bridge) end

@@ -1,4 +1,4 @@
-"""Calls between Python and Lua through native/lua_bridge.c if it was built, else through lupa.
+"""Calls between Python and Lua through native/scripting/lua_bridge.c if it was built, else through lupa.
 
 For each call, lupa creates a tuple and an object per argument, and releases and acquires Python's lock.  The bridge
 avoids that.  It uses the same Lua state, through the Lua functions that lupa's library exports.
@@ -13,7 +13,7 @@ from miniredis.native import from_native
 
 
 class Bridge(Protocol):
-    """Calls between Python and one Lua state, implemented in native/lua_bridge.c."""
+    """Calls between Python and one Lua state, implemented in native/scripting/lua_bridge.c."""
 
     #: Address of the bridge, which Lua passes to the function `attach_bridge` of the library.
     address: int

@@ -1,6 +1,6 @@
 """Receives data into an existing buffer, with a C function if it was built.
 
-The C function is in native/bytework.c; the tests compare both versions.
+The C function is in native/resp/bytework.c; the tests compare both versions.
 """
 
 from __future__ import annotations

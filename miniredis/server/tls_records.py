@@ -1,4 +1,4 @@
-"""Reads and writes TLS records by direct calls of OpenSSL, if native/tls.c was built.
+"""Reads and writes TLS records by direct calls of OpenSSL, if native/server/tls.c was built.
 
 The overhead of pyOpenSSL for such a call is about the time of a command.  Calls that do not succeed are repeated
 through pyOpenSSL, which handles their errors.

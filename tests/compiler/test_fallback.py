@@ -20,7 +20,7 @@ def build(tmp_path, monkeypatch):
     monkeypatch.chdir(commands.ROOT)
     monkeypatch.setenv("CC", f"{sys.executable} -S -c exit(1)")
     monkeypatch.setattr(commands, "compiled_modules", list)
-    monkeypatch.setattr(commands, "native_modules", lambda: {NATIVE: "native/lzf.c"})
+    monkeypatch.setattr(commands, "native_modules", lambda: {NATIVE: "native/formats/lzf.c"})
     monkeypatch.setattr(commands.BuildExtensions, "_translate", lambda self: None)
     monkeypatch.setattr(commands.BuildExtensions, "_compile_units", lambda self, pool: [])
 

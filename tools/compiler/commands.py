@@ -38,7 +38,7 @@ FLAGS = [
     # Round after each multiplication, as Python does: on Arm, compilers otherwise join it with an addition.
     "-ffp-contract=off",
 ]
-RARE = Path("native", "rare.h")
+RARE = Path("native", "common", "rare.h")
 #: Warnings about generated code help nobody, but a missing declaration would give wrong code.
 GENERATED_FLAGS = ["-Wno-all", "-Wno-cpp", "-Werror=implicit-function-declaration", "-include", str(RARE)]
 

@@ -1,6 +1,6 @@
 """Sorts and finds members by their scores, and encodes ranges of them for replies.
 
-The C versions (native/sorting.c) are used if they were built.  The tests compare both.
+The C versions (native/datatypes/sorting.c) are used if they were built.  The tests compare both.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The format of an entry in a block of a stream, and its encoder, in Python and in C (native/entries.c).
+"""The format of an entry in a block of a stream, and its encoder, in Python and in C (native/datatypes/entries.c).
 
 An entry is a byte of flags, the milliseconds since the block's first ID, the sequence number (relative to that of the
 first ID within the same millisecond), the length of the rest, and the rest: only the values if the fields are those of

@@ -25,7 +25,7 @@ def format_in_python(entry_id: int) -> bytes:
     return b"%d-%d" % (entry_id >> SEQ_BITS, entry_id & SEQ_MAX)
 
 
-#: The version of native/entries.c if it was built.
+#: The version of native/datatypes/entries.c if it was built.
 format_id: Final[Callable[[int], bytes]] = from_native("entries", "format_id", format_in_python)
 
 

@@ -2,7 +2,7 @@
 
 Bit 0 is the highest bit of the first byte, as in Redis.  Long strings are processed in slices that are converted to
 integers, so the inner loops run in C and need little extra memory.  Positions are counted in bits; ranges include both
-ends.  Bits beyond the end read as zero.  native/bits.c has faster versions of counting and combining.
+ends.  Bits beyond the end read as zero.  native/datatypes/bits.c has faster versions of counting and combining.
 """
 
 from collections.abc import Callable

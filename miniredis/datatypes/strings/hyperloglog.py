@@ -13,7 +13,7 @@ arXiv:1702.01284, algorithm 6); the hash is Austin Appleby's MurmurHash64A.
 
 For calculations the registers are unpacked to 16,384 bytes, and to one large integer with 8 bits per register, so that
 a shift or a maximum of all registers takes a few C operations.  The functions named `..._in_python` are used where the
-faster ones of native/bits.c were not built.
+faster ones of native/datatypes/bits.c were not built.
 """
 
 import math

@@ -1,6 +1,6 @@
 """The indexes of datatypes/vectors/vector_index.py in Python, used where the C versions were not built.
 
-The algorithm is exactly that of native/vector_links.h: the same vectors give the same graph.
+The algorithm is exactly that of native/vectors/vector_links.h: the same vectors give the same graph.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Indexes of vectors by label: find the nearest ones, or all within a radius, exactly or with a graph (HNSW).
 
-`VectorIndex` has a graph; `FlatIndex` measures every vector.  The C versions (native/vectors.c) are used if they were
-built.  They are hundreds of times as fast as the classes in Python and return the same results.
+`VectorIndex` has a graph; `FlatIndex` measures every vector.  The C versions (native/vectors/vectors.c) are used if
+they were built.  They are hundreds of times as fast as the classes in Python and return the same results.
 
 No library is used because vector sets need deletion, filters that run during a search, one byte or one bit per number,
 and access to the links, which are part of Redis's files.  usearch and hnswlib cannot read or write links, and only mark

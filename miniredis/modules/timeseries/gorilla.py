@@ -2,7 +2,7 @@
 
 The compression is that of Facebook's Gorilla: a time is stored as the change of the distance between samples, a value
 as the bits that differ from the last value.  A chunk has a fixed size and is full when the next sample does not fit.
-Its 64-bit words are filled from the lowest bit.  native/samples.c has the same functions in C.
+Its 64-bit words are filled from the lowest bit.  native/timeseries/samples.c has the same functions in C.
 """
 
 from __future__ import annotations

@@ -140,7 +140,7 @@ _WORDS.update({b"not": _WORDS[b"!"], b"&&": _WORDS[b"and"], b"||": _WORDS[b"or"]
 
 
 class Matcher(Protocol):
-    """The C version of `Filter.matches` (native/filters.c).
+    """The C version of `Filter.matches` (native/vectors/filters.c).
 
     It returns None for attributes that must be evaluated in Python.
     """

@@ -14,7 +14,7 @@ from miniredis.datatypes.vectors.vector_index import IS_NATIVE, GraphSearch
 from miniredis.modules.vectors.elements import Decisions
 from miniredis.modules.vectors.value import VectorSet
 
-#: Elements that one slice filters, in Python and in C (native/filters.c).
+#: Elements that one slice filters, in Python and in C (native/vectors/filters.c).
 FILTERED_PER_SLICE: Final = 1000
 FILTERED_PER_SLICE_IN_C: Final = 8000
 #: Distances that one slice of an exact search computes.

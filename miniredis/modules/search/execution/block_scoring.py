@@ -1,8 +1,8 @@
 """Find and score the matches of a query among all documents of a page at once.
 
 A cursor (`cursors.py`) moves from match to match.  For a query with many matches that takes long, so the functions in
-native/batches.c go through the postings of each word in a simple loop.  They count the matches and return the few
-documents that can be in the top k; the cursor then moves only to those.
+native/search/batches.c go through the postings of each word in a simple loop.  They count the matches and return the
+few documents that can be in the top k; the cursor then moves only to those.
 
 Each part of a query marks its matches in an array with a byte for each document of the page, and adds its scores in
 another one.  In an intersection a mark counts the children that match so far.
@@ -34,7 +34,7 @@ from miniredis.native import from_native, native_module
 #: Instead of a scorer: no scores are needed, or each match scores the weight.
 UNSCORED: Final = -1
 CONSTANT: Final = -2
-#: The scorers that native/batches.c knows.
+#: The scorers that native/search/batches.c knows.
 KNOWN_SCORERS: Final = (UNSCORED, TFIDF, TFIDF_DOCNORM, BM25_STANDARD)
 
 # How a child joins its parent.  Place 1 and up: it is this child of an intersection.
@@ -54,7 +54,7 @@ _ONES: Final = array("d", [1.0]) * PAGE
 
 
 class Functions:
-    """The functions of native/batches.c."""
+    """The functions of native/search/batches.c."""
 
     def __init__(self) -> None:
         #: Whether the module was compiled.

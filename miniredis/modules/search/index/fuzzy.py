@@ -19,7 +19,7 @@ ROWS_AT_ONCE: Final = 400
 TERMS_AT_ONCE: Final = 256
 #: Rows of one step in C.
 ROWS_IN_C: Final = 50_000
-#: Compares terms in C; None if native/terms.c was not compiled.
+#: Compares terms in C; None if native/search/terms.c was not compiled.
 alike_in_c: Callable[[list[bytes], str, int, int, int, list[bytes]], int] | None = from_native("terms", "alike", None)
 #: Appended to a beginning, this sorts after all terms that have the beginning.
 _BEHIND: Final = b"\xff" * 8

@@ -1,4 +1,4 @@
-"""native/terms.c finds the same terms as the Python functions."""
+"""native/search/terms.c finds the same terms as the Python functions."""
 
 from __future__ import annotations
 

@@ -12,7 +12,7 @@
 #include <string.h>
 #include <sys/uio.h>
 
-#include "digits.h"
+#include "../common/digits.h"
 
 #define MAX_DEPTH 32
 #define PREFETCHED_BYTES 1024

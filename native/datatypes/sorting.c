@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "double_text.h"
+#include "../common/double_text.h"
 
 /* Numbers with more digits are sorted as doubles, elsewhere. */
 #define MOST_DIGITS 15

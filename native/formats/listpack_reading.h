@@ -4,7 +4,7 @@
 #ifndef MINIREDIS_LISTPACK_READING_H
 #define MINIREDIS_LISTPACK_READING_H
 
-#include "digits.h"
+#include "../common/digits.h"
 #include "listpack.h"
 
 typedef struct {

@@ -1,4 +1,4 @@
-/* Encodes blocks of streams (written by native/entries.c) as listpacks, like the nodes of Redis. */
+/* Encodes blocks of streams (written by native/datatypes/entries.c) as listpacks, like the nodes of Redis. */
 
 #ifndef MINIREDIS_STREAM_NODES_H
 #define MINIREDIS_STREAM_NODES_H

@@ -8,7 +8,7 @@
 #include <stdint.h>
 #include <string.h>
 
-#include "digits.h"
+#include "../common/digits.h"
 
 #define DELETED 1
 #define SAME_FIELDS 2

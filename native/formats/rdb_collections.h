@@ -9,8 +9,8 @@
 #ifndef MINIREDIS_RDB_COLLECTIONS_H
 #define MINIREDIS_RDB_COLLECTIONS_H
 
-#include "attributes.h"
-#include "double_text.h"
+#include "../datatypes/attributes.h"
+#include "../common/double_text.h"
 #include "stream_nodes.h"
 
 #define TYPE_SET 2

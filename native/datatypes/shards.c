@@ -11,7 +11,7 @@
 #include <Python.h>
 #include <string.h>
 
-#include "digits.h"
+#include "../common/digits.h"
 #include "pairs.h"
 
 #define TAGS 64
@@ -534,10 +534,10 @@ untrack(PyObject *module, PyObject *container)
     Py_RETURN_NONE;
 }
 
-#include "rdb_records.h"
+#include "../formats/rdb_records.h"
 #include "shard_keys.h"
 #include "shard_bulk.h"
-#include "rdb_loading.h"
+#include "../formats/rdb_loading.h"
 
 static PyMethodDef methods[] = {
     {"shard_get", (PyCFunction)(void (*)(void))shard_get, METH_FASTCALL, NULL},

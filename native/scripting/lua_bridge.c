@@ -18,7 +18,7 @@
 #include <string.h>
 #include <structmember.h>
 
-#include "digits.h"
+#include "../common/digits.h"
 
 /* -- declarations from lua.h of Lua 5.1 */
 
