@@ -76,7 +76,7 @@ IMPURE = {
 IMPURE_CALLS = {"open", "input", "print", "eval", "exec", "compile"}
 #: The only name of `random` that inner packages may import: the type of an argument.
 RANDOM_NAMES = {"Random"}
-MOST_LINES = 520
+MAX_LINES = 520
 MAX_FILES = 25
 FORBIDDEN_WORDS = {"manager", "handler", "helper", "utils", "misc"}
 
@@ -268,7 +268,7 @@ def test_inner_packages_use_no_clock_random_numbers_files_or_sockets() -> None:
 
 
 def test_no_module_is_too_long() -> None:
-    long = [f"{source.at(1)}: {count} lines" for source in SOURCES if (count := source.text.count("\n")) > MOST_LINES]
+    long = [f"{source.at(1)}: {count} lines" for source in SOURCES if (count := source.text.count("\n")) > MAX_LINES]
     assert not long, "split by meaning:\n" + "\n".join(long)
 
 

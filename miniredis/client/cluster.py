@@ -56,7 +56,7 @@ DIVISIBLE: Final = {
     b"EXISTS": (1, "sum"),
     b"TOUCH": (1, "sum"),
 }
-MOST_REDIRECTIONS: Final = 16
+MAX_REDIRECTIONS: Final = 16
 
 
 async def all_of(deferreds: Sequence[Deferred[Any]]) -> list[Any]:
@@ -311,7 +311,7 @@ class Cluster(Watching[T], AllNodesMethods[T]):
                 return await send(self.client_of(address), asked is not None)
             except (Moved, Ask) as problem:
                 redirections += 1
-                if redirections > MOST_REDIRECTIONS:
+                if redirections > MAX_REDIRECTIONS:
                     raise
                 assert address is not None
                 target = Address(problem.host or address.host, problem.port, tls=address.tls)

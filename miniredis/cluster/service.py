@@ -19,7 +19,7 @@ from miniredis.config.saved_text import NotText
 from miniredis.config.values import Refused
 from miniredis.dispatch.executor import Engine
 
-LEAST_CONNECT_S: Final = 0.5
+MIN_CONNECT_S: Final = 0.5
 
 
 class ClusterFailed(Exception):
@@ -153,7 +153,7 @@ class ClusterService:
         self.engine.log("warning", f"the cluster's ticks have stopped: {failure.getTraceback()}")
 
     def _connect(self, node: ClusterNode) -> Link | None:
-        timeout_s = max(self.world.settings.node_timeout_ms / 1000, LEAST_CONNECT_S)
+        timeout_s = max(self.world.settings.node_timeout_ms / 1000, MIN_CONNECT_S)
         return self.bus.connect(node, timeout_s)
 
     def _save(self, text: bytes, sync: bool) -> bool:

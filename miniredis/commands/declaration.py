@@ -130,14 +130,14 @@ GROUP_CATEGORIES: Final[dict[str, str]] = {
 }
 MAX_ARITY: Final = 1 << 30
 #: The same limit as in Redis.
-MOST_CATEGORIES: Final = 64
+MAX_CATEGORIES: Final = 64
 
 
 def add_category(name: str) -> bool:
     """Add the ACL category of a module for the life of the process; return False if there is no room for it."""
     if name in CATEGORIES:
         return True
-    if len(CATEGORIES) >= MOST_CATEGORIES:
+    if len(CATEGORIES) >= MAX_CATEGORIES:
         return False
     CATEGORIES.append(name)
     return True

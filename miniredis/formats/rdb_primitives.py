@@ -27,7 +27,7 @@ ENCODED_INT32: Final = -3
 ENCODED_LZF: Final = -4
 
 #: The maximum length in bytes: adding a larger one to a position could overflow 64 bits.
-MOST_BYTES: Final = 1 << 48
+MAX_BYTES: Final = 1 << 48
 INTEGER_TEXT_LIMIT: Final = 11  # length of "-2147483648"
 COMPRESS_FROM: Final = 21
 #: Parts of at least this average size are checked and copied one by one; shorter ones are joined first.
@@ -141,7 +141,7 @@ class RdbSource:
         return self._data[position]
 
     def read_bytes(self, count: int) -> bytes:
-        if count > MOST_BYTES:
+        if count > MAX_BYTES:
             raise FormatError("impossible length")
         position = self.position
         end = position + count

@@ -10,10 +10,10 @@ from typing import Final
 from miniredis.config.directive import Directive
 from miniredis.config.values import Fraction, Integer
 
-MOST_CAPACITY: Final = 1 << 30
-MOST_EXPANSION: Final = 32768
-MOST_BUCKET_SIZE: Final = 255
-MOST_ITERATIONS: Final = 65535
+MAX_CAPACITY: Final = 1 << 30
+MAX_EXPANSION: Final = 32768
+MAX_BUCKET_SIZE: Final = 255
+MAX_ITERATIONS: Final = 65535
 
 MAX_BYTES: Final = Directive(
     "bf.max-filter-bytes",
@@ -32,33 +32,33 @@ ERROR_RATE: Final = Directive(
 )
 INITIAL_CAPACITY: Final = Directive(
     "bf-initial-size",
-    Integer(1, MOST_CAPACITY),
+    Integer(1, MAX_CAPACITY),
     "100",
     "Capacity of a Bloom filter that BF.ADD creates.",
     aliases=["bf.initial-size", "bf.bloom-capacity"],
 )
 EXPANSION: Final = Directive(
     "bf-expansion-factor",
-    Integer(0, MOST_EXPANSION),
+    Integer(0, MAX_EXPANSION),
     "2",
     "Size of the next sub-filter of a full Bloom filter, as a multiple of the last one.",
     aliases=["bf.bloom-expansion"],
 )
 CUCKOO_BUCKET_SIZE: Final = Directive(
-    "cf-bucket-size", Integer(1, MOST_BUCKET_SIZE), "2", "Items in each bucket of a cuckoo filter that CF.ADD creates."
+    "cf-bucket-size", Integer(1, MAX_BUCKET_SIZE), "2", "Items in each bucket of a cuckoo filter that CF.ADD creates."
 )
 CUCKOO_CAPACITY: Final = Directive(
-    "cf-initial-size", Integer(2, MOST_CAPACITY), "1024", "Capacity of a cuckoo filter that CF.ADD creates."
+    "cf-initial-size", Integer(2, MAX_CAPACITY), "1024", "Capacity of a cuckoo filter that CF.ADD creates."
 )
 CUCKOO_ITERATIONS: Final = Directive(
     "cf-max-iterations",
-    Integer(1, MOST_ITERATIONS),
+    Integer(1, MAX_ITERATIONS),
     "20",
     "How many items a cuckoo filter moves to make room for a new one before it adds a sub-filter.",
 )
 CUCKOO_EXPANSION: Final = Directive(
     "cf-expansion-factor",
-    Integer(0, MOST_EXPANSION),
+    Integer(0, MAX_EXPANSION),
     "1",
     "Size of the next sub-filter of a full cuckoo filter, as a multiple of the last one.",
 )

@@ -30,17 +30,17 @@ ON_TIMEOUT: Final = Directive(
     "return",
     "What a query that timed out replies: the results found so far (return) or an error (fail).",
 )
-MOST_RESULTS: Final = Directive(
+MAX_RESULTS: Final = Directive(
     "search-max-search-results", Integer(-1, MOST), "1000000", "Most results that FT.SEARCH returns; -1 for no limit."
 )
-MOST_EXPANSIONS: Final = Directive(
+MAX_EXPANSIONS: Final = Directive(
     "search-max-prefix-expansions",
     Integer(1, MOST),
     "200",
     "Most words that a prefix, wildcard or fuzzy term of a query may match.",
     aliases=["search-max-expansions"],
 )
-LEAST_PREFIX: Final = Directive(
+MIN_PREFIX: Final = Directive(
     "search-min-prefix", Integer(1, MOST), "2", "Least number of letters of a prefix or suffix in a query."
 )
 #: The highest value of Redis for a number of results, which means no limit.
@@ -61,9 +61,9 @@ DIRECTIVES: Final = [
     SCORER,
     TIMEOUT,
     ON_TIMEOUT,
-    MOST_RESULTS,
-    MOST_EXPANSIONS,
-    LEAST_PREFIX,
+    MAX_RESULTS,
+    MAX_EXPANSIONS,
+    MIN_PREFIX,
     MAX_AGGREGATE_RESULTS,
     CURSOR_IDLE,
     MAX_CURSORS,

@@ -13,8 +13,8 @@ from miniredis.config.values import Choice, Distance, Flag, Integer, Text
 POLICIES: Final = (b"block", b"first", b"last", b"min", b"max", b"sum")
 ENCODINGS: Final = (b"compressed", b"uncompressed")
 LATEST_MS: Final = (1 << 63) - 1
-LEAST_CHUNK: Final = 48
-MOST_CHUNK: Final = 1 << 20
+MIN_CHUNK: Final = 48
+MAX_CHUNK: Final = 1 << 20
 
 POLICY: Final = Directive(
     "ts-duplicate-policy",
@@ -35,7 +35,7 @@ ENCODING: Final = Directive(
 )
 CHUNK_BYTES: Final = Directive(
     "ts-chunk-size-bytes",
-    Integer(LEAST_CHUNK, MOST_CHUNK),
+    Integer(MIN_CHUNK, MAX_CHUNK),
     "4096",
     "Bytes in each chunk of a new series without CHUNK_SIZE.",
 )

@@ -27,7 +27,7 @@ from miniredis.formats.registry import (
 from miniredis.modules.items import Item, ItemReader, ItemWriter, read_item
 
 NAME_LENGTH: Final = 9
-MOST_VERSIONS: Final = 1024
+MAX_VERSIONS: Final = 1024
 MODULE_DIGEST: Final = 5
 OBJECT_BYTES: Final = 64
 
@@ -112,8 +112,8 @@ def module_type_id(name: str, encoding: int) -> int:
     """The 64-bit ID of a type name and encoding version.  Raises ValueError if one of them is invalid."""
     if len(name) != NAME_LENGTH or any(letter not in MODULE_ID_ALPHABET for letter in name):
         raise ValueError(f"a type's name is {NAME_LENGTH} letters, digits, - or _, not {name!r}")
-    if not 0 <= encoding < MOST_VERSIONS:
-        raise ValueError(f"the version of an encoding is below {MOST_VERSIONS}, not {encoding}")
+    if not 0 <= encoding < MAX_VERSIONS:
+        raise ValueError(f"the version of an encoding is below {MAX_VERSIONS}, not {encoding}")
     found = 0
     for letter in name:
         found = found << 6 | MODULE_ID_ALPHABET.index(letter)

@@ -28,7 +28,7 @@ SYNC_EVERY_S: Final = 1.0
 #: Bytes after which a checksum is written; a checksum itself needs about 50 bytes.
 COVER_BYTES: Final = 2048
 #: The rest gets a checksum when there are no writes, as long as all checksums are at most 1/25 of the file.
-MOST_CHECKSUMS: Final = 25
+MAX_CHECKSUMS: Final = 25
 
 
 class AofLog(LogBuffer):
@@ -77,7 +77,7 @@ class AofLog(LogBuffer):
         self.size = size
         self._uncovered = uncovered
         self._crc = crc
-        self._checksum_bytes = size // MOST_CHECKSUMS
+        self._checksum_bytes = size // MAX_CHECKSUMS
         self.forget_database()
 
     def switch(self, path: str) -> None:
@@ -171,7 +171,7 @@ class AofLog(LogBuffer):
             return
         if not self.is_empty() or self._unfinished or self.is_behind():
             self.settle()
-        elif self._uncovered > 0 and self._checksum_bytes * MOST_CHECKSUMS < self.size == self._size_at_tick:
+        elif self._uncovered > 0 and self._checksum_bytes * MAX_CHECKSUMS < self.size == self._size_at_tick:
             self._write(True)
         self._size_at_tick = self.size
         if self.config.text("appendfsync") != b"everysec" or self._synced == self._written:

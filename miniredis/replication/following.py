@@ -20,7 +20,7 @@ from miniredis.resp.numbers import parse_int64
 SLICE_NS: Final = 10_000_000
 COMMANDS_AT_ONCE: Final = 512
 #: Above this amount of unprocessed data, reading from the primary is paused.
-MOST_WAITING: Final = 4 << 20
+MAX_WAITING: Final = 4 << 20
 LONGEST_HEADER: Final = 4096
 #: The stream waits this long before it checks again whether a busy script has ended.
 BUSY_WAIT_S: Final = 0.01
@@ -188,7 +188,7 @@ class Following(PrimaryConnection):
         except OSError as problem:
             self.retry(f"Write error keeping what the MASTER sends for the sync: {problem.strerror}")
             return
-        if (payload.is_complete or incoming.unread_bytes > MOST_WAITING) and not self._is_paused:
+        if (payload.is_complete or incoming.unread_bytes > MAX_WAITING) and not self._is_paused:
             self._pause()
         if incoming.may_step() and self._later is None:
             self._schedule(self._load)
@@ -262,7 +262,7 @@ class Following(PrimaryConnection):
                     return
                 if now_ns() >= end_ns:
                     self._schedule(self._apply)
-                    if stream.waiting_bytes() > MOST_WAITING and not self._is_paused:
+                    if stream.waiting_bytes() > MAX_WAITING and not self._is_paused:
                         self._pause()
                     break
             else:

@@ -33,7 +33,7 @@ from miniredis.replication.replication import ServerReplication
 
 PIPE_BYTES: Final = 1 << 20
 #: If less memory is available, no new data is loaded beside the old.
-LEAST_BYTES: Final = 64 << 20
+MIN_BYTES: Final = 64 << 20
 
 
 class Child(Protocol):
@@ -233,7 +233,7 @@ class FileStorage(Storage):
         return FileStore(os.path.join(self.engine.config.string("dir"), name))
 
     def is_memory_short(self) -> bool:
-        return 0 <= self.available_bytes() < LEAST_BYTES
+        return 0 <= self.available_bytes() < MIN_BYTES
 
 
 class ReplicationService:

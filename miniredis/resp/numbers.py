@@ -29,7 +29,7 @@ _LARGEST_WHOLE: Final = float(1 << 62)
 
 # A long double has 64 bits of mantissa and the value mantissa * 2**exponent.
 _PRECISION: Final = 64
-_LEAST_EXPONENT: Final = -16445
+_MIN_EXPONENT: Final = -16445
 _GREATEST_EXPONENT: Final = 16384 - 64
 # redis-server copies the text into a buffer of this size, which includes the terminating NUL.
 _LONG_DOUBLE_TEXT_MAX: Final = 5 * 1024
@@ -327,8 +327,8 @@ def _rounded(numerator: int, denominator: int, exponent: int) -> LongDouble:
     shift = magnitude.bit_length() - denominator.bit_length() - _PRECISION
     top = magnitude // (denominator << shift) if shift >= 0 else (magnitude << -shift) // denominator
     shift += top.bit_length() - _PRECISION
-    if exponent + shift < _LEAST_EXPONENT:
-        shift = _LEAST_EXPONENT - exponent
+    if exponent + shift < _MIN_EXPONENT:
+        shift = _MIN_EXPONENT - exponent
     if shift >= 0:
         mantissa = _divided_to_even(magnitude, denominator << shift)
     else:

@@ -16,10 +16,10 @@ import re
 from typing import Final
 
 #: The maximum number of states of a pattern: `a{100}` has a hundred copies of the states of `a`.
-MOST_STATES: Final = 20_000
+MAX_STATES: Final = 20_000
 #: The maximum number of cached sets of states for a pattern.
-MOST_SETS: Final = 1_000
-MOST_REPEATS: Final = 255
+MAX_SETS: Final = 1_000
+MAX_REPEATS: Final = 255
 DEEPEST: Final = 100
 
 # Kinds of NFA states.
@@ -199,8 +199,8 @@ class _Parser:
         most = int(high) if high else -1 if comma else least
         if 0 <= most < least:
             raise BadPattern("Invalid contents of {}")
-        if max(least, most) > MOST_REPEATS:
-            raise BadPattern(f"Maximum repetition in {{}} larger than {MOST_REPEATS}")
+        if max(least, most) > MAX_REPEATS:
+            raise BadPattern(f"Maximum repetition in {{}} larger than {MAX_REPEATS}")
         is_empty = found.end() == self._at
         self._at = found.end()
         if self._at == len(self._pattern):
@@ -395,7 +395,7 @@ class Regex:
         self._steps: dict[int, int] = {}
 
     def _state(self, kind: int, first: int, second: int) -> int:
-        if len(self._kinds) >= MOST_STATES:
+        if len(self._kinds) >= MAX_STATES:
             raise BadPattern("Out of memory")
         self._kinds.append(kind)
         self._accepted.append(frozenset())
@@ -445,7 +445,7 @@ class Regex:
             key = (current * 3 + before) << 9 | byte
             following = steps.get(key, -2)
             if following == -2:
-                if len(self._sets) > MOST_SETS:
+                if len(self._sets) > MAX_SETS:
                     kept = self._sets[current]
                     self._forget()
                     current = self._number(kept)

@@ -22,7 +22,7 @@ from typing import Final
 CHUNK_NAME: Final = b"=\1"
 
 BASE: Final = rb"""
-local host, HOOK_INSTRUCTIONS, MOST_STRING, make_encoder, make_json, make_msgpack, make_libraries, make_api = ...
+local host, HOOK_INSTRUCTIONS, MAX_STRING, make_encoder, make_json, make_msgpack, make_libraries, make_api = ...
 
 -- Our own chunks keep Lua's functions in local variables.  Scripts get copies, and wrappers for dangerous functions.
 local sethook, getinfo = debug.sethook, debug.getinfo
@@ -205,7 +205,7 @@ function base.coroutine.wrap(f)
   return function(...) return result_of(finish(co_resume(co, ...))) end
 end
 
-for name, library in pairs(make_libraries(MOST_STRING, READONLY, bad_argument, contents_of, copy)) do
+for name, library in pairs(make_libraries(MAX_STRING, READONLY, bad_argument, contents_of, copy)) do
   base[name] = library
 end
 base.os = {clock = os.clock}

@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import Final
 
 LIBRARIES: Final = rb"""
-local MOST_STRING, READONLY, bad_argument, contents_of, copy = ...
+local MAX_STRING, READONLY, bad_argument, contents_of, copy = ...
 local raise, select, type, pairs, tostring, tonumber = error, select, type, pairs, tostring, tonumber
 local rep, find, match, gmatch, gsub = string.rep, string.find, string.match, string.gmatch, string.gsub
 local insert = table.insert
@@ -26,7 +26,7 @@ function library.string.rep(s, n)
   if count == nil then bad_argument(2, "rep", "number", n) end
   s, n = tostring(s), count
   if s == "" then return s end                       -- C would loop n times without effect
-  if #s * n > MOST_STRING then raise("resulting string too large", 2) end
+  if #s * n > MAX_STRING then raise("resulting string too large", 2) end
   return rep(s, n)
 end
 function library.string.find(s, p, init, plain)

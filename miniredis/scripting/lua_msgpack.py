@@ -13,7 +13,7 @@ local to_float, from_float = tools.as_function(host.msgpack_float), tools.as_fun
 
 local DEEPEST = 16
 -- The maximum number of results; more could overflow Lua's stack.
-local MOST_RESULTS = 7900
+local MAX_RESULTS = 7900
 
 local function big_endian(number, size)
   local bytes = {}
@@ -197,7 +197,7 @@ local function decode(given, limit, offset, with_offset)
   local values, count, position = {}, 0, offset + 1
   if limit == 0 then limit = huge end
   while position <= size and count < limit do
-    if count >= MOST_RESULTS then raise("too many values to unpack", 0) end
+    if count >= MAX_RESULTS then raise("too many values to unpack", 0) end
     count = count + 1
     values[count], position = value_at(position, 0)
   end

@@ -45,7 +45,7 @@ SMALL_BYTES: Final = 4096
 #: Size of a table entry without its contents; includes the growth of the table.
 ITEM_BYTES: Final = 128
 #: More keys and arguments are passed as tables.
-MOST_PASSED: Final = 100
+MAX_PASSED: Final = 100
 
 # Kinds of results of a run that are not plain values.
 ERROR: Final = 1
@@ -189,7 +189,7 @@ class Sandbox:
             return self._entered(script_id, resp, keys, argv, False)
         if count == 0:
             return self._outcome(self._run, (script_id, resp, 0))
-        if count <= MOST_PASSED:
+        if count <= MAX_PASSED:
             return self._outcome(self._run, (script_id, resp, len(keys), *keys, *argv))
         return self._outcome(self._run_with, (script_id, resp, self._words(keys), self._words(argv)))
 

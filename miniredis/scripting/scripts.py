@@ -9,7 +9,7 @@ from __future__ import annotations
 from typing import Final
 
 #: The limit for scripts from EVAL, as in Valkey.
-MOST_EVALUATED: Final = 500
+MAX_EVALUATED: Final = 500
 
 
 class Script:
@@ -81,7 +81,7 @@ class ScriptCache:
         self.bytes += script.size()
         self._evaluated[script.sha] = script
         gone: list[Script] = []
-        while len(self._evaluated) > MOST_EVALUATED:
+        while len(self._evaluated) > MAX_EVALUATED:
             oldest = min(self._evaluated.values(), key=_last_use)
             del self.scripts[oldest.sha]
             del self._by_source[oldest.source]

@@ -13,8 +13,8 @@ from typing import Final
 from miniredis.sentinel.timing import Timing
 
 LONGEST_QUEUE: Final = 256
-MOST_RUNNING: Final = 16
-MOST_TRIES: Final = 10
+MAX_RUNNING: Final = 16
+MAX_TRIES: Final = 10
 
 #: Starts argv and returns the pid; raises `OSError`.
 StartScript = Callable[[list[bytes]], int]
@@ -56,7 +56,7 @@ class ScriptQueue:
     def run_due(self, now_ms: int, start: StartScript, report: Report) -> None:
         """Start the scripts that are due, up to the limit of running ones."""
         for job in list(self.jobs):
-            if self.running() >= MOST_RUNNING:
+            if self.running() >= MAX_RUNNING:
                 return
             if job.pid or job.due_ms > now_ms:
                 continue
@@ -66,7 +66,7 @@ class ScriptQueue:
                 job.pid = start(job.argv)
             except OSError as problem:
                 report("-script-error", f"{job.argv[0].decode(errors='replace')} {problem.strerror} 0")
-                if job.tries < MOST_TRIES:
+                if job.tries < MAX_TRIES:
                     self._try_again(job, now_ms)
                 else:
                     self.jobs.remove(job)
@@ -89,7 +89,7 @@ class ScriptQueue:
         job.pid = 0
         # A script ended by a signal is retried too, unless we sent the signal.
         if (exit_status is None and not job.was_killed) or exit_status == 1:
-            if job.tries < MOST_TRIES:
+            if job.tries < MAX_TRIES:
                 self._try_again(job, now_ms)
                 return
             report("-script-error", f"{job.argv[0].decode(errors='replace')} {exit_status or 0} {job.tries}")

@@ -17,7 +17,7 @@ from miniredis.sentinel.state import Sentinel, ignore
 from miniredis.sentinel.timing import RECONNECT_SILENT_MS
 
 #: Send nothing more while this many commands per owner of a link have no reply.
-MOST_PENDING = 100
+MAX_PENDING = 100
 #: Publish-periods to wait before reconfiguring a replica that reports the role of a primary.
 PATIENCE_PERIODS = 4
 #: Publish-periods for which the last hello of a sentinel counts as its opinion.
@@ -191,7 +191,7 @@ class _Subscription:
 def ask(sentinel: Sentinel, instance: Instance, now_ms: int) -> None:
     """Send INFO, PING and a hello if they are due."""
     link = instance.link
-    if link.is_broken(instance.kind) or link.pending >= MOST_PENDING * len(link.owners):
+    if link.is_broken(instance.kind) or link.pending >= MAX_PENDING * len(link.owners):
         return
     timing = sentinel.timing
     primary = instance.primary

@@ -21,7 +21,7 @@ group.container(
     "HOTKEYS", since="8.6.0", summary="Commands about the keys that use the most CPU time or network traffic."
 )
 
-MOST_KEYS: Final = 64
+MAX_KEYS: Final = 64
 LONGEST_S: Final = 1_000_000
 
 
@@ -99,7 +99,7 @@ def hotkeys_start(ctx: Context, argv: list[bytes]) -> object:
             raise syntax_error()
         value = argv[at + 1]
         if option == b"COUNT":
-            count = _between(value, 1, MOST_KEYS, b"COUNT must be between 1 and %d" % MOST_KEYS)
+            count = _between(value, 1, MAX_KEYS, b"COUNT must be between 1 and %d" % MAX_KEYS)
         elif option == b"DURATION":
             duration_s = _between(value, 1, LONGEST_S, b"DURATION must be between 1 and %d" % LONGEST_S)
         elif option == b"SAMPLE":

@@ -12,7 +12,7 @@ from miniredis.datatypes.value import Value
 from miniredis.keyspace.database import Database
 
 #: Approximate number of keys that are counted in a database.
-MOST_KEYS: Final = 4000
+MAX_KEYS: Final = 4000
 #: The types in INFO's order, and the names of their fields.
 TYPES: Final = (
     (b"string", "strings_sizes"),
@@ -66,7 +66,7 @@ def count_sizes(database: Database, by_memory: bool) -> dict[bytes, dict[int, in
             if counts is not None:
                 number = bucket(size)
                 counts[number] = counts.get(number, 0) + 1
-        if seen >= MOST_KEYS:
+        if seen >= MAX_KEYS:
             break
     total = keys.size()
     if seen < total:

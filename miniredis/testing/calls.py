@@ -12,7 +12,7 @@ from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
 
 #: Older calls are dropped.
-MOST_CALLS: Final = 100_000
+MAX_CALLS: Final = 100_000
 
 
 @dataclass(frozen=True)
@@ -39,7 +39,7 @@ class Recorder:
     """
 
     def __init__(self, engine: Engine) -> None:
-        self.noted: deque[Noted] = deque(maxlen=MOST_CALLS)
+        self.noted: deque[Noted] = deque(maxlen=MAX_CALLS)
         self._clock = engine.keyspace.clock
         engine.on_call.append(self.note)
 

@@ -22,10 +22,10 @@ from zope.interface import directlyProvides, implementer, providedBy
 from miniredis import real_time
 from miniredis.dispatch.port import TimeSource
 
-MOST_CALLS_PER_ADVANCE: Final = 1000
+MAX_CALLS_PER_ADVANCE: Final = 1000
 #: The limit for servers that monitor others: a skipped period looks like a failure to them, and a sentinel enters TILT
 #: mode.
-MOST_CALLS_OF_NODES: Final = 50_000
+MAX_CALLS_OF_NODES: Final = 50_000
 #: Calls run this long after their due time, never before it: a LoopingCall that runs early would run twice.
 LATE_NS: Final = 1000
 
@@ -37,7 +37,7 @@ class MovableClock:
     def __init__(self, reactor: Any, frozen: bool = False) -> None:
         self._reactor = reactor
         self._log = Logger(namespace="miniredis")
-        self.calls_on_the_way: int = MOST_CALLS_PER_ADVANCE
+        self.calls_on_the_way: int = MAX_CALLS_PER_ADVANCE
         self._calls: list[Any] = []
         #: The real reactor's call that runs the due calls.
         self._wakeup: Any = None

@@ -19,7 +19,7 @@ from miniredis.dispatch.gates import GATE_LOADING
 from miniredis.scripting.runner import ScriptRunner
 from miniredis.server.listener import bind_tcp
 from miniredis.testing.background import background
-from miniredis.testing.clock import MOST_CALLS_OF_NODES, ClockReactor, MovableClock
+from miniredis.testing.clock import MAX_CALLS_OF_NODES, ClockReactor, MovableClock
 from miniredis.testing.disk import FullDisk
 from miniredis.testing.in_memory.memory_stage import Stage, StartFailed
 
@@ -78,7 +78,7 @@ class ReactorStage(Stage):
         service = MiniRedisService(config, self.reactor, self.clock.source(), Random(self._seed), self.disk)
         service.tunes_collector = False
         if config.sentinel or config.flag("cluster-enabled"):
-            self.clock.calls_on_the_way = MOST_CALLS_OF_NODES
+            self.clock.calls_on_the_way = MAX_CALLS_OF_NODES
         self._service = service
         self.engine = service.engine
         self.clock.on_moment.append(self.engine.begin_turn)

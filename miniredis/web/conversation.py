@@ -32,12 +32,12 @@ from miniredis.web.logins import Login
 from miniredis.web.replies import command_of, error_of
 
 LANES: Final = ("page", "line", "feed")
-#: Events are collected and sent ten times a second; at most MOST_EVENTS are kept.
+#: Events are collected and sent ten times a second; at most MAX_EVENTS are kept.
 EVENTS_EVERY_S: Final = 0.1
-MOST_EVENTS: Final = 200
+MAX_EVENTS: Final = 200
 PING_EVERY_S: Final = 20
 PROBE_AFTER_S: Final = 0.5
-MOST_WAITING: Final = 1000
+MAX_WAITING: Final = 1000
 #: Our own status codes for closing a WebSocket.
 LOGGED_OUT: Final = 4401
 BAD_MESSAGE: Final = 4400
@@ -102,7 +102,7 @@ class Conversation:
         except (ValueError, KeyError, TypeError, AttributeError, OverflowError, RecursionError):
             self._end(BAD_MESSAGE)
             return
-        if self._is_paused or self._waiting >= MOST_WAITING:
+        if self._is_paused or self._waiting >= MAX_WAITING:
             self._send({"id": number, "reply": {"error": "ERR too many pending commands: replies are not read"}})
             return
         self._waiting += 1
@@ -194,7 +194,7 @@ class Conversation:
         self._send({"id": number, "reply": reply})
 
     def _event(self, lane: str, event: object) -> None:
-        if self._is_paused or sum(map(len, self._events.values())) >= MOST_EVENTS:
+        if self._is_paused or sum(map(len, self._events.values())) >= MAX_EVENTS:
             self._skipped += 1
             return
         self._events.setdefault(lane, []).append(event)

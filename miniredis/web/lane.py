@@ -18,7 +18,7 @@ from miniredis.server.protocol import SessionFactory, SessionProtocol
 from miniredis.web.replies import error_of, parse_replies
 
 #: Larger replies are not shown: converting them to JSON would block all clients.
-MOST_REPLY_BYTES: Final = 2 * 1024 * 1024
+MAX_REPLY_BYTES: Final = 2 * 1024 * 1024
 TOO_LARGE: Final = {"error": "ERR the reply is larger than 2 MB, which the console does not show. Use redis-cli."}
 GONE: Final = {"error": "ERR the server closed this connection"}
 NEEDS_REPLIES: Final = {"error": "ERR the console needs an answer to every command"}
@@ -135,7 +135,7 @@ class Lane:
     # -- called by the protocol, as its transport
 
     def write(self, data: bytes) -> None:
-        if len(data) > MOST_REPLY_BYTES:
+        if len(data) > MAX_REPLY_BYTES:
             pending, self._pending = self._pending, deque()
             for deferred in pending:
                 deferred.callback(TOO_LARGE)

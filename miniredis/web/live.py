@@ -14,7 +14,7 @@ from miniredis.web.metrics import replicas_of
 
 PERIOD_S: Final = 1.0
 #: The number of commands listed beside the charts; those that use the most time are shown.
-MOST_COMMANDS: Final = 8
+MAX_COMMANDS: Final = 8
 
 Sample = dict[str, object]
 Watcher = Callable[[Sample], None]
@@ -165,7 +165,7 @@ class LiveFigures:
             "primary": self._primary(fields),
             "commands": [
                 [name, count / seconds, spent_ns / max(count, 1) / 1000, percentile_us(latencies, 99)]
-                for name, count, spent_ns, latencies in done[:MOST_COMMANDS]
+                for name, count, spent_ns, latencies in done[:MAX_COMMANDS]
             ],
         }
 

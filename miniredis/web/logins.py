@@ -16,11 +16,11 @@ from typing import Final
 
 IDLE_S: Final = 12 * 3600
 #: The maximum number of logins; a new one replaces the one that was unused for the longest time.
-MOST_LOGINS: Final = 256
+MAX_LOGINS: Final = 256
 #: Failed logins of one address within a minute, after which it has to wait.
-MOST_FAILURES: Final = 10
+MAX_FAILURES: Final = 10
 FAILURE_WINDOW_S: Final = 60
-MOST_ADDRESSES: Final = 1024
+MAX_ADDRESSES: Final = 1024
 
 
 class Login:
@@ -53,7 +53,7 @@ class Logins:
         now_s = self._now_s()
         for old in [each for each in self._by_cookie.values() if now_s - each.seen_s > IDLE_S]:
             self.end(old)
-        while len(self._by_cookie) >= MOST_LOGINS:
+        while len(self._by_cookie) >= MAX_LOGINS:
             self.end(min(self._by_cookie.values(), key=lambda each: each.seen_s))
         login = Login(user, password, now_s)
         self._by_cookie[login.cookie] = login
@@ -94,9 +94,9 @@ class Logins:
             self._failures[address] = recent
         else:
             self._failures.pop(address, None)
-        return len(recent) >= MOST_FAILURES
+        return len(recent) >= MAX_FAILURES
 
     def note_failure(self, address: str) -> None:
-        while len(self._failures) >= MOST_ADDRESSES:
+        while len(self._failures) >= MAX_ADDRESSES:
             del self._failures[next(iter(self._failures))]
         self._failures.setdefault(address, []).append(self._now_s())

@@ -19,7 +19,7 @@ from collections.abc import Iterable
 from typing import Final
 
 #: The largest integer that JavaScript's numbers hold exactly.
-MOST_EXACT: Final = (1 << 53) - 1
+MAX_EXACT: Final = (1 << 53) - 1
 
 
 def text_or_bytes(data: bytes) -> object:
@@ -99,7 +99,7 @@ def _items(data: bytes, at: int, count: int) -> tuple[list[object], int]:
 def _parse_line(kind: bytes, line: bytes) -> object:
     if kind == b":":
         number = int(line)
-        return number if -MOST_EXACT <= number <= MOST_EXACT else {"int": str(number)}
+        return number if -MAX_EXACT <= number <= MAX_EXACT else {"int": str(number)}
     text = line.decode("utf-8", "replace")
     if kind == b"+":
         return {"ok": text}

@@ -11,7 +11,7 @@ from twisted.web.server import Request, Site
 
 _log = Logger(namespace="miniredis.web")
 #: The maximum length of a request body; a connection that sends more is closed.
-MOST_BODY: Final = 1024 * 1024
+MAX_BODY: Final = 1024 * 1024
 #: Seconds without data after which a connection is closed.
 IDLE_S: Final = 60
 
@@ -21,12 +21,12 @@ class BoundedRequest(Request):
 
     def gotLength(self, length: int | None) -> None:
         self.content = BytesIO()
-        if length is not None and length > MOST_BODY:
+        if length is not None and length > MAX_BODY:
             self.loseConnection()  # type: ignore[no-untyped-call]
 
     def handleContentChunk(self, data: bytes) -> None:
         assert self.content is not None
-        if self.content.tell() + len(data) > MOST_BODY:
+        if self.content.tell() + len(data) > MAX_BODY:
             self.loseConnection()  # type: ignore[no-untyped-call]
             return
         self.content.write(data)

@@ -11,7 +11,7 @@
 #include "../common/double_text.h"
 
 /* Numbers with more digits are sorted as doubles, elsewhere. */
-#define MOST_DIGITS 15
+#define MAX_DIGITS 15
 
 typedef struct {
     long long number;
@@ -43,7 +43,7 @@ read_integer(PyObject *text, long long *number)
     const char *at = PyBytes_AS_STRING(text), *end = at + PyBytes_GET_SIZE(text);
     const int is_negative = at < end && *at == '-';
     at += is_negative;
-    if (at == end || end - at > MOST_DIGITS)
+    if (at == end || end - at > MAX_DIGITS)
         return 0;
     for (*number = 0; at < end; at++) {
         if (*at < '0' || *at > '9')

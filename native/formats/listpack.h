@@ -10,7 +10,7 @@
 #define LISTPACK_HEADER 6
 #define LISTPACK_UNKNOWN 65535
 #define LISTPACK_END 255
-#define MOST_ELEMENT_HEAD 16 /* maximum size of an element without its text */
+#define MAX_ELEMENT_HEAD 16 /* maximum size of an element without its text */
 
 static int
 begin_records(Records *records, Py_ssize_t expected)
@@ -103,7 +103,7 @@ static int
 add_element(Records *records, const char *text, Py_ssize_t size)
 {
     unsigned char *start;
-    if (make_room(records, size + MOST_ELEMENT_HEAD) < 0)
+    if (make_room(records, size + MAX_ELEMENT_HEAD) < 0)
         return -1;
     start = (unsigned char *)PyBytes_AS_STRING(records->bytes);
     records->size = put_element(start + records->size, text, size) - start;
@@ -114,7 +114,7 @@ static int
 add_number(Records *records, unsigned long long number)
 {
     unsigned char *start;
-    if (make_room(records, MOST_ELEMENT_HEAD) < 0)
+    if (make_room(records, MAX_ELEMENT_HEAD) < 0)
         return -1;
     start = (unsigned char *)PyBytes_AS_STRING(records->bytes);
     records->size = put_element_number(start + records->size, (long long)number) - start;

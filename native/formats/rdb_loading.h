@@ -14,7 +14,7 @@
 #define ITEM_LIMIT 255
 #define SCORES_LIMIT 256 /* as PACKED_ENTRIES in miniredis/datatypes/sorted_sets/packed_scores.py */
 #define SHARED_FROM 4 /* as in miniredis/datatypes/shared_names.py */
-#define MOST_SHARED 1024 /* the largest blob for which HashValue.share_names looks for shared names */
+#define MAX_SHARED 1024 /* the largest blob for which HashValue.share_names looks for shared names */
 #define NODE_LIMIT (1 << 17)
 #define LZF_RATIO 88
 
@@ -180,7 +180,7 @@ separate_values(const Blob *blob, unsigned char *values)
 {
     const unsigned char *at = blob->data, *end = at + blob->size, *name, *names_end;
     Py_ssize_t size = 0;
-    if (last_names == NULL || blob->size > MOST_SHARED)
+    if (last_names == NULL || blob->size > MAX_SHARED)
         return -1;
     name = (const unsigned char *)PyBytes_AS_STRING(last_names);
     names_end = name + PyBytes_GET_SIZE(last_names);
@@ -200,7 +200,7 @@ separate_values(const Blob *blob, unsigned char *values)
 static PyObject *
 read_hash(Source *source, int type, PyObject *limits, const Limits *known)
 {
-    unsigned char values[MOST_SHARED];
+    unsigned char values[MAX_SHARED];
     Py_ssize_t size = -1;
     Blob blob;
     PyObject *hash;

@@ -9,7 +9,7 @@
 #include "stream_nodes.h"
 
 #define DELETED 1
-#define MOST_ENTRY_HEAD 31 /* one byte of flags and three varints */
+#define MAX_ENTRY_HEAD 31 /* one byte of flags and three varints */
 
 typedef struct {
     unsigned long long ms;
@@ -88,7 +88,7 @@ add_entries(Records *data, Elements *elements, PyObject *fields, StreamId master
     while (elements->at < elements->last) {
         const Py_ssize_t start = data->size;
         long long flags, ms, seq;
-        unsigned char *at, head[MOST_ENTRY_HEAD], *head_end;
+        unsigned char *at, head[MAX_ENTRY_HEAD], *head_end;
         StreamId id;
         int done;
         if (!next_number(elements, &flags) || flags < 0 || flags > (SAME_FIELDS | DELETED) || !next_number(elements, &ms)
@@ -99,20 +99,20 @@ add_entries(Records *data, Elements *elements, PyObject *fields, StreamId master
         if (id.ms < master.ms || (id.ms == master.ms && id.seq < master.seq)
             || (!is_first && (id.ms < before.ms || (id.ms == before.ms && id.seq <= before.seq))))
             return 0;
-        if (make_room(data, MOST_ENTRY_HEAD) < 0)
+        if (make_room(data, MAX_ENTRY_HEAD) < 0)
             return -1;
-        data->size += MOST_ENTRY_HEAD;
+        data->size += MAX_ENTRY_HEAD;
         done = add_body(data, elements, fields, (flags & SAME_FIELDS) != 0);
         if (done <= 0)
             return done;
         head[0] = (unsigned char)flags;
         head_end = put_varint(head + 1, id.ms - master.ms);
         head_end = put_varint(head_end, id.ms == master.ms ? id.seq - master.seq : id.seq);
-        head_end = put_varint(head_end, data->size - start - MOST_ENTRY_HEAD);
+        head_end = put_varint(head_end, data->size - start - MAX_ENTRY_HEAD);
         at = (unsigned char *)PyBytes_AS_STRING(data->bytes) + start;
-        memmove(at + (head_end - head), at + MOST_ENTRY_HEAD, data->size - start - MOST_ENTRY_HEAD);
+        memmove(at + (head_end - head), at + MAX_ENTRY_HEAD, data->size - start - MAX_ENTRY_HEAD);
         memcpy(at, head, head_end - head);
-        data->size -= MOST_ENTRY_HEAD - (head_end - head);
+        data->size -= MAX_ENTRY_HEAD - (head_end - head);
         counts[flags & DELETED]--;
         before = id;
         is_first = 0;

@@ -106,7 +106,7 @@ add_node(Records *records, PyObject *data, PyObject *fields, unsigned long long 
         /* Each value has at least one byte in the body. */
         if (at > body_end || pairs > size || values > size)
             goto cut_off;
-        if (make_room(records, (Py_ssize_t)(size + (values + 5) * MOST_ELEMENT_HEAD)) < 0)
+        if (make_room(records, (Py_ssize_t)(size + (values + 5) * MAX_ELEMENT_HEAD)) < 0)
             return -1;
         start = (unsigned char *)PyBytes_AS_STRING(records->bytes);
         to = put_small_number(start + records->size, flags);

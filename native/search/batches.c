@@ -1,5 +1,5 @@
 /* Finds and scores the matches of a query among all documents of one page at once, in C.
- * miniredis/modules/search/execution/block_scoring.py calls these functions and documents them.  The cursors in
+ * miniredis/modules/search/execution/block_scoring.py calls these functions and documents them.  The iterators in
  * miniredis/modules/search/execution/iterators.py find the same matches with the same scores one by one, and are used
  * if this file was not compiled.  The tests compare both.
  *

@@ -7,8 +7,8 @@
 #include <Python.h>
 
 /* The highest edit distance, and the places of a row of distances for it. */
-#define MOST_DISTANCE 15
-#define ROW (2 * MOST_DISTANCE + 1)
+#define MAX_DISTANCE 15
+#define ROW (2 * MAX_DISTANCE + 1)
 /* The search for the next beginning first looks this many terms ahead. */
 #define FIRST_STEP 8
 
@@ -214,7 +214,7 @@ alike(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
     rows = PyLong_AsSsize_t(args[4]);
     if (PyErr_Occurred())
         return NULL;
-    if (wanted.distance < 0 || wanted.distance > MOST_DISTANCE) {
+    if (wanted.distance < 0 || wanted.distance > MAX_DISTANCE) {
         PyErr_SetString(PyExc_ValueError, "the distance is out of range");
         return NULL;
     }

@@ -8,7 +8,7 @@
 #include <string.h>
 
 #define WORD 64
-#define MOST_LEADING 31
+#define MAX_LEADING 31
 #define UNSET 32
 #define INFINITE 0x7ff0000000000000ULL
 #define NAN_BITS 0x7ff8000000000000ULL
@@ -107,8 +107,8 @@ pack_samples(PyObject *self, PyObject *args)
             put(&to, 0, 1);
         else {
             int ahead = __builtin_clzll(changed), behind = __builtin_ctzll(changed);
-            if (ahead > MOST_LEADING)
-                ahead = MOST_LEADING;
+            if (ahead > MAX_LEADING)
+                ahead = MAX_LEADING;
             int block = WORD - ahead - behind, known = WORD - leading - trailing;
             int reuses = ahead >= leading && behind >= trailing && 11 + block > known;
             if (!has_room(&to, 2 + (reuses ? known : 11 + block))) {

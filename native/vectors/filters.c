@@ -9,8 +9,8 @@
 #include <math.h>
 #include <string.h>
 
-#define MOST_FIELDS 32
-#define MOST_VALUES 64
+#define MAX_FIELDS 32
+#define MAX_VALUES 64
 #define LONGEST_NUMBER 255
 
 enum { NUMBER, TEXT, NOTHING, LIST };
@@ -190,7 +190,7 @@ static int
 read_fields(const Matcher *matcher, const char *at, const char *end, Value *fields)
 {
     Py_ssize_t left = matcher->fields, each;
-    char found[MOST_FIELDS] = {0};
+    char found[MAX_FIELDS] = {0};
     if (left == 0)
         return 1;
     at = past_blanks(at, end);
@@ -286,7 +286,7 @@ compute(int code, double a, double b)
 static int
 run(const Matcher *matcher, const Value *fields)
 {
-    Value stack[MOST_VALUES + 1], *top = stack;
+    Value stack[MAX_VALUES + 1], *top = stack;
     const Step *step = matcher->program, *end = step + matcher->steps;
     stack[1].kind = NOTHING;
     stack[1].length = 0;
@@ -327,7 +327,7 @@ run(const Matcher *matcher, const Value *fields)
 static PyObject *
 matcher_match(Matcher *matcher, PyObject *attributes)
 {
-    Value fields[MOST_FIELDS];
+    Value fields[MAX_FIELDS];
     int answer;
     const char *text;
     if (!PyBytes_Check(attributes)) {
@@ -405,7 +405,7 @@ new_matcher(PyTypeObject *type, PyObject *args, PyObject *keywords)
     matcher->fields = PyTuple_GET_SIZE(names);
     matcher->steps = PyTuple_GET_SIZE(steps);
     matcher->program = PyMem_Calloc((size_t)matcher->steps + 1, sizeof(Step));
-    if (matcher->program == NULL || matcher->fields > MOST_FIELDS)
+    if (matcher->program == NULL || matcher->fields > MAX_FIELDS)
         goto refuse;
     for (at = 0; at < matcher->fields; at++)
         if (!PyBytes_Check(PyTuple_GET_ITEM(names, at)))
@@ -418,12 +418,12 @@ new_matcher(PyTypeObject *type, PyObject *args, PyObject *keywords)
             goto refuse;
         if (step->code == FIELD)
             step->field = (int)PyLong_AsLong(what);
-        if (step->code < 0 || step->code > FIELD || step->field < 0 || step->field >= MOST_FIELDS
+        if (step->code < 0 || step->code > FIELD || step->field < 0 || step->field >= MAX_FIELDS
             || (step->code == FIELD && step->field >= matcher->fields)
             || (step->code == CONSTANT && read_constant(what, &step->value) < 0))
             goto refuse;
         depth += step->code >= OPERATORS ? 1 : step->code == NOT ? 0 : -1;
-        if (depth < 1 || depth > MOST_VALUES)
+        if (depth < 1 || depth > MAX_VALUES)
             goto refuse;
     }
     if (depth == 1)

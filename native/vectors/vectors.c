@@ -11,8 +11,8 @@
 
 #include "vector_loading.h"
 
-#define MOST_DIMENSIONS 65536
-#define MOST_LABELS 0x7fffffff
+#define MAX_DIMENSIONS 65536
+#define MAX_LABELS 0x7fffffff
 
 typedef struct {
     PyObject_HEAD
@@ -39,7 +39,7 @@ new_index(PyTypeObject *type, Py_ssize_t dimension, const char *metric, const ch
     Index *index;
     Graph *graph;
     int metric_at = find_name(METRIC_NAMES, 3, metric), kind = find_name(KIND_NAMES, KINDS, storage);
-    if (dimension < 1 || dimension > MOST_DIMENSIONS || metric_at < 0 || kind < 0 || m < 0 || m > 4096 || effort < 0) {
+    if (dimension < 1 || dimension > MAX_DIMENSIONS || metric_at < 0 || kind < 0 || m < 0 || m > 4096 || effort < 0) {
         PyErr_SetString(PyExc_ValueError, "the dimension, metric, storage, m or ef_construction of the index is invalid");
         return NULL;
     }
@@ -119,7 +119,7 @@ index_add(Index *index, PyObject *args)
     int status;
     if (!may_change(index) || !PyArg_ParseTuple(args, "ny*|n", &label, &given, &effort))
         return NULL;
-    if (label < 0 || label >= MOST_LABELS) {
+    if (label < 0 || label >= MAX_LABELS) {
         PyErr_SetString(PyExc_ValueError, "a label must be from 0 to 2147483646");
         status = -1;
     } else {

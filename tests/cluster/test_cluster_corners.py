@@ -397,7 +397,7 @@ def test_cluster_commands_refuse_invalid_arguments() -> None:
 
 
 def test_a_message_too_long_for_the_bus_is_published_only_locally(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(messages, "MOST_PUBLISHED", 1000)
+    monkeypatch.setattr(messages, "MAX_PUBLISHED", 1000)
     first, *_ = nodes_of(formed(3))
     before = len(first.sent)
     first.call("PUBLISH", "news", "x" * 1000)

@@ -8,7 +8,7 @@ import pytest
 
 from miniredis.datatypes.limits import EncodingLimits
 from miniredis.datatypes.strings.bitmaps import set_bit
-from miniredis.formats.codecs.bitmap_loader import MOST_BYTES
+from miniredis.formats.codecs.bitmap_loader import MAX_BYTES
 from miniredis.formats.errors import FormatError, IncompleteError
 from miniredis.formats.rdb_primitives import RdbSink, RdbSource
 from miniredis.formats.rdb_values import build_registry
@@ -101,7 +101,7 @@ ONE = (0, *positions(8))
         (9, [group(0, ONE, ONE)], "not in order"),
         (9, [group(1, ONE), group(0, ONE)], "not in order"),
         (9, [pack("<III", 0, 12345, 0)], "not a compressed bitmap"),
-        (MOST_BYTES + 1, [], "longer than a string can be"),
+        (MAX_BYTES + 1, [], "longer than a string can be"),
     ],
 )
 def test_corrupt_bitmaps_are_refused(length: int, groups: list[bytes], reason: str) -> None:

@@ -247,7 +247,7 @@ def test_damaged_filters_are_refused(value: BloomFilter | CuckooFilter):
 
 
 def test_a_bloom_filter_stops_growing_at_its_maximum_of_subfilters(monkeypatch: pytest.MonkeyPatch):
-    monkeypatch.setattr(bloom_filter, "MOST_LINKS", 20)
+    monkeypatch.setattr(bloom_filter, "MAX_LINKS", 20)
     value = BloomFilter(1, 0.5, 1)
     with pytest.raises(FilterFull):
         for item in items(b"in", 1000):

@@ -139,7 +139,7 @@ def test_length_and_visits_of_a_path_are_limited(monkeypatch: pytest.MonkeyPatch
         Path(b"$[*]").find([1, 2, 3, 4, 5])
     for number in range(300):
         Path(b"$.p%d" % number).find({})
-    assert len(json_path._cache) <= json_path.MOST_CACHED
+    assert len(json_path._cache) <= json_path.MAX_CACHED
 
 
 def test_a_write_to_many_places_cannot_exceed_the_size_limit(client: MemoryClient):

@@ -191,7 +191,7 @@ def test_empty_returns_buckets_without_samples(client: MemoryClient, monkeypatch
     assert ranged(client, "t - + AGGREGATION sum 10 EMPTY") == [(0, 1.0), (10, 0.0), (20, 0.0), (30, 2.0)]
     assert ranged(client, "t - + AGGREGATION last 10 EMPTY") == [(0, 1.0), (10, 1.0), (20, 1.0), (30, 2.0)]
     assert b"+NaN" in call(client, "TS.RANGE t - + AGGREGATION max 10 EMPTY")
-    monkeypatch.setattr(ranges, "MOST_BUCKETS", 2)
+    monkeypatch.setattr(ranges, "MAX_BUCKETS", 2)
     assert b"EMPTY would fill more" in call(client, "TS.RANGE t - + AGGREGATION max 10 EMPTY")
 
 

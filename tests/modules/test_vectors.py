@@ -14,7 +14,7 @@ from miniredis.formats.errors import FormatError, IncompleteError
 from miniredis.formats.rdb_primitives import RdbSink, RdbSource
 from miniredis.modules.vectors import filter as filter_module
 from miniredis.modules.vectors import search
-from miniredis.modules.vectors.elements import F32, MOST_FILTERS, Q8
+from miniredis.modules.vectors.elements import F32, MAX_FILTERS, Q8
 from miniredis.modules.vectors.filter import OPERATORS, Filter, FilterError
 from miniredis.modules.vectors.serialization import SetLoader
 from miniredis.modules.vectors.value import VectorSet
@@ -96,7 +96,7 @@ def test_vsim_filter_uses_current_attributes(client: MemoryClient) -> None:
     assert elements(call(client, search)) == [b"left"]
     call(client, 'VADD k VALUES 2 1 0.1 new SETATTR {"n":2}')
     assert elements(call(client, search)) == [b"new", b"left"]
-    for number in range(MOST_FILTERS + 2):
+    for number in range(MAX_FILTERS + 2):
         assert elements(call(client, f"VSIM k VALUES 2 1 0 FILTER .n=={number}")) == (
             [b"right"] if number == 1 else [b"new"] if number == 2 else [b"left"] if number == 5 else []
         )

@@ -15,7 +15,7 @@ from scripting.probes import PROBES
 
 BATCHES = 6
 #: The time limit of a probe, generous because other processes slow it down.
-MOST_SECONDS = 5.0
+MAX_SECONDS = 5.0
 
 
 @pytest.mark.parametrize("has_bridge", [False, True])
@@ -39,7 +39,7 @@ def test_every_probe_is_contained(batch: int, has_bridge: bool, lua_bridge: Modu
     for name in names:
         result = results[name]
         expected = PROBES[name][1].split("|")
-        contained = any(part in result["said"] for part in expected) and result["seconds"] < MOST_SECONDS
+        contained = any(part in result["said"] for part in expected) and result["seconds"] < MAX_SECONDS
         if not contained or result["after"] != "OKOK[[[1]]]":
             wrong.append(f"{name}: wanted {expected}, got {result}")
     assert not wrong, "\n".join(wrong)

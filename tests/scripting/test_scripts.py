@@ -13,7 +13,7 @@ from miniredis.dispatch.rules import Rule
 from miniredis.dispatch.write_refusals import refuse_writes
 from miniredis.resp.errors import ReplyError
 from miniredis.scripting.runner import ScriptRunner
-from miniredis.scripting.scripts import MOST_EVALUATED
+from miniredis.scripting.scripts import MAX_EVALUATED
 
 from commands.conftest import CommandClient, CommandServer
 from commands.recording import Record
@@ -61,10 +61,10 @@ def test_evalsha_finds_a_script_after_eval(client: CommandClient) -> None:
 def test_eval_scripts_are_evicted_and_loaded_scripts_are_kept(client: CommandClient, server: CommandServer) -> None:
     loaded = client(b"SCRIPT", b"LOAD", b"return 'loaded'")[5:-2]
     client(b"SCRIPT", b"LOAD", b"return 'loaded'")
-    for number in range(MOST_EVALUATED + 3):
+    for number in range(MAX_EVALUATED + 3):
         assert client(b"EVAL", b"return %d" % number, b"0") == b":%d\r\n" % number
     info = client(b"INFO", b"memory") + client(b"INFO", b"stats")
-    assert b"number_of_cached_scripts:%d\r\n" % (MOST_EVALUATED + 1) in info
+    assert b"number_of_cached_scripts:%d\r\n" % (MAX_EVALUATED + 1) in info
     assert b"evicted_scripts:3\r\n" in info
     assert client(b"EVALSHA", loaded, b"0") == bulk(b"loaded")
     cache = runner_of(server).cache

@@ -20,7 +20,7 @@ from miniredis.config.reader import ConfigError, read_lines
 from miniredis.dispatch.port import Port, TimeSource
 from miniredis.resp.encoder import encode_command
 from miniredis.sentinel import failover, watch
-from miniredis.sentinel.scripts import LONGEST_QUEUE, MOST_RUNNING, MOST_TRIES, ScriptQueue
+from miniredis.sentinel.scripts import LONGEST_QUEUE, MAX_RUNNING, MAX_TRIES, ScriptQueue
 from miniredis.sentinel.service import WATCHDOG_S, SentinelService
 from miniredis.sentinel.state_lines import write_state
 from miniredis.sentinel.timing import Timing
@@ -692,10 +692,10 @@ class TestQueue:
 
     def test_the_number_of_running_scripts_is_limited(self) -> None:
         pids = iter(range(1, 1000))
-        for _ in range(MOST_RUNNING + 5):
+        for _ in range(MAX_RUNNING + 5):
             self.queue.add([b"x"])
         self.queue.run_due(0, lambda argv: next(pids), self.report)
-        assert self.queue.running() == MOST_RUNNING
+        assert self.queue.running() == MAX_RUNNING
 
     def test_a_full_queue_drops_the_oldest_script(self) -> None:
         for number in range(LONGEST_QUEUE + 1):
@@ -707,7 +707,7 @@ class TestQueue:
         self.queue.add([b"x"])
         now_ms = 0
         delays = []
-        for _ in range(MOST_TRIES):
+        for _ in range(MAX_TRIES):
             self.queue.run_due(now_ms, lambda argv: 7, self.report)
             self.queue.ended(7, 1, now_ms, self.report)
             if self.queue.jobs:

@@ -20,7 +20,7 @@ from miniredis.server.protocol import SessionFactory
 from miniredis.testing.memory import MemoryServer
 
 #: A limit on turns, higher than any test needs.
-MOST_TURNS = 400
+MAX_TURNS = 400
 
 
 class Edge:
@@ -120,7 +120,7 @@ class Client:
             self.is_ended = True
 
     def shake_hands(self) -> Client:
-        for _ in range(MOST_TURNS):
+        for _ in range(MAX_TURNS):
             try:
                 self.tls.do_handshake()
             except ssl.SSLWantReadError:
@@ -138,7 +138,7 @@ class Client:
 
     def await_bytes(self, size: int) -> bytes:
         got = bytearray()
-        for _ in range(MOST_TURNS):
+        for _ in range(MAX_TURNS):
             self.move()
             got += self.readable()
             if len(got) >= size or self.is_ended:

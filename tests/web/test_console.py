@@ -9,8 +9,8 @@ from twisted.internet.defer import fail
 
 from miniredis.commands.context import Context
 from miniredis.resp.errors import ReplyError
-from miniredis.web.logins import IDLE_S, MOST_LOGINS, Logins
-from miniredis.web.site import MOST_BODY
+from miniredis.web.logins import IDLE_S, MAX_LOGINS, Logins
+from miniredis.web.site import MAX_BODY
 from web.consoles import ORIGIN, ConsoleUnderTest, cookie_of
 from web.scrape import Response, Visit
 
@@ -132,10 +132,10 @@ def test_the_number_of_logins_is_limited() -> None:
     now_s = 0.0
     logins = Logins(lambda: now_s)
     first = logins.begin("default", None)
-    for _ in range(MOST_LOGINS):
+    for _ in range(MAX_LOGINS):
         now_s += 1
         logins.begin("default", None)
-    assert len(logins) == MOST_LOGINS
+    assert len(logins) == MAX_LOGINS
     assert logins.find(first.cookie) is None
 
 
@@ -325,7 +325,7 @@ def test_a_head_request_returns_no_body(guarded: ConsoleUnderTest) -> None:
 
 def test_a_too_long_body_closes_the_connection(guarded: ConsoleUnderTest) -> None:
     visit = Visit(guarded.root)
-    visit.send("POST", "/login", content_length=str(MOST_BODY + 1))
+    visit.send("POST", "/login", content_length=str(MAX_BODY + 1))
     assert visit.transport.disconnecting
     chunked = Visit(guarded.root)
     chunked.send("POST", "/login", transfer_encoding="chunked")

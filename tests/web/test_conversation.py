@@ -9,7 +9,7 @@ from wsproto.events import BytesMessage, Pong
 
 from miniredis.commands.context import Context
 from miniredis.resp.errors import ReplyError
-from miniredis.web.conversation import BAD_MESSAGE, LOGGED_OUT, MOST_EVENTS
+from miniredis.web.conversation import BAD_MESSAGE, LOGGED_OUT, MAX_EVENTS
 from web.consoles import ORIGIN, ConsoleUnderTest, WebSocket
 
 
@@ -86,15 +86,15 @@ def test_events_over_the_limit_are_counted_and_skipped(console: ConsoleUnderTest
     assert page.call("MONITOR", lane="feed") == {"ok": "OK"}
     client = console.server.connect()
     client.call(b"AUTH", b"secret")
-    for _ in range(MOST_EVENTS + 50):
+    for _ in range(MAX_EVENTS + 50):
         client.call(b"PING")
     console.advance(0.2)
     events = skipped = 0
     for message in page.received():
         events += len(message["events"])
         skipped += message["skipped"]
-    assert events <= 3 * MOST_EVENTS
-    assert events + skipped >= MOST_EVENTS + 50
+    assert events <= 3 * MAX_EVENTS
+    assert events + skipped >= MAX_EVENTS + 50
 
 
 def test_a_page_that_does_not_read_receives_no_events_or_replies(console: ConsoleUnderTest, page: WebSocket) -> None:

@@ -15,7 +15,7 @@ from miniredis.resp.errors import ReplyError
 
 ANSWER_S: Final = 10.0
 RETRY_EVERY_S: Final = 0.2
-MOST_ATTEMPTS: Final = 300
+MAX_ATTEMPTS: Final = 300
 #: From this number of nodes on, half of them are replicas.
 WITH_REPLICAS: Final = 6
 
@@ -131,7 +131,7 @@ class Forming:
     @inlineCallbacks
     def _until(self, number: int, what: bytes, text: bytes, count: int) -> Any:
         """Wait until CLUSTER NODES or INFO of a node contains `text` `count` times, and no handshake is left."""
-        for _ in range(MOST_ATTEMPTS):
+        for _ in range(MAX_ATTEMPTS):
             reply = yield self.ask(number, b"CLUSTER", what)
             if reply.count(text) >= count and b"handshake" not in reply:
                 return

@@ -33,7 +33,7 @@ from miniredis.config.rewriter import rewrite, written_line
 from miniredis.modules.files import is_file_name
 
 FIRST_PORT: Final = 30001
-LEAST_NODES: Final = 3
+MIN_NODES: Final = 3
 KILL_AFTER_S: Final = 10.0
 START_TRIES: Final = 600
 #: The log file of a node in its folder, and how many of its last lines are shown when the node exits.
@@ -146,7 +146,7 @@ class LocalCluster(Service):
 
     def ports(self) -> list[int]:
         first = FIRST_PORT if self.config.is_default("port") else self.config.int("port")
-        return [first + number for number in range(max(self.config.int("cluster-local"), LEAST_NODES))]
+        return [first + number for number in range(max(self.config.int("cluster-local"), MIN_NODES))]
 
     def startService(self) -> None:
         self.running = 1

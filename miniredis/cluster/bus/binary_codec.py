@@ -16,7 +16,7 @@ from functools import lru_cache
 from struct import Struct, unpack_from
 from typing import Final, NamedTuple
 
-from miniredis.cluster.bus.codec import MOST_KEPT, BadFrame
+from miniredis.cluster.bus.codec import MAX_KEPT, BadFrame
 from miniredis.cluster.protocol.messages import (
     NO_AGE,
     SAME_AS_NODES,
@@ -56,10 +56,10 @@ PUBLISHING: Final = (PUBLISH, PUBLISH_SHARD)
 #: Added to the type of a message with a light header.
 LIGHT: Final = 0x8000
 #: The maximum length of a frame between nodes; it has room for some thousand nodes in gossip.
-MOST_GOSSIP_BYTES: Final = 1 << 20
+MAX_GOSSIP_BYTES: Final = 1 << 20
 #: The maximum length of a frame with data of clients or modules.
-MOST_CARRIED: Final = 1 << 30
-MOST_EXTENSIONS: Final = 4096
+MAX_CARRIED: Final = 1 << 30
+MAX_EXTENSIONS: Final = 4096
 
 HOSTNAME, HUMAN_NAME, FORGOTTEN_NODE, SHARD_ID, SECRET = range(5)
 CLIENT_IPV4, CLIENT_IPV6, CLIENT_PORT, CLIENT_TLS_PORT, ZONE = range(4, 9)
@@ -220,7 +220,7 @@ def _extension(kind: int, value: bytes) -> bytes:
 
 def most_bytes(kind: int) -> int:
     """The maximum length of a frame of this type."""
-    return MOST_CARRIED if kind & ~LIGHT in (*PUBLISHING, MODULE) else MOST_GOSSIP_BYTES
+    return MAX_CARRIED if kind & ~LIGHT in (*PUBLISHING, MODULE) else MAX_GOSSIP_BYTES
 
 
 def decode(frame: bytes, wall_ms: int, by_tls: bool) -> tuple[Message | None, Dialect]:
@@ -308,7 +308,7 @@ def _read_gossip(node_id: bytes, pong_s: int, rest: bytes, wall_ms: int, by_tls:
     return Gossip(known_id, ip, port, tls_port, bus_port, flags, age_ms)
 
 
-@lru_cache(maxsize=MOST_KEPT)
+@lru_cache(maxsize=MAX_KEPT)
 def _read_description(node_id: bytes, rest: bytes, by_tls: bool) -> tuple[bytes, bytes, int, int, int, int]:
     """Parse an entry of gossip without its times: ID, IP address, ports and flags of a node."""
     ip, first_port, bus_port, flags, second_port, _ = GOSSIP_REST.unpack(rest)
@@ -318,7 +318,7 @@ def _read_description(node_id: bytes, rest: bytes, by_tls: bool) -> tuple[bytes,
 
 def _parts(body: bytes, count: int) -> Iterator[tuple[int, bytes]]:
     """Yield the type and the value of each extension."""
-    if count > MOST_EXTENSIONS:
+    if count > MAX_EXTENSIONS:
         raise BadFrame("too many extensions")
     at = 0
     for _ in range(count):

@@ -14,7 +14,7 @@ from functools import lru_cache
 from typing import Final
 
 from miniredis.cluster.protocol.messages import (
-    MOST_PUBLISHED,
+    MAX_PUBLISHED,
     NO_AGE,
     SAME_AS_NODES,
     ClientAddress,
@@ -35,10 +35,10 @@ from miniredis.keyspace.slots import SLOTS
 VERSION: Final = b"M1"
 MAX_LINE: Final = 16000  # with the seal it stays below LineReceiver's 16,384
 PIECE: Final = 8000  # bytes of a published message in one line
-MOST_GOSSIP: Final = 256
+MAX_GOSSIP: Final = 256
 #: Gossip describes the same nodes again and again: the descriptions of so many are kept after they were checked.
-MOST_KEPT: Final = 2048
-MOST_NUMBER: Final = (1 << 63) - 1
+MAX_KEPT: Final = 2048
+MAX_NUMBER: Final = (1 << 63) - 1
 BITMAP_BYTES: Final = SLOTS // 8
 BITMAP_TEXT: Final = 2732  # the length of a slot bitmap in base64
 
@@ -81,7 +81,7 @@ def _read_base64(word: bytes) -> bytes:
         raise BadFrame("invalid base64") from problem
 
 
-def _read_number(word: bytes, most: int = MOST_NUMBER) -> int:
+def _read_number(word: bytes, most: int = MAX_NUMBER) -> int:
     if not word.isdigit() or len(word) > 19:
         raise BadFrame("not a number")
     number = int(word)
@@ -258,7 +258,7 @@ def _read_gossip(word: bytes) -> Gossip:
     return Gossip(node_id, ip, port, tls_port, bus_port, flags, age_ms)
 
 
-@lru_cache(maxsize=MOST_KEPT)
+@lru_cache(maxsize=MAX_KEPT)
 def _read_description(word: bytes) -> tuple[bytes, bytes, int, int, int, int]:
     """Parse an entry of gossip without its age: ID, IP address, ports and flags of a node."""
     fields = word.split(b",")
@@ -295,7 +295,7 @@ class Decoder:
         header = _read_header(words)
         rest = words[HEADER_WORDS + 1 :]
         if kind in _KINDS:
-            if len(rest) > MOST_GOSSIP:
+            if len(rest) > MAX_GOSSIP:
                 raise BadFrame("too much gossip")
             return Ping(header, _KINDS.index(kind), [_read_gossip(word) for word in rest])
         wanted = {b"FAIL": 1, b"ASKVOTE": 0, b"VOTE": 0, b"FAILOVER": 0, b"UPDATE": 3, b"PUBLISH": 3}.get(kind)
@@ -320,7 +320,7 @@ class Decoder:
         if not is_known:
             return None
         self._held += len(piece)
-        if self._held > MOST_PUBLISHED + PIECE:
+        if self._held > MAX_PUBLISHED + PIECE:
             raise BadFrame("a published message is too long")
         self._pieces.append(piece)
         if more:

@@ -10,12 +10,12 @@ from typing import Final
 
 from miniredis.cluster.bus.binary_codec import LIGHT, MODULE, PUBLISHING, SIGNATURE, START, most_bytes
 from miniredis.cluster.bus.codec import BadFrame
-from miniredis.cluster.protocol.messages import MOST_PUBLISHED
+from miniredis.cluster.protocol.messages import MAX_PUBLISHED
 
 #: The length limit of a line with its seal; MAX_LINE is the limit without it.
-MOST_LINE: Final = 16384
+MAX_SEALED_LINE: Final = 16384
 #: Longer published messages are thrown away: Redis lets its clients publish up to 512 MB.
-MOST_KEPT: Final = MOST_PUBLISHED + 4096
+MAX_KEPT: Final = MAX_PUBLISHED + 4096
 
 
 class Frames:
@@ -55,12 +55,12 @@ class Frames:
         return None
 
     def _is_unwanted(self, kind: int, length: int) -> bool:
-        return kind == MODULE or (kind in PUBLISHING and (not self.keeps_published or length > MOST_KEPT))
+        return kind == MODULE or (kind in PUBLISHING and (not self.keeps_published or length > MAX_KEPT))
 
     def _next_line(self) -> bytes | None:
-        end = self._buffer.find(b"\n", 0, MOST_LINE + 1)
+        end = self._buffer.find(b"\n", 0, MAX_SEALED_LINE + 1)
         if end < 0:
-            if len(self._buffer) > MOST_LINE:
+            if len(self._buffer) > MAX_SEALED_LINE:
                 raise BadFrame("too long")
             return None
         line = self._cut(end + 1)

@@ -19,10 +19,10 @@ from miniredis.server.outgoing import OutgoingProtocol, Wrap, without_tls
 
 #: An unused connection is closed after this time.
 KEPT_S: Final = 10.0
-MOST_KEPT: Final = 64
+MAX_KEPT: Final = 64
 #: The maximum number of unused connections to one server: for MIGRATE, and for a user, who may have several requests.
-MOST_OF_MIGRATE: Final = 1
-MOST_OF_USER: Final = 16
+MAX_OF_MIGRATE: Final = 1
+MAX_OF_USER: Final = 16
 
 #: The key of a reusable connection: the server, and the user if the connection is logged in.
 Address = tuple[bytes | int, ...]
@@ -188,8 +188,8 @@ class ReactorLinks(TargetLinks):
         assert isinstance(target, TargetProtocol)
         if not target.is_open:
             return
-        most = MOST_OF_MIGRATE if len(target.address) == 2 else MOST_OF_USER
-        if self.kept_count() >= MOST_KEPT or len(self._kept.get(target.address, [])) >= most:
+        most = MAX_OF_MIGRATE if len(target.address) == 2 else MAX_OF_USER
+        if self.kept_count() >= MAX_KEPT or len(self._kept.get(target.address, [])) >= most:
             target.close()
             return
         self._kept.setdefault(target.address, []).append(target)

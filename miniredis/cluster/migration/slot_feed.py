@@ -23,7 +23,7 @@ from miniredis.resp.encoder import command_size
 #: The maximum number of keys in one request.
 BATCH: Final = 200
 #: No further keys are added to a request of this size.
-MOST_BYTES: Final = 1 << 20
+MAX_BYTES: Final = 1 << 20
 #: Writes may be paused if at most this many keys are left.
 FEW: Final = 100
 
@@ -119,7 +119,7 @@ class SlotFeed(EventSink):
         commands: list[list[bytes]] = []
         size = 0
         for db_index, key in list(islice(self._pending, BATCH)):
-            if size > MOST_BYTES:
+            if size > MAX_BYTES:
                 break
             del self._pending[(db_index, key)]
             self._unsent -= 1

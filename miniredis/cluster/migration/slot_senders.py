@@ -27,7 +27,7 @@ from miniredis.resp.errors import ReplyError
 IDLE_S: Final = 0.002
 ACK_MS: Final = 1000
 #: The maximum of unsent output for a node that connected to us.
-MOST_UNSENT: Final = 1 << 20
+MAX_UNSENT: Final = 1 << 20
 
 
 class SlotSender(Delivery):
@@ -217,7 +217,7 @@ class RedisSender(SlotSender):
         self.engine.time.call_later(0, self.export.choose_format)
 
     def is_full(self) -> bool:
-        return bool(self.session.out) or self.session.port.unsent_bytes() > MOST_UNSENT
+        return bool(self.session.out) or self.session.port.unsent_bytes() > MAX_UNSENT
 
     def send(self, commands: list[list[bytes]]) -> int:
         data = b"".join([encode_command(argv) for argv in commands])

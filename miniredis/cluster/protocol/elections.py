@@ -22,7 +22,7 @@ from miniredis.cluster.protocol.view import ClusterView
 #: The delay before a replica's election at the default node timeout; shorter with shorter timeouts, as in Valkey 9.
 DELAY_MS = 500
 DELAY_SHARE = 30
-LEAST_ELECTION_MS = 2000
+MIN_ELECTION_MS = 2000
 #: Reasons why a replica does not take over; each is logged once when it changes.
 NO_REASON, DATA_AGE, WAITING_DELAY, EXPIRED, WAITING_VOTES = "", "data age", "delay", "expired", "votes"
 
@@ -119,7 +119,7 @@ class Election:
             self._reason = NO_REASON
             return ""
         now_ms = world.now_ms()
-        timeout_ms = max(settings.node_timeout_ms * 2, LEAST_ELECTION_MS)
+        timeout_ms = max(settings.node_timeout_ms * 2, MIN_ELECTION_MS)
         age_ms = world.data_age_ms()
         if age_ms > settings.node_timeout_ms:
             age_ms -= settings.node_timeout_ms

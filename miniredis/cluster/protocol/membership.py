@@ -28,11 +28,11 @@ from miniredis.cluster.protocol.nodes_file import is_savable
 from miniredis.cluster.protocol.view import ClusterView
 
 #: The minimum number of other nodes in the gossip of a ping.
-LEAST_GOSSIP = 3
+MIN_GOSSIP = 3
 #: The maximum number of healthy nodes in gossip, and of all: frames have a maximum length.
-MOST_HEALTHY = 80
-MOST_GOSSIP = 100
-LEAST_HANDSHAKE_MS = 1000
+MAX_HEALTHY = 80
+MAX_GOSSIP = 100
+MIN_HANDSHAKE_MS = 1000
 #: A pong time that is further in the future than this is ignored.
 CLOCK_SLACK_MS = 500
 
@@ -59,7 +59,7 @@ class Membership:
         return True
 
     def end_old_handshakes(self, now_ms: int) -> None:
-        oldest_ms = now_ms - max(self.view.world.settings.node_timeout_ms, LEAST_HANDSHAKE_MS)
+        oldest_ms = now_ms - max(self.view.world.settings.node_timeout_ms, MIN_HANDSHAKE_MS)
         handshakes = [node for node in self.view.nodes.values() if node.flags & HANDSHAKE]
         for node in handshakes:
             if node.created_ms < oldest_ms:
@@ -182,8 +182,8 @@ class Membership:
         now_ms = view.world.now_ms()
         nodes = list(view.nodes.values())
         fresh = len(nodes) - 2
-        wanted = max(len(nodes) * view.world.settings.gossip_percent // 100, LEAST_GOSSIP)
-        wanted = max(min(wanted, fresh, MOST_HEALTHY), 0)
+        wanted = max(len(nodes) * view.world.settings.gossip_percent // 100, MIN_GOSSIP)
+        wanted = max(min(wanted, fresh, MAX_HEALTHY), 0)
         random = view.world.random.random
         chosen: dict[bytes, Gossip] = {}
         tries = wanted * 3
@@ -201,7 +201,7 @@ class Membership:
             suspects = [node for node in nodes if node.flags & PFAIL]
             view.may_suspect = bool(suspects)
             for node in suspects:
-                if not node.flags & (HANDSHAKE | NOADDR) and len(chosen) < MOST_GOSSIP:
+                if not node.flags & (HANDSHAKE | NOADDR) and len(chosen) < MAX_GOSSIP:
                     chosen[node.id] = self._gossip(node, now_ms)
         return list(chosen.values())
 

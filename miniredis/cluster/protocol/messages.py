@@ -15,7 +15,7 @@ PONG: Final = 1
 MEET: Final = 2
 NO_AGE: Final = -1
 #: The maximum length of channel and message together.
-MOST_PUBLISHED: Final = 64 * 1024 * 1024
+MAX_PUBLISHED: Final = 64 * 1024 * 1024
 
 
 class ClientAddress(NamedTuple):

@@ -44,7 +44,7 @@ TICKS_A_SECOND = 10
 #: The number of random nodes of which the one with the oldest pong is pinged.
 PING_SAMPLE = 5
 #: With more nodes than this, a new PFAIL is sent only in the next pings.
-MOST_ANNOUNCED_AT_ONCE = 30
+MAX_ANNOUNCED_AT_ONCE = 30
 
 
 class Counters:
@@ -159,7 +159,7 @@ class Participant:
 
     def publish(self, channel: bytes, message: bytes, is_sharded: bool) -> None:
         """Send a message published by our client to the other nodes; a sharded one only to those of the shard."""
-        if len(channel) + len(message) > messages.MOST_PUBLISHED:
+        if len(channel) + len(message) > messages.MAX_PUBLISHED:
             self.world.log("warning", "A published message is too long for the other nodes.")
             return
         head = self.myself.head()
@@ -446,7 +446,7 @@ class Participant:
             # Send our opinion at once, so that the majority can agree sooner.
             self.failures.suspected = []
             primaries = view.primaries()
-            if len(primaries) <= MOST_ANNOUNCED_AT_ONCE:
+            if len(primaries) <= MAX_ANNOUNCED_AT_ONCE:
                 self.announce_to(primaries)
         if self.failures.found_failing:
             failing, self.failures.found_failing = self.failures.found_failing, []

@@ -16,7 +16,7 @@ from miniredis.keyspace.slots import SLOTS
 #: After its start a primary waits this long, so that other nodes can report new owners of its slots.
 WRITABLE_DELAY_MS = 2000
 #: After losing the majority a primary waits a node timeout before it serves again, within these bounds.
-LEAST_REJOIN_MS, MOST_REJOIN_MS = 500, 5000
+MIN_REJOIN_MS, MAX_REJOIN_MS = 500, 5000
 #: Missing primaries count for the majority for this number of node timeouts.
 SHRINK_TIMEOUTS = 2
 
@@ -46,7 +46,7 @@ class ClusterView:
         #: The password of Redis 8 for connections between nodes; all nodes use the smallest that they receive.
         self.internal_secret = b"%040x" % world.random.getrandbits(160)
         self.started_ms = now_ms
-        self.minority_ms = -MOST_REJOIN_MS  # when we last reached too few primaries
+        self.minority_ms = -MAX_REJOIN_MS  # when we last reached too few primaries
         self.is_dirty = False
         self.must_sync = False
         self.must_update = True
@@ -309,7 +309,7 @@ class ClusterView:
         if world.settings.full_coverage and (covered < SLOTS or not all_served):
             up = False
         if up != self.is_up:
-            rejoin_ms = min(max(timeout_ms, LEAST_REJOIN_MS), MOST_REJOIN_MS)
+            rejoin_ms = min(max(timeout_ms, MIN_REJOIN_MS), MAX_REJOIN_MS)
             if up and self.myself.is_primary and now_ms - self.minority_ms < rejoin_ms:
                 self.must_update = True
                 return

@@ -19,8 +19,8 @@ if TYPE_CHECKING:
 
 group = CommandGroup("array")
 
-MOST_PREDICATES: Final = 250
-MOST_REGEX_BYTES: Final = 2048
+MAX_PREDICATES: Final = 250
+MAX_REGEX_BYTES: Final = 2048
 SUM_DIGITS: Final = 17
 
 _EXACT: Final = 0
@@ -95,10 +95,10 @@ class _Search:
         self._predicates = [_Predicate(kind, pattern, nocase) for kind, pattern in asked]
 
     def _demand_room(self, word: bytes, count: int, pattern: bytes) -> None:
-        if count >= MOST_PREDICATES:
-            raise error(b"too many predicates, maximum is %d" % MOST_PREDICATES)
-        if word == b"RE" and len(pattern) > MOST_REGEX_BYTES:
-            raise error(b"regular expression is too long, maximum is %d bytes" % MOST_REGEX_BYTES)
+        if count >= MAX_PREDICATES:
+            raise error(b"too many predicates, maximum is %d" % MAX_PREDICATES)
+        if word == b"RE" and len(pattern) > MAX_REGEX_BYTES:
+            raise error(b"regular expression is too long, maximum is %d bytes" % MAX_REGEX_BYTES)
 
     def holds(self, element: bytes) -> bool:
         for predicate in self._predicates:

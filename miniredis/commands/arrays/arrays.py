@@ -20,7 +20,7 @@ from miniredis.resp.replies import MapReply
 group = CommandGroup("array")
 
 #: The longest reply that may contain empty places.
-MOST_PLACES: Final = 1_000_000
+MAX_PLACES: Final = 1_000_000
 
 
 def read_array(ctx: Context, key: bytes) -> ArrayValue | None:
@@ -104,8 +104,8 @@ def argetrange(ctx: Context, argv: list[bytes]) -> object:
     start, end = _parse_indexes(argv, 1)
     value = read_array(ctx, argv[1])
     low, high = min(start, end), max(start, end)
-    if high - low >= MOST_PLACES:
-        raise error(b"range exceeds maximum of %d items" % MOST_PLACES)
+    if high - low >= MAX_PLACES:
+        raise error(b"range exceeds maximum of %d items" % MAX_PLACES)
     found: list[bytes | None] = [None] * (high - low + 1)
     if value is not None:
         for number in value.slices_between(low, high):
@@ -377,8 +377,8 @@ def arlastitems(ctx: Context, argv: list[bytes]) -> object:
         return []
     length = value.length()
     count = min(count, length)
-    if count > value.size() and count > MOST_PLACES:
-        raise error(b"count exceeds maximum of %d items" % MOST_PLACES)
+    if count > value.size() and count > MAX_PLACES:
+        raise error(b"count exceeds maximum of %d items" % MAX_PLACES)
     index = length - 1 if value.cursor == NO_CURSOR or value.cursor >= length else value.cursor
     found: list[bytes | None] = []
     for _ in range(count):

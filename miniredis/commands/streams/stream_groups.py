@@ -21,7 +21,7 @@ from miniredis.commands.streams.stream_arguments import (
     replay_group_position,
     write_stream,
 )
-from miniredis.datatypes.streams.stream_groups import MOST_DELIVERIES, UNKNOWN_READ, Consumer, Group, Pending
+from miniredis.datatypes.streams.stream_groups import MAX_DELIVERIES, UNKNOWN_READ, Consumer, Group, Pending
 from miniredis.datatypes.streams.stream_ids import MAX_ID, format_id, parse_id
 from miniredis.datatypes.streams.streams import EVERYTHING, StreamValue
 from miniredis.keyspace.effects import GROUP_DESTROYED, NOTIFY_STREAM
@@ -43,8 +43,8 @@ group.container(
 
 
 #: XGROUP CREATE and XGROUP SETID accept no more arguments than this, even repeated options.
-MOST_CREATE_WORDS: Final = 8
-MOST_SETID_WORDS: Final = 7
+MAX_CREATE_WORDS: Final = 8
+MAX_SETID_WORDS: Final = 7
 
 
 def parse_group_options(argv: list[bytes], may_create: bool) -> tuple[bool, int]:
@@ -64,7 +64,7 @@ def parse_group_options(argv: list[bytes], may_create: bool) -> tuple[bool, int]
             index += 2
         else:
             raise subcommand_syntax_error(argv[1], b"XGROUP")
-    if len(argv) > (MOST_CREATE_WORDS if may_create else MOST_SETID_WORDS):
+    if len(argv) > (MAX_CREATE_WORDS if may_create else MAX_SETID_WORDS):
         raise subcommand_syntax_error(argv[1], b"XGROUP")
     return create, entries_read
 
@@ -340,7 +340,7 @@ def is_idle(pending: Pending, min_idle_ms: int, now_ms: int) -> bool:
 
 def deliveries_after(pending: Pending, just_id: bool) -> int:
     """The delivery count after a claim, which adds 1 unless JUSTID was given."""
-    return pending.deliveries if just_id else min(pending.deliveries + 1, MOST_DELIVERIES)
+    return pending.deliveries if just_id else min(pending.deliveries + 1, MAX_DELIVERIES)
 
 
 def drop_pending(ctx: Context, argv: list[bytes], found: Group, pending: Pending) -> None:

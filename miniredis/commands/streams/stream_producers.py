@@ -7,7 +7,7 @@ from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.commands.key_specs import UPDATE_KEY
 from miniredis.commands.streams.stream_arguments import parse_strict_id, write_stream
-from miniredis.datatypes.streams.stream_producers import MOST_MESSAGES, MOST_SECONDS
+from miniredis.datatypes.streams.stream_producers import MAX_MESSAGES, MAX_SECONDS
 from miniredis.resp.errors import error, no_such_key, syntax_error
 from miniredis.resp.replies import OK
 
@@ -36,14 +36,14 @@ def xcfgset(ctx: Context, argv: list[bytes]) -> object:
             if seconds >= 0:
                 raise error(b"IDMP-DURATION specified multiple times")
             seconds = parse_int(argv[index + 1])
-            if not 1 <= seconds <= MOST_SECONDS:
-                raise error(b"IDMP-DURATION must be between 1 and %d seconds" % MOST_SECONDS)
+            if not 1 <= seconds <= MAX_SECONDS:
+                raise error(b"IDMP-DURATION must be between 1 and %d seconds" % MAX_SECONDS)
         elif option == b"idmp-maxsize":
             if most >= 0:
                 raise error(b"IDMP-MAXSIZE specified multiple times")
             most = parse_int(argv[index + 1])
-            if not 1 <= most <= MOST_MESSAGES:
-                raise error(b"IDMP-MAXSIZE must be between 1 and %d entries" % MOST_MESSAGES)
+            if not 1 <= most <= MAX_MESSAGES:
+                raise error(b"IDMP-MAXSIZE must be between 1 and %d entries" % MAX_MESSAGES)
         else:
             raise syntax_error()
     if seconds < 0 and most < 0:

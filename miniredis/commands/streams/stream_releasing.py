@@ -9,7 +9,7 @@ from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.commands.key_specs import UPDATE_KEY
 from miniredis.commands.streams.stream_arguments import existing_group, parse_strict_id, write_stream
-from miniredis.datatypes.streams.stream_groups import MOST_DELIVERIES
+from miniredis.datatypes.streams.stream_groups import MAX_DELIVERIES
 from miniredis.resp.errors import error, printed
 from miniredis.resp.numbers import parse_int64
 
@@ -68,7 +68,7 @@ class Release:
         if self.deliveries >= 0:
             return self.deliveries
         if self.mode == FATAL:
-            return MOST_DELIVERIES
+            return MAX_DELIVERIES
         return max(deliveries - 1, 0) if self.mode == SILENT else deliveries
 
 

@@ -15,7 +15,7 @@ from typing import Final
 CHUNK: Final = 256  # a chunk is split when it has more than twice this number of entries
 UNKNOWN_READ: Final = -1
 PENDING_BYTES: Final = 160
-MOST_DELIVERIES: Final = (1 << 63) - 1
+MAX_DELIVERIES: Final = (1 << 63) - 1
 AGE_BITS: Final = 64
 CONSUMER_BYTES: Final = 400
 
@@ -36,7 +36,7 @@ class Pending:
 
     def count_delivery(self) -> None:
         """Count one more delivery."""
-        if self.deliveries < MOST_DELIVERIES:
+        if self.deliveries < MAX_DELIVERIES:
             self.deliveries += 1
 
 

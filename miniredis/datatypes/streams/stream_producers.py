@@ -12,8 +12,8 @@ from typing import Final
 
 from miniredis.datatypes.streams.stream_ids import SEQ_BITS
 
-MOST_SECONDS: Final = 86_400
-MOST_MESSAGES: Final = 10_000
+MAX_SECONDS: Final = 86_400
+MAX_MESSAGES: Final = 10_000
 #: Idle producers checked at each new message; 2, so that expired ones are removed faster than new ones come.
 CHECKED_AT_ONCE: Final = 2
 PRODUCER_BYTES: Final = 600

@@ -8,7 +8,7 @@ from typing import Final
 
 from miniredis.datatypes.vectors.vector_numbers import Measure, Point
 
-MOST_LABELS: Final = 0x7FFFFFFF
+MAX_LABELS: Final = 0x7FFFFFFF
 
 Near = tuple[float, int]
 

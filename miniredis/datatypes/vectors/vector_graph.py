@@ -12,7 +12,7 @@ from operator import mul
 from typing import Final
 
 from miniredis.datatypes.vectors.graph_search import (
-    MOST_LABELS,
+    MAX_LABELS,
     Filter,
     GraphSearchInPython,
     Near,
@@ -38,7 +38,7 @@ class FlatIndexInPython:
         return len(self._nodes)
 
     def add(self, label: int, vector: bytes, effort: int = 0) -> None:
-        if not 0 <= label < MOST_LABELS:
+        if not 0 <= label < MAX_LABELS:
             raise ValueError("a label must be from 0 to 2147483646")
         self._nodes[label] = Node(self._measure.read(vector), [])
 
@@ -148,7 +148,7 @@ class VectorIndexInPython(FlatIndexInPython):
     # -- changing
 
     def add(self, label: int, vector: bytes, effort: int = 0) -> None:
-        if not 0 <= label < MOST_LABELS:
+        if not 0 <= label < MAX_LABELS:
             raise ValueError("a label must be from 0 to 2147483646")
         point = self._measure.read(vector)
         self.remove(label)
@@ -387,7 +387,7 @@ class VectorIndexInPython(FlatIndexInPython):
         """The `width` nearest nodes of a level, nearest first."""
         search = GraphSearchInPython(self._nodes, self._measure, point, width, level, chosen)
         search.begin(start, self._hidden)
-        search.step(MOST_LABELS)
+        search.step(MAX_LABELS)
         return search.found(0)
 
     def begin(

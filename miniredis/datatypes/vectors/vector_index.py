@@ -19,7 +19,7 @@ from miniredis.datatypes.vectors.vector_graph import FlatIndexInPython, VectorIn
 from miniredis.native import from_native, native_module
 
 #: The highest number of dimensions of a vector.
-MOST_DIMENSIONS: Final = 65536
+MAX_DIMENSIONS: Final = 65536
 
 
 class GraphSearch(Protocol):

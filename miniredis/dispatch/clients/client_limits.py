@@ -19,7 +19,7 @@ REPLICA: Final = 1
 PUBSUB: Final = 2
 
 #: Minimum number of clients checked in one round; every client is checked once a second.
-LEAST_CHECKED: Final = 256
+MIN_CHECKED: Final = 256
 #: The first bytes of a reply do not count before it is sent, like those in the fixed buffer that Redis gives a client.
 FREE_REPLY_BYTES: Final = 16 * 1024
 #: Of a reply above this size, nearly all counts as unsent anyway after the first attempt to send it.
@@ -41,7 +41,7 @@ class ClientLimits:
         state.client_memory.on_excess = self._evict_soon
         #: Clients that are still to be checked in this second.
         self._unchecked: list[Session] = []
-        self._at_once: int = LEAST_CHECKED
+        self._at_once: int = MIN_CHECKED
 
     def set_output(self, output: list[tuple[int, int, int]]) -> None:
         self.output = output
@@ -116,7 +116,7 @@ class ClientLimits:
         now_ms = self.state.keyspace.clock.now_ms
         if not self._unchecked:
             self._unchecked = list(self.state.sessions.values())
-            self._at_once = max(LEAST_CHECKED, len(self._unchecked) // self.state.config.int("hz") + 1)
+            self._at_once = max(MIN_CHECKED, len(self._unchecked) // self.state.config.int("hz") + 1)
         looked_at = self._unchecked[-self._at_once :]
         del self._unchecked[-self._at_once :]
         for session in looked_at:

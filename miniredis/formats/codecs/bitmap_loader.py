@@ -17,14 +17,14 @@ from miniredis.formats.rdb_primitives import RdbSource
 from miniredis.formats.registry import ValueLoader
 
 #: The longest string that a client can create with the default of proto-max-bulk-len.
-MOST_BYTES: Final = 512 << 20
+MAX_BYTES: Final = 512 << 20
 WITH_RUNS: Final = 12347
 WITHOUT_RUNS: Final = 12346
 #: A group with runs contains the offsets of its containers only if it has at least this many.
 FIRST_WITH_PLACES: Final = 4
 CONTAINER_BYTES: Final = 8192
 #: A container with more positions is a set of bits.
-MOST_LISTED: Final = 4096
+MAX_LISTED: Final = 4096
 #: One step loads a limited number of elements; a set of bits counts as this many.
 BITS_EFFORT: Final = 64
 
@@ -79,7 +79,7 @@ def find_containers(blob: bytes) -> list[Container]:
                 runs: int = unpack_from("<H", blob, at)[0]
                 found.append(Container(first_byte, RUNS, runs, at + 2))
                 at += 2 + 4 * runs
-            elif size < MOST_LISTED:
+            elif size < MAX_LISTED:
                 found.append(Container(first_byte, POSITIONS, size + 1, at))
                 at += 2 * (size + 1)
             else:
@@ -156,7 +156,7 @@ class BitmapLoader(ValueLoader):
         except IncompleteError:
             source.position = position
             raise
-        if length > MOST_BYTES:
+        if length > MAX_BYTES:
             raise FormatError(f"a compressed bitmap of {length} bytes is longer than a string can be")
         found = find_containers(self._blob)
         self._target = bytearray(length)

@@ -22,7 +22,7 @@ LN2_SQUARED: Final = 0.480453013918201
 LN2: Final = 0.693147180559945
 TIGHTENING: Final = 0.5
 SEED_32: Final = 0x9747B28C
-MOST_LINKS: Final = 1000
+MAX_LINKS: Final = 1000
 #: SCANDUMP has 32 bits for the expansion.  A larger one is lowered to this, at which no filter can grow either.
 MAX_GROWTH: Final = MASK_32
 FILTER_BYTES: Final = 32
@@ -150,7 +150,7 @@ class BloomFilter(ModuleValue):
             raise FilterFull(False)
         newest = self.links[-1]
         capacity, error_rate = newest.capacity * self.growth, newest.error * TIGHTENING
-        if not capacity or error_rate <= 0 or len(self.links) >= MOST_LINKS:
+        if not capacity or error_rate <= 0 or len(self.links) >= MAX_LINKS:
             raise FilterFull(True)
         if self.bit_bytes() + bytes_needed(capacity, error_rate) > most_bytes:
             raise FilterFull(True)
@@ -214,7 +214,7 @@ class BloomFilter(ModuleValue):
         """Create a filter with empty bits.  Raises FormatError if the data is invalid or the filter too large."""
         try:
             items, count, options, growth = HEAD.unpack_from(data)
-            if count > MOST_LINKS or len(data) != HEAD.size + count * LINK_HEAD.size:
+            if count > MAX_LINKS or len(data) != HEAD.size + count * LINK_HEAD.size:
                 raise FormatError("not the head of a Bloom filter")
             links = [LINK_HEAD.unpack_from(data, HEAD.size + number * LINK_HEAD.size) for number in range(count)]
         except error as problem:
@@ -272,7 +272,7 @@ class BloomFilter(ModuleValue):
         count = items.count(6)
         options = items.unsigned() if encoding >= 2 else 0
         found = cls.blank(options, items.unsigned() if encoding >= 4 else 2)
-        if not 1 <= count <= MOST_LINKS:
+        if not 1 <= count <= MAX_LINKS:
             raise FormatError("a Bloom filter without links")
         for _ in range(count):
             capacity, rate, hashes, per_item = items.unsigned(), items.double(), items.unsigned(), items.double()

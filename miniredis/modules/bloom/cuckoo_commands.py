@@ -25,9 +25,9 @@ from miniredis.modules.bloom_directives import (
     CUCKOO_EXPANSION,
     CUCKOO_EXPANSIONS,
     CUCKOO_ITERATIONS,
-    MOST_BUCKET_SIZE,
-    MOST_EXPANSION,
-    MOST_ITERATIONS,
+    MAX_BUCKET_SIZE,
+    MAX_EXPANSION,
+    MAX_ITERATIONS,
 )
 from miniredis.resp.errors import wrong_number_of_arguments
 from miniredis.resp.numbers import parse_int64
@@ -90,9 +90,9 @@ def cf_reserve(ctx: Context, argv: list[bytes]) -> object:
     settings = _FilterSettings(ctx)
     settings.capacity = integer(argv[2], b"Bad capacity")
     words = [word.upper() for word in argv[:-1]]
-    settings.iterations = _option(words, argv, b"MAXITERATIONS", 1, MOST_ITERATIONS, settings.iterations)
-    settings.bucket_size = _option(words, argv, b"BUCKETSIZE", 1, MOST_BUCKET_SIZE, settings.bucket_size)
-    settings.expansion = _option(words, argv, b"EXPANSION", 0, MOST_EXPANSION, settings.expansion)
+    settings.iterations = _option(words, argv, b"MAXITERATIONS", 1, MAX_ITERATIONS, settings.iterations)
+    settings.bucket_size = _option(words, argv, b"BUCKETSIZE", 1, MAX_BUCKET_SIZE, settings.bucket_size)
+    settings.expansion = _option(words, argv, b"EXPANSION", 0, MAX_EXPANSION, settings.expansion)
     settings.demand_capacity()
     if write_value(ctx, argv[1], CuckooFilter) is not None:
         raise item_exists()

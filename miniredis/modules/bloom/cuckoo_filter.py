@@ -13,13 +13,13 @@ from typing import Final
 
 from miniredis.datatypes.murmur import MASK_64, MULTIPLIER_32, hash64
 from miniredis.formats.errors import FormatError
-from miniredis.modules.bloom_directives import MOST_BUCKET_SIZE, MOST_EXPANSION, MOST_ITERATIONS
+from miniredis.modules.bloom_directives import MAX_BUCKET_SIZE, MAX_EXPANSION, MAX_ITERATIONS
 from miniredis.modules.items import MAX_LOADED_COUNT, ItemReader, ItemWriter
 from miniredis.modules.values import ModuleValue
 
 FILTER_BYTES: Final = 40
 LAYER_BYTES: Final = 16
-MOST_LAYERS: Final = 1000
+MAX_LAYERS: Final = 1000
 #: When deletions exceed this share of the items, the layers are compacted.
 COMPACTED_AT: Final = 0.10
 DEFAULT_BUCKET: Final = 2
@@ -133,7 +133,7 @@ class CuckooFilter(ModuleValue):
         return False
 
     def _grow(self, most_bytes: int) -> bool:
-        if not self.expansion or len(self.layers) >= MOST_LAYERS:
+        if not self.expansion or len(self.layers) >= MAX_LAYERS:
             return False
         size = self.buckets * self.expansion ** len(self.layers) * self.bucket_size
         if self.slot_bytes() + size > most_bytes:
@@ -215,9 +215,9 @@ class CuckooFilter(ModuleValue):
     @classmethod
     def _bare(cls, bucket_size: int, max_iterations: int, expansion: int) -> CuckooFilter:
         """A filter without layers, for loaded data.  Raises FormatError for settings that CF.RESERVE refuses."""
-        if not 1 <= bucket_size <= MOST_BUCKET_SIZE:
+        if not 1 <= bucket_size <= MAX_BUCKET_SIZE:
             raise FormatError("a cuckoo filter without buckets")
-        if not 1 <= max_iterations <= MOST_ITERATIONS or expansion > MOST_EXPANSION:
+        if not 1 <= max_iterations <= MAX_ITERATIONS or expansion > MAX_EXPANSION:
             raise FormatError("a cuckoo filter with iterations or an expansion out of range")
         found = cls.__new__(cls)
         found.bucket_size, found.max_iterations, found.expansion = bucket_size, max_iterations, expansion
@@ -252,7 +252,7 @@ class CuckooFilter(ModuleValue):
         found = cls._bare(bucket_size, iterations, expansion)
         found.buckets = buckets
         found.take_counts(items, deleted)
-        if not buckets or not 1 <= layers <= MOST_LAYERS or (layers > 1 and not expansion):
+        if not buckets or not 1 <= layers <= MAX_LAYERS or (layers > 1 and not expansion):
             raise FormatError("not the head of a cuckoo filter")
         total = 0
         for number in range(layers):
@@ -290,7 +290,7 @@ class CuckooFilter(ModuleValue):
         found = cls._bare(bucket_size, iterations, expansion)
         found.buckets = buckets
         found.take_counts(used, deleted)
-        if not 1 <= count <= MOST_LAYERS or not buckets:
+        if not 1 <= count <= MAX_LAYERS or not buckets:
             raise FormatError("a cuckoo filter without buckets")
         for _ in range(count):
             size = (items.unsigned() if encoding >= 4 else buckets) * bucket_size

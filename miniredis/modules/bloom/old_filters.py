@@ -14,15 +14,15 @@ from miniredis.formats.errors import FormatError
 from miniredis.formats.module_items import MODULE_END
 from miniredis.formats.rdb_primitives import RdbSink, RdbSource
 from miniredis.modules.bloom.bloom_filter import BloomFilter, SubFilter
-from miniredis.modules.bloom.cuckoo_filter import MOST_LAYERS as MOST_CUCKOO_LAYERS
+from miniredis.modules.bloom.cuckoo_filter import MAX_LAYERS as MAX_CUCKOO_LAYERS
 from miniredis.modules.bloom.cuckoo_filter import CuckooFilter, other_place, power_above
 from miniredis.modules.items import MAX_LOADED_COUNT, Item, ItemReader, ItemWriter, read_item
 
 OLD_ENCODING: Final = 600
 LN2: Final = log(2)
-MOST_HASHES: Final = 64
-MOST_LAYERS: Final = 64
-MOST_CAPACITY: Final = 1 << 40
+MAX_HASHES: Final = 64
+MAX_LAYERS: Final = 64
+MAX_CAPACITY: Final = 1 << 40
 
 
 class OldLink(SubFilter):
@@ -32,7 +32,7 @@ class OldLink(SubFilter):
 
     def __init__(self, capacity: int, error_rate: float) -> None:
         super().__init__(capacity, error_rate)
-        self.hashes = min(max(ceil(-log(error_rate) / LN2), 1), MOST_HASHES)
+        self.hashes = min(max(ceil(-log(error_rate) / LN2), 1), MAX_HASHES)
         self.bits = bytearray(old_bytes_needed(capacity, error_rate))
 
     def places(self, first: int, step: int, is_wide: bool) -> list[int]:
@@ -105,7 +105,7 @@ class OldBloomFilter(BloomFilter):
     def _read_head(cls, items: ItemReader, most_bytes: int) -> OldBloomFilter:
         error_rate, growth = items.double(), items.unsigned()
         count = items.count(3)
-        if not 0 < error_rate < 1 or not 1 <= count <= MOST_LAYERS:
+        if not 0 < error_rate < 1 or not 1 <= count <= MAX_LAYERS:
             raise FormatError("not the head of a Bloom filter")
         found = cls(1, error_rate, growth, not growth)
         found.error = error_rate
@@ -113,7 +113,7 @@ class OldBloomFilter(BloomFilter):
         size = 0
         for _ in range(count):
             capacity, rate, used = items.unsigned(), items.double(), items.unsigned()
-            if not 0 < rate < 1 or not 1 <= capacity < MOST_CAPACITY or used > capacity:
+            if not 0 < rate < 1 or not 1 <= capacity < MAX_CAPACITY or used > capacity:
                 raise FormatError("not a link of a Bloom filter")
             size += old_bytes_needed(capacity, rate)
             if size > most_bytes:
@@ -162,7 +162,7 @@ class OldCuckooFilter(CuckooFilter):
 
     def _grow(self, most_bytes: int) -> bool:
         size = len(self.layers[-1]) * power_above(self.expansion)
-        if not size or len(self.layers) >= MOST_LAYERS or self.slot_bytes() + size > most_bytes:
+        if not size or len(self.layers) >= MAX_LAYERS or self.slot_bytes() + size > most_bytes:
             return False
         self.layers.append(bytearray(size))
         return True
@@ -232,7 +232,7 @@ class OldCuckooFilter(CuckooFilter):
             buckets, rest = divmod(size, bucket_size)
             if rest or buckets < 1 or buckets & (buckets - 1):
                 raise FormatError("a cuckoo filter whose buckets are no power of two")
-        if not 1 <= len(sizes) <= MOST_CUCKOO_LAYERS:
+        if not 1 <= len(sizes) <= MAX_CUCKOO_LAYERS:
             raise FormatError("a cuckoo filter without buckets")
         found.buckets = sizes[0] // bucket_size
         return found, sizes

@@ -16,8 +16,8 @@ from miniredis.modules.json.documents import edited, no_document, write_document
 from miniredis.modules.json.first_release_paths import Place, Step, find, parse_path
 from miniredis.modules.json.text import (
     DEEPEST_STORED,
-    LEAST_INTEGER,
-    MOST_INTEGER,
+    MAX_INTEGER,
+    MIN_INTEGER,
     Json,
     JsonValue,
     copy_of,
@@ -187,7 +187,7 @@ def _calculate(ctx: Context, argv: list[bytes]) -> object:
         result: float = number + operand if adds else number * operand
         if not isfinite(result):
             raise _Stopped
-        return result if LEAST_INTEGER <= result < MOST_INTEGER else float(result)
+        return result if MIN_INTEGER <= result < MAX_INTEGER else float(result)
 
     return _change(ctx, argv, argv[2], (int, float), calculated)
 

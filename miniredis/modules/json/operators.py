@@ -8,7 +8,7 @@ from typing import Final
 
 from miniredis.modules.json.query import OPERATIONS_PER_VISIT, Condition, Operand, Values, Walk
 from miniredis.modules.json.regex import matches
-from miniredis.modules.json.text import LEAST_INTEGER, Json
+from miniredis.modules.json.text import MIN_INTEGER, Json
 
 Relation = Callable[[Walk, Json, Json], bool]
 
@@ -189,6 +189,6 @@ def finite(result: float | None) -> Values:
     """The result if JSON can represent it, else Nothing; integers beyond 64 bits become doubles."""
     if result is None or not isfinite(result):
         return None
-    if isinstance(result, int) and not LEAST_INTEGER <= result < -LEAST_INTEGER:
+    if isinstance(result, int) and not MIN_INTEGER <= result < -MIN_INTEGER:
         return [float(result)]
     return [result]

@@ -12,7 +12,7 @@ from miniredis.modules.json.text import Json
 from miniredis.resp.errors import ReplyError
 
 LONGEST_PATH: Final = 1 << 16
-MOST_CACHED: Final = 256
+MAX_CACHED: Final = 256
 #: Common paths, which are parsed without `PathParser`.
 SIMPLE: Final = re.compile(r"\$(?:\.[A-Za-z_]\w*|\[-?[0-9]{1,9}\])*", re.ASCII)
 SIMPLE_STEP: Final = re.compile(r"\.(\w+)|\[(-?[0-9]+)\]", re.ASCII)
@@ -71,7 +71,7 @@ class Path:
             parsed = _cache.get(self.text)
             if parsed is None:
                 parsed = _parse(self.text, self.full)
-                if len(_cache) >= MOST_CACHED:
+                if len(_cache) >= MAX_CACHED:
                     _cache.pop(next(iter(_cache)))
                 _cache[self.text] = parsed
             if parsed.projection is not None and not self._allows_expressions:

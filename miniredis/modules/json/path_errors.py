@@ -50,7 +50,7 @@ SHOWN: Final = {
 }
 ORDER: Final = list(SHOWN)
 LITERAL_LETTERS: Final = frozenset("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_`~+#%$^/:")
-MOST_DEPTH: Final = 60
+MAX_DEPTH: Final = 60
 #: The rules backtrack, which takes exponential time for nested filters: give up after trying so many.
 MAX_TRIED: Final = 20_000
 
@@ -179,7 +179,7 @@ def named(name: str, rule: Rule, is_atomic: bool = False) -> Rule:
         trial.is_atomic = was_atomic or is_atomic
         trial.depth += 1
         trial.tried += 1
-        if trial.depth > MOST_DEPTH or trial.tried > MAX_TRIED:
+        if trial.depth > MAX_DEPTH or trial.tried > MAX_TRIED:
             raise _TooDeep
         is_matched = rule(trial)
         trial.depth -= 1

@@ -14,8 +14,8 @@ from typing import Final
 #: Returns whether a character matches.
 Accepts = Callable[[str], bool]
 
-MOST_STATES: Final = 2000
-MOST_DEPTH: Final = 50
+MAX_STATES: Final = 2000
+MAX_DEPTH: Final = 50
 SIMPLE_ESCAPES: Final = {"n": "\n", "r": "\r", "t": "\t", "f": "\f", "v": "\v", "a": "\a"}
 
 
@@ -67,7 +67,7 @@ class _Builder:
 
     def _state(self) -> State:
         self._count += 1
-        if self._count > MOST_STATES:
+        if self._count > MAX_STATES:
             raise BadPattern("too large")
         return State(self._count)
 
@@ -92,7 +92,7 @@ class _Builder:
         return begin, end
 
     def _alternatives(self, depth: int) -> Part:
-        if depth > MOST_DEPTH:
+        if depth > MAX_DEPTH:
             raise BadPattern("too deep")
         begin, end = self._state(), self._state()
         while True:
@@ -133,7 +133,7 @@ class _Builder:
             raise BadPattern("bounds that are none")
         least = int(low)
         most = int(high) if high else -1 if comma else least
-        if 0 <= most < least or least > MOST_STATES:
+        if 0 <= most < least or least > MAX_STATES:
             raise BadPattern("bounds that are none")
         return least, most
 

@@ -12,7 +12,7 @@ from miniredis.resp.replies import MapReply, Status
 #: FORMAT STRING replies one JSON text for everything, FORMAT STRINGS one for each value.
 FORMAT_STRING: Final = b"STRING"
 FORMAT_STRINGS: Final = b"STRINGS"
-MOST_INTEGER: Final = 1 << 63
+MAX_INTEGER: Final = 1 << 63
 
 
 def parse_format(word: bytes, known: tuple[bytes, ...]) -> bytes:
@@ -24,7 +24,7 @@ def parse_format(word: bytes, known: tuple[bytes, ...]) -> bytes:
 
 
 def number_reply(number: float) -> object:
-    return number if isinstance(number, int) and number < MOST_INTEGER else float(number)
+    return number if isinstance(number, int) and number < MAX_INTEGER else float(number)
 
 
 def expanded(node: Json, is_deep: bool, write: Callable[[Json], bytes] = serialize) -> object:

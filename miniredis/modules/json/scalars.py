@@ -22,7 +22,7 @@ from miniredis.modules.json.documents import (
     wrong_node,
 )
 from miniredis.modules.json.path import Path
-from miniredis.modules.json.replies import MOST_INTEGER, number_reply
+from miniredis.modules.json.replies import MAX_INTEGER, number_reply
 from miniredis.modules.json.text import Json, parse, serialize, type_of
 from miniredis.resp.errors import ReplyError, error
 
@@ -31,12 +31,12 @@ scalars = CommandGroup("module")
 
 def _wrapped(number: int) -> int:
     """Wrap a result around to a signed 64-bit integer."""
-    return (number + MOST_INTEGER) % (2 * MOST_INTEGER) - MOST_INTEGER
+    return (number + MAX_INTEGER) % (2 * MAX_INTEGER) - MAX_INTEGER
 
 
 def _power(base: float, exponent: float) -> float:
     if isinstance(base, int) and isinstance(exponent, int):
-        return pow(base, exponent % (1 << 32), 2 * MOST_INTEGER)
+        return pow(base, exponent % (1 << 32), 2 * MAX_INTEGER)
     result = base**exponent
     return result if isinstance(result, (int, float)) else float("nan")
 
@@ -64,7 +64,7 @@ def _calculate(
         number = place.node
         assert isinstance(number, (int, float))
         result: float
-        if isinstance(number, int) and number < MOST_INTEGER and isinstance(by, int) and by < MOST_INTEGER:
+        if isinstance(number, int) and number < MAX_INTEGER and isinstance(by, int) and by < MAX_INTEGER:
             result = _wrapped(int(work(number, by)))
         else:
             try:

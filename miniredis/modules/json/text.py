@@ -24,11 +24,11 @@ DEEPEST: Final = DEPTH_LIMIT - 1
 #: miniredis 0.1 allowed one level more, so files and logs may have it.
 DEEPEST_STORED: Final = DEPTH_LIMIT
 COMPACT: Final = (",", ":")
-LEAST_INTEGER: Final = -(1 << 63)
-MOST_INTEGER: Final = 1 << 64
+MIN_INTEGER: Final = -(1 << 63)
+MAX_INTEGER: Final = 1 << 64
 INTEGER_DIGITS: Final = 20
 #: RedisJSON writes numbers below this with an exponent; Python does so already below 1e-4.
-LEAST_PLAIN: Final = 1e-5
+MIN_PLAIN: Final = 1e-5
 #: The approximate overhead of a node in bytes.
 NODE_BYTES: Final = 32
 #: What an element adds to an array, and a name to an object besides its text.
@@ -39,7 +39,7 @@ NAME_BYTES: Final = 2 * NODE_BYTES
 def _integer(text: str) -> int | float:
     if len(text) <= INTEGER_DIGITS:
         number = int(text)
-        if LEAST_INTEGER <= number < MOST_INTEGER:
+        if MIN_INTEGER <= number < MAX_INTEGER:
             return number
     return _double(text)
 
@@ -150,7 +150,7 @@ def written_double(number: float) -> str:
     mantissa, _, exponent = text.partition("e")
     if not exponent:
         return text
-    if abs(number) >= LEAST_PLAIN and abs(number) < 1:
+    if abs(number) >= MIN_PLAIN and abs(number) < 1:
         return f"{number:.{len(mantissa.replace('.', '').lstrip('-')) - int(exponent) - 1}f}"
     return f"{mantissa}e{int(exponent)}"
 

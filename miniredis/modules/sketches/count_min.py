@@ -17,7 +17,7 @@ from miniredis.modules.values import ModuleValue
 COUNTER_BYTES: Final = 4
 INT64: Final = 1 << 63
 #: The limit for the size of a table, so that a short request cannot allocate all memory.
-MOST_BYTES: Final = 1 << 30
+MAX_BYTES: Final = 1 << 30
 
 #: Size of a counter in bytes -> the type code of its array.
 TYPE_CODES: Final = {array(code).itemsize: code for code in "QLIHB"}

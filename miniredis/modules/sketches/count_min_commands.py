@@ -8,7 +8,7 @@ from typing import Final
 
 from miniredis.commands.key_specs import CHANGE_KEY, READ_KEY
 from miniredis.modules.api import NOTIFY_MODULE, CommandGroup, Context, demand_read_access
-from miniredis.modules.sketches.count_min import COUNTER_BYTES, MOST_BYTES, TYPE_CODES, CountMinSketch, SizedSketch
+from miniredis.modules.sketches.count_min import COUNTER_BYTES, MAX_BYTES, TYPE_CODES, CountMinSketch, SizedSketch
 from miniredis.modules.sketches.keys import positive, sketch_to_change, sketch_to_read
 from miniredis.resp.errors import ReplyError, wrong_number_of_arguments
 from miniredis.resp.numbers import INT64_MAX, INT64_MIN, parse_double, parse_int64
@@ -29,7 +29,7 @@ def _create(ctx: Context, key: bytes, width: int, depth: int, options: list[byte
         counter_bytes = parse_int64(options[1]) or 0
         if counter_bytes not in TYPE_CODES:
             raise ReplyError(b"CMS: CELL_SIZE must be 1, 2, 4 or 8")
-    if width * depth * counter_bytes > MOST_BYTES:
+    if width * depth * counter_bytes > MAX_BYTES:
         raise ReplyError(b"CMS: Insufficient memory to create the key")
     kind = CountMinSketch if counter_bytes == COUNTER_BYTES else SizedSketch
     ctx.db.put(key, kind(width, depth, counter_bytes))

@@ -16,7 +16,7 @@ from miniredis.modules.values import ModuleValue
 
 LARGEST: Final = float.fromhex("0x1.fffffffffffffp+1023")
 #: The limit for COMPRESSION in loaded data; no machine has memory for more centroids.
-MOST_COMPRESSION: Final = 1 << 32
+MAX_COMPRESSION: Final = 1 << 32
 FIXED_BYTES: Final = 8
 NODE_BYTES: Final = 16
 #: The memory of up to this many nodes counts from the start, as in Redis; that of more counts when they exist.
@@ -240,7 +240,7 @@ class Digest(ModuleValue):
         items.unsigned()
         merged, waiting, compressions = items.unsigned(), items.unsigned(), items.unsigned()
         total, _ = items.double(), items.double()
-        if not 1 <= compression <= MOST_COMPRESSION or waiting or merged * 2 != items.left():
+        if not 1 <= compression <= MAX_COMPRESSION or waiting or merged * 2 != items.left():
             raise FormatError("a t-digest of another size than it says")
         found = cls(int(compression))
         found.lowest, found.highest, found.compressions = lowest, highest, min(compressions, MAX_LOADED_COUNT)

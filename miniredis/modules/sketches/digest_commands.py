@@ -8,7 +8,7 @@ from typing import Final
 
 from miniredis.commands.key_specs import CHANGE_KEY, READ_KEY
 from miniredis.modules.api import NOTIFY_MODULE, CommandGroup, Context, read_value
-from miniredis.modules.sketches.digest import MOST_COMPRESSION, Digest
+from miniredis.modules.sketches.digest import MAX_COMPRESSION, Digest
 from miniredis.modules.sketches.keys import sketch_to_change, sketch_to_read
 from miniredis.resp.errors import ReplyError, error, wrong_number_of_arguments
 from miniredis.resp.numbers import INT64_MAX, parse_double, parse_int64
@@ -31,7 +31,7 @@ def _compression(text: bytes) -> int:
         raise _problem(b"error parsing compression parameter")
     if compression <= 0:
         raise _problem(b"compression parameter needs to be a positive integer")
-    if compression > MOST_COMPRESSION:
+    if compression > MAX_COMPRESSION:
         raise _problem(b"allocation failed")
     return compression
 

@@ -16,9 +16,9 @@ topk = CommandGroup("module")
 
 MISSING: Final = b"TopK: key does not exist"
 UINT32_MAX: Final = (1 << 32) - 1
-MOST_INCREMENT: Final = 100_000
+MAX_INCREMENT: Final = 100_000
 #: The limit for the size of a table, so that a short request cannot allocate all memory.
-MOST_BYTES: Final = 1 << 28
+MAX_BYTES: Final = 1 << 28
 DEFAULT_WIDTH: Final = 8
 DEFAULT_DEPTH: Final = 7
 DEFAULT_DECAY: Final = 0.9
@@ -52,7 +52,7 @@ def topk_reserve(ctx: Context, argv: list[bytes]) -> object:
         if asked is None or not 0 < asked <= 1:
             raise ReplyError(b"TopK: invalid decay value. must be '<= 1' & '> 0'")
         decay = asked
-    if width * depth * CELL_BYTES + size * ENTRY_BYTES > MOST_BYTES:
+    if width * depth * CELL_BYTES + size * ENTRY_BYTES > MAX_BYTES:
         raise error(b"Insufficient memory to create topk data structure")
     ctx.db.put(argv[1], TopK(size, width, depth, decay))
     ctx.changed(NOTIFY_MODULE, b"topk.reserve", argv[1])
@@ -67,7 +67,7 @@ def _add(ctx: Context, name: bytes, key: bytes, pairs: list[tuple[bytes, bytes]]
     words: list[bytes] = []
     for item, text in pairs:
         count = parse_int64(text)
-        if count is None or not 0 <= count <= MOST_INCREMENT:
+        if count is None or not 0 <= count <= MAX_INCREMENT:
             replies.append(ReplyError(BAD_INCREMENT))
             break
         replies.append(sketch.add(item, count, chance))

@@ -20,7 +20,7 @@ HALF: Final = 1 << (WORD - 1)
 #: For each size of a changed distance: its number of bits, then the prefix that marks it and the length of the prefix.
 DISTANCES: Final = ((5, 0b1, 2), (8, 0b11, 3), (11, 0b111, 4), (15, 0b1111, 5), (32, 0b11111, 6))
 LONG_MARK: Final = 0b111111
-MOST_LEADING: Final = 31
+MAX_LEADING: Final = 31
 #: The value of `leading` and `trailing` before the first changed value.
 UNSET: Final = 32
 INFINITE: Final = 0x7FF0000000000000
@@ -71,7 +71,7 @@ def pack_in_python(times: array[int], values: array[int], start: int, size: int)
         if changed == 0:
             length += 1
         else:
-            ahead = min(WORD - changed.bit_length(), MOST_LEADING)
+            ahead = min(WORD - changed.bit_length(), MAX_LEADING)
             behind = (changed & -changed).bit_length() - 1
             block, known = WORD - ahead - behind, WORD - leading - trailing
             reuses = ahead >= leading and behind >= trailing and 11 + block > known

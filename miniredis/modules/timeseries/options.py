@@ -15,8 +15,8 @@ from miniredis.modules.timeseries_directives import (
     ENCODINGS,
     IGNORED_MS,
     IGNORED_VALUE,
-    LEAST_CHUNK,
-    MOST_CHUNK,
+    MAX_CHUNK,
+    MIN_CHUNK,
     POLICIES,
     RETENTION,
 )
@@ -143,8 +143,8 @@ def _chunk_bytes(words: Words) -> int | None:
     number = parse_int64(given[0]) if given else None
     if number is None:
         raise problem(b"Couldn't parse CHUNK_SIZE")
-    if not LEAST_CHUNK <= number <= MOST_CHUNK or number % 8:
-        raise problem(b"CHUNK_SIZE value must be a multiple of 8 in the range [%d .. %d]" % (LEAST_CHUNK, MOST_CHUNK))
+    if not MIN_CHUNK <= number <= MAX_CHUNK or number % 8:
+        raise problem(b"CHUNK_SIZE value must be a multiple of 8 in the range [%d .. %d]" % (MIN_CHUNK, MAX_CHUNK))
     return number
 
 

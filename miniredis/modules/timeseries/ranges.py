@@ -14,7 +14,7 @@ from miniredis.modules.timeseries.series import Series, has_samples, problem
 from miniredis.modules.timeseries.span import RangeOptions
 
 #: The limit for the buckets of one reply with EMPTY.
-MOST_BUCKETS: Final = 1_000_000
+MAX_BUCKETS: Final = 1_000_000
 #: A time with its value, or with the value of each aggregate.
 Sample = tuple[int, list[float]]
 
@@ -127,8 +127,8 @@ class _Buckets:
         count = (highest - lowest) // self._length + 1
         if count <= 0:
             return
-        if count > MOST_BUCKETS:
-            raise problem(b"EMPTY would fill more than %d buckets" % MOST_BUCKETS)
+        if count > MAX_BUCKETS:
+            raise problem(b"EMPTY would fill more than %d buckets" % MAX_BUCKETS)
         starts = range(lowest, highest + 1, self._length)
         for begin_ms in reversed(starts) if self._is_reverse else starts:
             first = bisect_left(times, begin_ms, self._begin, self._end)

@@ -9,7 +9,7 @@ from miniredis.modules.timeseries.ranges import Sample
 from miniredis.resp.replies import MapReply, Status
 
 #: Integers with more digits are written with an exponent.
-MOST_DIGITS: Final = 16
+MAX_DIGITS: Final = 16
 
 
 def shown(value: float) -> bytes:
@@ -28,7 +28,7 @@ def shown(value: float) -> bytes:
     # The number of digits before the decimal point.
     point = len(whole) + int(exponent or 0) - (len(whole + fraction) - len(digits))
     digits = digits.rstrip("0")
-    if 0 < point <= max(len(digits), MOST_DIGITS):
+    if 0 < point <= max(len(digits), MAX_DIGITS):
         text = digits[:point].ljust(point, "0") + ("." + digits[point:] if len(digits) > point else "")
     else:
         text = digits[0] + ("." + digits[1:] if len(digits) > 1 else "") + f"E{point - 1}"

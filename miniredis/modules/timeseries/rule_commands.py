@@ -16,7 +16,7 @@ from miniredis.resp.replies import OK
 
 rule_commands = CommandGroup("module")
 
-MOST_RULES: Final = 128
+MAX_RULES: Final = 128
 RULE_KEYS: Final = "index:1>range:last0/step1/limit0[RW+update]; index:2>range:last0/step1/limit0[RW+update]"
 #: A rule copies values of its source, so creating one needs read access too.
 NEW_RULE_KEYS: Final = RULE_KEYS.replace("[RW+update]", "[RW+access+update]", 1)
@@ -58,7 +58,7 @@ def ts_createrule(ctx: Context, argv: list[bytes]) -> object:
         raise problem(b"the destination key already has a dst rule")
     if target.source:
         raise problem(b"the destination key already has a src rule")
-    if len(source.rules) >= MOST_RULES:
+    if len(source.rules) >= MAX_RULES:
         raise problem(b"the source key has too many rules")
     since_ms = source.last_ms() + 1 if source.times else 0
     source.rules.append(Rule(argv[2], aggregates[0], bucket_ms, align_ms, -1, since_ms))

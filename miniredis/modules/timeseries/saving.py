@@ -14,7 +14,7 @@ from miniredis.modules.timeseries.aggregates import NAMES, TWA, Samples
 from miniredis.modules.timeseries.gorilla import HALF, Chunk, pack, unpack
 from miniredis.modules.timeseries.rules import Rule
 from miniredis.modules.timeseries.sample_arrays import SampleArrays
-from miniredis.modules.timeseries_directives import MOST_CHUNK
+from miniredis.modules.timeseries_directives import MAX_CHUNK
 from miniredis.modules.values import ModuleValue
 
 OLDEST: Final = 0
@@ -362,7 +362,7 @@ def check(series: SavedSeries) -> None:
     if series.chunk_bytes % 8 or not SAMPLE_BYTES <= series.chunk_bytes <= 1 << 30:
         raise FormatError("the chunks of a time series have an invalid size")
     # miniredis 0.1 accepted larger sizes, so they cannot be refused; but each save would allocate that much.
-    series.chunk_bytes = min(series.chunk_bytes, MOST_CHUNK)
+    series.chunk_bytes = min(series.chunk_bytes, MAX_CHUNK)
     times = series.times
     if len(times) != len(series.values) or not all(map(lt, times, islice(times, 1, None))):
         raise FormatError("the samples of a time series are out of order")

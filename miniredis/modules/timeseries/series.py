@@ -27,7 +27,7 @@ SAMPLE_BYTES: Final = 16
 SERIES_BYTES: Final = 400
 LABEL_BYTES: Final = 100
 #: Samples older than the retention are removed when they are more than this and more than a quarter of all.
-MOST_HIDDEN: Final = 256
+MAX_HIDDEN: Final = 256
 #: A late sample is inserted at once if it moves at most this many others.
 MAX_MOVED: Final = 2048
 #: Late samples are merged at this multiple of the square root of all: inserting and merging then cost about the same.
@@ -102,7 +102,7 @@ class Series(saving.SavedSeries):
         for rule in self.rules:
             oldest_ms = min(oldest_ms, rule.bucket_of(times[-1]))
         gone = bisect_left(times, oldest_ms) + (bisect_left(self.late.times, oldest_ms) if self.late else 0)
-        if gone > (0 if at_once else max(MOST_HIDDEN, self.count() // 4)):
+        if gone > (0 if at_once else max(MAX_HIDDEN, self.count() // 4)):
             del self.times[:gone]
             del self.values[:gone]
             self.packed.changed(0)

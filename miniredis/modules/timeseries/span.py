@@ -10,7 +10,7 @@ from miniredis.modules.timeseries.series import problem
 from miniredis.modules.timeseries_directives import LATEST_MS
 from miniredis.resp.numbers import parse_double, parse_int64
 
-MOST_AGGREGATES: Final = 16
+MAX_AGGREGATES: Final = 16
 PLACES: Final = {b"-": b"-", b"start": b"-", b"+": b"+", b"end": b"+", b"~": b"~", b"mid": b"~"}
 #: The options that end the list of SELECTED_LABELS.
 KEYWORDS: Final = (
@@ -108,7 +108,7 @@ def aggregates_of(text: bytes) -> list[bytes]:
             raise problem(b"Empty aggregation type in list")
         if name not in AGGREGATES:
             raise problem(b"Unknown aggregation type")
-    if len(names) > MOST_AGGREGATES:
+    if len(names) > MAX_AGGREGATES:
         raise problem(b"Too many aggregation types")
     return names
 

@@ -9,7 +9,7 @@ from miniredis.modules.vectors.value import VectorSet
 from miniredis.resp.errors import ReplyError, error
 from miniredis.resp.numbers import parse_double, parse_int64
 
-MOST_DIMENSIONS: Final = 65536
+MAX_DIMENSIONS: Final = 65536
 
 
 class VectorArgument:
@@ -33,14 +33,14 @@ class VectorArgument:
             self.end = at + 2
         elif form == b"VALUES":
             count = parse_int64(argv[at + 1])
-            if count is None or not 1 <= count <= min(MOST_DIMENSIONS, len(argv) - at - 2):
+            if count is None or not 1 <= count <= min(MAX_DIMENSIONS, len(argv) - at - 2):
                 raise _invalid()
             self.end = at + 2 + count
             self.data = _packed(argv[at + 2 : self.end])
         else:
             raise _invalid()
         self.dimension = len(self.data) // 4
-        if len(self.data) % 4 or not max(self.reduced, 1) <= self.dimension <= MOST_DIMENSIONS:
+        if len(self.data) % 4 or not max(self.reduced, 1) <= self.dimension <= MAX_DIMENSIONS:
             raise _invalid()
 
 
@@ -73,7 +73,7 @@ def projected(vector: VectorArgument, value: VectorSet) -> bytes:
 
 
 #: The limit for EF, the number of candidates that a search keeps.
-MOST_EF: Final = 1_000_000
+MAX_EF: Final = 1_000_000
 
 
 def positive(words: list[bytes], at: int, most: int, name: bytes) -> int:

@@ -9,7 +9,7 @@ from typing import Final
 
 from miniredis.commands.key_specs import CHANGE_KEY
 from miniredis.modules.api import CommandGroup, Context, Module, write_value
-from miniredis.modules.vectors.arguments import MOST_EF, VectorArgument, dimension_mismatch, positive, projected
+from miniredis.modules.vectors.arguments import MAX_EF, VectorArgument, dimension_mismatch, positive, projected
 from miniredis.modules.vectors.elements import BIN, EF_CONSTRUCTION, F32, Q8, projection_matrix
 from miniredis.modules.vectors.reading import reading
 from miniredis.modules.vectors.similarity import similarity
@@ -19,8 +19,8 @@ from miniredis.resp.errors import error, wrong_number_of_arguments
 writing = CommandGroup("module")
 
 DEFAULT_M: Final = 16
-LEAST_M: Final = 4
-MOST_M: Final = 4096
+MIN_M: Final = 4
+MAX_M: Final = 4096
 STORAGE_WORDS: Final = {b"NOQUANT": F32, b"Q8": Q8, b"BIN": BIN}
 
 
@@ -39,11 +39,11 @@ class _Options:
             if word in STORAGE_WORDS:
                 self.storage = STORAGE_WORDS[word]
             elif word == b"EF" and has_more:
-                self.effort = positive(words, at, MOST_EF, b"EF")
+                self.effort = positive(words, at, MAX_EF, b"EF")
                 at += 1
             elif word == b"M" and has_more:
-                self.m = positive(words, at, MOST_M, b"M")
-                if self.m < LEAST_M:
+                self.m = positive(words, at, MAX_M, b"M")
+                if self.m < MIN_M:
                     raise error(b"invalid M")
                 at += 1
             elif word == b"SETATTR" and has_more:

@@ -24,7 +24,7 @@ BIN: Final = 2
 
 EF_CONSTRUCTION: Final = 200
 #: The number of filters whose results a set caches.
-MOST_FILTERS: Final = 8
+MAX_FILTERS: Final = 8
 
 _uids: Final = count()
 
@@ -170,7 +170,7 @@ class VectorElements(ModuleValue):
         decisions = self._decisions.pop(text, None)
         if decisions is None:
             decisions = Decisions(Filter(text))
-            if len(self._decisions) >= MOST_FILTERS:
+            if len(self._decisions) >= MAX_FILTERS:
                 del self._decisions[next(iter(self._decisions))]
         self._decisions[text] = decisions
         decisions.cover(len(self._elements))

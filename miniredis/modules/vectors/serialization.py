@@ -33,9 +33,9 @@ from miniredis.modules.vectors.elements import STORAGES, VectorElements
 HAS_PROJECTION: Final = 1
 HAS_ATTRIBUTES: Final = 2
 VERSION: Final = 1
-MOST_DIMENSIONS: Final = 65536
+MAX_DIMENSIONS: Final = 65536
 #: The limit of numbers for one element; its links never need that many.
-MOST_NUMBERS: Final = 1 << 20
+MAX_NUMBERS: Final = 1 << 20
 #: The share of the loading budget that one element uses.
 ITEMS_OF_ELEMENT: Final = 10
 
@@ -120,13 +120,13 @@ class SetLoader(ValueLoader):
         self._has_attributes = flags & HAS_ATTRIBUTES != 0
         storage = settings & 255
         m = settings >> 8 & 0xFFFF or 16
-        if not 1 <= dimension <= MOST_DIMENSIONS or storage >= len(STORAGES) or not 2 <= m <= 4096:
+        if not 1 <= dimension <= MAX_DIMENSIONS or storage >= len(STORAGES) or not 2 <= m <= 4096:
             raise FormatError("a vector set of an unknown kind")
         if not flags & HAS_PROJECTION:
             return self._make(dimension, storage, m)
         input_dimension = read_module_numbers(source, 1)[0]
         matrix = read_module_string(source)
-        if not dimension <= input_dimension <= MOST_DIMENSIONS or len(matrix) != 4 * input_dimension * dimension:
+        if not dimension <= input_dimension <= MAX_DIMENSIONS or len(matrix) != 4 * input_dimension * dimension:
             raise FormatError("a vector set has a projection of another size")
         return self._make(dimension, storage, m, matrix, input_dimension)
 
@@ -135,7 +135,7 @@ class SetLoader(ValueLoader):
         attributes = read_module_string(source) if self._has_attributes else b""
         vector = read_module_string(source)
         count = read_module_numbers(source, 1)[0]
-        if count > MOST_NUMBERS:
+        if count > MAX_NUMBERS:
             raise FormatError("an element of a vector set has too many links")
         numbers = read_module_numbers(source, count)
         node = _read_node(numbers)

@@ -11,7 +11,7 @@ from twisted.internet.defer import Deferred
 from miniredis.commands.key_specs import CHANGE_KEY
 from miniredis.dispatch.contexts import engine_of, session_of
 from miniredis.modules.api import CommandGroup, Context, read_value
-from miniredis.modules.vectors.arguments import MOST_EF, VectorArgument, dimension_mismatch, positive, projected
+from miniredis.modules.vectors.arguments import MAX_EF, VectorArgument, dimension_mismatch, positive, projected
 from miniredis.modules.vectors.filter import Filter, FilterError
 from miniredis.modules.vectors.search import Search
 from miniredis.modules.vectors.value import VectorSet
@@ -80,7 +80,7 @@ class _Options:
                 raise error(b"invalid EPSILON")
             self.epsilon = array("f", [epsilon])[0]
         elif word == b"EF":
-            self.ef = positive(words, at, MOST_EF, word)
+            self.ef = positive(words, at, MAX_EF, word)
         elif word == b"FILTER-EF":
             self.filter_effort = positive(words, at, INT64_MAX, word)
         elif word == b"FILTER":

@@ -27,7 +27,7 @@ from miniredis.dispatch.port import Log, TimeSource
 from miniredis.testing.fakes.fake_replies import Variant, adapt_commands, show_variant
 from miniredis.testing.fakes.sorted_scan import sort_scans
 from miniredis.testing.in_memory.memory_clock import MemoryClock
-from miniredis.testing.in_memory.memory_stage import IDLE_THREADS, MOST_MOMENTS, MemoryStage
+from miniredis.testing.in_memory.memory_stage import IDLE_THREADS, MAX_MOMENTS, MemoryStage
 from miniredis.testing.in_memory.plain_engine import build_plain_engine
 from miniredis.testing.in_memory.spare_servers import keep_spare, take_spare
 from miniredis.testing.memory import MemoryClient, MemoryServer
@@ -99,7 +99,7 @@ class FakeStage(MemoryStage):
             step_s = min([each for each in (left_s, clock.wait_s()) if each is not None], default=None)
             if not self.may_skip(step_s):
                 self._pause(TICK_S if step_s is None else min(step_s, TICK_S))
-            elif step_s is None or skips == MOST_MOMENTS:  # periodic timers go on for ever
+            elif step_s is None or skips == MAX_MOMENTS:  # periodic timers go on for ever
                 return False
             else:
                 skips += 1

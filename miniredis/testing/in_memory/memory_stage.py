@@ -32,7 +32,7 @@ IDLE_THREADS: Final = ("miniredis reactor", "pytest_timeout")
 #: Wait at most this long for other threads.
 PATIENCE_S: Final = 1.0
 #: Stop waiting after so many timers have run without a result for the client.
-MOST_MOMENTS: Final = 10_000
+MAX_MOMENTS: Final = 10_000
 
 
 class StartFailed(RuntimeError):
@@ -201,7 +201,7 @@ class MemoryStage(Stage):
         time_here = self.server.clock
         end_s = None if timeout_s is None else time_here.seconds() + timeout_s
         patience_s = PATIENCE_S
-        for _ in range(MOST_MOMENTS):
+        for _ in range(MAX_MOMENTS):
             left_s = None if end_s is None else end_s - time_here.seconds()
             if left_s is not None and left_s <= 0:
                 return False

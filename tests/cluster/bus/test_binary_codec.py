@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 from miniredis.cluster.bus import binary_codec
 from miniredis.cluster.bus.binary_codec import UNKNOWN, Dialect, bitmap_of, decode, encode, ranges_in
 from miniredis.cluster.bus.codec import BadFrame
-from miniredis.cluster.bus.framing import MOST_LINE, Frames
+from miniredis.cluster.bus.framing import MAX_SEALED_LINE, Frames
 from miniredis.cluster.protocol.messages import (
     MEET,
     NO_AGE,
@@ -252,7 +252,7 @@ def test_module_messages_and_published_ones_of_unknown_nodes_are_not_buffered(st
 
 
 def test_published_messages_over_the_limit_are_skipped(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("miniredis.cluster.bus.framing.MOST_KEPT", 5000)
+    monkeypatch.setattr("miniredis.cluster.bus.framing.MAX_KEPT", 5000)
     frames = Frames()
     frames.keeps_published = True
     long = encode(Publish(HEADER, b"c", b"x" * 5000, False), UNKNOWN, NOW_MS, False)
@@ -262,10 +262,10 @@ def test_published_messages_over_the_limit_are_skipped(monkeypatch: pytest.Monke
 @pytest.mark.parametrize(
     "data",
     [
-        b"x" * (MOST_LINE + 1),
+        b"x" * (MAX_SEALED_LINE + 1),
         changed(GOOD, 4, b"\x00\x00\x00\x0f"),
         changed(GOOD, 4, b"\xff\xff\xff\xff"),
-        changed(GOOD, 4, (binary_codec.MOST_GOSSIP_BYTES + 1).to_bytes(4, "big")),
+        changed(GOOD, 4, (binary_codec.MAX_GOSSIP_BYTES + 1).to_bytes(4, "big")),
         changed(PUBLISHED, 4, b"\x7f\xff\xff\xff"),
     ],
 )

@@ -185,7 +185,7 @@ def test_invalid_lines_are_refused(line: bytes) -> None:
 
 
 def test_a_published_message_over_the_limit_is_refused(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("miniredis.cluster.bus.codec.MOST_PUBLISHED", 2 * PIECE)
+    monkeypatch.setattr("miniredis.cluster.bus.codec.MAX_PUBLISHED", 2 * PIECE)
     decoder = Decoder()
     lines = encode(Publish(HEADER, b"c", b"x" * 5 * PIECE, False))
     with pytest.raises(BadFrame, match="too long"):

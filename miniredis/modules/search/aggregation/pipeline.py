@@ -96,7 +96,7 @@ class MatchedRows(RowSource):
             if columns.document_place >= 0:
                 row[columns.document_place] = document
             if columns.terms_place >= 0:
-                row[columns.terms_place] = matched_terms(matches.cursor())
+                row[columns.terms_place] = matched_terms(matches.iterator())
             if columns.score_place >= 0:
                 row[columns.score_place] = matches.score()
             if matches.measures:
@@ -172,7 +172,7 @@ class Pipeline:
         return sum([step.memory() for step in self._steps])
 
     def begin_reply(self) -> None:
-        """Start counting the total again, for the next reply of a cursor."""
+        """Start counting the total again, for the next reply of an iterator."""
         self._has_total = False
         self.total = 0
         self._source.counted = 0

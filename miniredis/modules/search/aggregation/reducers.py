@@ -18,7 +18,7 @@ from miniredis.modules.search.base.split_dict import SplitDict
 from miniredis.modules.search.base.values import NULL, compare, distinct_mark, number_of
 
 #: The highest sample size of RANDOM_SAMPLE.
-MOST_SAMPLES: Final = 1000
+MAX_SAMPLES: Final = 1000
 #: Values in a piece of a state.  Each piece is a row, and hundreds of rows are handled in one step.
 VALUES_A_PIECE: Final = 8
 #: Comes before the registers in a result of HLL.

@@ -9,13 +9,13 @@ from miniredis.modules.search.analysis.metaphone import Metaphone
 #: The prefix of phonetic codes among the terms.
 SOUND_MARK: Final = b"<"
 #: Shorter words have no code.
-LEAST_SPOKEN: Final = 3
+MIN_SPOKEN: Final = 3
 #: Longer codes are cut to this number of characters.
-MOST_SIGNS: Final = 4
-MOST_KNOWN: Final = 100_000
+MAX_SIGNS: Final = 4
+MAX_KNOWN: Final = 100_000
 
 
-class Sounds:
+class Phonetic:
     """Double Metaphone with a cache."""
 
     def __init__(self) -> None:
@@ -28,20 +28,20 @@ class Sounds:
         if known is not None:
             return known
         term = b""
-        if len(word) >= LEAST_SPOKEN:
-            code = self._metaphone.code(word, MOST_SIGNS)
+        if len(word) >= MIN_SPOKEN:
+            code = self._metaphone.code(word, MAX_SIGNS)
             term = SOUND_MARK + code if code else b""
-        if len(self._known) >= MOST_KNOWN:
+        if len(self._known) >= MAX_KNOWN:
             self._known = {}
         self._known[word] = term
         return term
 
 
-_sounds: Final[list[Sounds]] = []
+_sounds: Final[list[Phonetic]] = []
 
 
-def sounds() -> Sounds:
+def sounds() -> Phonetic:
     """The instance that all indexes share."""
     if not _sounds:
-        _sounds.append(Sounds())
+        _sounds.append(Phonetic())
     return _sounds[0]

@@ -33,13 +33,13 @@ STOPWORDS: Final = frozenset(
 )
 
 #: Shorter words have no stem.
-LEAST_STEMMED: Final = 4
+MIN_STEMMED: Final = 4
 #: The prefix of stems among the terms.
 STEM_MARK: Final = b"+"
 #: The prefix of terms that stand for a synonym group.
 SYNONYM_MARK: Final = b"~"
 #: The size at which the cache of stems is emptied.
-MOST_STEMS: Final = 100_000
+MAX_STEMS: Final = 100_000
 
 
 def small_letters(text: bytes) -> bytes:
@@ -106,11 +106,11 @@ class Stemmer:
         if known is not None:
             return known
         marked = b""
-        if len(word) >= LEAST_STEMMED:
+        if len(word) >= MIN_STEMMED:
             stem = self.query_stem(word)
             if stem != word:
                 marked = STEM_MARK + stem
-        if len(self._known) >= MOST_STEMS:
+        if len(self._known) >= MAX_STEMS:
             self._known = {}
         self._known[word] = marked
         return marked

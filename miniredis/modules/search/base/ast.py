@@ -65,7 +65,7 @@ class Fuzzy(Node):
         self.distance = distance
 
 
-class All(Node):
+class Intersection(Node):
     """Every child matches; `exact`: they are words side by side."""
 
     def __init__(self, children: list[Node], exact: bool = False) -> None:
@@ -74,7 +74,7 @@ class All(Node):
         self.exact = exact
 
 
-class Any(Node):
+class Union(Node):
     """At least one child matches."""
 
     def __init__(self, children: list[Node]) -> None:
@@ -96,11 +96,11 @@ class Optional(Node):
         self.children = [child]
 
 
-class Everything(Node):
+class MatchAll(Node):
     """`*`: all documents."""
 
 
-class Nothing(Node):
+class MatchNone(Node):
     """A query without words: matches nothing."""
 
 
@@ -125,7 +125,7 @@ class Range(Node):
         self.without_high = without_high
 
 
-class Around(Node):
+class GeoRadius(Node):
     """The field has a position in the circle."""
 
     def __init__(self, field: bytes, longitude: float, latitude: float, radius: float, unit: bytes) -> None:
@@ -163,7 +163,7 @@ class Keys(Node):
         self.keys = keys
 
 
-class Near(Node):
+class VectorQuery(Node):
     """A vector query: the `count` nearest documents that match the child (KNN); -1: all within `radius`."""
 
     def __init__(self, field: bytes, parameter: bytes, vector: bytes) -> None:
@@ -190,7 +190,7 @@ def special_nodes(tree: Node) -> list[Node]:
 
 
 def _add_special(node: Node, found: list[Node]) -> None:
-    if not isinstance(node, (Any, All, Not, Optional, Word)):
+    if not isinstance(node, (Union, Intersection, Not, Optional, Word)):
         found.append(node)
         if isinstance(node, Tags):
             return
@@ -201,7 +201,7 @@ def _add_special(node: Node, found: list[Node]) -> None:
 
 def phrase(words: list[bytes]) -> Node:
     """The words side by side."""
-    return All([Word(word, True) for word in words], True)
+    return Intersection([Word(word, True) for word in words], True)
 
 
 def both(left: Node | None, right: Node | None) -> Node | None:
@@ -210,10 +210,10 @@ def both(left: Node | None, right: Node | None) -> Node | None:
         return right
     if right is None:
         return left
-    if isinstance(left, All) and not left.exact and left.mask == ALL_FIELDS:
+    if isinstance(left, Intersection) and not left.exact and left.mask == ALL_FIELDS:
         left.children.append(right)
         return left
-    return All([left, right])
+    return Intersection([left, right])
 
 
 def either(left: Node | None, right: Node | None) -> Node | None:
@@ -222,7 +222,7 @@ def either(left: Node | None, right: Node | None) -> Node | None:
         return right
     if right is None:
         return left
-    if isinstance(left, Any) and left.mask == ALL_FIELDS:
+    if isinstance(left, Union) and left.mask == ALL_FIELDS:
         left.children.append(right)
         return left
-    return Any([left, right])
+    return Union([left, right])

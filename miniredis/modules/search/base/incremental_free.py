@@ -1,8 +1,8 @@
 """Free the objects of a finished query in steps.
 
-Dropping the last reference to a query frees all its groups, rows and hits in one go.  `Leftovers` takes references to
-the parts of an object before it drops the object, so that only one is freed at a time.  An object that anything else
-refers to, such as the index or a reply, is neither changed nor entered.
+Dropping the last reference to a query frees all its groups, rows and hits in one go.  `IncrementalFree` takes
+references to the parts of an object before it drops the object, so that only one is freed at a time.  An object that
+anything else refers to, such as the index or a reply, is neither changed nor entered.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ def _references_to_last(objects: list[Any]) -> int:
 _UNSHARED: Final = _references_to_last([object()])
 
 
-class Leftovers:
+class IncrementalFree:
     """An object and everything that only it refers to.  Drop all other references to it before the first step."""
 
     def __init__(self, unused: object) -> None:

@@ -19,9 +19,9 @@ KIND_NAMES: Final = (b"", b"TEXT", b"TAG", b"NUMERIC", b"GEO", b"VECTOR", b"GEOS
 #: The weight of a stem, as a share of the word's weight.
 STEM_SHARE: Final = 0.2
 #: The highest number that one occurrence adds to a term's frequency.
-MOST_GAIN: Final = (1 << 32) - 1
+MAX_GAIN: Final = (1 << 32) - 1
 #: Parsed queries that are kept for each index.
-MOST_TREES: Final = 256
+MAX_TREES: Final = 256
 
 
 class VectorOptions:
@@ -94,7 +94,7 @@ class Field:
         """How much one occurrence adds to a term's frequency."""
         weight = self.weight * STEM_SHARE if is_stem else self.weight
         # Not a number is not above 1 either.
-        return int(min(weight, float(MOST_GAIN))) if weight > 1.0 else 1
+        return int(min(weight, float(MAX_GAIN))) if weight > 1.0 else 1
 
 
 class Definition:
@@ -138,7 +138,7 @@ class Definition:
 
     def keep_tree(self, query: tuple[bytes, int, bool, bool, bytes], tree: Node) -> None:
         """Keep the tree of a query, which must not change any more."""
-        if len(self._trees) >= MOST_TREES:
+        if len(self._trees) >= MAX_TREES:
             self._trees.clear()
         self._trees[query] = tree
 

@@ -29,7 +29,7 @@ class Record:
 
 
 #: Integers below this are written with all digits.
-MOST_WHOLE: Final = 2.0**63
+MAX_WHOLE: Final = 2.0**63
 #: A NaN result with the sign that x86 processors give it: Redis prints `-nan`.
 NEGATIVE_NAN: Final = math.copysign(math.nan, -1.0)
 
@@ -38,7 +38,7 @@ def number_text(number: float) -> bytes:
     """A number as in replies: 12 significant digits, integers in full."""
     if number != number:
         return b"-nan" if math.copysign(1.0, number) < 0 else b"nan"
-    if -MOST_WHOLE <= number < MOST_WHOLE and number == int(number):
+    if -MAX_WHOLE <= number < MAX_WHOLE and number == int(number):
         return b"%d" % int(number)
     return b"%.12g" % number
 

@@ -1,8 +1,8 @@
 """Find and score the matches of a query among all documents of a page at once.
 
-A cursor (`cursors.py`) moves from match to match.  For a query with many matches that takes long, so the functions in
-native/search/batches.c go through the postings of each word in a simple loop.  They count the matches and return the
-few documents that can be in the top k; the cursor then moves only to those.
+An iterator (`iterators.py`) moves from match to match.  For a query with many matches that takes long, so the functions
+in native/search/batches.c go through the postings of each word in a simple loop.  They count the matches and return the
+few documents that can be in the top k; the iterator then moves only to those.
 
 Each part of a query marks its matches in an array with a byte for each document of the page, and adds its scores in
 another one.  In an intersection a mark counts the children that match so far.
@@ -17,17 +17,17 @@ from typing import Any, Final, TypeAlias
 from miniredis.modules.search.base.ast import ALL_FIELDS
 from miniredis.modules.search.base.marking import Numbers
 from miniredis.modules.search.base.options import BM25_STANDARD, TFIDF, TFIDF_DOCNORM
-from miniredis.modules.search.execution.combined_iterators import AllCursor, AnyCursor, ManyCursor
+from miniredis.modules.search.execution.combined_iterators import IntersectionIterator, TermSetIterator, UnionIterator
 from miniredis.modules.search.execution.iterators import (
-    Cursor,
-    EveryCursor,
+    DocIterator,
+    ListIterator,
+    MatchAllIterator,
     Measure,
-    NotCursor,
-    NumbersCursor,
-    OptionalCursor,
-    WordCursor,
+    NotIterator,
+    OptionalIterator,
+    TermIterator,
 )
-from miniredis.modules.search.index.doc_table import EMPTY, PAGE, Documents, Measures
+from miniredis.modules.search.index.doc_table import EMPTY, PAGE, DocTable, Measures
 from miniredis.modules.search.index.postings import PostingList
 from miniredis.native import from_native, native_module
 
@@ -41,13 +41,13 @@ KNOWN_SCORERS: Final = (UNSCORED, TFIDF, TFIDF_DOCNORM, BM25_STANDARD)
 FIRST: Final = -1  # only the first child that matches scores
 EACH: Final = 0
 #: An intersection of more children cannot count them in a byte.
-MOST_CHILDREN: Final = 250
-#: A prefix with more words is scored by its cursor: each word takes time for each page, even without a match.
-MOST_WORDS: Final = 32
+MAX_CHILDREN: Final = 250
+#: A prefix with more words is scored by its iterator: each word takes time for each page, even without a match.
+MAX_WORDS: Final = 32
 #: Masks with more fields do not fit in a number of 64 bits.
-MOST_FIELDS: Final = 63
+MAX_FIELDS: Final = 63
 #: More documents than this would push each other out of the processor's cache.
-MOST_PREFETCHED: Final = 1000
+MAX_PREFETCHED: Final = 1000
 
 Scores: TypeAlias = "array[float] | None"
 _ONES: Final = array("d", [1.0]) * PAGE
@@ -82,24 +82,29 @@ class Page:
         self.measures = measures
 
 
-class Part:
+class BlockScorer:
     """A part of a query; this one matches nothing."""
 
     def add(self, page: Page, marks: bytearray, scores: Scores, way: int) -> None:
         """Mark the matches of a page and add their scores.  Pages must ascend."""
 
 
-class WordPart(Part):
+class TermScorer(BlockScorer):
     """The documents with a word."""
 
-    def __init__(self, cursor: WordCursor, scorer: int, average: float) -> None:
-        self._lists: list[PostingList] = cursor.lists()
+    def __init__(self, iterator: TermIterator, scorer: int, average: float) -> None:
+        self._lists: list[PostingList] = iterator.lists()
         self._list: int = 0
         self._at: int = 0
         #: No posting that is still to be read has a lower document number.
         self._next: int = 0
-        self._mask: int = 0 if cursor.mask == ALL_FIELDS else cursor.mask
-        self._weighing = (scorer, cursor.weight, cursor.bm25_idf if scorer == BM25_STANDARD else cursor.idf, average)
+        self._mask: int = 0 if iterator.mask == ALL_FIELDS else iterator.mask
+        self._weighing = (
+            scorer,
+            iterator.weight,
+            iterator.bm25_idf if scorer == BM25_STANDARD else iterator.idf,
+            average,
+        )
         #: In a phrase: the details of the match for each document of the page, with its positions.
         self.notes: list[bytes | None] | None = None
 
@@ -119,12 +124,12 @@ class WordPart(Part):
                 self._at = 0
 
 
-class NumbersPart(Part):
+class ConstantScorer(BlockScorer):
     """Documents that were found beforehand.  They all have the same score."""
 
-    def __init__(self, cursor: NumbersCursor, score: float) -> None:
-        self._numbers = cursor.listed()
-        self._marks = cursor.marks
+    def __init__(self, iterator: ListIterator, score: float) -> None:
+        self._numbers = iterator.listed()
+        self._marks = iterator.marks
         self._at: int = 0
         self._score = score
         self._weighing = (CONSTANT, score, 1.0, 1.0)
@@ -141,7 +146,7 @@ class NumbersPart(Part):
             )
 
 
-class EveryPart(Part):
+class MatchAllScorer(BlockScorer):
     """All documents."""
 
     def __init__(self, scorer: int, weight: float, average: float) -> None:
@@ -152,10 +157,10 @@ class EveryPart(Part):
         native.add_postings(marks, scores, page.start, None, None, 0, 0, way, self._weighing, lengths, None)
 
 
-class CombinedPart(Part):
+class CombinedScorer(BlockScorer):
     """A union, or an intersection if `way` is 1."""
 
-    def __init__(self, children: list[Part], weight: float, way: int, has_scores: bool) -> None:
+    def __init__(self, children: list[BlockScorer], weight: float, way: int, has_scores: bool) -> None:
         self._children = children
         self._way = way
         self.weight = weight
@@ -178,11 +183,11 @@ class CombinedPart(Part):
         native.add_marked(marks, scores, self.marks, self.mark, self.scores, self.weight, way, False)
 
 
-class PhrasePart(CombinedPart):
+class PhraseScorer(CombinedScorer):
     """Words in order with at most `slop` others in between."""
 
-    def __init__(self, words: list[WordPart], weight: float, slop: int, has_scores: bool) -> None:
-        children: list[Part] = []
+    def __init__(self, words: list[TermScorer], weight: float, slop: int, has_scores: bool) -> None:
+        children: list[BlockScorer] = []
         children += words
         super().__init__(children, weight, 1, has_scores)
         self._slop = slop
@@ -196,79 +201,83 @@ class PhrasePart(CombinedPart):
         native.keep_phrases(self.marks, self.mark, self._notes, self._slop)
 
 
-class NotPart(Part):
+class NotScorer(BlockScorer):
     """All documents that the child does not match."""
 
-    def __init__(self, child: Part) -> None:
-        self._child = CombinedPart([child], 1.0, EACH, False)
+    def __init__(self, child: BlockScorer) -> None:
+        self._child = CombinedScorer([child], 1.0, EACH, False)
 
     def add(self, page: Page, marks: bytearray, scores: Scores, way: int) -> None:
         self._child.fill(page)
         native.add_marked(marks, scores, self._child.marks, 1, None, 0.0, way, True)
 
 
-def part_of(cursor: Cursor, scorer: int, measure: Measure) -> Part | None:
-    """The part of a query that matches the same documents as a cursor; None if there is none for such a cursor."""
+def part_of(iterator: DocIterator, scorer: int, measure: Measure) -> BlockScorer | None:
+    """The scorer that matches the same documents as an iterator; None if this kind of iterator has none."""
     average = measure.average_length
-    if isinstance(cursor, WordCursor):
-        is_fit = cursor.mask == ALL_FIELDS or cursor.mask >> MOST_FIELDS == 0
-        return WordPart(cursor, scorer, average) if is_fit else None
-    if isinstance(cursor, (AnyCursor, AllCursor)):
-        return _combined_part(cursor, scorer, measure)
-    if isinstance(cursor, NumbersCursor):
+    if isinstance(iterator, TermIterator):
+        is_fit = iterator.mask == ALL_FIELDS or iterator.mask >> MAX_FIELDS == 0
+        return TermScorer(iterator, scorer, average) if is_fit else None
+    if isinstance(iterator, (UnionIterator, IntersectionIterator)):
+        return _combined_part(iterator, scorer, measure)
+    if isinstance(iterator, ListIterator):
         if scorer == UNSCORED:
-            return NumbersPart(cursor, 0.0)
-        if isinstance(cursor, ManyCursor):
-            words = _parts_of([*cursor.words], scorer, measure) if len(cursor.words) <= MOST_WORDS else None
-            return None if words is None else CombinedPart(words, cursor.weight, FIRST, True)
-        return NumbersPart(cursor, cursor.bm25_standard(measure) if scorer == BM25_STANDARD else cursor.tfidf())
-    if isinstance(cursor, EveryCursor):
-        return EveryPart(scorer if scorer == BM25_STANDARD else CONSTANT, cursor.weight, average)
-    if isinstance(cursor, NotCursor):
-        child = part_of(cursor.child, UNSCORED, measure)
-        return None if child is None else NotPart(child)
-    if isinstance(cursor, OptionalCursor):
-        child = part_of(cursor.child, scorer, measure)
-        every = EveryPart(CONSTANT, 0.0, average)
-        return None if child is None else CombinedPart([every, child], 1.0, EACH, scorer != UNSCORED)
-    return Part() if type(cursor) is Cursor else None
+            return ConstantScorer(iterator, 0.0)
+        if isinstance(iterator, TermSetIterator):
+            words = _parts_of([*iterator.words], scorer, measure) if len(iterator.words) <= MAX_WORDS else None
+            return None if words is None else CombinedScorer(words, iterator.weight, FIRST, True)
+        return ConstantScorer(
+            iterator, iterator.bm25_standard(measure) if scorer == BM25_STANDARD else iterator.tfidf()
+        )
+    if isinstance(iterator, MatchAllIterator):
+        return MatchAllScorer(scorer if scorer == BM25_STANDARD else CONSTANT, iterator.weight, average)
+    if isinstance(iterator, NotIterator):
+        child = part_of(iterator.child, UNSCORED, measure)
+        return None if child is None else NotScorer(child)
+    if isinstance(iterator, OptionalIterator):
+        child = part_of(iterator.child, scorer, measure)
+        every = MatchAllScorer(CONSTANT, 0.0, average)
+        return None if child is None else CombinedScorer([every, child], 1.0, EACH, scorer != UNSCORED)
+    return BlockScorer() if type(iterator) is DocIterator else None
 
 
-def _parts_of(cursors: list[Cursor], scorer: int, measure: Measure) -> list[Part] | None:
-    parts: list[Part] = []
-    for cursor in cursors:
-        part = part_of(cursor, scorer, measure)
+def _parts_of(iterators: list[DocIterator], scorer: int, measure: Measure) -> list[BlockScorer] | None:
+    parts: list[BlockScorer] = []
+    for iterator in iterators:
+        part = part_of(iterator, scorer, measure)
         if part is None:
             return None
         parts.append(part)
     return parts
 
 
-def _combined_part(cursor: AnyCursor | AllCursor, scorer: int, measure: Measure) -> CombinedPart | None:
+def _combined_part(
+    iterator: UnionIterator | IntersectionIterator, scorer: int, measure: Measure
+) -> CombinedScorer | None:
     way = EACH
-    if isinstance(cursor, AllCursor):
+    if isinstance(iterator, IntersectionIterator):
         way = 1
-        if len(cursor.children) > MOST_CHILDREN:
+        if len(iterator.children) > MAX_CHILDREN:
             return None
-    elif cursor.first_only:
+    elif iterator.first_only:
         way = FIRST
-    parts = _parts_of(cursor.children, scorer, measure)
+    parts = _parts_of(iterator.children, scorer, measure)
     if parts is None:
         return None
-    if isinstance(cursor, AllCursor) and cursor.slop >= 0:
-        words = [part for part in parts if isinstance(part, WordPart)]
-        # Only the cursor compares the positions of unions, and of words in any order.
-        if not cursor.in_order or len(words) < len(parts):
+    if isinstance(iterator, IntersectionIterator) and iterator.slop >= 0:
+        words = [part for part in parts if isinstance(part, TermScorer)]
+        # Only the iterator compares the positions of unions, and of words in any order.
+        if not iterator.in_order or len(words) < len(parts):
             return None
-        return PhrasePart(words, cursor.weight, cursor.slop, scorer != UNSCORED)
-    return CombinedPart(parts, cursor.weight, way, scorer != UNSCORED)
+        return PhraseScorer(words, iterator.weight, iterator.slop, scorer != UNSCORED)
+    return CombinedScorer(parts, iterator.weight, way, scorer != UNSCORED)
 
 
 class Batches:
     """The matches of a query, page by page."""
 
-    def __init__(self, root: Part, scorer: int, documents: Documents) -> None:
-        self._root = root if isinstance(root, CombinedPart) else CombinedPart([root], 1.0, EACH, scorer != UNSCORED)
+    def __init__(self, root: BlockScorer, scorer: int, documents: DocTable) -> None:
+        self._root = root if isinstance(root, CombinedScorer) else CombinedScorer([root], 1.0, EACH, scorer != UNSCORED)
         self._scorer = scorer
         self._documents = documents
         self._last = documents.last_number
@@ -349,22 +358,22 @@ class Batches:
         return found
 
 
-def prefetch_matches(cursor: Cursor, documents: Documents) -> None:
+def prefetch_matches(iterator: DocIterator, documents: DocTable) -> None:
     """Load the documents of a word or a small union of words into the processor's cache, all at the same time.
 
-    A cursor would wait for the memory of each one in turn.
+    An iterator would wait for the memory of each one in turn.
     """
-    if not native.are_there or cursor.estimate() > MOST_PREFETCHED:
+    if not native.are_there or iterator.estimate() > MAX_PREFETCHED:
         return
-    for word in cursor.children[:MOST_WORDS] if isinstance(cursor, AnyCursor) else [cursor]:
-        if isinstance(word, WordCursor):
+    for word in iterator.children[:MAX_WORDS] if isinstance(iterator, UnionIterator) else [iterator]:
+        if isinstance(word, TermIterator):
             for each in word.lists():
                 native.prefetch(documents.pages(), PAGE, each.numbers)
 
 
-def batches_of(cursor: Cursor, scorer: int, measure: Measure, documents: Documents) -> Batches | None:
-    """The matches of a cursor that has not moved yet; None if they can only be found one by one."""
+def batches_of(iterator: DocIterator, scorer: int, measure: Measure, documents: DocTable) -> Batches | None:
+    """The matches of an iterator that has not moved yet; None if they can only be found one by one."""
     if not native.are_there or scorer not in KNOWN_SCORERS:
         return None
-    root = part_of(cursor, scorer, measure)
+    root = part_of(iterator, scorer, measure)
     return None if root is None else Batches(root, scorer, documents)

@@ -1,4 +1,4 @@
-"""Cursors that combine others: unions, and intersections with a limit on the distance between words."""
+"""Iterators that combine others: unions, and intersections with a limit on the distance between words."""
 
 from __future__ import annotations
 
@@ -12,11 +12,11 @@ from miniredis.modules.search.base.marking import mark
 from miniredis.modules.search.execution.iterators import (
     PAST_END,
     Budget,
-    Cursor,
+    DocIterator,
+    GeoIterator,
+    ListIterator,
     Measure,
-    NumbersCursor,
-    PlaceCursor,
-    WordCursor,
+    TermIterator,
 )
 from miniredis.modules.search.index.postings import PostingList
 
@@ -28,14 +28,14 @@ FEW_CHILDREN: Final = 16
 FEW_DOCUMENTS: Final = 2000
 
 
-class CombinedCursor(Cursor):
+class CombinedIterator(DocIterator):
     """Base of unions and intersections: scores and positions come from the children that match."""
 
-    def __init__(self, children: list[Cursor], weight: float) -> None:
+    def __init__(self, children: list[DocIterator], weight: float) -> None:
         super().__init__(weight)
         self.children = children
 
-    def matching(self) -> list[Cursor]:
+    def matching(self) -> list[DocIterator]:
         """The children that match the current document."""
         return self.children
 
@@ -59,7 +59,7 @@ class CombinedCursor(Cursor):
 
     def is_placed(self) -> bool:
         for child in self.matching():
-            if isinstance(child, (WordCursor, CombinedCursor, PlaceCursor)) or child.is_placed():
+            if isinstance(child, (TermIterator, CombinedIterator, GeoIterator)) or child.is_placed():
                 return True
         return False
 
@@ -76,7 +76,7 @@ class CombinedCursor(Cursor):
         if len(children) <= 1:
             return 1
         total = 0
-        before: Cursor | None = None
+        before: DocIterator | None = None
         place = -1
         for child in children:
             position = child.lone_position()
@@ -112,13 +112,13 @@ def _nearest(first: list[int], second: list[int]) -> int:
     return best
 
 
-class AnyCursor(CombinedCursor):
+class UnionIterator(CombinedIterator):
     """A union: documents that at least one child matches.  `first_only`: only the first matching child scores."""
 
-    def __init__(self, children: list[Cursor], weight: float, first_only: bool) -> None:
+    def __init__(self, children: list[DocIterator], weight: float, first_only: bool) -> None:
         super().__init__(children, weight)
         self.first_only = first_only
-        self._matching: list[Cursor] = []
+        self._matching: list[DocIterator] = []
         self._matching_at: int = -1
 
     def seek(self, target: int) -> int:
@@ -144,10 +144,10 @@ class AnyCursor(CombinedCursor):
             total += child.estimate()
         return total
 
-    def matching(self) -> list[Cursor]:
+    def matching(self) -> list[DocIterator]:
         current = self.current
         if self._matching_at != current:
-            found: list[Cursor] = []
+            found: list[DocIterator] = []
             for child in self.children:
                 if child.current == current:
                     found.append(child)
@@ -164,10 +164,10 @@ class AnyCursor(CombinedCursor):
         return self.weight * most
 
 
-class HeapCursor(AnyCursor):
+class HeapUnionIterator(UnionIterator):
     """A union of many children: a heap finds those that must move."""
 
-    def __init__(self, children: list[Cursor], weight: float, budget: Budget) -> None:
+    def __init__(self, children: list[DocIterator], weight: float, budget: Budget) -> None:
         super().__init__(children, weight, False)
         self._budget = budget
         #: (number of the child's match, place among the children)
@@ -189,7 +189,7 @@ class HeapCursor(AnyCursor):
         self.current = heap[0][0]
         return self.current
 
-    def matching(self) -> list[Cursor]:
+    def matching(self) -> list[DocIterator]:
         if self._matching_at != self.current:
             self._matching = [self.children[place] for place in self._places()]
             self._matching_at = self.current
@@ -209,20 +209,20 @@ class HeapCursor(AnyCursor):
         return found
 
 
-def any_of(children: list[Cursor], weight: float, budget: Budget) -> Cursor:
-    """The union of some cursors."""
+def any_of(children: list[DocIterator], weight: float, budget: Budget) -> DocIterator:
+    """The union of some iterators."""
     if len(children) > FEW_CHILDREN:
-        return HeapCursor(children, weight, budget)
-    return AnyCursor(children, weight, False)
+        return HeapUnionIterator(children, weight, budget)
+    return UnionIterator(children, weight, False)
 
 
-class ManyCursor(NumbersCursor):
+class TermSetIterator(ListIterator):
     """A union of many words, of which the first one in a document scores.
 
-    `gather` collects the document numbers first: moving a cursor for each word to each document would be slow.
+    `gather` collects the document numbers first: moving an iterator for each word to each document would be slow.
     """
 
-    def __init__(self, words: list[WordCursor], weight: float, last: int) -> None:
+    def __init__(self, words: list[TermIterator], weight: float, last: int) -> None:
         self.words = words
         self._most: int = 0
         for word in words:
@@ -268,7 +268,7 @@ class ManyCursor(NumbersCursor):
     def estimate(self) -> int:
         return self._most if self._is_small else min(self._most, len(self._found))
 
-    def word(self) -> WordCursor:
+    def word(self) -> TermIterator:
         """The word that scores for the current document."""
         place = self._few_owners[self.current] if self._is_small else self._owners[self.current]
         word = self.words[place - 1]
@@ -295,10 +295,10 @@ class ManyCursor(NumbersCursor):
         return self.word().positions()
 
 
-class AllCursor(CombinedCursor):
+class IntersectionIterator(CombinedIterator):
     """An intersection: documents that every child matches, with at most `slop` other words between; -1: no limit."""
 
-    def __init__(self, children: list[Cursor], weight: float, slop: int, in_order: bool, budget: Budget) -> None:
+    def __init__(self, children: list[DocIterator], weight: float, slop: int, in_order: bool, budget: Budget) -> None:
         super().__init__(children, weight)
         self._budget = budget
         self.slop = slop

@@ -1,6 +1,6 @@
-"""Searches that find the documents of one node of a query, in steps, before its cursor is made.
+"""Searches that find the documents of one node of a query, in steps, before its iterator is made.
 
-Words need none: their postings are read while the cursor moves.
+Words need none: their postings are read while the iterator moves.
 """
 
 from __future__ import annotations
@@ -9,12 +9,12 @@ from bisect import bisect_left
 from typing import Final
 
 from miniredis.datatypes.sorted_sets.geo import Circle
-from miniredis.modules.search.base.ast import Around, Keys, Near, Node, Shape
+from miniredis.modules.search.base.ast import GeoRadius, Keys, Node, Shape, VectorQuery
 from miniredis.modules.search.base.marking import Numbers, mark
 from miniredis.modules.search.base.schema import GEO, GEOSHAPE, VECTOR
 from miniredis.modules.search.base.split_dict import SplitDict
-from miniredis.modules.search.execution.combined_iterators import LISTS_AT_ONCE, ManyCursor
-from miniredis.modules.search.index.doc_table import Documents
+from miniredis.modules.search.execution.combined_iterators import LISTS_AT_ONCE, TermSetIterator
+from miniredis.modules.search.index.doc_table import DocTable
 from miniredis.modules.search.index.geoshape import NoShape, Shapes
 from miniredis.modules.search.index.numeric import NumericIndex
 from miniredis.modules.search.index.search_index import SearchIndex
@@ -68,7 +68,7 @@ class DocumentSearch:
 class RadiusSearch(DocumentSearch):
     """The documents whose vector is within a distance of the node's."""
 
-    def __init__(self, index: SearchIndex, node: Near, field: VectorField) -> None:
+    def __init__(self, index: SearchIndex, node: VectorQuery, field: VectorField) -> None:
         super().__init__(index)
         self.distances = SplitDict()
         self._search = field.search_within(node.vector, node.radius, node.epsilon)
@@ -88,7 +88,7 @@ class RadiusSearch(DocumentSearch):
 class CircleSearch(DocumentSearch):
     """The documents with a position in a circle."""
 
-    def __init__(self, index: SearchIndex, node: Around, positions: NumericIndex) -> None:
+    def __init__(self, index: SearchIndex, node: GeoRadius, positions: NumericIndex) -> None:
         super().__init__(index)
         self._alive = index.documents.alive
         self._has_deleted = index.documents.size() < index.documents.last_number
@@ -137,7 +137,7 @@ class KeySearch(DocumentSearch):
 
     def __init__(self, index: SearchIndex, node: Keys) -> None:
         super().__init__(index)
-        self._documents: Documents = index.documents
+        self._documents: DocTable = index.documents
         self._keys = node.keys
         self._at: int = 0
 
@@ -152,15 +152,15 @@ def search_for(node: Node, index: SearchIndex) -> DocumentSearch | None:
     """The search that a node needs; None if it needs none."""
     if isinstance(node, Keys):
         return KeySearch(index, node)
-    if isinstance(node, (Near, Around, Shape)):
+    if isinstance(node, (VectorQuery, GeoRadius, Shape)):
         field = index.definition.field(node.field)
         if field is None or field.no_index:
             return None
-        if isinstance(node, Near) and field.kind == VECTOR:
+        if isinstance(node, VectorQuery) and field.kind == VECTOR:
             check_vector_options(node, field)
             if node.count < 0 and node.radius >= 0:
                 return RadiusSearch(index, node, index.vectors[field.number])
-        if isinstance(node, Around) and field.kind == GEO:
+        if isinstance(node, GeoRadius) and field.kind == GEO:
             return CircleSearch(index, node, index.numbers[field.number])
         if isinstance(node, Shape) and field.kind == GEOSHAPE:
             return ShapeComparison(index, node, index.shapes[field.number])
@@ -193,11 +193,11 @@ class Marking:
 
 
 class WordMarking(Marking):
-    """Marks the documents of many words, for their cursor."""
+    """Marks the documents of many words, for their iterator."""
 
-    def __init__(self, cursor: ManyCursor) -> None:
+    def __init__(self, iterator: TermSetIterator) -> None:
         super().__init__([], bytearray())
-        self._cursor = cursor
+        self._iterator = iterator
 
     def gather(self) -> bool:
-        return self._cursor.gather()
+        return self._iterator.gather()

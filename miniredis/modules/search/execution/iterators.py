@@ -1,10 +1,11 @@
-"""Cursors: each iterates over the documents that match a part of a query, by ascending document number.
+"""Iterators: each iterates over the documents that match a part of a query, by ascending document number.
 
-`seek` moves to the first match from a number on; `current` is that match.  There a cursor also returns its part of the
-score for each scorer, and the positions of its words.  Deleted documents may still be returned: the caller skips them.
+`seek` moves to the first match from a number on; `current` is that match.  There an iterator also returns its part of
+the score for each scorer, and the positions of its words.  Deleted documents may still be returned: the caller skips
+them.
 
-A cursor that passes many documents without finding a match stops when the `Budget` is used up.  `seek` then returns a
-number before which nothing matches, and `current` differs from it; the caller refills the budget and goes on there.
+An iterator that passes many documents without finding a match stops when the `Budget` is used up.  `seek` then returns
+a number before which nothing matches, and `current` differs from it; the caller refills the budget and goes on there.
 """
 
 from __future__ import annotations
@@ -28,7 +29,7 @@ from miniredis.modules.search.index.postings import (
 
 #: `current` after the last match.
 PAST_END: Final = 1 << 60
-#: The documents that cursors pass over in one step of a query.
+#: The documents that iterators pass over in one step of a query.
 WORK_AT_ONCE: Final = 2000
 
 # BM25 constants: b of the older scorer, and b of BM25STD.
@@ -51,7 +52,7 @@ def single(number: float) -> float:
 
 
 class Budget:
-    """The number of documents that all cursors of a query may still pass over in this step."""
+    """The number of documents that all iterators of a query may still pass over in this step."""
 
     def __init__(self) -> None:
         self.left: i64 = WORK_AT_ONCE
@@ -65,8 +66,8 @@ class Measure:
         self.length: int = 0
 
 
-class Cursor:
-    """Base of all cursors; this one matches nothing."""
+class DocIterator:
+    """Base of all iterators; this one matches nothing."""
 
     def __init__(self, weight: float) -> None:
         self.current: int = 0
@@ -114,7 +115,7 @@ class Cursor:
         return 1
 
 
-class WordCursor(Cursor):
+class TermIterator(DocIterator):
     """Documents that have a word in one of the fields of `mask`."""
 
     def __init__(
@@ -155,7 +156,7 @@ class WordCursor(Cursor):
         return frequency_of(self._reader.detail())
 
     def lists(self) -> list[PostingList]:
-        """All matches in lists; does not move the cursor."""
+        """All matches in lists; does not move the iterator."""
         return self._postings.lists(self.mask)
 
     def tfidf(self) -> float:
@@ -187,7 +188,7 @@ class WordCursor(Cursor):
         return positions_of(self._reader.detail())
 
 
-class NumbersCursor(Cursor):
+class ListIterator(DocIterator):
     """Documents from a list of numbers in ascending order, or from `marks`, which has a byte for each document."""
 
     def __init__(self, numbers: list[int], weight: float, marks: bytearray | None = None, count: int = 0) -> None:
@@ -217,21 +218,21 @@ class NumbersCursor(Cursor):
         return self._count
 
     def listed(self) -> list[int]:
-        """All numbers, if the cursor has no `marks`."""
+        """All numbers, if the iterator has no `marks`."""
         return self._numbers
 
     def set_numbers(self, numbers: list[int]) -> None:
         self._numbers = numbers
 
 
-class PlaceCursor(NumbersCursor):
+class GeoIterator(ListIterator):
     """Documents within a circle.  They count for distances between words."""
 
     def is_placed(self) -> bool:
         return True
 
 
-class MeasuredCursor(NumbersCursor):
+class UnscoredIterator(ListIterator):
     """Documents found by a vector range, a shape or INKEYS: they add no score."""
 
     def tfidf(self) -> float:
@@ -244,7 +245,7 @@ class MeasuredCursor(NumbersCursor):
         return 0.0
 
 
-class EveryCursor(Cursor):
+class MatchAllIterator(DocIterator):
     """All documents."""
 
     def __init__(self, last: int, weight: float) -> None:
@@ -262,10 +263,10 @@ class EveryCursor(Cursor):
         return self.weight * (K1 + 1.0) / (1.0 + K1 * (1.0 - B + B * measure.length / measure.average_length))
 
 
-class NotCursor(Cursor):
+class NotIterator(DocIterator):
     """All documents that the child does not match."""
 
-    def __init__(self, child: Cursor, last: int, weight: float, budget: Budget) -> None:
+    def __init__(self, child: DocIterator, last: int, weight: float, budget: Budget) -> None:
         super().__init__(weight)
         self.child = child
         self._last = last
@@ -306,10 +307,10 @@ class NotCursor(Cursor):
         return 0.0
 
 
-class OptionalCursor(Cursor):
+class OptionalIterator(DocIterator):
     """All documents; only those that the child matches get a score."""
 
-    def __init__(self, child: Cursor, last: int, weight: float, documents: int) -> None:
+    def __init__(self, child: DocIterator, last: int, weight: float, documents: int) -> None:
         super().__init__(weight)
         self.child = child
         self._last = last

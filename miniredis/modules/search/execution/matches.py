@@ -16,7 +16,7 @@ from itertools import islice
 from operator import itemgetter
 from typing import Final
 
-from miniredis.modules.search.base.ast import Near, Node, special_nodes
+from miniredis.modules.search.base.ast import Node, VectorQuery, special_nodes
 from miniredis.modules.search.base.options import (
     BM25,
     BM25_STANDARD,
@@ -30,14 +30,14 @@ from miniredis.modules.search.base.schema import VECTOR
 from miniredis.modules.search.base.sorted_runs import SortedRuns
 from miniredis.modules.search.base.split_dict import SplitDict
 from miniredis.modules.search.execution.block_scoring import UNSCORED, Batches, batches_of, prefetch_matches
-from miniredis.modules.search.execution.combined_iterators import AllCursor
+from miniredis.modules.search.execution.combined_iterators import IntersectionIterator
 from miniredis.modules.search.execution.document_searches import searches_of
-from miniredis.modules.search.execution.iterators import WORK_AT_ONCE, Cursor, EveryCursor, Measure
+from miniredis.modules.search.execution.iterators import WORK_AT_ONCE, DocIterator, MatchAllIterator, Measure
 from miniredis.modules.search.execution.matched_terms import all_matched_terms
-from miniredis.modules.search.execution.planner import Evaluation
-from miniredis.modules.search.execution.profile import CountedEvaluation, Part, describe
+from miniredis.modules.search.execution.planner import Planner
+from miniredis.modules.search.execution.profile import CountedPlanner, ProfileNode, describe
 from miniredis.modules.search.execution.score_explanation import ScoreTexts
-from miniredis.modules.search.execution.subqueries import Finding
+from miniredis.modules.search.execution.subqueries import SubqueryPlanner
 from miniredis.modules.search.execution.term_scans import scans_of
 from miniredis.modules.search.index.doc_table import Document
 from miniredis.modules.search.index.search_index import SearchIndex
@@ -48,12 +48,12 @@ NUMBERS_AT_ONCE: Final = 1000
 #: Results of a KNN query to score in one step.
 SCORED_AT_ONCE: Final = 128
 #: Fewer possible matches than this are found one by one, and those that are fewer than one in so many documents.
-LEAST_FOR_BATCHES: Final = 500
+MIN_FOR_BATCHES: Final = 500
 RAREST_FOR_BATCHES: Final = 128
-#: The same for intersections, whose cursors skip most postings of frequent words.
+#: The same for intersections, whose iterators skip most postings of frequent words.
 RAREST_INTERSECTION: Final = 32
 #: Queries with more nodes than this take too long for a whole page of documents.
-MOST_NODES: Final = 100
+MAX_NODES: Final = 100
 #: Pages that are searched in one step, divided by the number of nodes.
 PAGES_AT_ONCE: Final = 200
 
@@ -67,11 +67,11 @@ class Matches:
         self._scorer = options.scorer
         self._payload = options.payload
         clock_ns = options.clock_ns
-        self._evaluation = Evaluation(index, options)
+        self._evaluation = Planner(index, options)
         if clock_ns is not None:
-            self._evaluation = CountedEvaluation(index, options, clock_ns)
+            self._evaluation = CountedPlanner(index, options, clock_ns)
         #: The filter of a KNN query.
-        self._allowing: Cursor | None = None
+        self._allowing: DocIterator | None = None
         average = index.documents.total_length / max(index.documents.size(), 1)
         self._measure = Measure(average or 1.0)
         self._tree = tree
@@ -86,13 +86,13 @@ class Matches:
         self._by_number: SortedRuns | None = None
         self._sorted_count: int = 0
         self._unscored: Iterator[tuple[float, int]] | None = None
-        self._scoring: Cursor = Cursor(0.0)
+        self._scoring: DocIterator = DocIterator(0.0)
         #: Whether this is a KNN query.
-        self.is_nearest = isinstance(tree, Near) and tree.count >= 0
+        self.is_nearest = isinstance(tree, VectorQuery) and tree.count >= 0
         #: Whether there are no more matches.
         self.is_over = False
         self._index = index
-        self._cursor: Cursor = Cursor(0.0)
+        self._iterator: DocIterator = DocIterator(0.0)
         special = special_nodes(tree)
         self._scans = scans_of(special, index, options)
         self._searches = searches_of(special, index)
@@ -101,14 +101,16 @@ class Matches:
         self._search: VectorSearch | None = None
         #: Whether `prepare` is finished.
         self.is_ready = False
-        #: Finds the cursors of a large query.
-        self._finding: Finding | None = None
-        self._has_cursor = False
+        #: Finds the iterators of a large query.
+        self._finding: SubqueryPlanner | None = None
+        self._has_iterator = False
         #: The number of nodes in the query, once it `is_ready`: the score of a match can take time for each of them.
         self.nodes: int = 1
         self._allowed: bytearray | None = None
         self._allowed_count: int = 0
-        self._distance_names = [node.distance_name for node in special if isinstance(node, Near) and node.distance_name]
+        self._distance_names = [
+            node.distance_name for node in special if isinstance(node, VectorQuery) and node.distance_name
+        ]
         self._batches: Batches | None = None
         self._has_batches = False
         #: Whether the query returns distances.
@@ -130,18 +132,18 @@ class Matches:
                 self._searches.pop()
             return True
         tree = self._tree
-        nearest = tree if isinstance(tree, Near) and tree.count >= 0 else None
-        if not self._has_cursor:
+        nearest = tree if isinstance(tree, VectorQuery) and tree.count >= 0 else None
+        if not self._has_iterator:
             if self._finding is None:
-                self._finding = Finding(evaluation, tree)
+                self._finding = SubqueryPlanner(evaluation, tree)
                 self.nodes = self._finding.nodes
             if self._finding.step():
                 return True
-            self._has_cursor = True
+            self._has_iterator = True
             if nearest is None:
-                self._cursor = evaluation.find(tree) or self._cursor
+                self._iterator = evaluation.find(tree) or self._iterator
             elif nearest.children:
-                self._allowing = evaluation.find(nearest.children[0]) or Cursor(0.0)
+                self._allowing = evaluation.find(nearest.children[0]) or DocIterator(0.0)
                 self._allowed = bytearray((self._last >> 3) + 1)
         if evaluation.gathering:
             evaluation.gather()
@@ -160,7 +162,7 @@ class Matches:
         self.is_ready = True
         return False
 
-    def _allow(self, cursor: Cursor, vectors: VectorField | None) -> bool:
+    def _allow(self, iterator: DocIterator, vectors: VectorField | None) -> bool:
         """Mark some of the documents that pass the KNN query's filter; returns whether there are more."""
         allowed = self._allowed
         assert allowed is not None
@@ -169,10 +171,10 @@ class Matches:
         alive = self._documents.alive
         number = self._next_number
         for _ in range(NUMBERS_AT_ONCE):
-            number = cursor.seek(number)
+            number = iterator.seek(number)
             if number > self._last:
                 return False
-            if number != cursor.current:
+            if number != iterator.current:
                 break
             if alive[number]:
                 bit = vectors.filter_bit(number)
@@ -197,15 +199,15 @@ class Matches:
         if self._nearest is not None:
             return self._next_nearest(self._nearest)
         documents = self._documents
-        cursor = self._cursor
+        iterator = self._iterator
         number = self._next_number
         while True:
-            number = cursor.seek(number)
+            number = iterator.seek(number)
             if number > self._last:
                 self._document = None
                 self.is_over = True
                 return None
-            if number != cursor.current:
+            if number != iterator.current:
                 break
             document = documents.get(number)
             number += 1
@@ -240,13 +242,13 @@ class Matches:
         """Finds the matches of a page at once; None if they can only be found one by one, or are few."""
         if not self._has_batches:
             self._has_batches = True
-            is_fit = self._nearest is None and self._next_number == 1 and self._last > 0 and self.nodes <= MOST_NODES
-            rarest = RAREST_INTERSECTION if isinstance(self._cursor, AllCursor) else RAREST_FOR_BATCHES
-            least = max(LEAST_FOR_BATCHES, self._last // rarest)
-            if is_fit and self._cursor.estimate() >= least:
-                self._batches = batches_of(self._cursor, scorer, self._measure, self._documents)
+            is_fit = self._nearest is None and self._next_number == 1 and self._last > 0 and self.nodes <= MAX_NODES
+            rarest = RAREST_INTERSECTION if isinstance(self._iterator, IntersectionIterator) else RAREST_FOR_BATCHES
+            least = max(MIN_FOR_BATCHES, self._last // rarest)
+            if is_fit and self._iterator.estimate() >= least:
+                self._batches = batches_of(self._iterator, scorer, self._measure, self._documents)
             elif is_fit:
-                prefetch_matches(self._cursor, self._documents)
+                prefetch_matches(self._iterator, self._documents)
         return self._batches
 
     def has_batches(self) -> bool:
@@ -289,13 +291,13 @@ class Matches:
     def go_to(self, number: int) -> Document | None:
         """Return a document that `best_of_page` found as `next` does; numbers must ascend."""
         self._document = self._documents.get(number)
-        return self._document if self._is_at(self._cursor, number) else None
+        return self._document if self._is_at(self._iterator, number) else None
 
     def several(self, most: int) -> list[Document]:
         """Up to `most` next documents, as `next_in_step` returns them.  They have no scores."""
         while not self.is_ready:
             self.prepare()
-        if isinstance(self._cursor, EveryCursor) and self._nearest is None:
+        if isinstance(self._iterator, MatchAllIterator) and self._nearest is None:
             every = self._documents.following(self._next_number, self._last, most)
             if every:
                 self._document = every[-1]
@@ -321,17 +323,17 @@ class Matches:
             found.append(document)
         return found
 
-    def _is_at(self, cursor: Cursor, number: int) -> bool:
-        """Whether a cursor matches a document; numbers must ascend."""
+    def _is_at(self, iterator: DocIterator, number: int) -> bool:
+        """Whether an iterator matches a document; numbers must ascend."""
         while True:
-            found = cursor.seek(number)
-            if found == cursor.current or found > number:
-                return found == number == cursor.current
+            found = iterator.seek(number)
+            if found == iterator.current or found > number:
+                return found == number == iterator.current
             self._budget.left = WORK_AT_ONCE
 
-    def cursor(self) -> Cursor:
-        """The query's cursor, at the document that `next` returned."""
-        return self._cursor
+    def iterator(self) -> DocIterator:
+        """The query's iterator, at the document that `next` returned."""
+        return self._iterator
 
     def terms_of(self, numbers: list[int]) -> dict[int, dict[bytes, float]]:
         """The terms (stems and others included) that each document matched, with their inverse document frequencies."""
@@ -339,17 +341,17 @@ class Matches:
         tree = self._tree.children[0] if self.is_nearest and self._tree.children else self._tree
         if self.is_nearest and tree is self._tree:
             return found
-        cursor = self._evaluation.cursor(tree)
+        iterator = self._evaluation.iterator(tree)
         for number in sorted(numbers):
-            if self._is_at(cursor, number):
-                found[number] = all_matched_terms(cursor)
+            if self._is_at(iterator, number):
+                found[number] = all_matched_terms(iterator)
         return found
 
-    def profile(self) -> Part:
+    def profile(self) -> ProfileNode:
         """The results and times of each part of the query; needs `clock_ns` in the options."""
         if not self.is_nearest:
-            return describe(self._cursor)
-        part = Part(b"VECTOR", len(self._nearest or []), 0)
+            return describe(self._iterator)
+        part = ProfileNode(b"VECTOR", len(self._nearest or []), 0)
         if self._allowing is not None:
             part.child = describe(self._allowing)
         return part
@@ -379,26 +381,26 @@ class Matches:
         assert document is not None
         if self._nearest is not None:
             return self._scores.get(document.number) or 0.0
-        return self._score_at(document, self._cursor, too_low)
+        return self._score_at(document, self._iterator, too_low)
 
-    def _score_at(self, document: Document, cursor: Cursor, too_low: float = -1.0) -> float:
+    def _score_at(self, document: Document, iterator: DocIterator, too_low: float = -1.0) -> float:
         scorer = self._scorer
         if scorer <= TFIDF_DOCNORM:
             if document.score == 0.0:
                 return 0.0
-            total = document.score * cursor.tfidf()
+            total = document.score * iterator.tfidf()
             norm = document.max_frequency if scorer == TFIDF else document.length
             if norm == 0:
                 return 0.0
             # The distance between words only lowers the score: skip it for a score that is too low already.
-            return total / norm if total / norm <= too_low else total / norm / cursor.spread()
+            return total / norm if total / norm <= too_low else total / norm / iterator.spread()
         if scorer == BM25:
-            return document.score * cursor.bm25(self._measure) / cursor.spread()
+            return document.score * iterator.bm25(self._measure) / iterator.spread()
         if scorer == BM25_STANDARD:
             self._measure.length = document.length
-            return document.score * cursor.bm25_standard(self._measure)
+            return document.score * iterator.bm25_standard(self._measure)
         if scorer == DISMAX:
-            return cursor.disjunction()
+            return iterator.disjunction()
         if scorer == DOCSCORE:
             return document.score
         return hamming_score(document.payload, self._payload)
@@ -409,15 +411,15 @@ class Matches:
         assert document is not None
         if self._nearest is not None:
             return b"The score is that of the text that the nearest documents had to match"
-        return ScoreTexts(self._scorer, self._measure).whole(self._cursor, document, score)
+        return ScoreTexts(self._scorer, self._measure).whole(self._iterator, document, score)
 
     # -- nearest vectors
 
-    def _vector_field(self, node: Near) -> VectorField | None:
+    def _vector_field(self, node: VectorQuery) -> VectorField | None:
         field = self._index.definition.field(node.field)
         return None if field is None or field.kind != VECTOR else self._index.vectors[field.number]
 
-    def _open_search(self, node: Near) -> VectorSearch | None:
+    def _open_search(self, node: VectorQuery) -> VectorSearch | None:
         """Open the KNN query's vector search; None if there can be no result."""
         self._nearest = []
         self._nearest_name = node.distance_name
@@ -431,12 +433,12 @@ class Matches:
             search.newest = self._last  # the filter knows nothing of later documents
         return search
 
-    def _score_some(self, node: Near, nearest: list[tuple[float, int]]) -> bool:
+    def _score_some(self, node: VectorQuery, nearest: list[tuple[float, int]]) -> bool:
         """Score some results by the text filter; returns whether there are more."""
         if not node.children:
             return False
         if self._unscored is None:
-            # Cursors only move forward, so score in the order of the numbers.
+            # Iterators only move forward, so score in the order of the numbers.
             if self._by_number is None:
                 self._by_number = SortedRuns(len(nearest), itemgetter(1))
             for result in nearest[self._sorted_count : self._sorted_count + SCORED_AT_ONCE]:
@@ -445,7 +447,7 @@ class Matches:
             if self._sorted_count < len(nearest):
                 return True
             self._unscored = self._by_number.drain()
-            self._scoring = self._evaluation.cursor(node.children[0])
+            self._scoring = self._evaluation.iterator(node.children[0])
         some = list(islice(self._unscored, SCORED_AT_ONCE))
         for _, number in some:
             document = self._documents.get(number)

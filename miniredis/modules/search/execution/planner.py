@@ -1,4 +1,4 @@
-"""Turn a query tree into cursors over an index."""
+"""Turn a query tree into iterators over an index."""
 
 from __future__ import annotations
 
@@ -7,14 +7,12 @@ from typing import Final
 from miniredis.modules.search.base.ast import (
     ALL_FIELDS,
     Affix,
-    All,
-    Any,
-    Around,
-    Everything,
     Fuzzy,
+    GeoRadius,
+    Intersection,
     Keys,
+    MatchAll,
     Missing,
-    Near,
     Node,
     Not,
     Optional,
@@ -22,13 +20,20 @@ from miniredis.modules.search.base.ast import (
     Range,
     Shape,
     Tags,
+    Union,
+    VectorQuery,
     Word,
 )
 from miniredis.modules.search.base.marking import Numbers
 from miniredis.modules.search.base.options import Options
 from miniredis.modules.search.base.schema import GEO, GEOSHAPE, NUMERIC, TAG, VECTOR, Field
 from miniredis.modules.search.base.split_dict import SplitDict
-from miniredis.modules.search.execution.combined_iterators import AllCursor, AnyCursor, ManyCursor, any_of
+from miniredis.modules.search.execution.combined_iterators import (
+    IntersectionIterator,
+    TermSetIterator,
+    UnionIterator,
+    any_of,
+)
 from miniredis.modules.search.execution.document_searches import (
     MANY_NUMBERS,
     CircleSearch,
@@ -40,28 +45,28 @@ from miniredis.modules.search.execution.document_searches import (
 )
 from miniredis.modules.search.execution.iterators import (
     Budget,
-    Cursor,
-    EveryCursor,
-    MeasuredCursor,
-    NotCursor,
-    NumbersCursor,
-    OptionalCursor,
-    PlaceCursor,
-    WordCursor,
+    DocIterator,
+    GeoIterator,
+    ListIterator,
+    MatchAllIterator,
+    NotIterator,
+    OptionalIterator,
+    TermIterator,
+    UnscoredIterator,
 )
 from miniredis.modules.search.execution.term_scans import expansions, in_small_letters, tag_node, tag_text
 from miniredis.modules.search.index.search_index import SearchIndex
 from miniredis.modules.search.index.terms import Terms
 from miniredis.resp.errors import ReplyError
 
-#: A union of more words than this collects its documents first (ManyCursor).
+#: A union of more words than this collects its documents first (TermSetIterator).
 FEW_WORDS: Final = 4
 #: The slop of a phrase without a limit.
 ANYWHERE: Final = 1 << 40
 
 
-class Evaluation:
-    """Makes the cursors of one query."""
+class Planner:
+    """Makes the iterators of one query."""
 
     def __init__(self, index: SearchIndex, options: Options) -> None:
         self.index = index
@@ -74,14 +79,14 @@ class Evaluation:
         self.known: dict[int, list[bytes]] = {}
         #: Finished searches, by the id() of their node.
         self.searches: dict[int, DocumentSearch] = {}
-        #: Cursors whose documents must be marked before use.
+        #: Iterators whose documents must be marked before use.
         self.gathering: list[Marking] = []
         self.budget = Budget()
-        #: Cursors of parts of a large query, found beforehand, by the id() of their node.
-        self._found: dict[int, Cursor | None] = {}
+        #: Iterators of parts of a large query, found beforehand, by the id() of their node.
+        self._found: dict[int, DocIterator | None] = {}
 
     def find_before(self, parent: Node, node: Node) -> None:
-        """Find the cursor of a node before that of its parent.  Ignores errors: `find` raises them for the parent."""
+        """Find the iterator of a node before that of its parent.  Ignores errors: `find` raises them for the parent."""
         try:
             if isinstance(parent, Tags):
                 field = self._field(parent.field, TAG)
@@ -92,31 +97,31 @@ class Evaluation:
             return
         self._found[id(node)] = found
 
-    def cursor(self, node: Node) -> Cursor:
-        """A cursor over the documents that match a node, ready for use."""
-        found = self.find(node) or Cursor(0.0)
+    def iterator(self, node: Node) -> DocIterator:
+        """An iterator over the documents that match a node, ready for use."""
+        found = self.find(node) or DocIterator(0.0)
         while self.gather():
             pass
         return found
 
     def gather(self) -> bool:
-        """Do one step of preparing the cursors; returns whether there is more to do."""
+        """Do one step of preparing the iterators; returns whether there is more to do."""
         if self.gathering and not self.gathering[-1].gather():
             self.gathering.pop()
         return len(self.gathering) > 0
 
-    def find(self, node: Node) -> Cursor | None:
-        """Like `cursor`, but it may still need `gather`; None if nothing can match."""
+    def find(self, node: Node) -> DocIterator | None:
+        """Like `iterator`, but it may still need `gather`; None if nothing can match."""
         if self._found and id(node) in self._found:
             return self._found.pop(id(node))
         index = self.index
         last = index.documents.last_number
         if isinstance(node, Word):
             return self._word(node.text, node.mask, node.weight)
-        if isinstance(node, All):
+        if isinstance(node, Intersection):
             return self._all(node)
-        if isinstance(node, Any):
-            found = [cursor for cursor in [self.find(child) for child in node.children] if cursor is not None]
+        if isinstance(node, Union):
+            found = [iterator for iterator in [self.find(child) for child in node.children] if iterator is not None]
             if len(found) <= 1:
                 return found[0] if found else None
             return any_of(found, node.weight, self.budget)
@@ -134,18 +139,18 @@ class Evaluation:
             lists = index.numbers[field.number].find(node.low, node.high, node.without_low, node.without_high)
             return self._listed(lists, node.weight) if index.documents.has_any(lists) else None
         if isinstance(node, Not):
-            return NotCursor(self.find(node.children[0]) or Cursor(0.0), last, node.weight, self.budget)
+            return NotIterator(self.find(node.children[0]) or DocIterator(0.0), last, node.weight, self.budget)
         if isinstance(node, Optional):
-            return OptionalCursor(self.find(node.children[0]) or Cursor(0.0), last, node.weight, self._documents)
+            return OptionalIterator(self.find(node.children[0]) or DocIterator(0.0), last, node.weight, self._documents)
         return self._rare(node)
 
-    def _rare(self, node: Node) -> Cursor | None:
+    def _rare(self, node: Node) -> DocIterator | None:
         index = self.index
-        if isinstance(node, Everything):
-            return EveryCursor(index.documents.last_number, node.weight)
-        if isinstance(node, Near):
+        if isinstance(node, MatchAll):
+            return MatchAllIterator(index.documents.last_number, node.weight)
+        if isinstance(node, VectorQuery):
             return self._within_distance(node)
-        if isinstance(node, Around):
+        if isinstance(node, GeoRadius):
             return self._around(node)
         if isinstance(node, Keys):
             return self._measured(node)
@@ -158,46 +163,46 @@ class Evaluation:
                 return self._listed(lists, 0.0)
         return None
 
-    def _listed(self, lists: list[Numbers], weight: float) -> Cursor:
-        """A cursor over the documents in some lists."""
+    def _listed(self, lists: list[Numbers], weight: float) -> DocIterator:
+        """An iterator over the documents in some lists."""
         count = sum([len(each) for each in lists])
         if count < MANY_NUMBERS:
-            return NumbersCursor(sorted({number for each in lists for number in each}), weight)
+            return ListIterator(sorted({number for each in lists for number in each}), weight)
         marks = bytearray(self.index.documents.last_number + 1)
         self.gathering.append(Marking(lists, marks))
-        return NumbersCursor([], weight, marks, count)
+        return ListIterator([], weight, marks, count)
 
     def _field(self, name: bytes, kind: int) -> Field | None:
         field = self.index.definition.field(name)
         return field if field is not None and field.kind == kind and not field.no_index else None
 
-    def _word(self, term: bytes, mask: int, weight: float) -> WordCursor | None:
+    def _word(self, term: bytes, mask: int, weight: float) -> TermIterator | None:
         postings = self.index.terms.get(term)
         mask &= self.options.mask
         if postings is None or not postings.living or not mask:
             return None
-        return WordCursor(term, postings, mask, weight, self._documents, self.budget)
+        return TermIterator(term, postings, mask, weight, self._documents, self.budget)
 
-    def _all(self, node: All) -> Cursor | None:
+    def _all(self, node: Intersection) -> DocIterator | None:
         if len(node.children) == 1:
             return self.find(node.children[0])
-        found: list[Cursor] = []
+        found: list[DocIterator] = []
         for child in node.children:
-            cursor = self.find(child)
-            if cursor is None:
+            iterator = self.find(child)
+            if iterator is None:
                 return None
-            found.append(cursor)
+            found.append(iterator)
         if node.exact:
-            return AllCursor(found, node.weight, 0, True, self.budget)
+            return IntersectionIterator(found, node.weight, 0, True, self.budget)
         slop = self.options.slop if node.slop == -1 else node.slop
         in_order = self.options.in_order or node.in_order
         if in_order or slop >= 0:
             self._demand_places(node.mask)
         if in_order:
-            return AllCursor(found, node.weight, ANYWHERE if slop < 0 else slop, True, self.budget)
+            return IntersectionIterator(found, node.weight, ANYWHERE if slop < 0 else slop, True, self.budget)
         # Rarest first: it skips most documents.
         found.sort(key=_estimate)
-        return AllCursor(found, node.weight, slop, False, self.budget)
+        return IntersectionIterator(found, node.weight, slop, False, self.budget)
 
     def _demand_places(self, mask: int) -> None:
         """Raise an error reply if a field in `mask` has no word order: its JSON path may match several values."""
@@ -209,55 +214,55 @@ class Evaluation:
                     b"slop/inorder are not supported for field `%s` since it has undefined ordering" % field.name
                 )
 
-    def _first_of(self, found: list[WordCursor | None], weight: float) -> Cursor | None:
-        words = [cursor for cursor in found if cursor is not None]
+    def _first_of(self, found: list[TermIterator | None], weight: float) -> DocIterator | None:
+        words = [iterator for iterator in found if iterator is not None]
         if len(words) > FEW_WORDS:
-            many = ManyCursor(words, weight, self.index.documents.last_number)
+            many = TermSetIterator(words, weight, self.index.documents.last_number)
             self.gathering.append(WordMarking(many))
             return many
-        children: list[Cursor] = []
+        children: list[DocIterator] = []
         children.extend(words)
-        return AnyCursor(children, weight, True) if children else None
+        return UnionIterator(children, weight, True) if children else None
 
     # -- tags
 
-    def _tags(self, node: Tags) -> Cursor | None:
+    def _tags(self, node: Tags) -> DocIterator | None:
         field = self._field(node.field, TAG)
         if field is None:
             return None
-        found: list[Cursor] = []
+        found: list[DocIterator] = []
         for child in node.children:
-            cursor = self._tag(field, child, node.weight)
-            if cursor is not None:
-                found.append(cursor)
+            iterator = self._tag(field, child, node.weight)
+            if iterator is not None:
+                found.append(iterator)
         if len(node.children) == 1:
             return found[0] if found else None
         return any_of(found, node.weight, self.budget) if found else None
 
-    def _tag(self, field: Field, node: Node, weight: float) -> Cursor | None:
+    def _tag(self, field: Field, node: Node, weight: float) -> DocIterator | None:
         if self._found and id(node) in self._found:
             return self._found.pop(id(node))
         tags = self.index.tags[field.number]
         if isinstance(node, Word):
             return self._one_tag(tags, tag_text(field, node.text), weight)
-        if isinstance(node, All):
+        if isinstance(node, Intersection):
             words = [child.text for child in node.children if isinstance(child, Word)]
             return self._one_tag(tags, tag_text(field, b" ".join(words)), weight)
         names = self.known.get(id(node))
         if names is None:
             names = expansions(tags.vocabulary, True, tag_node(field, node), self.options)
-        cursors = [self._one_tag(tags, name, 1.0) for name in names]
-        return cursors[0] if len(cursors) == 1 else self._first_of(cursors, weight)
+        iterators = [self._one_tag(tags, name, 1.0) for name in names]
+        return iterators[0] if len(iterators) == 1 else self._first_of(iterators, weight)
 
-    def _one_tag(self, tags: Terms, tag: bytes, weight: float) -> WordCursor | None:
+    def _one_tag(self, tags: Terms, tag: bytes, weight: float) -> TermIterator | None:
         postings = tags.present(tag)
         if postings is None:
             return None
-        return WordCursor(tag, postings, ALL_FIELDS, weight, self._documents, self.budget)
+        return TermIterator(tag, postings, ALL_FIELDS, weight, self._documents, self.budget)
 
     # -- positions, vectors and keys
 
-    def _around(self, node: Around) -> Cursor | None:
+    def _around(self, node: GeoRadius) -> DocIterator | None:
         field = self._field(node.field, GEO)
         if field is None:
             return None
@@ -267,10 +272,10 @@ class Evaluation:
         if not found.count:
             return None
         # Several ranges are a union, which counts for distances between words.
-        kind = NumbersCursor if search.areas < 2 else PlaceCursor
+        kind = ListIterator if search.areas < 2 else GeoIterator
         return kind(found.numbers(), node.weight, found.marks, found.count)
 
-    def _within_distance(self, node: Near) -> Cursor | None:
+    def _within_distance(self, node: VectorQuery) -> DocIterator | None:
         if self._field(node.field, VECTOR) is None:
             return None
         if node.radius < 0:
@@ -283,10 +288,10 @@ class Evaluation:
             self.distances[node.distance_name] = search.distances
         return self._measured(node)
 
-    def _measured(self, node: Node) -> Cursor:
-        """A cursor that adds no score, over the documents of a node that was searched beforehand."""
+    def _measured(self, node: Node) -> DocIterator:
+        """An iterator that adds no score, over the documents of a node that was searched beforehand."""
         found = self._searched(node).found
-        return MeasuredCursor(found.numbers(), node.weight, found.marks, found.count)
+        return UnscoredIterator(found.numbers(), node.weight, found.marks, found.count)
 
     def _searched(self, node: Node) -> DocumentSearch:
         search = self.searches.get(id(node))
@@ -299,5 +304,5 @@ class Evaluation:
         return search
 
 
-def _estimate(cursor: Cursor) -> int:
-    return cursor.estimate()
+def _estimate(iterator: DocIterator) -> int:
+    return iterator.estimate()

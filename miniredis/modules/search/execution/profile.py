@@ -4,27 +4,32 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from miniredis.modules.search.base.ast import Affix, Around, Fuzzy, Keys, Near, Node, Pattern, Range, Tags
+from miniredis.modules.search.base.ast import Affix, Fuzzy, GeoRadius, Keys, Node, Pattern, Range, Tags, VectorQuery
 from miniredis.modules.search.base.options import Options
-from miniredis.modules.search.execution.combined_iterators import AllCursor, AnyCursor, CombinedCursor, ManyCursor
+from miniredis.modules.search.execution.combined_iterators import (
+    CombinedIterator,
+    IntersectionIterator,
+    TermSetIterator,
+    UnionIterator,
+)
 from miniredis.modules.search.execution.iterators import (
     PAST_END,
-    Cursor,
-    EveryCursor,
+    DocIterator,
+    GeoIterator,
+    MatchAllIterator,
     Measure,
-    NotCursor,
-    OptionalCursor,
-    PlaceCursor,
-    WordCursor,
+    NotIterator,
+    OptionalIterator,
+    TermIterator,
 )
-from miniredis.modules.search.execution.planner import Evaluation
+from miniredis.modules.search.execution.planner import Planner
 from miniredis.modules.search.index.search_index import SearchIndex
 
 
-class CountedCursor(Cursor):
-    """Wraps a cursor to count its documents and measure its time."""
+class CountedIterator(DocIterator):
+    """Wraps an iterator to count its documents and measure its time."""
 
-    def __init__(self, node: Node, child: Cursor, clock_ns: Callable[[], int]) -> None:
+    def __init__(self, node: Node, child: DocIterator, clock_ns: Callable[[], int]) -> None:
         super().__init__(child.weight)
         self.node = node
         self.child = child
@@ -60,7 +65,7 @@ class CountedCursor(Cursor):
 
     def is_placed(self) -> bool:
         child = self.child
-        return isinstance(child, (WordCursor, CombinedCursor, PlaceCursor)) or child.is_placed()
+        return isinstance(child, (TermIterator, CombinedIterator, GeoIterator)) or child.is_placed()
 
     def positions(self) -> list[int]:
         return self.child.positions()
@@ -72,21 +77,21 @@ class CountedCursor(Cursor):
         return self.child.spread()
 
 
-class CountedEvaluation(Evaluation):
-    """Wraps the cursor of each node in a CountedCursor."""
+class CountedPlanner(Planner):
+    """Wraps the iterator of each node in a CountedIterator."""
 
     def __init__(self, index: SearchIndex, options: Options, clock_ns: Callable[[], int]) -> None:
         super().__init__(index, options)
         self._clock_ns = clock_ns
 
-    def find(self, node: Node) -> Cursor | None:
+    def find(self, node: Node) -> DocIterator | None:
         found = super().find(node)
-        if found is None or isinstance(found, CountedCursor):
+        if found is None or isinstance(found, CountedIterator):
             return found
-        return CountedCursor(node, found, self._clock_ns)
+        return CountedIterator(node, found, self._clock_ns)
 
 
-class Part:
+class ProfileNode:
     """One part of a query, as FT.PROFILE shows it."""
 
     def __init__(self, kind: bytes, given: int, time_ns: int) -> None:
@@ -96,53 +101,53 @@ class Part:
         self.given = given
         self.time_ns = time_ns
         self.size: int = -1
-        #: The cursors of the child parts, and their node; None: there is at most one, `child`.
-        self.cursors: list[Cursor] | None = None
-        self._cursors_node: Node | None = None
-        self.child: Part | None = None
+        #: The iterators of the child parts, and their node; None: there is at most one, `child`.
+        self.iterators: list[DocIterator] | None = None
+        self._iterators_node: Node | None = None
+        self.child: ProfileNode | None = None
 
-    def set_children(self, cursors: list[Cursor], node: Node | None) -> None:
-        self.cursors = cursors
-        self._cursors_node = node
+    def set_children(self, iterators: list[DocIterator], node: Node | None) -> None:
+        self.iterators = iterators
+        self._iterators_node = node
 
-    def described(self, cursor: Cursor) -> Part:
-        """Describe one of the child cursors: there can be too many to describe all at once."""
-        return describe(cursor, self._cursors_node)
+    def described(self, iterator: DocIterator) -> ProfileNode:
+        """Describe one of the child iterators: there can be too many to describe all at once."""
+        return describe(iterator, self._iterators_node)
 
 
-def describe(cursor: Cursor, node: Node | None = None) -> Part:
-    """Describe a cursor."""
-    if isinstance(cursor, CountedCursor):
-        part = describe(cursor.child, cursor.node)
-        part.given = cursor.given
-        part.time_ns = cursor.time_ns
+def describe(iterator: DocIterator, node: Node | None = None) -> ProfileNode:
+    """Describe an iterator."""
+    if isinstance(iterator, CountedIterator):
+        part = describe(iterator.child, iterator.node)
+        part.given = iterator.given
+        part.time_ns = iterator.time_ns
         return part
-    given = cursor.estimate()
-    if isinstance(cursor, WordCursor):
-        part = Part(b"TAG" if isinstance(node, Tags) else b"TEXT", given, 0)
-        part.term = cursor.term
+    given = iterator.estimate()
+    if isinstance(iterator, TermIterator):
+        part = ProfileNode(b"TAG" if isinstance(node, Tags) else b"TEXT", given, 0)
+        part.term = iterator.term
         part.size = given
         return part
-    if isinstance(cursor, ManyCursor):
-        part = Part(b"UNION", given, 0)
+    if isinstance(iterator, TermSetIterator):
+        part = ProfileNode(b"UNION", given, 0)
         part.query_kind = _query_kind(node)
-        part.set_children(list[Cursor](cursor.words), node)
+        part.set_children(list[DocIterator](iterator.words), node)
         return part
-    if isinstance(cursor, AnyCursor):
-        part = Part(b"UNION", given, 0)
+    if isinstance(iterator, UnionIterator):
+        part = ProfileNode(b"UNION", given, 0)
         part.query_kind = _query_kind(node)
-        part.set_children(cursor.children, node if isinstance(node, Tags) else None)
+        part.set_children(iterator.children, node if isinstance(node, Tags) else None)
         return part
-    if isinstance(cursor, AllCursor):
-        part = Part(b"INTERSECT", given, 0)
-        part.set_children(cursor.children, None)
+    if isinstance(iterator, IntersectionIterator):
+        part = ProfileNode(b"INTERSECT", given, 0)
+        part.set_children(iterator.children, None)
         return part
-    if isinstance(cursor, (NotCursor, OptionalCursor)):
-        part = Part(b"NOT" if isinstance(cursor, NotCursor) else b"OPTIONAL", given, 0)
-        part.child = describe(cursor.child)
+    if isinstance(iterator, (NotIterator, OptionalIterator)):
+        part = ProfileNode(b"NOT" if isinstance(iterator, NotIterator) else b"OPTIONAL", given, 0)
+        part.child = describe(iterator.child)
         return part
-    if isinstance(cursor, EveryCursor):
-        return Part(b"WILDCARD", given, 0)
+    if isinstance(iterator, MatchAllIterator):
+        return ProfileNode(b"WILDCARD", given, 0)
     return _other(node, given)
 
 
@@ -156,19 +161,19 @@ def _query_kind(node: Node | None) -> bytes:
     return b"WILDCARD - " + node.text if isinstance(node, Pattern) else b"UNION"
 
 
-def _other(node: Node | None, given: int) -> Part:
+def _other(node: Node | None, given: int) -> ProfileNode:
     if isinstance(node, Range):
-        part = Part(b"NUMERIC", given, 0)
+        part = ProfileNode(b"NUMERIC", given, 0)
         part.term = b"%g - %g" % (node.low, node.high)
         part.size = given
         return part
-    if isinstance(node, Around):
-        part = Part(b"GEO", given, 0)
+    if isinstance(node, GeoRadius):
+        part = ProfileNode(b"GEO", given, 0)
         part.term = b"%g,%g" % (node.longitude, node.latitude)
         part.size = given
         return part
     if isinstance(node, Keys):
-        return Part(b"ID-LIST", given, 0)
-    if isinstance(node, Near):
-        return Part(b"METRIC - VECTOR DISTANCE" if node.count < 0 else b"VECTOR", given, 0)
-    return Part(b"EMPTY", 0, 0)
+        return ProfileNode(b"ID-LIST", given, 0)
+    if isinstance(node, VectorQuery):
+        return ProfileNode(b"METRIC - VECTOR DISTANCE" if node.count < 0 else b"VECTOR", given, 0)
+    return ProfileNode(b"EMPTY", 0, 0)

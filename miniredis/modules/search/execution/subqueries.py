@@ -1,18 +1,18 @@
-"""Find the cursors of large queries in steps: those of small parts first, which larger ones then use."""
+"""Find the iterators of large queries in steps: those of small parts first, which larger ones then use."""
 
 from __future__ import annotations
 
 from typing import Final
 
 from miniredis.modules.search.base.ast import Node
-from miniredis.modules.search.execution.planner import Evaluation
+from miniredis.modules.search.execution.planner import Planner
 
-#: Nodes whose cursors are found in one step.
+#: Nodes whose iterators are found in one step.
 NODES_AT_ONCE: Final = 500
 
 
-class Part:
-    """A child of a large node.  `size`: the number of nodes, itself included, whose cursors are found with its own."""
+class Subquery:
+    """A child of a large node.  `size`: how many nodes, itself included, get their iterators with its own."""
 
     def __init__(self, parent: Node, node: Node, size: int) -> None:
         self.parent = parent
@@ -20,12 +20,12 @@ class Part:
         self.size = size
 
 
-class Finding:
-    """Finds the cursors of a query's parts beforehand."""
+class SubqueryPlanner:
+    """Finds the iterators of a query's parts beforehand."""
 
-    def __init__(self, evaluation: Evaluation, tree: Node) -> None:
+    def __init__(self, evaluation: Planner, tree: Node) -> None:
         self._evaluation = evaluation
-        self._parts: list[Part] = []
+        self._parts: list[Subquery] = []
         #: The number of nodes in the whole tree.
         self.nodes: int = 0
         self._split(tree)
@@ -41,11 +41,11 @@ class Finding:
         if size <= NODES_AT_ONCE:
             return size
         for child, its_size in zip(node.children, sizes, strict=True):
-            self._parts.append(Part(node, child, its_size))
+            self._parts.append(Subquery(node, child, its_size))
         return 1
 
     def step(self) -> bool:
-        """Find some cursors; returns whether there are more."""
+        """Find some iterators; returns whether there are more."""
         parts = self._parts
         if self._at == len(parts):
             return False

@@ -10,7 +10,7 @@ from miniredis.modules.search.base.options import Options
 from miniredis.modules.search.base.schema import TAG, Field
 from miniredis.modules.search.index.fuzzy import FuzzySearch
 from miniredis.modules.search.index.search_index import SearchIndex
-from miniredis.modules.search.index.term_dictionary import Vocabulary, containing, fitting
+from miniredis.modules.search.index.term_dictionary import TermDictionary, containing, fitting
 from miniredis.modules.search.query.parser import unescape
 
 #: Terms compared in one step.
@@ -40,7 +40,7 @@ def tag_node(field: Field, node: Node) -> Node:
 class Scan:
     """Finds the terms that match a node, in steps.  `wanted`: the node with its text in the form of the terms."""
 
-    def __init__(self, vocabulary: Vocabulary, are_tags: bool, node: Node, wanted: Node, options: Options) -> None:
+    def __init__(self, vocabulary: TermDictionary, are_tags: bool, node: Node, wanted: Node, options: Options) -> None:
         self.node = node
         self.found: list[bytes] = []
         self._vocabulary = vocabulary
@@ -88,7 +88,7 @@ def _looks_at_all(node: Node) -> bool:
     return isinstance(node, (Pattern, Fuzzy)) or (isinstance(node, Affix) and not node.opens)
 
 
-def expansions(vocabulary: Vocabulary, are_tags: bool, node: Node, options: Options) -> list[bytes]:
+def expansions(vocabulary: TermDictionary, are_tags: bool, node: Node, options: Options) -> list[bytes]:
     """The terms that match an affix, a pattern or a fuzzy word."""
     if isinstance(node, Affix) and node.opens:
         if len(node.text) < options.least_affix:

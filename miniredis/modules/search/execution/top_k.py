@@ -41,7 +41,7 @@ class _Order:
         return (-hit.score, tie) if self._by_score else place_of(hit.key, self._descends, tie)
 
 
-class Ranking:
+class TopK:
     """The first `wanted` matches by sort key.  Equal ones are ordered by number; `ties_descend` reverses that.
 
     With `by_name` equal ones are ordered by the documents' keys, which gives the same order on all servers.

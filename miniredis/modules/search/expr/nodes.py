@@ -18,7 +18,7 @@ from miniredis.modules.search.base.values import (
 from miniredis.resp.errors import ReplyError
 
 #: The highest number of terms that `matched_terms` returns.
-MOST_TERMS: Final = 100
+MAX_TERMS: Final = 100
 #: The result of converting a number that does not fit 64 bits.
 _LOWEST: Final = -(1 << 63)
 
@@ -290,5 +290,5 @@ class MatchedTerms(Expression):
         if not isinstance(terms, list) or not terms:
             return NULL
         most = self.children[0].value(row) if self.children else None
-        count = int(most) if isinstance(most, float) and 0 < most < MOST_TERMS else MOST_TERMS
+        count = int(most) if isinstance(most, float) and 0 < most < MAX_TERMS else MAX_TERMS
         return terms[:count]

@@ -9,7 +9,7 @@ from typing import Final
 from miniredis.modules.search.aggregation.collect import Collect
 from miniredis.modules.search.aggregation.quantiles import Quantile
 from miniredis.modules.search.aggregation.reducers import (
-    MOST_SAMPLES,
+    MAX_SAMPLES,
     Count,
     CountDistinct,
     CountRoughly,
@@ -65,7 +65,7 @@ def make_reducer(wanted: WantedReducer, find: Find, columns: Columns, random: Ra
         reducer = _first_value(words, find)
     elif name == b"RANDOM_SAMPLE":
         size = words.count(b"<sample size>")
-        if size > MOST_SAMPLES:
+        if size > MAX_SAMPLES:
             raise ReplyError(b"Sample size too large")
         reducer = RandomSample(size, random)
     else:

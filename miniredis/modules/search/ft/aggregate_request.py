@@ -12,7 +12,7 @@ from miniredis.resp.errors import ReplyError
 
 #: The number of rows returned by a SORTBY without a LIMIT.
 SORTED_ROWS: Final = 10
-MOST_SORT_KEYS: Final = 8
+MAX_SORT_KEYS: Final = 8
 CURSOR_ROWS: Final = 1000
 #: Longer times are shortened to this one, 30 years, so that they fit 64 bits as nanoseconds.
 MAX_IDLE_MS: Final = 10**12
@@ -218,8 +218,8 @@ def parse_sort_keys(given: list[bytes]) -> list[tuple[bytes, bool]]:
             keys[-1] = (keys[-1][0], word.upper() == b"DESC")
         else:
             raise ReplyError(b"MISSING ASC or DESC after sort field (" + word + b")")
-    if len(keys) > MOST_SORT_KEYS:
-        raise ReplyError(b"Cannot sort by more than %d fields" % MOST_SORT_KEYS)
+    if len(keys) > MAX_SORT_KEYS:
+        raise ReplyError(b"Cannot sort by more than %d fields" % MAX_SORT_KEYS)
     return keys
 
 

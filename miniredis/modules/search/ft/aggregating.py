@@ -7,7 +7,7 @@ from typing import Final
 
 from miniredis.commands.context import Context
 from miniredis.modules.search.aggregation.pipeline import MatchedRows, Pipeline
-from miniredis.modules.search.base.ast import Near
+from miniredis.modules.search.base.ast import VectorQuery
 from miniredis.modules.search.base.columns import Columns, Row
 from miniredis.modules.search.execution.matches import Matches
 from miniredis.modules.search.ft.aggregate_plan import Plan
@@ -16,7 +16,7 @@ from miniredis.modules.search.ft.catalog import Catalog, Entry
 from miniredis.modules.search.ft.index_access import readable_cursor
 from miniredis.modules.search.ft.opening import opened, query_tree
 from miniredis.modules.search.ft.request import demand_expandable
-from miniredis.modules.search.ft.result_cursors import OpenCursor, ReadingCursors, RemoteRows
+from miniredis.modules.search.ft.result_cursors import OpenCursor, RemoteRows, ResultCursors
 from miniredis.modules.search.ft.row_writing import RowWriter
 from miniredis.modules.search.ft.scheduler import SlicedQuery, reply_in_slices
 from miniredis.modules.search.ft.search_replies import (
@@ -123,7 +123,7 @@ class Aggregation(SlicedQuery):
 class CursorPart(Aggregation):
     """One part of the rows.  The cursor stays open while there may be more."""
 
-    def __init__(self, cursors: ReadingCursors, cursor: OpenCursor, rows: int, resp: int) -> None:
+    def __init__(self, cursors: ResultCursors, cursor: OpenCursor, rows: int, resp: int) -> None:
         super().__init__(
             cursor.pipeline,
             cursor.columns,
@@ -157,7 +157,7 @@ def open_plan(
     for name in matches.distance_names():
         if definition.field(name) is not None:
             raise ReplyError(b"Property `" + name + b"` already exists in schema")
-    nearest = tree.count if isinstance(tree, Near) else -1
+    nearest = tree.count if isinstance(tree, VectorQuery) else -1
     return Plan(catalog, definition, request, matches.distance_names(), random), matches, nearest
 
 

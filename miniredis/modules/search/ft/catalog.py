@@ -15,9 +15,9 @@ from miniredis.modules.search.base.object_sizes import DICTIONARY_BYTES
 from miniredis.modules.search.base.schema import NUMERIC, Definition
 from miniredis.modules.search.base.values import parsed_number
 from miniredis.modules.search.expr.document_filter import DocumentFilter
-from miniredis.modules.search.ft.key_listener import Following, IndexedKeys
+from miniredis.modules.search.ft.key_listener import IndexedKeys, KeyListener
 from miniredis.modules.search.ft.key_scan import KeyScan
-from miniredis.modules.search.ft.result_cursors import ReadingCursors
+from miniredis.modules.search.ft.result_cursors import ResultCursors
 from miniredis.modules.search.ft.sources import JsonSource, Source
 from miniredis.modules.search.index.definition import LANGUAGES
 from miniredis.modules.search.index.libraries import missing_libraries
@@ -125,8 +125,8 @@ class Catalog(IndexedKeys):
         #: The key patterns of that node's client, if they are limited.
         self.client_patterns: list[KeyPattern] | None = None
         self.memory = MemoryTotal(engine.keyspace.memory.reporters)
-        self.cursors = ReadingCursors(engine, self.memory)
-        self._following = Following(self)
+        self.cursors = ResultCursors(engine, self.memory)
+        self._following = KeyListener(self)
         #: The prefixes of all indexes.
         self._prefixes = KeyPrefixes()
         self._by_prefix: dict[bytes, list[Entry]] = {}

@@ -7,19 +7,19 @@ from typing import Final
 from miniredis.resp.replies import Status
 
 #: Integers below this are written without an exponent.
-MOST_WHOLE: Final = 1e16
+MAX_WHOLE: Final = 1e16
 #: Numbers below this are written with an exponent.
-LEAST_PLAIN: Final = 1e-3
+MIN_PLAIN: Final = 1e-3
 
 
 def format_score(score: float) -> bytes:
     """Format a score with the fewest digits that identify it exactly."""
-    if abs(score) < MOST_WHOLE and score == int(score):
+    if abs(score) < MAX_WHOLE and score == int(score):
         return b"%d" % score
     text = repr(score)
     if "e" in text:
         return text.replace("e-0", "e-").encode()
-    if abs(score) >= LEAST_PLAIN or "." not in text:
+    if abs(score) >= MIN_PLAIN or "." not in text:
         return text.encode()
     decimals = text.split(".")[1]
     digits = decimals.lstrip("0")

@@ -35,7 +35,7 @@ class _Finder:
         return None
 
 
-class Shaping:
+class Highlight:
     """The options of HIGHLIGHT and SUMMARIZE.  Without a list of fields, they apply to all."""
 
     def __init__(self) -> None:

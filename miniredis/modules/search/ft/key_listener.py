@@ -31,7 +31,7 @@ class IndexedKeys:
         raise NotImplementedError
 
 
-class Following(EventSink):
+class KeyListener(EventSink):
     """The engine's follower; registered only while there is an index or a dictionary."""
 
     def __init__(self, indexed: IndexedKeys) -> None:

@@ -7,7 +7,7 @@ from typing import Final
 
 from miniredis.commands.context import Context
 from miniredis.modules.search.analysis.tokenizer import stemmer_for
-from miniredis.modules.search.base.ast import All, Near, Node, Nothing
+from miniredis.modules.search.base.ast import Intersection, MatchNone, Node, VectorQuery
 from miniredis.modules.search.base.schema import Definition
 from miniredis.modules.search.ft.catalog import Entry
 from miniredis.modules.search.ft.index_access import catalog_of
@@ -58,15 +58,15 @@ class TreeBuilding:
 
 
 def _with_condition(tree: Node, condition: Node) -> Node:
-    if isinstance(tree, Nothing):
+    if isinstance(tree, MatchNone):
         return tree
-    if isinstance(tree, Near) and tree.count >= 0:
-        tree.children = [All([condition, *tree.children])]
+    if isinstance(tree, VectorQuery) and tree.count >= 0:
+        tree.children = [Intersection([condition, *tree.children])]
         return tree
-    if isinstance(tree, All) and not tree.exact:
+    if isinstance(tree, Intersection) and not tree.exact:
         tree.children.insert(0, condition)
         return tree
-    return All([condition, tree])
+    return Intersection([condition, tree])
 
 
 def query_tree(text: bytes, definition: Definition, stopwords: frozenset[bytes], request: SearchRequest) -> Node:

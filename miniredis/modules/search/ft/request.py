@@ -11,14 +11,14 @@ from miniredis.config.config import Config
 from miniredis.modules.search.base.ast import Keys, Node, Range
 from miniredis.modules.search.base.options import SCORERS
 from miniredis.modules.search.base.schema import Definition
-from miniredis.modules.search.ft.highlight import Shaping
+from miniredis.modules.search.ft.highlight import Highlight
 from miniredis.modules.search.index.definition import LANGUAGES, Words
 from miniredis.modules.search.query.attributes import UNITS, checked_circle
 from miniredis.modules.search_directives import (
     DIALECT,
-    LEAST_PREFIX,
-    MOST_EXPANSIONS,
-    MOST_RESULTS,
+    MAX_EXPANSIONS,
+    MAX_RESULTS,
+    MIN_PREFIX,
     ON_TIMEOUT,
     SCORER,
     TIMEOUT,
@@ -63,7 +63,7 @@ class SearchRequest:
     descends = False
     #: Times each part of the query, for FT.PROFILE.
     clock_ns: Callable[[], int] | None = None
-    shaping: Shaping | None = None
+    shaping: Highlight | None = None
     #: FORMAT EXPAND: replies contain JSON values as lists and maps.
     expands = False
     names_dialect = False
@@ -72,9 +72,9 @@ class SearchRequest:
         self.dialect = config.int(DIALECT.name)
         self.timeout_ms = config.int(TIMEOUT.name)
         self.fails_on_timeout = config.text(ON_TIMEOUT.name) == b"fail"
-        self.most_results = config.int(MOST_RESULTS.name)
-        self.most_expansions = config.int(MOST_EXPANSIONS.name)
-        self.least_affix = config.int(LEAST_PREFIX.name)
+        self.most_results = config.int(MAX_RESULTS.name)
+        self.most_expansions = config.int(MAX_EXPANSIONS.name)
+        self.least_affix = config.int(MIN_PREFIX.name)
         self.scorer = SCORERS[config.text(SCORER.name).upper()]
         #: Conditions outside the query text: INKEYS, FILTER, GEOFILTER.
         self.conditions: list[Node] = []
@@ -189,9 +189,9 @@ def parse_option(request: SearchRequest, words: Words) -> None:
         raise ReplyError(b"Unknown argument `" + written + b"` at position %d for <main>" % place)
 
 
-def _shaping_of(request: SearchRequest) -> Shaping:
+def _shaping_of(request: SearchRequest) -> Highlight:
     if request.shaping is None:
-        request.shaping = Shaping()
+        request.shaping = Highlight()
     return request.shaping
 
 

@@ -18,7 +18,7 @@ from miniredis.modules.search.index.memory_total import MemoryTotal
 from miniredis.modules.search_directives import MAX_CURSORS
 from miniredis.resp.errors import ReplyError
 
-MOST_NUMBER: Final = (1 << 31) - 1
+MAX_NUMBER: Final = (1 << 31) - 1
 
 
 class RemoteRows:
@@ -61,7 +61,7 @@ class OpenCursor:
         self.size: int = 0
 
 
-class ReadingCursors:
+class ResultCursors:
     """All cursors of one server."""
 
     def __init__(self, engine: Engine, memory: MemoryTotal) -> None:
@@ -90,7 +90,7 @@ class ReadingCursors:
     def keep(self, cursor: OpenCursor) -> int:
         """Store a cursor until it is read again; returns its number."""
         while not cursor.number or cursor.number in self._waiting:
-            cursor.number = self._engine.random.randint(1, MOST_NUMBER)
+            cursor.number = self._engine.random.randint(1, MAX_NUMBER)
         cursor.due_ns = self._engine.time.monotonic_ns() + cursor.idle_ms * 1_000_000
         self._waiting[cursor.number] = cursor
         if cursor.size <= CURSOR_BYTES:  # rows that are stored are measured only once

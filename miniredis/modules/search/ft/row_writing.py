@@ -9,7 +9,7 @@ from typing import Final
 
 from miniredis.modules.json.text import parse
 from miniredis.modules.search.base.columns import Columns, Row
-from miniredis.modules.search.base.values import MOST_WHOLE, Null, Record, number_text
+from miniredis.modules.search.base.values import MAX_WHOLE, Null, Record, number_text
 from miniredis.modules.search.ft.formatting import format_score
 from miniredis.modules.search.ft.shown_values import ShownNumber, ShownText
 from miniredis.resp.bytework import encode_plain
@@ -78,7 +78,7 @@ def json_reply(node: object) -> object:
     if isinstance(node, bool):
         return int(node)
     if isinstance(node, float):
-        return int(node) if -MOST_WHOLE < node < MOST_WHOLE and node == int(node) else node * 1.0
+        return int(node) if -MAX_WHOLE < node < MAX_WHOLE and node == int(node) else node * 1.0
     if isinstance(node, str):
         return node.encode("utf-8", "surrogateescape")
     if isinstance(node, list):

@@ -10,7 +10,7 @@ from twisted.internet.defer import Deferred
 from miniredis.commands.context import Context
 from miniredis.datatypes.discarded import DISCARDED, LARGE
 from miniredis.dispatch.executor import Engine
-from miniredis.modules.search.base.incremental_free import Leftovers
+from miniredis.modules.search.base.incremental_free import IncrementalFree
 from miniredis.resp.drawn import PIECE_BYTES, PIECE_ITEMS, ListedReply
 from miniredis.resp.encoder import encode_reply
 from miniredis.resp.errors import ReplyError, internal_error
@@ -120,7 +120,7 @@ class _Freeing:
 
     def __init__(self, engine: Engine, unused: object) -> None:
         self._time = engine.time
-        self._leftovers = Leftovers(unused)
+        self._leftovers = IncrementalFree(unused)
 
     def run(self) -> None:
         end_ns = self._time.monotonic_ns() + SLICE_NS

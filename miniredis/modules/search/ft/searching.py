@@ -15,7 +15,7 @@ from miniredis.modules.search.base.schema import NUMERIC, Definition, Field
 from miniredis.modules.search.base.sorted_runs import skip_some
 from miniredis.modules.search.base.values import NULL, Null, number_text
 from miniredis.modules.search.execution.matches import Matches
-from miniredis.modules.search.execution.top_k import Hit, Ranking
+from miniredis.modules.search.execution.top_k import Hit, TopK
 from miniredis.modules.search.ft.catalog import Catalog, Entry
 from miniredis.modules.search.ft.opening import opened, query_tree
 from miniredis.modules.search.ft.request import SearchRequest, ShownField, demand_expandable, parse_request
@@ -30,9 +30,9 @@ from miniredis.resp.replies import Status
 
 #: The number of matches ranked in one step.
 MATCHES_AT_ONCE: Final = 512
-#: Fewer matches are ranked in one step of a query with more nodes than this, but at least LEAST_AT_ONCE.
+#: Fewer matches are ranked in one step of a query with more nodes than this, but at least MIN_AT_ONCE.
 FEW_NODES: Final = 10
-LEAST_AT_ONCE: Final = 8
+MIN_AT_ONCE: Final = 8
 #: The number of matches in one step whose sort key is computed apart.
 KEYS_AT_ONCE: Final = 64
 #: The number of documents read in one step.
@@ -105,7 +105,7 @@ class Search(SlicedQuery):
             and not (request.with_scores or request.explains_scores or self.matches.measures)
         )
         by_score = not request.sort_by
-        self._ranking = Ranking(
+        self._ranking = TopK(
             request.offset + request.count if request.count else 0,
             by_score or request.descends,
             not by_score and request.descends,
@@ -136,7 +136,7 @@ class Search(SlicedQuery):
         if not request.sort_by:
             at_once = MATCHES_AT_ONCE
             if matches.nodes > FEW_NODES:
-                at_once = max(at_once * FEW_NODES // matches.nodes, LEAST_AT_ONCE)
+                at_once = max(at_once * FEW_NODES // matches.nodes, MIN_AT_ONCE)
             taken = self._ranking.take(matches, at_once)
             self._total += taken
             return not matches.is_over

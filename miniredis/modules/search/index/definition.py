@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from typing import Final
 
-from miniredis.datatypes.vectors.vector_index import MOST_DIMENSIONS
+from miniredis.datatypes.vectors.vector_index import MAX_DIMENSIONS
 from miniredis.modules.search.base.schema import (
     COMPRESSIONS,
     ELEMENT_BYTES,
@@ -32,12 +32,12 @@ LANGUAGES: Final = frozenset(
     ).split()
 )
 PHONETICS: Final = frozenset((b"dm:en", b"dm:fr", b"dm:pt", b"dm:es"))
-MOST_FIELDS: Final = 1024
-MOST_TEXT_FIELDS: Final = 128
+MAX_FIELDS: Final = 1024
+MAX_TEXT_FIELDS: Final = 128
 METRICS: Final = frozenset((b"L2", b"IP", b"COSINE"))
 #: Vectors in a block, and the highest TRAINING_THRESHOLD of SVS-VAMANA.
 BLOCK: Final = 1024
-MOST_TRAINING: Final = 100 * BLOCK
+MAX_TRAINING: Final = 100 * BLOCK
 #: Larger numbers in options count as this one.  Sums of a few of them still fit 64 bits.
 MAX_COUNT: Final = 1 << 60
 #: A longer time of TEMPORARY counts as this one, which fits 63 bits in milliseconds.
@@ -190,10 +190,10 @@ def add_new_field(definition: Definition, field: Field) -> None:
     """Add a field to the schema.  Raises an error reply if its name is taken or there are too many fields."""
     if definition.field(field.name) is not None:
         raise ReplyError(b"Duplicate field in schema - " + field.name)
-    if len(definition.fields) >= MOST_FIELDS:
-        raise ReplyError(b"Schema is limited to %d fields" % MOST_FIELDS)
-    if field.kind == TEXT and len(definition.text_fields) >= MOST_TEXT_FIELDS:
-        raise ReplyError(b"Schema is limited to %d TEXT fields" % MOST_TEXT_FIELDS)
+    if len(definition.fields) >= MAX_FIELDS:
+        raise ReplyError(b"Schema is limited to %d fields" % MAX_FIELDS)
+    if field.kind == TEXT and len(definition.text_fields) >= MAX_TEXT_FIELDS:
+        raise ReplyError(b"Schema is limited to %d TEXT fields" % MAX_TEXT_FIELDS)
     if definition.on_json and field.is_sortable:
         field.keeps_case = True
     definition.add_field(field)
@@ -346,8 +346,8 @@ def _parse_vector(words: Words) -> VectorOptions:
 
 def check_vector(options: VectorOptions) -> None:
     """Raise an error reply unless an index with these options can be created."""
-    if not 1 <= options.dimension <= MOST_DIMENSIONS:
-        raise ReplyError(b"The DIM of a vector field must be between 1 and %d" % MOST_DIMENSIONS)
+    if not 1 <= options.dimension <= MAX_DIMENSIONS:
+        raise ReplyError(b"The DIM of a vector field must be between 1 and %d" % MAX_DIMENSIONS)
     if options.algorithm == VAMANA:
         _check_vamana(options)
 
@@ -382,8 +382,8 @@ def _check_vamana(options: VectorOptions) -> None:
         raise ReplyError(b"Not supported data type is given. Expected: FLOAT16, FLOAT32")
     if options.training_threshold and not options.compression:
         raise ReplyError(b"TRAINING_THRESHOLD is irrelevant when compression was not requested")
-    if options.training_threshold > MOST_TRAINING:
-        raise ReplyError(b"Invalid training threshold: cannot exceed %d" % MOST_TRAINING)
+    if options.training_threshold > MAX_TRAINING:
+        raise ReplyError(b"Invalid training threshold: cannot exceed %d" % MAX_TRAINING)
     if options.reduced_dimension:
         if not options.compression.startswith(b"LeanVec"):
             raise ReplyError(b"REDUCE is irrelevant when compression is not of type LeanVec")

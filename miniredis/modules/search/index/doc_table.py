@@ -56,7 +56,7 @@ class Measures:
         self.sort_values: dict[int, array[float]] = {}
 
 
-class Documents:
+class DocTable:
     """All documents of an index, by key and by number."""
 
     def __init__(self) -> None:

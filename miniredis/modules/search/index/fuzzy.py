@@ -10,7 +10,7 @@ from bisect import bisect_right
 from collections.abc import Callable
 from typing import Final
 
-from miniredis.modules.search.index.term_dictionary import Vocabulary
+from miniredis.modules.search.index.term_dictionary import TermDictionary
 from miniredis.native import from_native
 
 #: Rows of distances that are computed in one step: one for each character of a beginning.
@@ -28,7 +28,7 @@ _BEHIND: Final = b"\xff" * 8
 class FuzzySearch:
     """Finds the first terms within an edit distance (Levenshtein) of a text, in steps."""
 
-    def __init__(self, vocabulary: Vocabulary, text: bytes, distance: int, most: int) -> None:
+    def __init__(self, vocabulary: TermDictionary, text: bytes, distance: int, most: int) -> None:
         self.found: list[bytes] = []
         self._vocabulary = vocabulary
         self._wanted = text.decode("utf-8", "surrogateescape")
@@ -108,7 +108,7 @@ class FuzzySearch:
         return row
 
 
-def alike(vocabulary: Vocabulary, text: bytes, distance: int, most: int) -> list[bytes]:
+def alike(vocabulary: TermDictionary, text: bytes, distance: int, most: int) -> list[bytes]:
     """The first terms within an edit distance of a text."""
     search = FuzzySearch(vocabulary, text, distance, most)
     while search.step():

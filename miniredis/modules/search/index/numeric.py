@@ -13,7 +13,7 @@ from typing import Final
 
 from miniredis.modules.search.base.marking import Numbers
 
-MOST_PAIRS: Final = 1024
+MAX_PAIRS: Final = 1024
 
 
 class NumericBlock:
@@ -45,9 +45,9 @@ class NumericIndex:
             values.insert(place, value)
             block.numbers.insert(place, number)
         self.count += 1
-        if len(values) > MOST_PAIRS:
+        if len(values) > MAX_PAIRS:
             # If values are added in ascending order, leave the lower block nearly full.
-            half = len(values) // 2 if at < len(self._blocks) - 1 else MOST_PAIRS * 7 // 8
+            half = len(values) // 2 if at < len(self._blocks) - 1 else MAX_PAIRS * 7 // 8
             upper = NumericBlock(values[half:], block.numbers[half:])
             block.values = values[:half]
             block.numbers = block.numbers[:half]

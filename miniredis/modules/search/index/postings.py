@@ -225,7 +225,7 @@ def append_number(data: bytearray, number: int) -> None:
 _known: Final[dict[bytes, bytes]] = {}
 #: Share only short strings: longer ones are seldom equal.
 LONGEST_SHARED_DETAIL: Final = 4
-_MOST_SHARED: Final = 200_000
+_MAX_SHARED: Final = 200_000
 
 
 def make_detail(frequency: int, mask: int, positions: list[int]) -> bytes:
@@ -241,7 +241,7 @@ def make_detail(frequency: int, mask: int, positions: list[int]) -> bytes:
         shared = _known.get(detail)
         if shared is not None:
             return shared
-        if len(_known) < _MOST_SHARED:
+        if len(_known) < _MAX_SHARED:
             _known[detail] = detail
     return detail
 

@@ -35,9 +35,9 @@ from miniredis.modules.search.base.object_sizes import (
 )
 from miniredis.modules.search.base.schema import GEO, GEOSHAPE, NUMERIC, TAG, TEXT, VECTOR, Definition, Field
 from miniredis.modules.search.base.values import parsed_position
-from miniredis.modules.search.index.doc_table import Document, Documents, SortValue
+from miniredis.modules.search.index.doc_table import DocTable, Document, SortValue
 from miniredis.modules.search.index.geoshape import NoShape, Shapes
-from miniredis.modules.search.index.numeric import MOST_PAIRS, NumericIndex
+from miniredis.modules.search.index.numeric import MAX_PAIRS, NumericIndex
 from miniredis.modules.search.index.postings import BLOCK, LONGEST_SHARED_DETAIL, PostingCleaning, Postings, make_detail
 from miniredis.modules.search.index.shared_values import shared, shared_number, single_detail
 from miniredis.modules.search.index.terms import Terms
@@ -50,7 +50,7 @@ TAG_DETAIL: Final = make_detail(1, 1, [])
 #: Terms read at once while the postings are cleaned.
 TERMS_AT_ONCE: Final = 256
 #: Clean the postings only after at least this many deletions.
-LEAST_GARBAGE: Final = 1000
+MIN_GARBAGE: Final = 1000
 #: Or after deletions of documents with so many bytes in the index.
 MIN_GARBAGE_BYTES: Final = 1 << 20
 #: The terms that one deletion removes at most; cleaning removes any others.
@@ -71,7 +71,7 @@ class SearchIndex:
 
     def __init__(self, definition: Definition) -> None:
         self.definition = definition
-        self.documents = Documents()
+        self.documents = DocTable()
         self.terms = Terms()
         self.tags: dict[int, Terms] = {}
         self.numbers: dict[int, NumericIndex] = {}
@@ -379,7 +379,7 @@ class SearchIndex:
 
     def needs_cleaning(self) -> bool:
         """Whether enough postings belong to deleted documents to make cleaning worthwhile."""
-        if self.garbage >= LEAST_GARBAGE and self.garbage * 2 >= self.documents.size():
+        if self.garbage >= MIN_GARBAGE and self.garbage * 2 >= self.documents.size():
             return True
         return self.garbage_bytes >= MIN_GARBAGE_BYTES and self.garbage_bytes * 2 >= self.memory()
 
@@ -425,7 +425,7 @@ class Cleaning:
             return True
         while self._numbers and most > 0:
             self._at = self._numbers[-1].clean_block(alive, self._at)
-            most -= MOST_PAIRS
+            most -= MAX_PAIRS
             if self._at < 0:
                 self._numbers.pop()
                 self._at = 0

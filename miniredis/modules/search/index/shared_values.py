@@ -11,7 +11,7 @@ from miniredis.modules.search.index.doc_table import SortValue
 from miniredis.modules.search.index.postings import forget_details, make_detail
 
 _shared: Final[dict[bytes, bytes]] = {}
-_MOST_SHARED: Final = 100_000
+_MAX_SHARED: Final = 100_000
 _LONGEST_SHARED: Final = 32
 
 
@@ -22,26 +22,26 @@ def shared(text: bytes) -> bytes:
     known = _shared.get(text)
     if known is not None:
         return known
-    if len(_shared) >= _MOST_SHARED:
+    if len(_shared) >= _MAX_SHARED:
         _shared.clear()
     _shared[text] = text
     return text
 
 
 _shared_numbers: Final[dict[SortValue, SortValue]] = {}
-_MOST_SHARED_NUMBERS: Final = 10_000
+_MAX_SHARED_NUMBERS: Final = 10_000
 
 
 def shared_number(number: SortValue) -> SortValue:
     """Like `shared`, for numbers.  The type is not `float`, of which compiled code would make a new object."""
-    if len(_shared_numbers) >= _MOST_SHARED_NUMBERS:
+    if len(_shared_numbers) >= _MAX_SHARED_NUMBERS:
         _shared_numbers.clear()
     # 0 and -0 are equal keys, but are shown differently.
     return _shared_numbers.setdefault(number, number) if number else number
 
 
 _singles: Final[dict[int, bytes]] = {}
-_MOST_SINGLES: Final = 100_000
+_MAX_SINGLES: Final = 100_000
 #: The details of terms with a lower frequency than this are shared.
 FREQUENCIES: Final = 1024
 
@@ -54,7 +54,7 @@ def single_detail(frequency: int, occurrence: int) -> bytes:
     detail = _singles.get(mark) if is_shared else None
     if detail is None:
         detail = make_detail(frequency, 1 << occurrence % FIELD_PLACES, [occurrence // FIELD_PLACES])
-        if is_shared and len(_singles) < _MOST_SINGLES:
+        if is_shared and len(_singles) < _MAX_SINGLES:
             _singles[mark] = detail
     return detail
 

@@ -16,7 +16,7 @@ MOST: Final = 1024
 _bracket: Final = re.compile(rb"(?<!\\)((?:\\\\)*)\[")
 
 
-class Vocabulary:
+class TermDictionary:
     """Sorted terms in blocks, so that adding one moves few others."""
 
     def __init__(self) -> None:

@@ -7,7 +7,7 @@ from typing import Any, cast
 from miniredis.datatypes.discarded import LARGE
 from miniredis.datatypes.table import Table
 from miniredis.modules.search.index.postings import Postings
-from miniredis.modules.search.index.term_dictionary import Vocabulary
+from miniredis.modules.search.index.term_dictionary import TermDictionary
 
 
 class Terms:
@@ -18,7 +18,7 @@ class Terms:
         self._field = field
         self._postings = Table()
         #: The same terms, sorted.
-        self.vocabulary = Vocabulary()
+        self.vocabulary = TermDictionary()
 
     def size(self) -> int:
         return self._postings.size()

@@ -28,7 +28,7 @@ WHOLE: Final = {b"INT8": "b", b"UINT8": "B"}
 FEW_ALLOWED: Final = 1000
 SMALL_SHARE: Final = 0.1
 #: With the default of 10 candidates, this graph misses more of the nearest vectors than that of RediSearch.
-LEAST_EF: Final = 16
+MIN_EF: Final = 16
 #: The limits of the graph; larger values of M and EF_CONSTRUCTION are accepted, as in Redis, and act like these.
 MAX_M: Final = 4096
 MAX_EF: Final = (1 << 31) - 1
@@ -37,9 +37,9 @@ MANY_WANTED: Final = 8
 #: The number of elements compared in one step: about a millisecond, in pure Python more.
 NUMBERS_AT_ONCE: Final = 2_000_000 if IS_NATIVE else 10_000
 #: The highest number of vectors compared in one step, since each may be a result.
-MOST_AT_ONCE: Final = 2048
+MAX_AT_ONCE: Final = 2048
 #: The highest number of nodes of a graph that are visited in one step.
-MOST_NODES_AT_ONCE: Final = 500
+MAX_NODES_AT_ONCE: Final = 500
 #: The vectors merged in one step if many are wanted.
 MERGED_AT_ONCE: Final = 256
 #: The documents whose vectors are marked as allowed in one step.
@@ -144,7 +144,7 @@ class VectorField:
 
     def search(self, query: bytes, count: int, ef: int, allowed: bytearray | None, allowed_count: int) -> VectorSearch:
         """Search for the `count` nearest documents; `allowed` has the `filter_bit` of each that may be returned."""
-        ef = max(ef or self.options.ef_runtime, count, LEAST_EF)
+        ef = max(ef or self.options.ef_runtime, count, MIN_EF)
         size = len(self.index)
         # Compare all vectors, without the graph, if few are allowed or many are wanted.
         scans = self.graph is None or ef * MANY_WANTED >= size
@@ -237,11 +237,11 @@ class VectorSearch:
             self._allowed = field.no_labels()
         self._scans = scans
         self._at: int = 0
-        self._at_once = min(max(NUMBERS_AT_ONCE // field.options.dimension, 1), MOST_AT_ONCE)
+        self._at_once = min(max(NUMBERS_AT_ONCE // field.options.dimension, 1), MAX_AT_ONCE)
         #: The nodes of the graph that are visited in one step: each compares the vectors of its neighbours.
         neighbours = 2 * min(field.options.m, MAX_M)
         self._nodes_at_once: int = max(
-            min(NUMBERS_AT_ONCE // (neighbours * field.options.dimension), MOST_NODES_AT_ONCE), 1
+            min(NUMBERS_AT_ONCE // (neighbours * field.options.dimension), MAX_NODES_AT_ONCE), 1
         )
         self._graph_search: GraphSearch | None = None
         self._vectors: list[tuple[float, int]] = []
@@ -269,7 +269,7 @@ class VectorSearch:
             if not self._wanted:
                 self.found += self._field.by_document(part, SplitDict(), self.newest)
                 return end < index.end()
-            if self._wanted > MOST_AT_ONCE:
+            if self._wanted > MAX_AT_ONCE:
                 self._runs.add(iter(part))
                 if end >= index.end():
                     self._merged = islice(self._runs.drain(), self._wanted)

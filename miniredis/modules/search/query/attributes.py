@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from miniredis.modules.search.base.ast import Around, Near, Node
+from miniredis.modules.search.base.ast import GeoRadius, Node, VectorQuery
 from miniredis.modules.search.base.schema import Field
 from miniredis.resp.errors import ReplyError
 
@@ -20,7 +20,7 @@ VECTOR_ATTRIBUTES: Final = frozenset(
 def apply_attribute(node: Node, name: bytes, value: bytes) -> None:
     """Apply `=>{$name: value}` to a node.  Raises an error reply."""
     lowered = name.lower()
-    if isinstance(node, Near) and lowered in VECTOR_ATTRIBUTES:
+    if isinstance(node, VectorQuery) and lowered in VECTOR_ATTRIBUTES:
         if lowered == b"yield_distance_as":
             node.distance_name = value
         else:
@@ -51,7 +51,7 @@ def _truth(value: bytes) -> bool:
     raise ValueError
 
 
-def set_vector_option(node: Near, name: bytes, value: bytes) -> None:
+def set_vector_option(node: VectorQuery, name: bytes, value: bytes) -> None:
     """Set an option of a vector query.  Those that only choose a search strategy are checked but have no effect."""
     upper = name.upper()
     try:
@@ -76,7 +76,7 @@ def set_vector_option(node: Near, name: bytes, value: bytes) -> None:
     node.options.append((name, value))
 
 
-def check_vector_options(node: Near, field: Field) -> None:
+def check_vector_options(node: VectorQuery, field: Field) -> None:
     """Raise an error reply for options that do not fit the kind of query or of index."""
     assert field.vector is not None
     is_graph = field.vector.algorithm != b"FLAT"
@@ -105,7 +105,7 @@ def _unfit(reason: bytes) -> ReplyError:
     return ReplyError(b"Error parsing vector similarity parameters: " + reason)
 
 
-def checked_circle(name: bytes, longitude: float, latitude: float, radius: float, unit: bytes) -> Around:
+def checked_circle(name: bytes, longitude: float, latitude: float, radius: float, unit: bytes) -> GeoRadius:
     """Make a node for a circle.  Raises an error reply if it is invalid."""
     if unit.lower() not in UNITS:
         raise ReplyError(b"Invalid GeoFilter unit")
@@ -113,4 +113,4 @@ def checked_circle(name: bytes, longitude: float, latitude: float, radius: float
         raise ReplyError(b"Invalid GeoFilter radius")
     if not (-180 <= longitude <= 180 and -90 <= latitude <= 90):
         raise ReplyError(b"Invalid GeoFilter lat/lon")
-    return Around(name, longitude, latitude, radius, unit.lower())
+    return GeoRadius(name, longitude, latitude, radius, unit.lower())

@@ -6,7 +6,7 @@ from typing import Final
 
 from miniredis.modules.search.analysis.phonetic import sounds
 from miniredis.modules.search.analysis.tokenizer import STEM_MARK, SYNONYM_MARK, Stemmer
-from miniredis.modules.search.base.ast import ALL_FIELDS, All, Any, Node, Word
+from miniredis.modules.search.base.ast import ALL_FIELDS, Intersection, Node, Union, Word
 from miniredis.modules.search.base.schema import Definition
 from miniredis.resp.errors import ReplyError
 
@@ -49,7 +49,7 @@ class Expansion:
                 if isinstance(node, Word):
                     if not node.is_verbatim and node.text:
                         nodes[at] = _with_stems(node, self._stemmer, self._definition)
-                elif isinstance(node, Any) or (isinstance(node, All) and not node.exact):
+                elif isinstance(node, Union) or (isinstance(node, Intersection) and not node.exact):
                     found.append(node.children)
             self._at = end
             if end == len(nodes):
@@ -89,6 +89,6 @@ def _with_stems(word: Word, stemmer: Stemmer, definition: Definition) -> Node:
         assert isinstance(child, Word)
         child.mask = mask
         child.expanded = True
-    either = Any(children)
+    either = Union(children)
     either.mask = word.mask
     return either

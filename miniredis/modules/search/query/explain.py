@@ -7,22 +7,22 @@ from typing import Final
 from miniredis.modules.search.base.ast import (
     ALL_FIELDS,
     Affix,
-    All,
-    Any,
-    Around,
-    Everything,
     Fuzzy,
+    GeoRadius,
+    Intersection,
     Keys,
+    MatchAll,
+    MatchNone,
     Missing,
-    Near,
     Node,
     Not,
-    Nothing,
     Optional,
     Pattern,
     Range,
     Shape,
     Tags,
+    Union,
+    VectorQuery,
     Word,
 )
 from miniredis.modules.search.base.schema import Definition
@@ -64,16 +64,16 @@ class Explanation:
         return len(waiting) > 0
 
     def _fields(self, node: Node) -> bytes:
-        if node.mask == ALL_FIELDS or isinstance(node, Range | Around):
+        if node.mask == ALL_FIELDS or isinstance(node, Range | GeoRadius):
             return b""
         names = [field.name for field in self._definition.text_fields if node.mask >> field.text_number & 1]
         return b"@" + (b"|".join(names) or b"NULL") + b":"
 
     def _body(self, node: Node) -> tuple[bytes, bool, bytes]:
         """The text before the children, whether there are any in braces, and the text after them."""
-        if isinstance(node, All):
+        if isinstance(node, Intersection):
             return b"EXACT " if node.exact else b"INTERSECT ", True, b""
-        if isinstance(node, Any):
+        if isinstance(node, Union):
             return b"UNION ", True, b""
         if isinstance(node, Not):
             return b"NOT", True, b""
@@ -81,7 +81,7 @@ class Explanation:
             return b"OPTIONAL", True, b""
         if isinstance(node, Tags):
             return b"TAG:@" + node.field + b" ", True, b""
-        if isinstance(node, Near):
+        if isinstance(node, VectorQuery):
             has_children = len(node.children) > 0
             return b"VECTOR ", has_children, (b" => " if has_children else b"") + self._vector(node) + b"}"
         return self._leaf(node), False, b""
@@ -100,11 +100,11 @@ class Explanation:
         if isinstance(node, Range):
             low, high = (b"<" if node.without_low else b"<="), (b"<" if node.without_high else b"<=")
             return b"NUMERIC {%f %s @%s %s %f}" % (node.low, low, node.field, high, node.high)
-        if isinstance(node, Around):
+        if isinstance(node, GeoRadius):
             return b"GEO %s:{%f,%f --> %f %s}" % (node.field, node.longitude, node.latitude, node.radius, node.unit)
-        if isinstance(node, Everything):
+        if isinstance(node, MatchAll):
             return b"<WILDCARD>"
-        if isinstance(node, Nothing):
+        if isinstance(node, MatchNone):
             return b"<empty>"
         if isinstance(node, Shape):
             return b"GEOSHAPE{%d " % node.relation + node.text + b"}"
@@ -113,7 +113,7 @@ class Explanation:
         assert isinstance(node, Keys)
         return b"IDS {" + b",".join(node.keys) + b"}"
 
-    def _vector(self, node: Near) -> bytes:
+    def _vector(self, node: VectorQuery) -> bytes:
         if node.count >= 0:
             what = b"{K=%d nearest vectors to `$%s` in" % (node.count, node.parameter)
         else:

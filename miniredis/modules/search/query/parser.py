@@ -17,19 +17,19 @@ from typing import Final
 from miniredis.modules.search.analysis.tokenizer import small_letters, split_words
 from miniredis.modules.search.base.ast import (
     Affix,
-    All,
-    Everything,
     Fuzzy,
+    Intersection,
+    MatchAll,
+    MatchNone,
     Missing,
-    Near,
     Node,
     Not,
-    Nothing,
     Optional,
     Pattern,
     Range,
     Shape,
     Tags,
+    VectorQuery,
     Word,
     both,
     either,
@@ -98,7 +98,7 @@ class QueryParser(TokenReader):
         #: Inside `@name:`, where only text may follow from dialect 2 on.
         self.in_text = False
         #: The result, after the last step.
-        self.tree: Node = Nothing()
+        self.tree: Node = MatchNone()
         self._steps = self._whole()
 
     def step(self) -> bool:
@@ -119,7 +119,7 @@ class QueryParser(TokenReader):
             node = self._nearest(node)
         if self.peek().kind != END:
             raise self.syntax_error()
-        self.tree = node or Nothing()
+        self.tree = node or MatchNone()
 
     def _star(self) -> Node | None:
         """`*` as the whole query or as the whole filter of a KNN query."""
@@ -131,7 +131,7 @@ class QueryParser(TokenReader):
         self.at += depth + 1
         for _ in range(depth):
             self.demand(b")")
-        return Everything()
+        return MatchAll()
 
     def _alternatives(self) -> Parsing:
         if self.dialect < 2:
@@ -171,7 +171,7 @@ class QueryParser(TokenReader):
         node = yield from self._term_within()
         while self.peek().kind == ARROW and self.is_sign(b"{", 1):
             self.at += 2
-            self._attributes(node or Nothing())
+            self._attributes(node or MatchNone())
         token = self.peek()
         if self.dialect >= 2 and (token.kind in BELONGING or token.is_sign(b"%")):
             node = both(node, (yield from self._term()))
@@ -357,7 +357,7 @@ class QueryParser(TokenReader):
                 words.append(node)
             if not words:
                 raise self.syntax_error()
-            children.append(words[0] if len(words) == 1 else All(words))
+            children.append(words[0] if len(words) == 1 else Intersection(words))
             if self.take(b"}"):
                 return Tags(name, children)
             self.at += 1
@@ -417,7 +417,7 @@ class QueryParser(TokenReader):
 
     # -- vectors
 
-    def _vector(self, name: bytes) -> Near:
+    def _vector(self, name: bytes) -> VectorQuery:
         token = self.peek()
         if token.kind != PARAMETER:
             raise self.syntax_error()
@@ -431,7 +431,7 @@ class QueryParser(TokenReader):
                     b"Error parsing vector similarity query: query vector blob size (%d) does not match index's "
                     b"expected size (%d)." % (len(vector), expected)
                 )
-        return Near(name, token.text, vector)
+        return VectorQuery(name, token.text, vector)
 
     def _nearest(self, filtered: Node | None) -> Node:
         """`=>[KNN count @field $vector options AS name]`, after the filter."""
@@ -449,7 +449,7 @@ class QueryParser(TokenReader):
         node = self._vector(name)
         node.count = count
         node.distance_name = b"__" + name + b"_score"
-        if filtered is not None and not isinstance(filtered, Everything):
+        if filtered is not None and not isinstance(filtered, MatchAll):
             node.children = [filtered]
         while not self.take(b"]"):
             option = self.next()

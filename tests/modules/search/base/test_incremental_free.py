@@ -2,7 +2,7 @@
 
 import pytest
 
-from miniredis.modules.search.base.incremental_free import OBJECTS_AT_ONCE, Leftovers
+from miniredis.modules.search.base.incremental_free import OBJECTS_AT_ONCE, IncrementalFree
 from miniredis.modules.search.base.sorted_runs import SortedRuns
 
 COUNT = 5000
@@ -24,7 +24,7 @@ def test_each_step_frees_a_limited_number_of_objects(hold):
         def __del__(self):
             freed[-1] += 1
 
-    leftovers = Leftovers(hold(Counted() for _ in range(COUNT)))
+    leftovers = IncrementalFree(hold(Counted() for _ in range(COUNT)))
     while leftovers.step():
         freed.append(0)
     assert sum(freed) == COUNT
@@ -33,7 +33,7 @@ def test_each_step_frees_a_limited_number_of_objects(hold):
 
 def test_objects_with_another_reference_are_not_changed():
     kept = [list(range(COUNT)), dict.fromkeys(range(COUNT)), [list(range(COUNT))]]
-    leftovers = Leftovers([list(kept), tuple(kept)])
+    leftovers = IncrementalFree([list(kept), tuple(kept)])
     while leftovers.step():
         pass
     assert kept == [list(range(COUNT)), dict.fromkeys(range(COUNT)), [list(range(COUNT))]]

@@ -1,4 +1,4 @@
-"""The matches of whole pages, found in C, are those that cursors find one by one, with the same scores and order."""
+"""The matches of whole pages, found in C, are those that iterators find one by one, with the same scores and order."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from miniredis.modules.search.analysis.tokenizer import STOPWORDS, stemmer_for
 from miniredis.modules.search.base.options import BM25_STANDARD, TFIDF, TFIDF_DOCNORM, Options
 from miniredis.modules.search.execution import block_scoring as batches
 from miniredis.modules.search.execution.matches import Matches
-from miniredis.modules.search.execution.top_k import Ranking
+from miniredis.modules.search.execution.top_k import TopK
 from miniredis.modules.search.index.definition import parse_definition
 from miniredis.modules.search.index.doc_table import PAGE
 from miniredis.modules.search.index.postings import make_detail
@@ -81,7 +81,7 @@ def ranked(index: SearchIndex, query: bytes, scorer: int, wanted: int, by_name: 
     options.least_affix = 1
     tree = expanded(parse_query(query, index.definition, STOPWORDS, 2, {}), stemmer_for(b"english"), index.definition)
     matches = Matches(index, tree, options)
-    ranking = Ranking(wanted, True, False, False, by_name)
+    ranking = TopK(wanted, True, False, False, by_name)
     total = 0
     while not matches.is_over:
         total += ranking.take(matches, 300)
@@ -89,7 +89,7 @@ def ranked(index: SearchIndex, query: bytes, scorer: int, wanted: int, by_name: 
 
 
 @pytest.mark.parametrize("scorer", [BM25_STANDARD, TFIDF, TFIDF_DOCNORM])
-def test_pages_have_the_matches_and_scores_of_cursors(scorer: int, in_c: None) -> None:
+def test_pages_have_the_matches_and_scores_of_iterators(scorer: int, in_c: None) -> None:
     random = Random(scorer)
     index = filled(random)
     queries = list(CONDITIONS)
@@ -119,7 +119,7 @@ def test_pages_are_sorted_as_single_documents_are(descends: bool, in_c: None) ->
             found = []
             for batches.native.are_there in (False, True):
                 matches = Matches(index, parse_query(query, index.definition, STOPWORDS, 2, {}), Options())
-                ranking = Ranking(wanted, descends, descends)
+                ranking = TopK(wanted, descends, descends)
                 total = 0
                 while not matches.is_over:
                     total += ranking.take_sorted(matches, 200, number)

@@ -9,8 +9,8 @@ import pytest
 
 from miniredis.modules.search.analysis.tokenizer import STOPWORDS
 from miniredis.modules.search.base.options import Options
-from miniredis.modules.search.execution import combined_iterators as combined_cursors
-from miniredis.modules.search.execution import iterators as cursors
+from miniredis.modules.search.execution import combined_iterators as combined_iterators
+from miniredis.modules.search.execution import iterators as iterators
 from miniredis.modules.search.execution.matches import Matches
 from miniredis.modules.search.index.definition import parse_definition
 from miniredis.modules.search.index.postings import PostingReader
@@ -19,7 +19,7 @@ from miniredis.modules.search.query.parser import parse_query
 
 DOCUMENTS = 12_000
 #: How often a step may move the reader of a word's postings.
-MOST_MOVES = 3 * cursors.WORK_AT_ONCE
+MAX_MOVES = 3 * iterators.WORK_AT_ONCE
 
 
 @pytest.fixture(scope="module")
@@ -72,7 +72,7 @@ def found(index: SearchIndex, query: str) -> tuple[list[tuple[bytes, float]], in
 @pytest.mark.slow
 def test_steps_find_the_same_as_one_long_step(monkeypatch: pytest.MonkeyPatch, index: SearchIndex, name: str) -> None:
     query, count = QUERIES[name]
-    monkeypatch.setattr(combined_cursors, "FEW_CHILDREN", 10_000)
+    monkeypatch.setattr(combined_iterators, "FEW_CHILDREN", 10_000)
     whole, _ = found(index, query)
     assert count is None or len(whole) == count
     monkeypatch.undo()
@@ -110,7 +110,7 @@ def test_no_step_moves_far(monkeypatch: pytest.MonkeyPatch, index: SearchIndex, 
     taken = counted(monkeypatch)
     while not matches.is_ready:
         matches.prepare()
-        assert taken() <= MOST_MOVES
+        assert taken() <= MAX_MOVES
     while not matches.is_over:
         matches.next_in_step()
-        assert taken() <= MOST_MOVES
+        assert taken() <= MAX_MOVES

@@ -18,7 +18,7 @@ from modules.servers import serving
 
 DOCUMENTS = 4000
 #: Compiled, a millisecond or two.  Without steps, most of the queries below execute several times as many at once.
-MOST_LINES = 65_000
+MAX_LINES = 65_000
 VECTOR = struct.pack("2f", 0.5, 0.5)
 SQUARE = b"POLYGON((0 0, 90 0, 90 90, 0 90, 0 0))"
 
@@ -130,7 +130,7 @@ def test_each_step_of_a_search_is_short(client: MemoryClient, lines_of_steps: li
     assert reply.split(b"\r\n")[1] == b":%d" % total
     assert reply.count(b"\r\nd:") == min(total, DOCUMENTS if " LIMIT 0 " in SEARCHES[name] else 10)
     assert len(lines_of_steps) > 2, "one step ranks and a later one replies"
-    assert max(lines_of_steps) <= MOST_LINES
+    assert max(lines_of_steps) <= MAX_LINES
 
 
 @pytest.mark.interpreted
@@ -138,7 +138,7 @@ def test_each_step_of_a_search_is_short(client: MemoryClient, lines_of_steps: li
 @pytest.mark.slow
 def test_each_step_of_an_aggregation_is_short(client: MemoryClient, lines_of_steps: list[int], name: str) -> None:
     assert ask(client, f"FT.AGGREGATE i * {AGGREGATIONS[name]}").startswith(b"*")
-    assert max(lines_of_steps) <= MOST_LINES
+    assert max(lines_of_steps) <= MAX_LINES
 
 
 @pytest.mark.interpreted
@@ -146,7 +146,7 @@ def test_each_step_of_an_aggregation_is_short(client: MemoryClient, lines_of_ste
 @pytest.mark.slow
 def test_each_step_of_a_hybrid_search_is_short(client: MemoryClient, lines_of_steps: list[int], options: str) -> None:
     assert ask(client, f"FT.HYBRID i SEARCH all VSIM @v $v {options}").startswith(b"*")
-    assert max(lines_of_steps) <= MOST_LINES
+    assert max(lines_of_steps) <= MAX_LINES
 
 
 @pytest.mark.interpreted
@@ -156,7 +156,7 @@ def test_each_step_of_a_search_with_many_optional_words_is_short(
 ) -> None:
     words = b" ".join([b"~w%d" % number for number in range(200)])
     assert client.call(b"FT.SEARCH", b"i", b"@n:[0 200] " + words, b"NOCONTENT").startswith(b"*11\r\n:201\r\n")
-    assert max(lines_of_steps) <= MOST_LINES
+    assert max(lines_of_steps) <= MAX_LINES
 
 
 @pytest.mark.interpreted
@@ -164,7 +164,7 @@ def test_each_step_of_a_spelling_check_is_short(client: MemoryClient, lines_of_s
     words = b" ".join([b"x%d" % number for number in range(20)])
     assert client.call(b"FT.SPELLCHECK", b"i", words).startswith(b"*20\r\n")
     assert len(lines_of_steps) > 20
-    assert max(lines_of_steps) <= MOST_LINES
+    assert max(lines_of_steps) <= MAX_LINES
 
 
 @pytest.mark.interpreted
@@ -177,7 +177,7 @@ def test_each_step_of_a_plan_or_profile_is_short(
 ) -> None:
     words = b"|".join([b"w%d" % number for number in range(count)])
     assert client.call(*command.encode().split(), words)[:1] in b"*$"
-    assert max(lines_of_steps) <= MOST_LINES
+    assert max(lines_of_steps) <= MAX_LINES
 
 
 @pytest.mark.parametrize("count", [500, 501, 511, 512, 513])

@@ -6,7 +6,7 @@ from random import Random
 
 import pytest
 
-from miniredis.modules.search.index.doc_table import Documents
+from miniredis.modules.search.index.doc_table import DocTable
 from miniredis.modules.search.index.numeric import NumericIndex
 
 ENDS = [float("-inf"), -1.0, 0.0, 3.0, 3.5, 50.0, 99.0, float("inf")]
@@ -21,7 +21,7 @@ def test_a_range_returns_the_same_documents_as_a_list(order: str) -> None:
         "rising": [float(number // 50) for number in range(5000)],
         "equal": [3.0] * 5000,
     }[order]
-    index, documents = NumericIndex(), Documents()
+    index, documents = NumericIndex(), DocTable()
     for number, value in enumerate(values, 1):
         documents.new(b"%d" % number, 1.0)
         index.add(value, number)

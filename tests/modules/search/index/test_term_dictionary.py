@@ -8,12 +8,12 @@ from random import Random
 import pytest
 
 from miniredis.modules.search.index.fuzzy import alike
-from miniredis.modules.search.index.term_dictionary import MOST, Vocabulary, containing, fitting, is_alike
+from miniredis.modules.search.index.term_dictionary import MOST, TermDictionary, containing, fitting, is_alike
 from work import assert_lines_at_most
 
 
-def filled(*words: bytes) -> Vocabulary:
-    vocabulary = Vocabulary()
+def filled(*words: bytes) -> TermDictionary:
+    vocabulary = TermDictionary()
     for word in words:
         vocabulary.add(word)
     return vocabulary
@@ -35,7 +35,7 @@ def test_terms_are_found_in_order() -> None:
 
 def test_terms_are_found_while_many_are_added_and_removed() -> None:
     random = Random(3)
-    vocabulary = Vocabulary()
+    vocabulary = TermDictionary()
     known: set[bytes] = set()
     for step in range(6 * MOST):
         word = b"%d" % random.randrange(8 * MOST)

@@ -9,7 +9,7 @@ import pytest
 
 from miniredis.modules.search.index import fuzzy
 from miniredis.modules.search.index.fuzzy import alike
-from miniredis.modules.search.index.term_dictionary import Vocabulary, containing_in_python, is_alike
+from miniredis.modules.search.index.term_dictionary import TermDictionary, containing_in_python, is_alike
 from native_build import build_native
 
 
@@ -34,7 +34,7 @@ def test_terms_with_an_infix_or_suffix_are_the_same(native: ModuleType) -> None:
 
 
 def test_similar_terms_are_the_same(native: ModuleType, monkeypatch: pytest.MonkeyPatch) -> None:
-    vocabulary = Vocabulary()
+    vocabulary = TermDictionary()
     for term in made_up(Random(2), "abc+~é", 6000):
         vocabulary.add(term)
     for text in (b"", b"ab", "éab".encode(), b"abcab+", b"b" * 7, b"ab" * 299, b"\xffa"):

@@ -9,13 +9,13 @@ from typing import Any, Final
 from twisted.internet.defer import Deferred, DeferredList
 
 from miniredis.modules.search.aggregation.sent_values import received_rows
-from miniredis.modules.search.base.ast import Everything, Near, Node
+from miniredis.modules.search.base.ast import MatchAll, Node, VectorQuery
 from miniredis.modules.search.base.columns import Columns, Row
 from miniredis.modules.search.base.schema import VECTOR
 from miniredis.modules.search.base.sorted_runs import sort_in_steps
 from miniredis.modules.search.execution.fusion import Found, likeness
 from miniredis.modules.search.execution.matches import Matches
-from miniredis.modules.search.execution.top_k import Hit, Ranking
+from miniredis.modules.search.execution.top_k import Hit, TopK
 from miniredis.modules.search.ft.catalog import Entry
 from miniredis.modules.search.ft.commands.hybrid_request import HybridRequest
 from miniredis.modules.search.ft.coordinator.gathering import placed_rows
@@ -67,7 +67,7 @@ class OwnBranches(Branches):
                 b"Error parsing vector similarity query: query vector blob size (%d) does not match index's expected "
                 b"size (%d)." % (len(vector), field.vector.vector_bytes())
             )
-        node = Near(request.field, request.vector.removeprefix(b"$"), vector)
+        node = VectorQuery(request.field, request.vector.removeprefix(b"$"), vector)
         node.distance_name = b"__" + request.field + b"_score"
         node.ef_runtime = request.ef_runtime
         node.epsilon = request.epsilon
@@ -78,17 +78,17 @@ class OwnBranches(Branches):
         allowing: Node | None = None
         if not request.is_range:
             node.count = request.nearest
-            if not isinstance(filtered, Everything):
+            if not isinstance(filtered, MatchAll):
                 node.children = [filtered]
-        elif not isinstance(filtered, Everything):
+        elif not isinstance(filtered, MatchAll):
             allowing = filtered
         self.text_matches = Matches(entry.index, query_tree(request.query, definition, stopwords, request), options)
         self.vector_matches = Matches(entry.index, node, options)
         #: Finds the documents that pass the filter of a range query.
         self._allowing = None if allowing is None else Matches(entry.index, allowing, options)
         self._allowed = bytearray(0 if allowing is None else entry.index.documents.last_number + 1)
-        self._text_ranking = Ranking(request.fusion.window, True, False, request.explains_scores, by_name)
-        self._vector_ranking = Ranking(request.fusion.window, True, False, False, by_name)
+        self._text_ranking = TopK(request.fusion.window, True, False, request.explains_scores, by_name)
+        self._vector_ranking = TopK(request.fusion.window, True, False, False, by_name)
         #: The number of documents found by vector, also of those outside the window.
         self.vector_count = 0
 
@@ -135,7 +135,7 @@ def _prepare(matches: Matches) -> Iterator[bool]:
         yield True
 
 
-def _read(ranking: Ranking, found: list[Found]) -> Iterator[bool]:
+def _read(ranking: TopK, found: list[Found]) -> Iterator[bool]:
     for hit in ranking.in_order():
         found.append(Found(hit.score, hit.document, hit.explanation))
         if len(found) % MATCHES_AT_ONCE == 0:

@@ -44,7 +44,7 @@ from miniredis.resp.replies import OK, SetReply
 indexes = CommandGroup("module")
 
 #: The shortest and longest time until a TEMPORARY index is checked again.
-LEAST_WAIT_S: Final = 0.1
+MIN_WAIT_S: Final = 0.1
 MAX_WAIT_S: Final = 86_400.0
 
 #: Option -> whether the documents of an index are deleted with it.  A Redis primary sends the last one.
@@ -201,7 +201,7 @@ def _watch(server: ModuleServer, entry: Entry) -> None:
             _drop(ctx, entry, True)
         else:
             # A replica waits until its primary deletes the index.
-            server.call_later(min(max(left_s, LEAST_WAIT_S), MAX_WAIT_S), look)
+            server.call_later(min(max(left_s, MIN_WAIT_S), MAX_WAIT_S), look)
 
     server.call_later(min(entry.definition.temporary_seconds, MAX_WAIT_S), look)
 

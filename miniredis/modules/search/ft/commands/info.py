@@ -7,7 +7,7 @@ from typing import Final
 from miniredis.modules.search.base.schema import KIND_NAMES, TAG, TEXT, VAMANA, Definition, Field
 from miniredis.modules.search.ft.catalog import Entry
 from miniredis.modules.search.ft.formatting import format_score, short_text
-from miniredis.modules.search.ft.result_cursors import ReadingCursors
+from miniredis.modules.search.ft.result_cursors import ResultCursors
 from miniredis.modules.search.index.sizes import IndexSizes
 from miniredis.resp.replies import Double, MapReply, Status
 
@@ -31,7 +31,7 @@ class _Fields:
         return MapReply(self.flat)
 
 
-def info_reply(entry: Entry, open_cursors: ReadingCursors, resp: int) -> MapReply:
+def info_reply(entry: Entry, open_cursors: ResultCursors, resp: int) -> MapReply:
     """The reply of FT.INFO for an index."""
     definition = entry.definition
     entry.finish()

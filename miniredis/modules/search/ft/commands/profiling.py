@@ -10,7 +10,7 @@ from twisted.internet.defer import Deferred, DeferredList
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.modules.search.execution.matches import Matches
-from miniredis.modules.search.execution.profile import Part
+from miniredis.modules.search.execution.profile import ProfileNode
 from miniredis.modules.search.ft.aggregate_request import parse_aggregation
 from miniredis.modules.search.ft.aggregating import make_aggregation, open_pipeline
 from miniredis.modules.search.ft.commands.hybrid import Hybrid, merged_hybrid
@@ -104,7 +104,7 @@ class ProfiledQuery(SlicedQuery):
         for matches in self._matches:
             self.profiles.append((yield from self._write(matches.profile())))
 
-    def _write(self, part: Part) -> Generator[None, None, Preencoded]:
+    def _write(self, part: ProfileNode) -> Generator[None, None, Preencoded]:
         """Encode a part and its children, in steps."""
         self._written += 1
         if self._written % PARTS_AT_ONCE == 0:
@@ -120,14 +120,14 @@ class ProfiledQuery(SlicedQuery):
         reply = _pairs(found)
         if part.size >= 0:
             reply.flat += [Status(b"Size"), part.size]
-        if part.cursors is not None:
+        if part.iterators is not None:
             reply.flat.append(Status(b"Child iterators"))
             if self._is_limited and part.query_kind not in (b"", b"UNION"):
-                reply.flat.append(Status(b"The number of iterators in the union is %d" % len(part.cursors)))
+                reply.flat.append(Status(b"The number of iterators in the union is %d" % len(part.iterators)))
             else:
                 children: list[object] = []
-                for cursor in part.cursors:
-                    children.append((yield from self._write(part.described(cursor))))
+                for iterator in part.iterators:
+                    children.append((yield from self._write(part.described(iterator))))
                 reply.flat += children if self.resp == 2 else [children]
         return Preencoded(encode_reply(reply, self.resp))
 

@@ -25,7 +25,7 @@ from miniredis.resp.replies import Double, MapReply, Preencoded, Status
 
 corrections = CommandGroup("module")
 
-MOST_DISTANCE: Final = 4
+MAX_DISTANCE: Final = 4
 #: Nodes of the query, or terms of a dictionary, that are examined in one step.
 NODES_AT_ONCE: Final = 1000
 TERMS_AT_ONCE: Final = 100
@@ -49,7 +49,7 @@ def _parse_correction(ctx: Context, argv: list[bytes]) -> tuple[_Correction, lis
     while reader.left():
         if reader.take(b"DISTANCE"):
             text = reader.next() if reader.left() else b""
-            if not text.isdigit() or not 1 <= int(text) <= MOST_DISTANCE:
+            if not text.isdigit() or not 1 <= int(text) <= MAX_DISTANCE:
                 raise ReplyError(b"bad distance given, distance must be a natural number between 1 to 4")
             found.distance = int(text)
         elif reader.take(b"TERMS"):

@@ -12,7 +12,7 @@ from twisted.internet.defer import Deferred, DeferredList
 from twisted.python.failure import Failure
 
 from miniredis.commands.context import Context
-from miniredis.modules.search.base.ast import Near
+from miniredis.modules.search.base.ast import VectorQuery
 from miniredis.modules.search.base.options import SCORERS
 from miniredis.modules.search.base.sorted_runs import SortedRuns, skip_some
 from miniredis.modules.search.execution.top_k import place_of
@@ -215,6 +215,6 @@ def merged_search(ctx: Context, shards: list[Shard], argv: list[bytes]) -> Slice
 
     def open_() -> SlicedQuery:
         tree = query_tree(argv[2], entry.definition, entry.index.stopwords, request)
-        return MergedSearch(ctx, shards, request, argv, tree.count if isinstance(tree, Near) else -1)
+        return MergedSearch(ctx, shards, request, argv, tree.count if isinstance(tree, VectorQuery) else -1)
 
     return opened(entry, request, [argv[2]], open_)
