@@ -13,10 +13,9 @@ import time
 from multiprocessing.synchronize import Event
 
 from clients import Client
+from search import BATCH, SCHEMA, Command, Corpus, batches, command
 from servers import Server, grid
 from vectors import made_up_vectors
-
-from search import BATCH, SCHEMA, Command, Corpus, batches, command
 
 DIMENSION = 32
 ROUNDS = 3

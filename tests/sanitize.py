@@ -42,7 +42,9 @@ def build() -> None:
 def tests_of_c() -> list[str]:
     """The files with tests that build a module in C.  Those tests are in the tier `extended`."""
     files = [
-        path for path in sorted(TESTS.rglob("test_*.py")) if re.search("build_native|lua_bridge:", path.read_text())
+        path
+        for path in sorted(TESTS.rglob("test_*.py"))
+        if re.search("import .*build_native|lua_bridge:", path.read_text())
     ]
     return [*map(str, files), "--tier", "extended", "-k", f"not ({' or '.join(ABOUT_THE_ALLOCATOR)})"]
 

@@ -153,7 +153,7 @@ def test_hashes_written_in_c_equal_those_of_the_codec(native: ModuleType, seed: 
 
 
 def test_a_listpack_of_a_hash_in_a_table_written_in_c_equals_that_of_the_codec(native: ModuleType) -> None:
-    value = HashValue(limits_of())
+    value = HashValue(EncodingLimits())
     for number in range(300):
         value.set(b"field:%d" % number, b"%d" % number)
     assert value.encoding() == b"listpack"
