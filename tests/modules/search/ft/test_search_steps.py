@@ -37,7 +37,7 @@ SEARCHES = {
     "near vectors with a filter": "all=>[KNN~4000~@v~$v] LIMIT 0 4000",
     "thousands of words": "|".join(f"w{number}" for number in range(2000)),
     "thousands of words in a field": "@t:(" + "|".join(f"w{number}" for number in range(2000)) + ")",
-    "thousands of words side by side": "~".join(f"w{number}" for number in range(2000)),
+    "thousands of words side by side": "(" + "~".join(f"w{number}" for number in range(2000)) + ")|w1",
     "thousands of tags": "@id:{" + "|".join(f"t{number}" for number in range(2000)) + "}",
     "keys": "* INKEYS 4000 " + " ".join(f"d:{number}" for number in range(4000)),
     "sorting": "* SORTBY n DESC LIMIT 0 5000",
@@ -55,7 +55,7 @@ TOTALS = {
     "a shape": 3900,  # the others lie on its border
     "thousands of words": 2000,
     "thousands of words in a field": 2000,
-    "thousands of words side by side": 0,
+    "thousands of words side by side": 1,
     "thousands of tags": 2000,
 }
 AGGREGATIONS = {
