@@ -33,11 +33,7 @@ MARKERS = {
 #: Bytes in, bytes out, and the oracle: these run on the compiled build too, which checks declared types at run time.
 COMPILED = (
     *("resp/", "datatypes/", "formats/", "keyspace/", "commands/", "dispatch/", "server_commands/"),
-    *("scripting/", "oracle/"),
-    *(
-        f"modules/search/{layer}/"
-        for layer in ("base", "analysis", "expr", "index", "query", "execution", "aggregation")
-    ),
+    *("scripting/", "oracle/", "modules/"),
 )
 #: Long generated comparisons.  They find most on the compiled build, and other tests cover their lines.
 ONLY_COMPILED = (
@@ -151,7 +147,7 @@ def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool 
     if tier in SYSTEM_TIERS:
         return name != "system/" or None
     if tier == "compiled":
-        return not any(folder.startswith(name) for folder in COMPILED) or None
+        return name not in COMPILED or None
     return name == "system/" or (tier == "quick" and name == "oracle/") or None
 
 

@@ -20,17 +20,25 @@ UNITS: Final = {b"m": 1, b"s": 1000, b"M": 60_000, b"h": 3_600_000, b"d": 86_400
 POLICY: Final = re.compile(rb"([a-zA-Z.]+):(\d{1,15}[msMhd]?):(\d{1,15}[msMhd]?)(?::(\d{1,15}[msMhd]?))?")
 
 
+def live_source(ctx: Context, key: bytes, series: Series) -> bytes:
+    """The key of the series that fills this one; empty if it no longer does."""
+    source = ctx.db.peek(series.source) if series.source else None
+    return series.source if isinstance(source, Series) and any(rule.target == key for rule in source.rules) else b""
+
+
+def live_rules(ctx: Context, key: bytes, series: Series) -> list[Rule]:
+    """The rules whose target was neither deleted nor replaced."""
+    targets = [(rule, ctx.db.peek(rule.target)) for rule in series.rules]
+    return [rule for rule, target in targets if isinstance(target, Series) and target.source == key]
+
+
 def clean(ctx: Context, key: bytes, series: Series) -> None:
-    """Remove rules whose target was deleted or replaced, and the source if it no longer fills this series."""
+    """Remove the rules and the source that are no longer in effect."""
     series.name = key
     if series.source:
-        source = ctx.db.peek(series.source)
-        if not isinstance(source, Series) or all(rule.target != key for rule in source.rules):
-            series.source = b""
-    for rule in series.rules[:]:
-        target = ctx.db.peek(rule.target)
-        if not isinstance(target, Series) or target.source != key:
-            series.rules.remove(rule)
+        series.source = live_source(ctx, key, series)
+    if series.rules:
+        series.rules[:] = live_rules(ctx, key, series)
 
 
 def compact(ctx: Context, series: Series, time_ms: int, is_last: bool) -> None:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from copy import copy
 from math import nan
 from typing import Final
 
@@ -12,10 +11,11 @@ from miniredis.commands.context import NOT_READY
 from miniredis.commands.key_specs import READ_KEY
 from miniredis.modules.api import CommandGroup, Context
 from miniredis.modules.timeseries.aggregates import AGGREGATES
-from miniredis.modules.timeseries.compaction import clean
+from miniredis.modules.timeseries.compaction import clean, live_rules, live_source
 from miniredis.modules.timeseries.options import Words, no_series, refuse
 from miniredis.modules.timeseries.ranges import Sample, samples_of, with_latest
 from miniredis.modules.timeseries.replies import pairs_reply, samples_reply, value_reply
+from miniredis.modules.timeseries.rules import Rule
 from miniredis.modules.timeseries.saving import chunks_of
 from miniredis.modules.timeseries.series import Series, problem
 from miniredis.modules.timeseries.span import RangeOptions, aggregates_of
@@ -310,12 +310,10 @@ def ts_read(ctx: Context, argv: list[bytes]) -> object:
 def ts_info(ctx: Context, argv: list[bytes]) -> object:
     if len(argv) > 3:
         raise wrong_number_of_arguments(b"ts.info")
-    stored = existing(ctx, argv[1])
-    stored.merge_late()
+    series = existing(ctx, argv[1])
     # A read is not replicated, so it must not remove the rules whose target is missing now.
-    series = copy(stored)
-    series.rules = stored.rules[:]
-    clean(ctx, argv[1], series)
+    source, rules = live_source(ctx, argv[1], series), live_rules(ctx, argv[1], series)
+    series.merge_late()
     begin, end = series.places(0, LATEST_MS)
     chunks = chunks_of(series)
     flat: list[object] = [Status(b"totalSamples"), end - begin, Status(b"memoryUsage"), series.memory()]
@@ -325,7 +323,7 @@ def ts_info(ctx: Context, argv: list[bytes]) -> object:
     flat += [Status(b"chunkType"), Status(series.encoding_name)]
     flat += [Status(b"duplicatePolicy"), Status(series.policy or ctx.server.config.text(POLICY.name))]
     flat += [Status(b"labels"), pairs_reply(list(series.labels.items()), ctx.resp)]
-    flat += [Status(b"sourceKey"), series.source or None, Status(b"rules"), _rules_reply(series, ctx.resp)]
+    flat += [Status(b"sourceKey"), source or None, Status(b"rules"), _rules_reply(rules, ctx.resp)]
     flat += [Status(b"ignoreMaxTimeDiff"), series.ignore_ms]
     flat += [Status(b"ignoreMaxValDiff"), series.ignore_difference]
     if len(argv) == 3 and argv[2].upper() == b"DEBUG":
@@ -340,10 +338,8 @@ def ts_info(ctx: Context, argv: list[bytes]) -> object:
     return MapReply(flat)
 
 
-def _rules_reply(series: Series, resp: int) -> object:
-    rules = [
-        (rule.target, [rule.bucket_ms, Status(rule.aggregate.upper()), rule.align_ms]) for rule in series.rules
-    ]  # fmt: skip
+def _rules_reply(live: list[Rule], resp: int) -> object:
+    rules = [(rule.target, [rule.bucket_ms, Status(rule.aggregate.upper()), rule.align_ms]) for rule in live]
     if resp == 3:
         return pairs_reply([(name, parts) for name, parts in rules], 3)
     return [[name, *parts] for name, parts in rules]
