@@ -44,10 +44,12 @@ class CompileFailure(Exception):
 class EncodedReply:
     """A table returned by a script, encoded as a reply."""
 
-    __slots__ = ("data",)
+    __slots__ = ("data", "errors")
 
-    def __init__(self, data: bytes) -> None:
+    def __init__(self, data: bytes, errors: bytes = b"") -> None:
         self.data = data
+        #: The errors within the reply that are not counted yet, one on each line.
+        self.errors = errors
 
 
 class ErrorReply:

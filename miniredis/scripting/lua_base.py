@@ -346,9 +346,10 @@ local function outcome(ok, value)
     if type(text) == "string" then
       return text, ERROR_REPLY, rawget(value, "ignore_error_stats_update") and true or false
     end
-    local encoded, reply = raw_pcall(encode, value)
+    local encoded, reply, errors = raw_pcall(encode, value)
     if killed then return outcome(false) end
     if not encoded then return "ERR " .. tostring(without_place(reply)), ERROR, false, false, false end
+    if errors then return reply, REPLY, errors end
     return reply, REPLY
   end
   if kind == "string" or kind == "number" or kind == "boolean" then return value end

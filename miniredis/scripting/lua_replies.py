@@ -51,6 +51,10 @@ local function encode_typed(out, n, value, depth)
   local text = raw(value, "err")
   if type(text) == "string" then
     out[n + 1] = "-" .. line(text) .. "\r\n"
+    if not raw(value, "ignore_error_stats_update") then
+      out.errors = out.errors or {}
+      out.errors[#out.errors + 1] = line(text)
+    end
     return n + 1
   end
   text = raw(value, "ok")
@@ -154,9 +158,10 @@ function encode(out, n, value, depth)
   return n + 1
 end
 
+-- Return the reply, and the errors within it that the server has not counted yet, one on each line.
 return function(value)
   local out = {}
   encode_table(out, 0, value, 1)
-  return concat(out)
+  return concat(out), out.errors and concat(out.errors, "\n")
 end
 """

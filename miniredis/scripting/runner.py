@@ -230,6 +230,9 @@ class ScriptRunner(ScriptHost):
         if isinstance(value, float):
             return int(value) if INT64_MIN <= value <= INT64_MAX - 1023 else INT64_MIN
         if isinstance(value, EncodedReply):
+            if value.errors:
+                for message in value.errors.split(b"\n"):
+                    self.engine.count_error(message)
             return Preencoded(value.data)
         assert isinstance(value, ErrorReply)
         return self._error(value.message, value.counted)

@@ -246,7 +246,7 @@ class Sandbox:
         value, kind = result[0], result[1]
         assert isinstance(value, bytes)
         if kind == REPLY:
-            return EncodedReply(value)
+            return EncodedReply(value, result[2] if len(result) > 2 else b"")
         if kind == ERROR_REPLY:
             return ErrorReply(value, bool(result[2]))
         source = result[2] if isinstance(result[2], bytes) else b""

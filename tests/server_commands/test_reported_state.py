@@ -60,6 +60,13 @@ def test_too_many_kinds_of_errors_turn_errorstats_off_until_a_reset(server):
     assert client.run("INFO errorstats").split()[3:] == [b"errorstat_ERR:count=1"]
 
 
+def test_errors_within_the_reply_of_a_script_count_once(server):
+    client = server.client()
+    script = b"return {redis.error_reply('MINE a'), {redis.error_reply('MINE b')}, redis.pcall('incr', 'k', 'v')}"
+    client(b"EVAL", script, b"0")
+    assert client.run("INFO errorstats").split()[3:] == [b"errorstat_ERR:count=1", b"errorstat_MINE:count=2"]
+
+
 def test_a_long_round_of_expiry_appears_in_latency_and_in_info_debug(server):
     client, engine = server.client(), server.engine
     client.run("CONFIG SET latency-monitor-threshold 5")
