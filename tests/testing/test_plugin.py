@@ -10,6 +10,8 @@ from pathlib import Path
 
 import pytest
 
+pytestmark = pytest.mark.slow
+
 ROOT = Path(__file__).resolve().parent.parent.parent
 
 PLAIN = """
@@ -173,8 +175,6 @@ def test_greeting(miniredis, number):
 def test_an_async_fixture_gets_a_server_under_the_reactor(run: Run):
     text = """
 import pytest_twisted
-
-pytestmark = pytest.mark.slow
 
 @pytest_twisted.async_fixture
 async def client(miniredis):
