@@ -8,7 +8,6 @@ entries of the slow log, and the counters of latencies.
 from __future__ import annotations
 
 import gc
-import marshal
 from collections.abc import Callable
 from typing import Any, Final
 
@@ -30,7 +29,7 @@ def release_arenas(engine: Engine) -> None:
     """Replace the scattered objects by copies, which lie side by side, and empty the free lists."""
     for command in engine.commands:
         if command.latencies is not None:
-            command.latencies[:] = _copy(command.latencies)
+            command.latencies[:] = [count + 1 - 1 for count in command.latencies]  # as `_copy`, but faster
     for entries in engine.command_log.entries:
         if len(entries) <= MAX_COPIED_ENTRIES:
             fields = [
@@ -46,7 +45,11 @@ def release_arenas(engine: Engine) -> None:
 
 def _copy(value: Any) -> Any:
     """Unlike `copy.deepcopy`, this also makes new numbers and byte strings."""
-    return marshal.loads(marshal.dumps(value))
+    if isinstance(value, int):
+        return value + 1 - 1
+    if isinstance(value, bytes):
+        return bytes(memoryview(value))
+    return [_copy(item) for item in value]
 
 
 class ArenaRelease:

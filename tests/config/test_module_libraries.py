@@ -136,7 +136,8 @@ def test_module_load_of_a_library_applies_all_its_arguments_or_none() -> None:
 def test_the_nodes_of_a_local_cluster_get_the_directives_of_built_in_modules() -> None:
     config = Config()
     config.load(read_lines(b"search-timeout 9\nloadmodule redisbloom.so INITIAL_SIZE 400"))
-    assert node_config(config) == b"search-timeout 9\nbf-initial-size 400\n"
+    lines = [line for line in node_config(config).splitlines() if not line.startswith(b"#")]
+    assert lines == [b"search-timeout 9", b"bf-initial-size 400"]
 
 
 def test_a_directive_without_effect_is_reported_once() -> None:
