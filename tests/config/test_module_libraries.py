@@ -137,7 +137,7 @@ def test_the_nodes_of_a_local_cluster_get_the_directives_of_built_in_modules() -
     config = Config()
     config.load(read_lines(b"search-timeout 9\nloadmodule redisbloom.so INITIAL_SIZE 400"))
     lines = [line for line in node_config(config).splitlines() if not line.startswith(b"#")]
-    assert lines == [b"search-timeout 9", b"bf-initial-size 400"]
+    assert lines == [b"loadmodule redisbloom.so INITIAL_SIZE 400", b"search-timeout 9", b"bf-initial-size 400"]
 
 
 def test_a_directive_without_effect_is_reported_once() -> None:
