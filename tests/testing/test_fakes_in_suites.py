@@ -273,7 +273,7 @@ def test_the_package_has_the_names_of_fakeredis():
 
 
 def test_all_lists_no_class_whose_library_is_missing(monkeypatch: pytest.MonkeyPatch):
-    monkeypatch.setitem(miniredis.testing.LIBRARIES, "fake_valkey", "not_installed")
+    monkeypatch.setitem(miniredis.testing.LIBRARIES, "fakes.fake_valkey", "not_installed")
     assert [name for name in miniredis.testing.__all__ if "Valkey" in name] == []
 
 
