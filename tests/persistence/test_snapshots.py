@@ -301,6 +301,7 @@ def test_function_libraries_are_kept_without_lua(tmp_path: Path) -> None:
     assert start_without_lua().persistence.snapshots.functions.sources() == [b"#!lua name=l"]
 
 
+@pytest.mark.interpreted
 def test_function_libraries_are_saved_and_loaded(start: Start, tmp_path: Path) -> None:
     (tmp_path / "dump.rdb").write_bytes(b"REDIS0003\xf5\x0c#!lua name=l\xff")
     libraries = FewLibraries()
@@ -372,6 +373,7 @@ def test_rdb_save_incremental_fsync_syncs_large_files_in_parts(start: Start, mon
     assert disk.log.count("sync") == 1
 
 
+@pytest.mark.interpreted
 def test_rdb_key_save_delay_slows_saving(start: Start, monkeypatch: pytest.MonkeyPatch) -> None:
     server = start(rdb_key_save_delay="1000")
     fill(server)

@@ -86,6 +86,7 @@ def fill(node: Node, keys: int) -> None:
         node.call("MSET", *[word for place in range(number, number + 100) for word in (f"key{place}", "x" * 10)])
 
 
+@pytest.mark.interpreted
 def test_new_data_is_checked_first_when_memory_cannot_hold_both(world: World, monkeypatch: pytest.MonkeyPatch):
     primary, replica = world.add(7001).start(), world.add(7002).start()
     fill(primary, 20000)

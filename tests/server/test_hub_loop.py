@@ -429,6 +429,7 @@ def test_held_output_of_a_closed_client_does_not_reach_a_reused_descriptor(wire:
     assert wire.hub.connections.get(gone.fd) is None
 
 
+@pytest.mark.interpreted
 def test_a_new_client_with_a_reused_descriptor_ignores_old_events(wire: Wire) -> None:
     (_, killer), (_, broken) = wire.connect(), wire.connect()
     newcomers: list[tuple[socket.socket, SessionConnection]] = []

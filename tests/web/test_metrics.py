@@ -295,6 +295,7 @@ def test_sentinel_metrics_show_settings_and_reachable_servers() -> None:
     assert found["redis_sentinel_master_status"].labels["master_status"] == "odown"
 
 
+@pytest.mark.interpreted
 def test_cluster_metrics_show_the_state_of_the_cluster() -> None:
     scraped = Scraped(cluster_enabled="yes")
     table = scraped.server.engine.commands

@@ -77,6 +77,7 @@ def test_dropping_an_index_deletes_its_cursors(client: MemoryClient) -> None:
     assert call(client, f"FT.CURSOR READ i {cursor}") == b"-Cursor not found\r\n"
 
 
+@pytest.mark.interpreted
 def test_other_clients_are_served_during_a_long_aggregation(
     served: tuple[MemoryServer, MemoryClient], monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -62,6 +62,7 @@ def test_a_hybrid_search_with_a_long_text(client: MemoryClient) -> None:
 
 
 @pytest.mark.parametrize("policy", [b"return", b"fail"])
+@pytest.mark.interpreted
 def test_the_timeout_also_counts_while_a_query_is_parsed(monkeypatch: pytest.MonkeyPatch, policy: bytes) -> None:
     _, client = serving()
     client.call(b"CONFIG", b"SET", b"search-on-timeout", policy)
