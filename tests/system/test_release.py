@@ -6,6 +6,7 @@ cibuildwheel needs Docker, so its two steps are run directly, with the settings 
 from __future__ import annotations
 
 import os
+import runpy
 import shlex
 import shutil
 import subprocess
@@ -15,9 +16,8 @@ from pathlib import Path
 import pytest
 import yaml
 
-import miniredis
-
 ROOT = Path(__file__).resolve().parent.parent.parent
+VERSION = runpy.run_path(str(ROOT / "miniredis" / "__init__.py"))["__version__"]
 JOBS = yaml.safe_load((ROOT / ".github" / "workflows" / "release.yml").read_text())["jobs"]
 
 pytestmark = pytest.mark.timeout(900)
@@ -34,7 +34,7 @@ class Runner:
         self.environment = {
             **{name: value for name, value in os.environ.items() if not name.startswith(("PYTHONPATH", "MINIREDIS"))},
             "PATH": f"{folder / 'venv' / 'bin'}:{os.environ['PATH']}",
-            "GITHUB_REF_NAME": f"v{miniredis.__version__}",
+            "GITHUB_REF_NAME": f"v{VERSION}",
             "PIP_NO_COMPILE": "0",  # pip reads 0 as "compile = no", which saves half of its time
         }
 
@@ -55,7 +55,7 @@ class Runner:
 def runner(tmp_path_factory):
     """After the job that builds the sdist and the pure wheel."""
     runner = Runner(tmp_path_factory.mktemp("release"))
-    (runner.checkout / "NEWS.rst").write_text(f"miniredis {miniredis.__version__} (today)\n")
+    (runner.checkout / "NEWS.rst").write_text(f"miniredis {VERSION} (today)\n")
     for step in JOBS["sdist"]["steps"]:
         if "run" in step:
             runner.run(step["run"], **step.get("env", {}))
@@ -63,7 +63,7 @@ def runner(tmp_path_factory):
 
 
 def test_the_first_job_builds_an_sdist_and_a_pure_wheel(runner):
-    name = f"miniredis-{miniredis.__version__}"
+    name = f"miniredis-{VERSION}"
     built = sorted(path.name for path in (runner.checkout / "dist").iterdir())
     assert built == [f"{name}-py3-none-any.whl", f"{name}.tar.gz"]
 
