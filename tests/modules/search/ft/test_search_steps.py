@@ -202,14 +202,14 @@ def test_a_long_query_is_freed_in_steps(client: MemoryClient, monkeypatch: pytes
     """This fails if the query is part of a reference cycle, which only a full garbage collection would free."""
     freed = []
 
-    class CountedLeftovers(slices.Leftovers):
+    class CountedFree(slices.IncrementalFree):
         def step(self) -> bool:
             before = sys.getallocatedblocks()
             more = super().step()
             freed.append(before - sys.getallocatedblocks())
             return more
 
-    monkeypatch.setattr(slices, "Leftovers", CountedLeftovers)
+    monkeypatch.setattr(slices, "IncrementalFree", CountedFree)
     monkeypatch.setattr(slices, "SLICE_NS", -1)
     gc.collect()
     reply = ask(client, command)
