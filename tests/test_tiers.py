@@ -66,7 +66,7 @@ def test_listed_places_exist(place: str) -> None:
 
 @pytest.mark.slow
 def test_tests_are_sorted_by_folder_fixture_and_marker(tmp_path: Path) -> None:
-    files = ["app/test_a", "resp/test_a", "oracle/test_a", "oracle/test_oracle_families"]
+    files = ["app/test_a", "resp/test_a", "oracle/test_a", "modules/test_a"]
     files += ["system/test_a", "system/test_simulations"]
     for name in files:
         path = tmp_path / "tests" / f"{name}.py"
@@ -84,8 +84,8 @@ def test_tests_are_sorted_by_folder_fixture_and_marker(tmp_path: Path) -> None:
     assert found == {
         "app/test_a": {"quick": quick, "extended": NAMES - quick},
         "resp/test_a": {"quick": quick, "extended": NAMES - quick, "compiled": compiled},
-        "oracle/test_a": {"extended": NAMES, "compiled": compiled},
-        "oracle/test_oracle_families": {"extended": {"interpreted"}, "compiled": compiled},
+        "oracle/test_a": {"extended": {"interpreted"}, "compiled": compiled},
+        "modules/test_a": {"quick": quick, "extended": NAMES - quick - {"slow"}, "compiled": compiled},
         "system/test_a": {"processes": NAMES - {"alone"}, "alone": {"alone"}},
         "system/test_simulations": {"simulations": NAMES},
     }

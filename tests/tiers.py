@@ -30,19 +30,12 @@ MARKERS = {
     "interpreted": "does what only plain Python can, such as replacing a method or counting lines",
     "slow": "takes seconds, or repeats a quick test with many more seeds",
 }
-#: Bytes in, bytes out, and the oracle: these run on the compiled build too, which checks declared types at run time.
-COMPILED = (
-    *("resp/", "datatypes/", "formats/", "keyspace/", "commands/", "dispatch/", "server_commands/"),
-    *("scripting/", "oracle/", "modules/"),
-)
-#: Long generated comparisons.  They find most on the compiled build, and other tests cover their lines.
-ONLY_COMPILED = (
-    *("oracle/test_oracle_families.py", "oracle/test_oracle_sequences.py"),
-    *(
-        f"oracle/test_oracle_{subject}.py::test_random_"
-        for subject in ("scripting", "sorted_sets", "pubsub", "transactions", "streams")
-    ),
-)
+#: Bytes in, bytes out.  Of the extended tests only these count for coverage: tracing more than doubles the time.
+INNER = ("resp/", "config/", "datatypes/", "formats/", "keyspace/", "commands/", "dispatch/", "server_commands/")
+#: These run on the compiled build too, which checks declared types at run time.
+COMPILED = (*INNER, "scripting/", "modules/", "oracle/")
+#: The comparisons with real servers find most on the compiled build, and other tests cover their lines.
+ONLY_COMPILED = ("oracle/",)
 #: These run the same lines again and again, or processes that are not traced: coverage would only make them slow.
 UNTRACED = (
     *("docs/", "test_architecture.py", "test_packaging.py", "commands/test_growth.py", "fuzz/test_fuzz.py"),
@@ -104,7 +97,8 @@ def tiers_of(item: pytest.Function) -> list[str]:
     first = "extended" if item.get_closest_marker("slow") or is_external(item) else "quick"
     if item.get_closest_marker("interpreted") or not place.startswith(COMPILED):
         return [first]
-    return ["compiled"] if place.startswith(ONLY_COMPILED) else [first, "compiled"]
+    is_long_module_test = place.startswith("modules/") and first == "extended" and not is_external(item)
+    return ["compiled"] if place.startswith(ONLY_COMPILED) or is_long_module_test else [first, "compiled"]
 
 
 @cache
@@ -165,11 +159,15 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Func
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_protocol(item: pytest.Item) -> Iterator[None]:
-    """Do not trace UNTRACED, their fixtures and the processes that they start.
+    """Do not trace the tests that do not count for coverage, their fixtures and the processes that they start.
 
     Stopping coverage itself would end the tracing of threads that later tests use.
     """
-    if not item.config.getoption("cov_source", None) or not place_of(item).startswith(UNTRACED):
+    place = place_of(item)
+    is_untraced = place.startswith(UNTRACED) or (
+        item.config.getoption("--tier") == "extended" and not place.startswith(INNER)
+    )
+    if not item.config.getoption("cov_source", None) or not is_untraced:
         return (yield)
     tracer = sys.gettrace()
     sys.settrace(None)

@@ -85,3 +85,19 @@ def test_debug_writes_the_configuration_with_all_defaults(server: MemoryServer, 
     assert client.call(b"DEBUG", b"CONFIG-REWRITE-FORCE-ALL") == b"+OK\r\n"
     assert client.call(b"CONFIG", b"REWRITE") == b"+OK\r\n"
     assert asked == [(True,), ()]
+
+
+def test_debug_htstats_key_needs_a_value_with_a_hash_table(client: MemoryClient) -> None:
+    client.call(b"SET", b"text", b"v")
+    assert client.call(b"DEBUG", b"HTSTATS-KEY", b"none") == b"-ERR no such key\r\n"
+    assert b"not represented using an hash table" in client.call(b"DEBUG", b"HTSTATS-KEY", b"text")
+
+
+def test_debug_replybuffer_checks_its_options(client: MemoryClient) -> None:
+    assert client.call(b"DEBUG", b"REPLYBUFFER", b"PEAK-RESET-TIME", b"100") == b"+OK\r\n"
+    assert client.call(b"DEBUG", b"REPLYBUFFER", b"PEAK-RESET-TIME", b"soon").startswith(b"-ERR value is not")
+    assert client.call(b"DEBUG", b"REPLYBUFFER", b"OTHER", b"1").startswith(b"-ERR unknown subcommand")
+
+
+def test_config_set_needs_a_value_for_each_name(client: MemoryClient) -> None:
+    assert client.call(b"CONFIG", b"SET", b"hz", b"5", b"timeout") == b"-ERR syntax error\r\n"

@@ -89,3 +89,27 @@ def test_swapdb_breaks_a_watch_only_if_a_live_key_is_involved(server, here, ther
     other.run("GET seat")  # deleting the expired key is no change either
     watching.run("MULTI")
     assert watching.run("EXEC") == (b"*-1\r\n" if is_aborted else b"*0\r\n")
+
+
+def test_swapdb_serves_a_client_from_the_list_that_it_brings(server):
+    waiting, other = server.client(), server.client()
+    assert waiting.run("BLPOP k 0") == b""
+    for command in ("SELECT 1", "RPUSH k a", "SWAPDB 0 1"):
+        other.run(command)
+    assert waiting.drain() == [b"*2\r\n$1\r\nk\r\n$1\r\na\r\n"]
+
+
+def test_flushdb_unblocks_a_reader_of_a_group(server):
+    waiting, other = server.client(), server.client()
+    other.run("XGROUP CREATE k g $ MKSTREAM")
+    assert waiting.run("XREADGROUP GROUP g c BLOCK 0 STREAMS k >") == b""
+    other.run("FLUSHDB")
+    assert [reply[:1] for reply in waiting.drain()] == [b"-"]
+
+
+def test_a_server_that_imports_refuses_writes_instead_of_evicting(server):
+    client = server.client()
+    client.run("SET k v")
+    assert client.run("CONFIG SET import-mode yes maxmemory-policy allkeys-lru maxmemory 1") == b"+OK\r\n"
+    assert client.run("SET other v").startswith(b"-OOM")
+    assert client.run("EXISTS k") == b":1\r\n"

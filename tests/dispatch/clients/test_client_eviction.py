@@ -153,3 +153,11 @@ def test_the_first_idle_time_counts_from_the_last_use_of_any_key() -> None:
     Upkeep(server.engine, server.engine.own_session(Port())).run()
     server.advance(3)
     assert client.call(b"OBJECT", b"IDLETIME", b"k") == b":3\r\n"
+
+
+def test_the_primary_is_never_disconnected_for_the_size_of_its_requests() -> None:
+    server = MemoryServer()
+    session = server.connect().session
+    assert server.engine.client_limits.query_exceeded(session, 1 << 40)
+    session.is_primary = True
+    assert not server.engine.client_limits.query_exceeded(session, 1 << 40)
