@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tools.compiler.units import Declarations, arrange
+from tools.compiler.units import Declarations, arrange, shorten_tracebacks
 
 STRUCTS = """#include <CPy.h>
 #ifndef MYPYC_DECLARED_tuple_T2IO
@@ -70,3 +70,12 @@ def test_a_new_literal_in_one_module_does_not_change_the_unit_of_another():
     assert before["store_0"] == after["store_0"]
     assert "COPY(literals_of_store_0, 1);" in before["shared"].text
     assert "COPY(literals_of_store_0, 2);" in after["shared"].text
+
+
+def test_a_traceback_keeps_its_file_function_and_line():
+    call = 'CPy_AddTraceback("log.py", "%s", %d, CPyStatic_log___globals);\n'
+    code = shorten_tracebacks(call % ("write", 7) + call % ("read", 20) + call % ("write", 9))
+    assert (
+        '{"log.py", "write", &CPyStatic_log___globals},\n    {"log.py", "read", &CPyStatic_log___globals},\n};' in code
+    )
+    assert code.endswith(f"add_traceback(7);\nadd_traceback({65536 + 20});\nadd_traceback(9);\n")

@@ -100,8 +100,11 @@ class BuildPython(build_py):
         shutil.rmtree(Path(self.build_lib, "miniredis"), ignore_errors=True)
         if _wanted() != "0" and (reason := _missing_tool()) is not None:
             _fall_back(reason, self.build_lib)
-        for tool in ("client_methods.py", "module_commands.py"):
-            subprocess.run([sys.executable, str(ROOT / "tools" / tool)], check=True)
+        commands = [
+            [sys.executable, str(ROOT / "tools" / tool)] for tool in ("client_methods.py", "module_commands.py")
+        ]
+        with ThreadPoolExecutor() as pool:
+            list(pool.map(subprocess.check_call, commands))
         super().run()
 
 

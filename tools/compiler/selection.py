@@ -26,15 +26,17 @@ COMPILED = """
     modules.search.ft.request modules.search.ft.row_loading modules.search.ft.row_writing modules.search.ft.scheduler
     modules.search.ft.search_replies modules.search.ft.searching modules.search.ft.sources
 """.split()  # noqa: SIM905
-#: Exceptions from COMPILED: they run at the start, for an administrator or for the files of other servers, or they
-#: leave their work to a library or a twin in C.
+#: Exceptions from COMPILED: they run at the start, for an administrator, for rare commands or for the files of other
+#: servers, or they leave their work to a library or a twin in C.
 INTERPRETED = """
     commands.keys.bless commands.hashes.hash_import commands.help commands.streams.stream_info commands.syntax
-    datatypes.vectors.graph_search datatypes.layouts datatypes.vectors.vector_graph
-    dispatch.acl.acl_log dispatch.acl.acl_rules dispatch.load_delay
+    commands.arrays.array_search commands.streams.stream_producers commands.streams.stream_releasing resp.regex
+    datatypes.layouts datatypes.vectors.graph_search datatypes.vectors.vector_graph datatypes.vectors.vector_numbers
+    dispatch.acl.acl_log dispatch.acl.acl_rules dispatch.load_delay dispatch.stats.hot_keys
     formats.codecs.bitmap_loader formats.manifest formats.module_aux formats.compact.ziplist formats.compact.zipmap
     scripting.lua_api scripting.lua_base scripting.lua_json scripting.lua_libraries
     scripting.lua_msgpack scripting.lua_replies
+    modules.search.execution.score_explanation
     modules.search.expr.calendar modules.search.query.explain modules.search.index.geoshape
 """.split()  # noqa: SIM905
 #: All functions of these modules are hot: they need a replica or a cluster, which the profile does not have.

@@ -1,11 +1,12 @@
 """Rearranges the C files of mypyc into translation units that compile quickly and seldom change.
 
-mypyc writes one file for each module, and two headers that declare everything.  Compiling them as they are has three
+mypyc writes one file for each module, and two headers that declare everything.  Compiling them as they are has four
 costs, which the units avoid:
 
 - Most functions run seldom, and optimising them takes three times as long as compiling them plainly.  The hot functions
   of a package are therefore moved to a unit of their own, and only that is optimised.
 - Each file parses Python.h and both headers.  A unit joins several modules and has only the declarations that it uses.
+- A quarter of the machine code prepares the arguments of tracebacks.  A unit has them in a table.
 - Literals and labels are numbered through all modules, so one new string changes every file.  A unit numbers its own.
 
 This relies on the form of the generated code, so pyproject.toml fixes the version of mypyc.
@@ -21,7 +22,10 @@ from dataclasses import dataclass
 #: A larger unit shares the time for Python.h among more modules; a smaller one is compiled sooner after a change.
 MODULES_PER_UNIT = 8
 
-_GENERATED_NAME = re.compile(r"\b(?:CPy\w+|\w+_free_instance|miniredis___\w+|tuple_T\w+)")
+# The patterns for code begin with fixed letters where they can: `re` finds those ten times as fast.
+_GENERATED_NAME = re.compile(r"CPy\w+|miniredis___\w+|tuple_T\w+")
+#: The end of the only generated names without a fixed beginning.
+_FREE_LIST = "_free_instance"
 #: The struct of a tuple has an include guard, because mypyc's runtime declares some of them too.
 _STRUCT = re.compile(
     r"^(?:#ifndef .*\n#define .*\n)?typedef struct.*\n(?:    .*\n)*\} (\w+);\n(?:#endif\n)?", re.MULTILINE
@@ -31,8 +35,9 @@ _INCLUDE = re.compile(r'^#include [<"](?!__native)[^\n]*\n', re.MULTILINE)
 _OWN_INCLUDE = re.compile(r'^#include "__native[^\n]*\n', re.MULTILINE)
 #: The first line of the translation of a Python function.
 _FUNCTION = re.compile(r"^( *)\w+ \*?CPyDef_(\w+)\([^\n]*\) \{\n", re.MULTILINE)
-_LITERAL = re.compile(r"\bCPyStatics\[(\d+)\]")
-_LABEL = re.compile(r"\b__LL(\d+)\b")
+_LITERAL = re.compile(r"CPyStatics\[(\d+)\]")
+_LABEL = re.compile(r"__LL(\d+)")
+_TRACEBACK = re.compile(r'CPy_AddTraceback\(("[^"]*", "[^"]*"), (\d+), (\w+)\);')
 
 
 @dataclass(frozen=True)
@@ -40,6 +45,11 @@ class Unit:
     name: str
     text: str
     is_hot: bool
+
+
+def _names_in(code: str) -> set[str]:
+    free_lists = [re.split(r"\W", before[-300:])[-1] + _FREE_LIST for before in code.split(_FREE_LIST)[:-1]]
+    return {*_GENERATED_NAME.findall(code), *free_lists}
 
 
 class Declarations:
@@ -56,7 +66,7 @@ class Declarations:
         texts: list[str] = []
 
         def add_names_in(text: str) -> None:
-            for name in sorted(set(_GENERATED_NAME.findall(text))):
+            for name in sorted(_names_in(text)):
                 if name in self._texts and name not in done:
                     done.add(name)
                     add_names_in(self._texts[name])
@@ -74,7 +84,7 @@ def split_hot(code: str, hot: Collection[str]) -> tuple[str, str]:
         "___" + name.replace(".", separator) for name in hot for separator in ("___", "_____mypyc_setter__")
     )
     kept, moved, position = [], [], 0
-    for match in _FUNCTION.finditer(code):
+    for match in _FUNCTION.finditer(code) if hot else ():
         if match[2].endswith(endings) or ("*" in hot and not match[2].endswith("__top_level__")):
             closing = f"\n{match[1]}}}\n"
             end = code.index(closing, match.start()) + len(closing)
@@ -89,6 +99,31 @@ def _renumber(pattern: re.Pattern[str], template: str, code: str) -> tuple[str, 
     numbers: dict[str, int] = {}
     renumbered = pattern.sub(lambda match: template % numbers.setdefault(match[1], len(numbers)), code)
     return renumbered, list(numbers)
+
+
+def shorten_tracebacks(code: str) -> str:
+    """Let each error path pass one number instead of a file, a function, a line and the globals."""
+    places: dict[str, int] = {}
+
+    def call(match: re.Match[str]) -> str:
+        place = places.setdefault(f"    {{{match[1]}, &{match[3]}}},\n", len(places))
+        return f"add_traceback({place << 16 | int(match[2])});"
+
+    code = _TRACEBACK.sub(call, code)
+    return _ADD_TRACEBACK % "".join(places) + code if places else code
+
+
+_ADD_TRACEBACK = """static const struct { const char *file, *function; PyObject **globals; } places[] = {
+%s};
+
+static CPy_NOINLINE CPy_COLD void
+add_traceback(int number)
+{
+    CPy_AddTraceback(places[number >> 16].file, places[number >> 16].function, number & 65535,
+                     *places[number >> 16].globals);
+}
+
+"""
 
 
 def _group(modules: Mapping[str, str], hot: Mapping[str, set[str]]) -> Iterable[Unit]:
@@ -115,6 +150,7 @@ def arrange(
         table = f"literals_of_{unit.name}"
         code, literals = _renumber(_LITERAL, table + "[%d]", unit.text)
         code, _ = _renumber(_LABEL, "__LL%d", code)
+        code = shorten_tracebacks(code)
         definition = f"PyObject *{table}[{len(literals) or 1}];\n"
         units.append(Unit(unit.name, declarations.needed_by(code) + definition + code, unit.is_hot))
         tables.append(f"extern PyObject *{table}[];\n")
