@@ -14,7 +14,7 @@ HOT_FUNCTIONS = Path(__file__).with_name("hot_functions.txt")
 #: The modules that run for requests.  They are compiled together, which makes calls between them direct.
 COMPILED = """
     resp.* datatypes.* formats.* keyspace.* commands.* dispatch.* scripting.*
-    config.config
+    config.config config.directive
     server_commands.connection server_commands.pubsub_commands server_commands.transactions
     server.*_loop
     persistence.aof_log
