@@ -249,6 +249,9 @@ class Sandbox:
             return EncodedReply(value, result[2] if len(result) > 2 else b"")
         if kind == ERROR_REPLY:
             return ErrorReply(value, bool(result[2]))
+        if self.runtime.get_memory_used() > self.max_memory // 2:
+            # Lua collects again only at twice this size, so the next script would reach the limit with our garbage.
+            self._recover()
         source = result[2] if isinstance(result[2], bytes) else b""
         line = result[3] if isinstance(result[3], int) else 0
         if kind == KILL:
