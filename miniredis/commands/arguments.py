@@ -74,7 +74,7 @@ def _beyond_double(argument: bytes) -> float:
     return seconds if seconds != 0.0 or text.startswith("-") else TINIEST
 
 
-def parse_timeout(argument: bytes) -> int:
+def parse_timeout(argument: bytes, now_ms: int) -> int:
     """Parse a timeout in seconds with a fraction; returns milliseconds, rounded up.  0 means no timeout."""
     seconds = parse_double(argument)
     if seconds is None:
@@ -86,6 +86,8 @@ def parse_timeout(argument: bytes) -> int:
     if seconds * 1000 <= -1:  # negative values nearer to 0 are rounded up to it
         raise timeout_negative()
     timeout_ms = int(seconds * 1000)
+    if timeout_ms > INT64_MAX - now_ms:
+        raise timeout_out_of_range()
     return timeout_ms + 1 if timeout_ms < seconds * 1000 else timeout_ms
 
 

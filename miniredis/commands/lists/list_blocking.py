@@ -67,7 +67,7 @@ def pop_or_wait(ctx: Context, pop: ListPop, timeout_ms: int) -> object:
     syntax="key [key ...] timeout:double",
 )
 def blpop(ctx: Context, argv: list[bytes]) -> object:
-    return pop_or_wait(ctx, ListPop(argv[1:-1], True, -1), parse_timeout(argv[-1]))
+    return pop_or_wait(ctx, ListPop(argv[1:-1], True, -1), parse_timeout(argv[-1], ctx.now_ms))
 
 
 @group.command(
@@ -80,7 +80,7 @@ def blpop(ctx: Context, argv: list[bytes]) -> object:
     syntax="key [key ...] timeout:double",
 )
 def brpop(ctx: Context, argv: list[bytes]) -> object:
-    return pop_or_wait(ctx, ListPop(argv[1:-1], False, -1), parse_timeout(argv[-1]))
+    return pop_or_wait(ctx, ListPop(argv[1:-1], False, -1), parse_timeout(argv[-1], ctx.now_ms))
 
 
 @group.command(
@@ -94,7 +94,7 @@ def brpop(ctx: Context, argv: list[bytes]) -> object:
 )
 def blmpop(ctx: Context, argv: list[bytes]) -> object:
     pop = multiple_pop(argv, 2)
-    return pop_or_wait(ctx, pop, parse_timeout(argv[1]))
+    return pop_or_wait(ctx, pop, parse_timeout(argv[1], ctx.now_ms))
 
 
 def move_or_wait(ctx: Context, source: bytes, timeout_ms: int, waiting: WaitingMove) -> object:
@@ -115,7 +115,7 @@ def move_or_wait(ctx: Context, source: bytes, timeout_ms: int, waiting: WaitingM
 def blmove(ctx: Context, argv: list[bytes]) -> object:
     from_left = parse_side(argv[3])
     to_left = parse_side(argv[4])
-    timeout_ms = parse_timeout(argv[5])
+    timeout_ms = parse_timeout(argv[5], ctx.now_ms)
     waiting = WaitingMove(argv[2], from_left, to_left, [b"LMOVE", argv[1], argv[2], argv[3], argv[4]])
     return move_or_wait(ctx, argv[1], timeout_ms, waiting)
 
@@ -130,6 +130,6 @@ def blmove(ctx: Context, argv: list[bytes]) -> object:
     deprecated="6.2.0, BLMOVE with the RIGHT and LEFT arguments",
 )
 def brpoplpush(ctx: Context, argv: list[bytes]) -> object:
-    timeout_ms = parse_timeout(argv[3])
+    timeout_ms = parse_timeout(argv[3], ctx.now_ms)
     waiting = WaitingMove(argv[2], False, True, [b"RPOPLPUSH", argv[1], argv[2]])
     return move_or_wait(ctx, argv[1], timeout_ms, waiting)

@@ -110,7 +110,7 @@ def lmovem(ctx: Context, argv: list[bytes]) -> object:
 )
 def blmovem(ctx: Context, argv: list[bytes]) -> object:
     move = ManyMove(argv, 6)
-    timeout_ms = parse_timeout(argv[5])
+    timeout_ms = parse_timeout(argv[5], ctx.now_ms)
     moved = move.take(ctx, argv[1])
     if moved is not None:
         return moved

@@ -145,7 +145,7 @@ def zmove(ctx: Context, argv: list[bytes]) -> object:
 )
 def bzmove(ctx: Context, argv: list[bytes]) -> object:
     from_high = _parse_end(argv[3])
-    timeout_ms = parse_timeout(argv[4])
+    timeout_ms = parse_timeout(argv[4], ctx.now_ms)
     count = 1
     if len(argv) > 5:
         if len(argv) != 7 or argv[5].upper() != b"COUNT":

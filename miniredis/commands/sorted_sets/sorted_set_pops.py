@@ -134,7 +134,7 @@ def pop_or_wait(ctx: Context, pop: Pop, timeout_ms: int) -> object:
     syntax="key [key ...] timeout:double",
 )
 def bzpopmin(ctx: Context, argv: list[bytes]) -> object:
-    return pop_or_wait(ctx, Pop(argv[1:-1], False, -1), parse_timeout(argv[-1]))
+    return pop_or_wait(ctx, Pop(argv[1:-1], False, -1), parse_timeout(argv[-1], ctx.now_ms))
 
 
 @group.command(
@@ -147,7 +147,7 @@ def bzpopmin(ctx: Context, argv: list[bytes]) -> object:
     syntax="key [key ...] timeout:double",
 )
 def bzpopmax(ctx: Context, argv: list[bytes]) -> object:
-    return pop_or_wait(ctx, Pop(argv[1:-1], True, -1), parse_timeout(argv[-1]))
+    return pop_or_wait(ctx, Pop(argv[1:-1], True, -1), parse_timeout(argv[-1], ctx.now_ms))
 
 
 def multiple_pop(argv: list[bytes], at: int) -> Pop:
@@ -181,4 +181,4 @@ def zmpop(ctx: Context, argv: list[bytes]) -> object:
 )
 def bzmpop(ctx: Context, argv: list[bytes]) -> object:
     pop = multiple_pop(argv, 2)
-    return pop_or_wait(ctx, pop, parse_timeout(argv[1]))
+    return pop_or_wait(ctx, pop, parse_timeout(argv[1], ctx.now_ms))

@@ -57,6 +57,7 @@ def test_a_paused_client_counts_as_blocked(server):
     "command",
     [
         "BLPOP k 9223372036854775",
+        "BLPOP k 9223372036000000",
         "BRPOPLPUSH k t 9223372036854775",
         "BLMOVE k t LEFT LEFT 9223372036854775",
         "BLMPOP 9223372036854775 1 k LEFT",
