@@ -29,7 +29,8 @@ from miniredis.modules.items import Item, ItemReader, ItemWriter, read_item
 NAME_LENGTH: Final = 9
 MAX_VERSIONS: Final = 1024
 MODULE_DIGEST: Final = 5
-OBJECT_BYTES: Final = 64
+#: A value without its data.  In a compiled server it has a dictionary of its own for its attributes.
+OBJECT_BYTES: Final = 400
 
 
 class ModuleValue(Value):

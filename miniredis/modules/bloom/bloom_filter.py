@@ -15,7 +15,7 @@ from typing import Final
 from miniredis.datatypes.murmur import MASK_32, MASK_64, MULTIPLIER_64, hash32, hash64
 from miniredis.formats.errors import FormatError
 from miniredis.modules.items import MAX_LOADED_COUNT, ItemReader, ItemWriter
-from miniredis.modules.values import ModuleValue
+from miniredis.modules.values import OBJECT_BYTES, ModuleValue
 
 #: RedisBloom's values of ln(2) squared and ln(2).
 LN2_SQUARED: Final = 0.480453013918201
@@ -167,6 +167,10 @@ class BloomFilter(ModuleValue):
         return sum([link.items for link in self.links])
 
     def memory(self) -> int:
+        return OBJECT_BYTES + self.shown_memory()
+
+    def shown_memory(self) -> int:
+        """The size that BF.INFO shows, as Redis computes it."""
         return self.bit_bytes() + LINK_BYTES * len(self.links) + FILTER_BYTES
 
     def copy(self) -> BloomFilter:

@@ -275,7 +275,7 @@ def bf_info(ctx: Context, argv: list[bytes]) -> object:
     found = _existing(ctx, argv[1])
     fields: list[tuple[bytes, bytes, object]] = [
         (b"CAPACITY", b"Capacity", found.capacity()),
-        (b"SIZE", b"Size", found.memory()),
+        (b"SIZE", b"Size", found.shown_memory()),
         (b"FILTERS", b"Number of filters", len(found.links)),
         (b"ITEMS", b"Number of items inserted", found.count()),
         (b"EXPANSION", b"Expansion rate", None if found.is_fixed() else found.growth),

@@ -323,7 +323,7 @@ def _existing(ctx: Context, key: bytes) -> CuckooFilter:
 def cf_info(ctx: Context, argv: list[bytes]) -> object:
     found = _existing(ctx, argv[1])
     fields: list[tuple[bytes, bytes, object]] = [
-        (b"", b"Size", found.memory()),
+        (b"", b"Size", found.shown_memory()),
         (b"", b"Number of buckets", found.buckets),
         (b"", b"Number of filters", len(found.layers)),
         (b"", b"Number of items inserted", found.items),

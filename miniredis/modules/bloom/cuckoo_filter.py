@@ -15,7 +15,7 @@ from miniredis.datatypes.murmur import MASK_64, MULTIPLIER_32, hash64
 from miniredis.formats.errors import FormatError
 from miniredis.modules.bloom_directives import MAX_BUCKET_SIZE, MAX_EXPANSION, MAX_ITERATIONS
 from miniredis.modules.items import MAX_LOADED_COUNT, ItemReader, ItemWriter
-from miniredis.modules.values import ModuleValue
+from miniredis.modules.values import OBJECT_BYTES, ModuleValue
 
 FILTER_BYTES: Final = 40
 LAYER_BYTES: Final = 16
@@ -192,6 +192,10 @@ class CuckooFilter(ModuleValue):
         return sum([len(layer) for layer in self.layers])
 
     def memory(self) -> int:
+        return OBJECT_BYTES + self.shown_memory()
+
+    def shown_memory(self) -> int:
+        """The size that CF.INFO shows, as Redis computes it."""
         return self.slot_bytes() + LAYER_BYTES * len(self.layers) + FILTER_BYTES
 
     def describe(self) -> bytes:

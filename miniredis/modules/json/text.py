@@ -15,7 +15,7 @@ from miniredis.formats.errors import FormatError
 from miniredis.modules.items import ItemReader, ItemWriter
 from miniredis.modules.json.old_format import OLD_ENCODING, old_document_text
 from miniredis.modules.json.parse_errors import DEPTH_LIMIT, describe_json_error
-from miniredis.modules.values import ModuleValue
+from miniredis.modules.values import OBJECT_BYTES, ModuleValue
 from miniredis.resp.errors import ReplyError, error
 
 Json: TypeAlias = "dict[str, Json] | list[Json] | str | int | float | bool | None"
@@ -223,7 +223,7 @@ class JsonValue(ModuleValue):
     def memory(self) -> int:
         if self._bytes < 0:
             self._bytes = measure(self.root)
-        return self._bytes
+        return OBJECT_BYTES + self._bytes
 
     def replace_root(self, root: Json) -> None:
         self.root = root

@@ -11,7 +11,7 @@ from typing import Final
 from miniredis.datatypes.murmur import hash32
 from miniredis.formats.errors import FormatError
 from miniredis.modules.items import ItemReader, ItemWriter
-from miniredis.modules.values import ModuleValue
+from miniredis.modules.values import OBJECT_BYTES, ModuleValue
 
 #: The usual size of a counter.
 COUNTER_BYTES: Final = 4
@@ -83,7 +83,7 @@ class CountMinSketch(ModuleValue):
         return True
 
     def memory(self) -> int:
-        return len(self.counters) * self.counters.itemsize + 48
+        return len(self.counters) * self.counters.itemsize + OBJECT_BYTES
 
     def copy(self) -> CountMinSketch:
         twin = type(self)(1, 1)

@@ -24,7 +24,7 @@ from miniredis.modules.timeseries.sample_arrays import SampleArrays
 from miniredis.resp.errors import ReplyError, error
 
 SAMPLE_BYTES: Final = 16
-SERIES_BYTES: Final = 400
+SERIES_BYTES: Final = 900
 LABEL_BYTES: Final = 100
 #: Samples older than the retention are removed when they are more than this and more than a quarter of all.
 MAX_HIDDEN: Final = 256

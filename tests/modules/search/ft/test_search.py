@@ -384,6 +384,7 @@ def test_a_long_search_reply_is_sent_in_pieces(served: tuple[MemoryServer, Memor
 
 @pytest.mark.parametrize("resp", [2, 3])
 @pytest.mark.slow
+@pytest.mark.interpreted
 def test_a_long_row_is_sent_in_pieces(
     served: tuple[MemoryServer, MemoryClient], resp: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
