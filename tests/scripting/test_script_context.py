@@ -4,6 +4,9 @@ from __future__ import annotations
 
 import pytest
 
+from miniredis.scripting.host import ScriptFailure, ScriptHost
+from miniredis.scripting.sandbox import Sandbox
+
 from commands.conftest import CommandServer
 
 STRLEN = b"return redis.call('strlen', KEYS[1])"
@@ -60,3 +63,12 @@ def test_unpack_returns_as_many_values_as_in_redis(server, arguments, most):
     script = b"local row = {} for n = 1, ARGV[1] do row[n] = n end return select('#', unpack(%b))" % arguments
     assert client(b"EVAL", script, b"0", b"%d" % most) == b":%d\r\n" % most
     assert b"too many results to unpack" in client(b"EVAL", script, b"0", b"%d" % (most + 1))
+
+
+def test_the_garbage_of_a_failed_script_leaves_room_for_the_next():
+    sandbox = Sandbox(ScriptHost(), b"7.2.4", max_memory=16 << 20)
+    script = b"local all = {} for n = 1, 100 do all[n] = string.rep('x', 100000) .. n end error('late')"
+    sandbox.prepare(1, sandbox.compile(script, False), False)
+    with pytest.raises(ScriptFailure, match="late"):
+        sandbox.run(1, 2, [], [])
+    assert sandbox.memory_used() < 4 << 20

@@ -481,3 +481,18 @@ def test_copies_of_vectors_get_equal_links_in_c_and_python(native: Any, metric: 
             index.add(label, f32(label % 2, 2))
     assert [pair[0].links(label) for label in range(200)] == [pair[1].links(label) for label in range(200)]
     check_graph(pair[0], list(range(200)), 4)
+
+
+def test_the_distance_between_two_stored_vectors(kinds: tuple[Any, Any]) -> None:
+    index = kinds[0](2, b"L2", b"f32")
+    index.add(0, f32(1, 1))
+    index.add(1, f32(4, 5))
+    assert index.distance(0, 1) == 25.0
+
+
+def test_the_memory_of_an_index_has_room_for_its_vectors(kinds: tuple[Any, Any]) -> None:
+    index = kinds[1](100, b"L2", b"f32")
+    empty = index.memory()
+    for label in range(200):
+        index.add(label, f32(*range(label, label + 100)))
+    assert index.memory() >= empty + 200 * 400
