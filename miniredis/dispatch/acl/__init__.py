@@ -1,1 +1,1 @@
-"""Who may connect and what they may run: users, their rules, and the log of denials."""
+"""Access control: users, their rules, protected mode, and the log of denials."""
