@@ -13,7 +13,6 @@ from typing import Final
 
 from mypy_extensions import i64
 from twisted.internet.defer import Deferred
-from twisted.python.failure import Failure
 
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import Command
@@ -23,10 +22,8 @@ from miniredis.dispatch.acl.acl import AccessControl
 from miniredis.dispatch.admission import admit, admit_queued
 from miniredis.dispatch.clients.client_limits import ClientLimits
 from miniredis.dispatch.clients.pause import Pause
-from miniredis.dispatch.clients.pubsub import KeyspaceNotifications, PubSub, subscription_confirmations
-from miniredis.dispatch.clients.session import REPLY_ON, REPLY_SKIP, REPLY_SKIP_NEXT, QueuedCommand, Session
-from miniredis.dispatch.clients.tracking import Tracking
-from miniredis.dispatch.delivery import Delivery
+from miniredis.dispatch.clients.pubsub import KeyspaceNotifications, PubSub
+from miniredis.dispatch.clients.session import REPLY_ON, REPLY_SKIP, QueuedCommand, Session
 from miniredis.dispatch.failed_writes import after_defect, after_refusal
 from miniredis.dispatch.gates import (
     AFTER_REPLY,
@@ -42,6 +39,7 @@ from miniredis.dispatch.held_keys import HeldKeys
 from miniredis.dispatch.memory_limit import MemoryLimit
 from miniredis.dispatch.port import Log, Port, TimeSource
 from miniredis.dispatch.registry import CommandTable
+from miniredis.dispatch.replying import Replying
 from miniredis.dispatch.routing import read_from_replica
 from miniredis.dispatch.stats.call_timer import RUN_ARGUMENTS
 from miniredis.dispatch.stats.command_log import LARGE_REQUEST, SmallRequests
@@ -51,7 +49,7 @@ from miniredis.keyspace.keyspace import Keyspace
 from miniredis.keyspace.slots import OURS
 from miniredis.resp.bytework import mark_of_key
 from miniredis.resp.drawn import DrawnReply
-from miniredis.resp.encoder import append_bulk, append_integer, append_reply, command_size, encode_error
+from miniredis.resp.encoder import append_bulk, append_integer, command_size
 from miniredis.resp.errors import (
     ProtocolError,
     ReplyError,
@@ -71,7 +69,7 @@ REDIRECTIONS: Final = (b"MOVED", b"ASK", b"CROSSSLOT", b"TRYAGAIN", b"CLUSTERDOW
 CROSS_PROTOCOL: Final = (b"post", b"host:")
 
 
-class Engine(Delivery):
+class Engine(Replying):
     """A complete server without sockets, files and a clock of its own."""
 
     def __init__(
@@ -96,7 +94,6 @@ class Engine(Delivery):
         self.held_keys = HeldKeys(self, self.execute_delayed)
         self.on_reset.append(self.pubsub.forget)
         self.notifications = KeyspaceNotifications(self.pubsub)
-        self.tracking = Tracking(self)
         self.on_reset.append(self.tracking.stop)
         self.begin_turn()
 
@@ -278,15 +275,6 @@ class Engine(Delivery):
             self.send_collected()
         return more
 
-    def _append_and_log(self, session: Session, argv: list[bytes], reply: object) -> None:
-        """Append a reply of any type and log it if it is large."""
-        out = session.out
-        before = len(out)
-        append_reply(out, reply, session.context.resp)
-        chunks = len(out) - before
-        if chunks > 1 or (chunks == 1 and len(out[before]) >= self.large_reply_bytes):
-            self.command_log.note_large_reply(session, argv, before, self.large_reply_bytes)
-
     def _admit_pieces(self, session: Session, argv: list[bytes]) -> bool:
         """Check the size of a request that arrived in pieces; False if the client was disconnected for it."""
         self._note_large_request(session, argv)
@@ -388,12 +376,6 @@ class Engine(Delivery):
             session.end_answer()
         return reply
 
-    def _end_access_modes(self, session: Session) -> None:
-        """End what NO-TOUCH and IMPORT-SOURCE of a client change while its command runs."""
-        self.keyspace.clock.is_no_touch = False
-        if session.gates & GATE_IMPORT:
-            self.keyspace.show_expired(False)
-
     def _announce(self, session: Session, command: Command, argv: list[bytes]) -> None:
         for listener in self.on_call:
             listener(session, command, argv)
@@ -435,78 +417,3 @@ class Engine(Delivery):
         problem = internal_error()
         self.count_error(problem.message)
         return problem
-
-    def _refuse(self, session: Session, problem: ProtocolError) -> None:
-        """Send a protocol error and close the connection: the rest of its input cannot be parsed."""
-        self.count_error(problem.message)
-        reason = problem.message[4:].decode("latin-1")
-        self.log_client("verbose", f"Protocol error ({reason}) from client: id={session.id}", session.id)
-        if session.reply_mode == REPLY_ON:
-            session.out.append(encode_error(problem.message))
-        session.close_after_output()
-
-    # -- delayed and suppressed replies
-
-    def _append_by_gates(self, session: Session, argv: list[bytes], reply: object) -> None:
-        """Append a reply for a client that uses CLIENT REPLY, TRACKING, NO-TOUCH or IMPORT-SOURCE."""
-        self._end_access_modes(session)
-        if isinstance(reply, Deferred):
-            session.end_answer()
-            self._hold(session, argv, reply)
-            return
-        mode = session.reply_mode
-        if mode == REPLY_SKIP:
-            session.set_reply_mode(REPLY_ON)
-        elif mode == REPLY_SKIP_NEXT:
-            session.set_reply_mode(REPLY_SKIP)
-        if mode == REPLY_ON:
-            if isinstance(reply, DrawnReply):
-                session.append_drawn(reply)
-            else:
-                self._append_and_log(session, argv, reply)
-        else:
-            self._suppress(session, reply)
-        session.end_answer()
-        self.tracking.after_reply(session, argv)
-
-    def _suppress(self, session: Session, reply: object) -> None:
-        """Send only the subscription confirmations of a reply that the client does not want."""
-        for confirmation in subscription_confirmations(reply):
-            append_reply(session.out, confirmation, session.context.resp)
-        if session.on_unsent is not None:
-            session.on_unsent(reply)
-
-    def _hold(self, session: Session, argv: list[bytes], reply: Deferred[object]) -> None:
-        """Run no further requests of the client until the reply is available."""
-        session.waiting = reply
-        waiter = self.waiting.waiters.get(session.id)
-        if waiter is not None:
-            waiter.argv = argv
-        reply.addCallbacks(self._resume, self._resume_with_failure, callbackArgs=(session,), errbackArgs=(session,))
-
-    def _resume(self, reply: object, session: Session) -> None:
-        session.waiting = None
-        if session.closed:
-            return
-        if session.reply_mode == REPLY_ON:
-            if isinstance(reply, DrawnReply):
-                session.append_drawn(reply)
-            else:
-                append_reply(session.out, reply, session.context.resp)
-        else:
-            if session.reply_mode == REPLY_SKIP:
-                session.set_reply_mode(REPLY_ON)
-            self._suppress(session, reply)
-        session.end_answer()
-        if session.gates & GATE_TRACKING:
-            self.tracking.after_reply(session, [b""])
-        session.port.wake()
-
-    def _resume_with_failure(self, failure: Failure, session: Session) -> None:
-        problem = failure.value
-        if not isinstance(problem, ReplyError):
-            self.counters.unexpected_errors += 1
-            self.log_failure("a command that waited failed", problem, session.id)
-            problem = internal_error()
-        self.count_error(problem.message)
-        self._resume(problem, session)

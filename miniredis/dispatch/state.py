@@ -139,7 +139,7 @@ class Rates:
 
 
 class ServerState(Server):
-    """The data of a server; delivery.Delivery and executor.Engine add its behaviour."""
+    """The data of a server; delivery.Delivery, replying.Replying and executor.Engine add its behaviour."""
 
     def __init__(
         self, keyspace: Keyspace, config: Config, commands: CommandTable, random: Random, time: TimeSource, log: Log

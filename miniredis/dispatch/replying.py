@@ -1,0 +1,126 @@
+"""Appends the replies that need more than their encoding: large, delayed and suppressed ones, and protocol errors."""
+
+from __future__ import annotations
+
+from random import Random
+
+from twisted.internet.defer import Deferred
+from twisted.python.failure import Failure
+
+from miniredis.config.config import Config
+from miniredis.dispatch.clients.pubsub import subscription_confirmations
+from miniredis.dispatch.clients.session import REPLY_ON, REPLY_SKIP, REPLY_SKIP_NEXT, Session
+from miniredis.dispatch.clients.tracking import Tracking
+from miniredis.dispatch.delivery import Delivery
+from miniredis.dispatch.gates import (
+    GATE_IMPORT,
+    GATE_TRACKING,
+)
+from miniredis.dispatch.port import Log, TimeSource
+from miniredis.dispatch.registry import CommandTable
+from miniredis.keyspace.keyspace import Keyspace
+from miniredis.resp.drawn import DrawnReply
+from miniredis.resp.encoder import append_reply, encode_error
+from miniredis.resp.errors import (
+    ProtocolError,
+    ReplyError,
+    internal_error,
+)
+
+
+class Replying(Delivery):
+    """The output of one server's clients; executor.Engine runs their commands."""
+
+    def __init__(
+        self, keyspace: Keyspace, config: Config, commands: CommandTable, random: Random, time: TimeSource, log: Log
+    ) -> None:
+        super().__init__(keyspace, config, commands, random, time, log)
+        self.tracking = Tracking(self)
+
+    def _append_and_log(self, session: Session, argv: list[bytes], reply: object) -> None:
+        """Append a reply of any type and log it if it is large."""
+        out = session.out
+        before = len(out)
+        append_reply(out, reply, session.context.resp)
+        chunks = len(out) - before
+        if chunks > 1 or (chunks == 1 and len(out[before]) >= self.large_reply_bytes):
+            self.command_log.note_large_reply(session, argv, before, self.large_reply_bytes)
+
+    def _append_by_gates(self, session: Session, argv: list[bytes], reply: object) -> None:
+        """Append a reply for a client that uses CLIENT REPLY, TRACKING, NO-TOUCH or IMPORT-SOURCE."""
+        self._end_access_modes(session)
+        if isinstance(reply, Deferred):
+            session.end_answer()
+            self._hold(session, argv, reply)
+            return
+        mode = session.reply_mode
+        if mode == REPLY_SKIP:
+            session.set_reply_mode(REPLY_ON)
+        elif mode == REPLY_SKIP_NEXT:
+            session.set_reply_mode(REPLY_SKIP)
+        if mode == REPLY_ON:
+            if isinstance(reply, DrawnReply):
+                session.append_drawn(reply)
+            else:
+                self._append_and_log(session, argv, reply)
+        else:
+            self._suppress(session, reply)
+        session.end_answer()
+        self.tracking.after_reply(session, argv)
+
+    def _end_access_modes(self, session: Session) -> None:
+        """End what NO-TOUCH and IMPORT-SOURCE of a client change while its command runs."""
+        self.keyspace.clock.is_no_touch = False
+        if session.gates & GATE_IMPORT:
+            self.keyspace.show_expired(False)
+
+    def _suppress(self, session: Session, reply: object) -> None:
+        """Send only the subscription confirmations of a reply that the client does not want."""
+        for confirmation in subscription_confirmations(reply):
+            append_reply(session.out, confirmation, session.context.resp)
+        if session.on_unsent is not None:
+            session.on_unsent(reply)
+
+    def _hold(self, session: Session, argv: list[bytes], reply: Deferred[object]) -> None:
+        """Run no further requests of the client until the reply is available."""
+        session.waiting = reply
+        waiter = self.waiting.waiters.get(session.id)
+        if waiter is not None:
+            waiter.argv = argv
+        reply.addCallbacks(self._resume, self._resume_with_failure, callbackArgs=(session,), errbackArgs=(session,))
+
+    def _resume(self, reply: object, session: Session) -> None:
+        session.waiting = None
+        if session.closed:
+            return
+        if session.reply_mode == REPLY_ON:
+            if isinstance(reply, DrawnReply):
+                session.append_drawn(reply)
+            else:
+                append_reply(session.out, reply, session.context.resp)
+        else:
+            if session.reply_mode == REPLY_SKIP:
+                session.set_reply_mode(REPLY_ON)
+            self._suppress(session, reply)
+        session.end_answer()
+        if session.gates & GATE_TRACKING:
+            self.tracking.after_reply(session, [b""])
+        session.port.wake()
+
+    def _resume_with_failure(self, failure: Failure, session: Session) -> None:
+        problem = failure.value
+        if not isinstance(problem, ReplyError):
+            self.counters.unexpected_errors += 1
+            self.log_failure("a command that waited failed", problem, session.id)
+            problem = internal_error()
+        self.count_error(problem.message)
+        self._resume(problem, session)
+
+    def _refuse(self, session: Session, problem: ProtocolError) -> None:
+        """Send a protocol error and close the connection: the rest of its input cannot be parsed."""
+        self.count_error(problem.message)
+        reason = problem.message[4:].decode("latin-1")
+        self.log_client("verbose", f"Protocol error ({reason}) from client: id={session.id}", session.id)
+        if session.reply_mode == REPLY_ON:
+            session.out.append(encode_error(problem.message))
+        session.close_after_output()
