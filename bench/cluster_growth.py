@@ -33,7 +33,7 @@ from cluster.connected import ConnectedCluster, without_garbage_collection
 from cluster.simulation import Machine, SimulatedCluster
 
 TIMEOUT_MS = 15_000
-VALKEY = Dialect(True, is_valkey=True)
+VALKEY = Dialect(has_extensions=True, is_valkey=True)
 NOW_MS = 1_700_000_000_000
 STEP_MS = 50
 
@@ -163,11 +163,17 @@ def cost_of_a_node(count: int, is_binary: bool, times: int = 200) -> str:
     def send(number: int) -> None:
         gossip = sending.membership.gossip_for(peers[number % len(peers)])
         message = Ping(sending.header(), PING, gossip)
-        frames.append(binary_codec.encode(message, VALKEY, NOW_MS, False) if is_binary else encode(message)[0] + b"\n")
+        frames.append(
+            binary_codec.encode(message, VALKEY, NOW_MS, by_tls=False) if is_binary else encode(message)[0] + b"\n"
+        )
 
     def receive(number: int) -> None:
         frame = frames[number]
-        message = binary_codec.decode(frame, NOW_MS, False)[0] if is_binary else decoder.decode(frame[:-1], True)
+        message = (
+            binary_codec.decode(frame, NOW_MS, by_tls=False)[0]
+            if is_binary
+            else decoder.decode(frame[:-1], is_known=True)
+        )
         assert isinstance(message, Ping)
         receiving.membership.take_gossip(message.gossip, sender)
 

@@ -131,7 +131,7 @@ class Signature:
             if argument.token:
                 raise Underivable(argument.name)
             if following.kind == "block":
-                self._put_counted_mapping("", False)
+                self._put_counted_mapping("", optional=False)
                 return 2
             if not is_leaf(following):
                 raise Underivable(argument.name)
@@ -154,7 +154,7 @@ class Signature:
         else:
             name = self._name(argument.name)
             head = ", ".join([*leaf_words(argument), name])
-            self._put(name, python_type(argument), [f"words += [{head}]"], False)
+            self._put(name, python_type(argument), [f"words += [{head}]"], optional=False)
         return 1
 
     def _put_counted_mapping(self, token: str, optional: bool) -> None:
@@ -190,7 +190,7 @@ class Signature:
         else:
             name = self._name(argument.token or argument.name)
             head = ", ".join([*([f'"{before}"'] if before else []), *leaf_words(argument), name])
-            self._put(name, python_type(argument), [f"words += [{head}]"], True)
+            self._put(name, python_type(argument), [f"words += [{head}]"], optional=True)
 
     def _flag(self, name: str, *tokens: str) -> None:
         name = self._name(name)
@@ -211,14 +211,14 @@ class Signature:
         if not argument.optional and are_tokens:
             sides = argument.name in ("left", "right", "before")
             name = self._name(("to_side" if "side" in self._names else "side") if sides else CHOICES[argument.name])
-            self._put(name, f"Literal[{tokens}]", [f"words.append({name})"], False)
+            self._put(name, f"Literal[{tokens}]", [f"words.append({name})"], optional=False)
             return
         values = [part for part in argument.parts if is_leaf(part) and not part.token]
         others = [part for part in argument.parts if part not in values]
         if not argument.optional and len(values) == 1 and all(part.kind == "pure-token" for part in others):
             # <id | $>: any value is allowed here.
             name = self._name(values[0].name)
-            self._put(name, "Value", [f"words += [{name}]"], False)
+            self._put(name, "Value", [f"words += [{name}]"], optional=False)
             return
         # A signature cannot express that one of these is required or excludes the others; the server checks that.
         for part in argument.parts:
@@ -277,21 +277,23 @@ class Signature:
             if len(leaves) == 2 and leaves[0].kind != "double":
                 name = self._name("mapping")
                 statements = [f"for pair in {name}.items():", "    words += pair"]
-                self._put(name, "Mapping[Any, Value]", statements, False)
+                self._put(name, "Mapping[Any, Value]", statements, optional=False)
             else:
                 name = self._name("rows")
-                self._put(name, "Sequence[Sequence[Value]]", [f"for row in {name}:", "    words += row"], False)
+                self._put(
+                    name, "Sequence[Sequence[Value]]", [f"for row in {name}:", "    words += row"], optional=False
+                )
         elif are_leaves and argument.token and argument.optional:
             # LIMIT offset count
             name = self._name(argument.token)
             kinds = ", ".join(python_type(part) for part in leaves)
-            self._put(name, f"tuple[{kinds}]", [f'words += ["{argument.token}", *{name}]'], True)
+            self._put(name, f"tuple[{kinds}]", [f'words += ["{argument.token}", *{name}]'], optional=True)
         elif are_leaves and argument.token:
             # GROUP group consumer
             self._put_words([f'words.append("{argument.token}")'])
             for part in leaves:
                 name = self._name(part.name)
-                self._put(name, python_type(part), [f"words += [{name}]"], False)
+                self._put(name, python_type(part), [f"words += [{name}]"], optional=False)
         elif first.token and all(part.kind == "oneof" or part in leaves for part in argument.parts[1:]):
             # BYBOX width height <M | KM | FT | MI>
             if any(part.optional for part in argument.parts):

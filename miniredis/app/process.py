@@ -148,7 +148,7 @@ class ServerProcess(Service):
     def _end_commands(self) -> None:
         """Block all commands after the data was saved: later changes would be lost although the client gets a reply."""
         self._stopping = True
-        self.server.engine.pause.begin(STOP_MS, False, FOR_SHUTDOWN)
+        self.server.engine.pause.begin(STOP_MS, writes_only=False, reason=FOR_SHUTDOWN)
 
     def _die(self, reason: str, status: int = 1) -> None:
         """Exit at once, without saving anything."""

@@ -210,10 +210,10 @@ def main(words: Sequence[str] | None = None) -> None:
         print(f"miniredis-benchmark: {problem}", file=sys.stderr)
         raise SystemExit(1) from None
 
-    stopped: list[bool] = []
+    stopped: list[str] = []
 
     def go(reactor: Any) -> Deferred[None]:
-        reactor.addSystemEventTrigger("before", "shutdown", stopped.append, True)
+        reactor.addSystemEventTrigger("before", "shutdown", stopped.append, "by a signal")
         done: Deferred[None] = Benchmark(reactor, options, sys.stdout, sys.stderr).run()
         return done.addErrback(failed)
 

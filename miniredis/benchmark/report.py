@@ -80,7 +80,9 @@ def row(series: Series) -> dict[str, object]:
     cells.update({f"{name}_ms": value for name, value in percentiles(series.latencies()).items()})
     if series.other:
         cells["other_rps"] = round(series.other_rps(), 2)
-        cells.update({f"other_{name}_ms": value for name, value in percentiles(series.latencies(True)).items()})
+        cells.update(
+            {f"other_{name}_ms": value for name, value in percentiles(series.latencies(of_other=True)).items()}
+        )
         cells["ratio"] = round(series.ratio(), 3)
     return cells
 
@@ -107,7 +109,7 @@ def table_line(series: Series) -> str:
     times = percentiles(series.latencies())
     line = f"{series.name:<20} {series.rps():>12.0f} {times['p50']:>9.3f} {times['p99']:>9.3f} {times['max']:>9.3f}"
     if series.other:
-        times = percentiles(series.latencies(True))
+        times = percentiles(series.latencies(of_other=True))
         line += f"   {series.other_rps():>12.0f} {times['p50']:>9.3f} {times['p99']:>9.3f} {series.ratio():>6.2f}x"
     return line
 

@@ -92,7 +92,7 @@ class Batch(Commands[T]):
         return Script(self, source, reads_only=reads_only, by_text=True)
 
     async def _send(self) -> list[Any]:
-        return await self._sender.send_batch(self._commands, False)
+        return await self._sender.send_batch(self._commands, transaction=False)
 
     async def execute_all(self, *, raise_errors: bool = True) -> list[Any]:
         """Send the collected commands.  With `raise_errors` false, errors are returned among the results."""
@@ -159,7 +159,7 @@ class Transaction(Batch[T], OneNodeMethods[T]):
     """`async with client.transaction() as tx: tx.incr(...)`: sends MULTI, the commands and EXEC in one write."""
 
     async def _send(self) -> list[Any]:
-        return await self._sender.send_batch(self._commands, True)
+        return await self._sender.send_batch(self._commands, transaction=True)
 
 
 class WatchingTransaction(Batch[T], OneNodeMethods[T]):

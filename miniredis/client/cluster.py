@@ -363,14 +363,14 @@ class Cluster(Watching[T], AllNodesMethods[T]):
 
         async def send(client: Client[T], asking: bool) -> Any:
             try:
-                return await client.send_batch(commands, True)
+                return await client.send_batch(commands, transaction=True)
             except RedisError as problem:
                 # If one command of a transaction was redirected, none was run.
                 if isinstance(problem.__cause__, Moved | TryAgain | ClusterDown):
                     raise problem.__cause__ from None
                 raise
 
-        found: list[Any] = await self._send_to_owner(slots.pop() if slots else None, False, send)
+        found: list[Any] = await self._send_to_owner(slots.pop() if slots else None, retry=False, send=send)
         return found
 
     def watch(self, *keys: Value) -> WatchingTransaction[T]:

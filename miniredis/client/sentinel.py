@@ -133,7 +133,7 @@ class Sentinels:
 
         dialer = Dialer(self._reactor, self._settings, locate)
         dialer.endpoint = self._endpoints
-        return Subscriber[str](Link(dialer, retries_forever=True), True)
+        return Subscriber[str](Link(dialer, retries_forever=True), decode=True)
 
     def close(self) -> None:
         for client in self._clients.values():

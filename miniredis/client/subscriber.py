@@ -98,13 +98,13 @@ class Subscriber(Generic[T]):
         for name in names:
             self._wanted[kind, name] = listener
         self.link.start()
-        return self._ask(SUBSCRIBE[kind], kind, names, True)
+        return self._ask(SUBSCRIBE[kind], kind, names, begins=True)
 
     def _remove_listener(self, kind: bytes, values: tuple[Value, ...]) -> Deferred[Any]:
         names = [to_bytes(value) for value in values] or [name for each, name in self._wanted if each == kind]
         for name in names:
             self._wanted.pop((kind, name), None)
-        return self._ask(UNSUBSCRIBE[kind], kind, names, False)
+        return self._ask(UNSUBSCRIBE[kind], kind, names, begins=False)
 
     def _ask(self, command: bytes, kind: bytes, names: list[bytes], begins: bool) -> Deferred[Any]:
         if self._closed:

@@ -88,7 +88,7 @@ class EngineEnvironment(Environment):
 
     def keep_following(self, node: ClusterNode) -> None:
         replication = self.engine.replication
-        if replication is None or not node.port_by(False) or not node.ip:
+        if replication is None or not node.port_by(tls=False) or not node.ip:
             return
         if replication.is_link_up():
             self._was_synced = True
@@ -158,7 +158,9 @@ class EngineEnvironment(Environment):
     # -- clients
 
     def pause_writes(self, timeout_ms: int, is_migration: bool = False) -> None:
-        self.engine.pause.begin(timeout_ms, True, FOR_SLOT_MIGRATION if is_migration else FOR_FAILOVER)
+        self.engine.pause.begin(
+            timeout_ms, writes_only=True, reason=FOR_SLOT_MIGRATION if is_migration else FOR_FAILOVER
+        )
 
     def resume_writes(self, is_migration: bool = False) -> None:
         self.engine.pause.end(FOR_SLOT_MIGRATION if is_migration else FOR_FAILOVER)

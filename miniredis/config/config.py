@@ -243,7 +243,7 @@ class Config:
                 if directive is not None and not directive.file_only and name not in found:
                     found[name] = (pattern, self.render(directive.name))
                 continue
-            glob = Glob(pattern, True)
+            glob = Glob(pattern, nocase=True)
             for directive in self._directives:
                 if directive.hidden or directive.file_only:
                     continue

@@ -138,7 +138,7 @@ class SetValue(Value):
         """Add a member; True if it is new."""
         table = self._table
         if table is not None:
-            if not table.set(member, True):
+            if not table.set(member, value=True):
                 return False
             if self._encoding == LISTPACK:
                 self._update_encoding(len(member), table.size())
@@ -172,7 +172,7 @@ class SetValue(Value):
             table = self._table = Table()
             table.expect(len(members))
             for member in members:
-                table.set(member, True)
+                table.set(member, value=True)
             return
         for member in members:
             self.add(member)
@@ -229,7 +229,7 @@ class SetValue(Value):
 
     def replies(self) -> list[bytes] | None:
         """All members, encoded for a reply, in pieces; None if the caller must encode them."""
-        return None if self._table is None else self._table.replies(True, False)
+        return None if self._table is None else self._table.replies(with_keys=True, with_values=False)
 
     def _stored_members(self) -> list[bytes]:
         if self._table is not None:
@@ -256,7 +256,7 @@ class SetValue(Value):
         """`count` random members, all equally likely; if `is_unique`, different ones, or all if there are fewer."""
         size = self.size()
         if self._table is not None and (not is_unique or count * 3 <= size) and size == self.stored_size():
-            return cast("list[bytes]", self._table.sample(random, count, is_unique, False))
+            return cast("list[bytes]", self._table.sample(random, count, is_unique, has_values=False))
         found = self.members()
         if not is_unique:
             return random.choices(found, k=count)
@@ -319,7 +319,7 @@ class SetValue(Value):
     def _move_to_table(self, members: list[bytes]) -> None:
         table = Table()
         for member in members:
-            table.set(member, True)
+            table.set(member, value=True)
         self._blob = b""
         self._count = 0
         self._table = table
@@ -353,9 +353,9 @@ def intersection(sets: list[SetValue], limit: int = 0) -> list[bytes]:
     if limit == 0:
         if not others:
             return ordered[0].members()
-        found = ordered[0].compare(others[0], True)
+        found = ordered[0].compare(others[0], wanted=True)
         for other in others[1:]:
-            found = other.choose(found, True)
+            found = other.choose(found, wanted=True)
         return found
     for member in ordered[0].members():
         for other in others:
@@ -373,7 +373,7 @@ def union(sets: list[SetValue]) -> list[bytes]:
     if len(sets) == 1:
         return sets[0].members()
     if len(sets) == 2:
-        return sets[0].members() + sets[1].compare(sets[0], False)
+        return sets[0].members() + sets[1].compare(sets[0], wanted=False)
     found: dict[bytes, None] = {}
     for each in sets:
         found.update(dict.fromkeys(each.members()))
@@ -397,7 +397,7 @@ def difference(sets: list[SetValue]) -> list[bytes]:
     others.reverse()  # largest first: it most likely contains the members
     if not others:
         return sets[0].members()
-    found = sets[0].compare(others[0], False)
+    found = sets[0].compare(others[0], wanted=False)
     for other in others[1:]:
-        found = other.choose(found, False)
+        found = other.choose(found, wanted=False)
     return found

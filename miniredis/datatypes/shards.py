@@ -119,7 +119,7 @@ def append_pairs_in_python(directory: list[Shard], found: list[bytes], has_value
 def shard_prefixed_in_python(directory: list[Shard], prefix: bytes) -> list[bytes]:
     """The keys of a directory that begin with `prefix`."""
     keys: list[bytes] = []
-    append_pairs_in_python(directory, keys, False)
+    append_pairs_in_python(directory, keys, has_values=False)
     return [key for key in keys if key.startswith(prefix)]
 
 
@@ -175,7 +175,7 @@ def shard_choose_in_python(directory: list[Shard], shift: int, keys: list[bytes]
 def shard_compare_in_python(directory: list[Shard], other: list[Shard], shift: int, wanted: bool) -> list[bytes]:
     """The keys of a directory that another table has too, or if `wanted` is false, those that it does not have."""
     found: list[bytes] = []
-    append_pairs_in_python(directory, found, False)
+    append_pairs_in_python(directory, found, has_values=False)
     return shard_choose_in_python(other, shift, found, wanted)
 
 

@@ -289,7 +289,7 @@ class Table:
 
     def keys(self) -> list[bytes]:
         found: list[bytes] = []
-        append_pairs(self._directory, found, False)
+        append_pairs(self._directory, found, False)  # noqa: FBT003
         return found
 
     def keys_with_prefix(self, prefix: bytes) -> list[bytes]:
@@ -297,7 +297,7 @@ class Table:
 
     def append_items(self, found: list[bytes]) -> None:
         """Append all keys and values, alternating; the values must be byte strings."""
-        append_pairs(self._directory, found, True)
+        append_pairs(self._directory, found, True)  # noqa: FBT003
 
     def items(self) -> Iterator[tuple[bytes, object]]:
         """Iterate over all entries; the table must not change meanwhile."""

@@ -124,7 +124,7 @@ def admit(state: ServerState, session: Session, command: Command, argv: list[byt
         # `is_no_touch` stays set until the reply is written.
         state.keyspace.clock.is_no_touch = True
     if gates & GATE_IMPORT:
-        state.keyspace.show_expired(True)
+        state.keyspace.show_expired(shown=True)
     if gates & GATE_MULTI and command.full_name not in NEVER_QUEUED:
         if gates & GATE_LOG_REQUESTS:
             state.rules[GATE_LOG_REQUESTS].apply(session, command, argv)

@@ -179,7 +179,7 @@ class Delivery(ServerState):
     def deliver_background(self, session: Session) -> None:
         """Deliver effects that no command caused: those of active expiry, eviction or a timer."""
         if self.effects.active:
-            self._deliver(session, [], False)
+            self._deliver(session, [], is_dirty=False)
 
     def begin_block(self) -> None:
         """Start a block: the following commands are logged together, as EXEC, a script or a module's command needs."""

@@ -168,10 +168,10 @@ class Engine(Replying):
             session.set_reply_mode(REPLY_ON)
         session.name = b""
         session.no_evict = False
-        read_from_replica(session, False)
-        session.set_no_touch(False)
+        read_from_replica(session, allowed=False)
+        session.set_no_touch(on=False)
         session.gates &= ~GATE_IMPORT
-        self.keyspace.show_expired(False)
+        self.keyspace.show_expired(shown=False)
         self.keyspace.clock.is_no_touch = False
         for feature in self.on_reset:
             feature(session)
@@ -390,7 +390,7 @@ class Engine(Replying):
             warning = "Possible SECURITY ATTACK detected: a browser may be talking to this port. Closed."
             self.log_client("warning", warning, session.id)
             session.closing = True
-            session.port.close(True)
+            session.port.close(abort=True)
             return None
         self._forget_found()  # find() may change the command table
         return self.commands.find(argv)

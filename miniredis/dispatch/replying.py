@@ -72,7 +72,7 @@ class Replying(Delivery):
         """End what NO-TOUCH and IMPORT-SOURCE of a client change while its command runs."""
         self.keyspace.clock.is_no_touch = False
         if session.gates & GATE_IMPORT:
-            self.keyspace.show_expired(False)
+            self.keyspace.show_expired(shown=False)
 
     def _suppress(self, session: Session, reply: object) -> None:
         """Send only the subscription confirmations of a reply that the client does not want."""

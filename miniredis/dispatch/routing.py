@@ -94,7 +94,7 @@ class Routing(Rule):
             writes = writes or queued.command.flags & WRITE != 0
             keys.extend([queued.argv[at] for at in positions(queued.command, queued.argv)])
         try:
-            self._decide_keys(session, keys, asking, writes, False, False)
+            self._decide_keys(session, keys, asking, writes, pubsub=False, migrates=False)
         except ReplyError:
             session.end_queue()
             self.state.watching.unwatch(session)
@@ -187,7 +187,7 @@ def positions(command: Command, argv: list[bytes]) -> list[int]:
         return [1]
     if command.name == b"clusterscan" and argv[1] == b"0":
         return []  # any node can start the scan
-    return command.key_positions(argv, True)
+    return command.key_positions(argv, with_channels=True)
 
 
 def read_from_replica(session: Session, allowed: bool) -> None:

@@ -41,7 +41,7 @@ def find_implementation() -> Crc64:
         from anycrc import CRC  # type: ignore[import-untyped, unused-ignore]
     except ImportError:
         return table_crc64
-    return cast(Crc64, CRC(64, POLYNOMIAL, 0, True, True, 0).calc)
+    return cast(Crc64, CRC(width=64, poly=POLYNOMIAL, init=0, refin=True, refout=True, xorout=0).calc)
 
 
 _implementation: Final = find_implementation()

@@ -193,7 +193,7 @@ class Database:
             self._account(key, value)
         # Most values are bytes, and testing for that is faster than testing for a class with subclasses.
         if not isinstance(value, bytes) and isinstance(value, Value) and value.has_expiries():
-            self.volatile_keys.set(key, True)
+            self.volatile_keys.set(key, value=True)
         outcome = self.table.store(key, value)
         if outcome >= 0:
             if self.access is not None:

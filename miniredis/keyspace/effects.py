@@ -123,7 +123,7 @@ class Effects:
                 self._alert_follower()
             elif not self.records_all:
                 return
-        self.events.append(Event(db_index, kind, name, key, True))
+        self.events.append(Event(db_index, kind, name, key, modified=True))
 
     def note_dropped(self, db_index: int, key: bytes) -> None:
         """Record that a value which may be a document was deleted or overwritten."""
@@ -148,7 +148,7 @@ class Effects:
     def notify(self, db_index: int, kind: int, name: bytes, key: bytes) -> None:
         """Record an event for a key that did not change."""
         if self.records_all:
-            self.events.append(Event(db_index, kind, name, key, False))
+            self.events.append(Event(db_index, kind, name, key, modified=False))
 
     def touch(self, db_index: int, key: bytes) -> None:
         """Record a modified key for which there is no event."""
@@ -176,7 +176,7 @@ class Effects:
     def note_removal(self, db_index: int, kind: int, name: bytes, key: bytes, verb: bytes) -> None:
         """Record an expired or evicted key: replicas delete it before they run the command."""
         if self.records_all:
-            self.events.append(Event(db_index, kind, name, key, True))
+            self.events.append(Event(db_index, kind, name, key, modified=True))
         if self.replaying:
             self.removals.append(Removal(db_index, [verb, key]))
 

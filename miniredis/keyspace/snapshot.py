@@ -101,7 +101,7 @@ class SnapshotWriter:
                 self._writer.aux(KEPT_KEY, b"%d %b" % (database.index, key))
         for code in functions:
             self._writer.function(code)
-        self._write_module_data(True)
+        self._write_module_data(is_before_keys=True)
 
     def _write_module_data(self, is_before_keys: bool) -> None:
         for name, aux in self._keyspace.values.module_aux.items():
@@ -123,7 +123,7 @@ class SnapshotWriter:
                     self._write_left_out(databases[self._database])
             elif self._database >= len(databases):
                 self._ended = True
-                self._write_module_data(False)
+                self._write_module_data(is_before_keys=False)
                 return self._writer.finish()
             else:
                 self._write_keys(databases[self._database])
@@ -251,7 +251,7 @@ class SnapshotLoader:
         index, _, key = text.partition(b" ")
         if not index.isdigit() or len(index) > 9 or int(index) >= len(self._keyspace.databases):
             raise FormatError("a key that is never evicted is in a database that does not exist")
-        self._keyspace.databases[int(index)].kept.set(key, True)
+        self._keyspace.databases[int(index)].kept.set(key, value=True)
 
     def replace_module_data(self) -> None:
         """Pass the data that modules have stored outside the keys to these modules."""
@@ -275,7 +275,7 @@ class SnapshotLoader:
         if expiry_ms >= 0:
             database.expire_at(key, expiry_ms)
         if reader.is_kept:
-            database.kept.set(key, True)
+            database.kept.set(key, value=True)
         access = database.access
         if access is not None:
             if access.counts and reader.frequency >= 0:

@@ -195,7 +195,7 @@ class ModuleCodec(ValueCodec):
         assert isinstance(value, ModuleValue)
         commands = value.replay(key)
         if commands is None:
-            commands = [[b"RESTORE", key, b"0", dump_value(self._registry, value, True)]]
+            commands = [[b"RESTORE", key, b"0", dump_value(self._registry, value, compress=True)]]
         for command in commands:
             sink.command(command)
 

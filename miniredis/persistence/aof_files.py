@@ -129,7 +129,7 @@ class AofFiles:
             return b""
         text = self.disk.read_file(path)
         try:
-            files = parse_manifest(text, False).files()
+            files = parse_manifest(text, verify=False).files()
         except FormatError:
             return b"%016x" % crc64(text)
         last = self.path(files[-1].name) if files else ""
@@ -214,7 +214,7 @@ class AofFiles:
         while last > 0 and disk.size(self.path(entries[last].name)) == 0:
             last -= 1
         files = [
-            LoadedFile(self.path(entry.name), os.fsdecode(entry.name), True, place >= last)
+            LoadedFile(self.path(entry.name), os.fsdecode(entry.name), is_log=True, may_be_torn=place >= last)
             for place, entry in enumerate(entries)
         ]
         for file in files:

@@ -115,7 +115,7 @@ class AofLog(LogBuffer):
         """Write and sync everything in this thread; True on success."""
         if self.descriptor < 0:
             return True
-        if not self._write(True):
+        if not self._write(with_checksum=True):
             return False
         try:
             self.disk.sync(self.descriptor)
@@ -172,7 +172,7 @@ class AofLog(LogBuffer):
         if not self.is_empty() or self._unfinished or self.is_behind():
             self.settle()
         elif self._uncovered > 0 and self._checksum_bytes * MAX_CHECKSUMS < self.size == self._size_at_tick:
-            self._write(True)
+            self._write(with_checksum=True)
         self._size_at_tick = self.size
         if self.config.text("appendfsync") != b"everysec" or self._synced == self._written:
             return

@@ -171,7 +171,7 @@ class Backup:
             raise error(b"No backup to seal: its state is " + self.state)
         disk = self.disk
         try:
-            log.write_out(True)
+            log.write_out(with_checksum=True)
             self._detach(log)
             descriptor, log.descriptor = log.descriptor, -1
             base.size, increment.size = disk.size(self._path(base.name)), log.size

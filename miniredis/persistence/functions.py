@@ -47,7 +47,7 @@ class StoredFunctions:
             return
         for code in codes:
             try:
-                libraries.load_library(code, False)
+                libraries.load_library(code, replace=False)
             except ReplyError as problem:
                 raise FormatError(f"a function library: {problem.message.decode('utf-8', 'replace')}") from None
 

@@ -167,7 +167,7 @@ class Persistence(Rewriting):
             self.engine.log("warning", f"The older append only files are in {kept} now")
             disk.make_folder(files.folder())
             copy = os.path.join(kept, os.path.basename(copy))
-        base = files.next_base(True)
+        base = files.next_base(is_rdb=True)
         disk.rename(copy, files.path(base.name))
         disk.sync_folder(files.folder())
         base.size = disk.size(files.path(base.name))
@@ -296,7 +296,7 @@ class Persistence(Rewriting):
     def _check_snapshots(self) -> None:
         config = self.engine.config
         refused = not self.snapshots.last_ok and config.flag("stop-writes-on-bgsave-error") and config.save_points()
-        refuse_writes(self.engine, SNAPSHOTS, SNAPSHOT_REFUSAL if refused else b"", True)
+        refuse_writes(self.engine, SNAPSHOTS, SNAPSHOT_REFUSAL if refused else b"", also_ping=True)
 
     def _trouble_changed(self) -> None:
         log = self.log
@@ -304,7 +304,7 @@ class Persistence(Rewriting):
         if text:
             self.engine.log("warning", f"Error writing to the AOF file: {text}")
         reason = b"MISCONF Errors writing to the AOF file: " + text.encode() if text else b""
-        refuse_writes(self.engine, LOG, reason, True)
+        refuse_writes(self.engine, LOG, reason, also_ping=True)
         if log is not None and log.sync_errors:
             self.is_rewrite_scheduled = True
 
@@ -396,7 +396,7 @@ class Persistence(Rewriting):
         self.kill_rewrite()
         self.backup.stop()
         self.snapshots.cancel()
-        self.snapshots.end_copies(True)
+        self.snapshots.end_copies(waits=True)
         if self.loading is not None:
             self.loading.close()
             return True

@@ -86,7 +86,7 @@ class Rewriting:
 
     def write_base(self, path: str, progress: Progress | None = None) -> None:
         if self._base_is_rdb():
-            self.snapshots.write(path, True, progress)
+            self.snapshots.write(path, is_log_base=True, progress=progress)
             return
         disk = self.disk
         descriptor = disk.open_new(path)
@@ -206,7 +206,7 @@ class Rewriting:
             try:
                 if problem is not None:
                     raise problem
-                log.write_out(True)
+                log.write_out(with_checksum=True)
                 size = log.size
                 log.switch(path)
             except OSError as why:

@@ -121,7 +121,7 @@ class Snapshots:
         path = self.path()
         folder = os.path.dirname(path)
         temporary = self.temporary_path(os.getpid())
-        self.write(temporary, False, progress)
+        self.write(temporary, is_log_base=False, progress=progress)
         try:
             if self.disk.is_file(path) and self.disk.identity(path) not in self._known:
                 self.disk.set_aside(path)
@@ -228,10 +228,12 @@ class Snapshots:
         path = self.disk.free_name(self.path())
         try:
             if may_fork(engine.platform.rss_bytes()):
-                child = start_child(lambda progress: self.write(path, False), engine.keyspace.now_ms // 1000)
+                child = start_child(
+                    lambda progress: self.write(path, is_log_base=False), engine.keyspace.now_ms // 1000
+                )
                 self._copies.append((child, path))
             else:
-                self.write(path, False)
+                self.write(path, is_log_base=False)
         except OSError as problem:
             engine.log("warning", f"The data cannot be kept in {path}: {problem.strerror}")
             return False
@@ -261,7 +263,7 @@ class Snapshots:
     def poll(self) -> None:
         """Called ten times per second."""
         if self._copies:
-            self.end_copies(False)
+            self.end_copies(waits=False)
         child = self.child
         if child is not None:
             done = child.poll()

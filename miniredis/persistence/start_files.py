@@ -64,7 +64,7 @@ class StartFiles:
             return []
         if has_snapshot and not wants_log:
             self._compare_with_log(self._log_state(path))
-            return [self._snapshot(path, False)]
+            return [self._snapshot(path, becomes_base=False)]
         files = self.log_files.open()
         if not has_snapshot:
             if files:
@@ -75,12 +75,12 @@ class StartFiles:
             return files
         if not files:
             self.engine.log("notice", f"{path} becomes the base of the new append only file")
-            return [self._snapshot(path, True)]
+            return [self._snapshot(path, becomes_base=True)]
         kind, state = self._log_state(path) if self.disk.is_file(path) else (b"", b"")
         if kind in (b"after", b"beside") and state == self.log_files.state():
             self.engine.log("notice", f"{path} was written after the append only file, and becomes its new base")
             self.has_unread_log = kind == b"beside"
-            return [self._snapshot(path, True)]
+            return [self._snapshot(path, becomes_base=True)]
         self.log_files.note_known()
         if kind == b"on":
             self.snapshots.note_known(path)
@@ -98,15 +98,20 @@ class StartFiles:
         if not self.disk.is_file(path):
             raise LoadError(f"{path}, which preload-file names, is no file")
         if kind == "rdb":
-            return [LoadedFile(path, os.path.basename(path), False, False)]
+            return [LoadedFile(path, os.path.basename(path), is_log=False, may_be_torn=False)]
         try:
-            names = [os.fsdecode(entry.name) for entry in parse_manifest(self.disk.read_file(path), False).files()]
+            names = [
+                os.fsdecode(entry.name) for entry in parse_manifest(self.disk.read_file(path), verify=False).files()
+            ]
         except FormatError as problem:
             raise LoadError(f"{path}: {problem}") from None
-        return [LoadedFile(os.path.join(os.path.dirname(path), name), name, True, False) for name in names]
+        return [
+            LoadedFile(os.path.join(os.path.dirname(path), name), name, is_log=True, may_be_torn=False)
+            for name in names
+        ]
 
     def _snapshot(self, path: str, becomes_base: bool) -> LoadedFile:
-        file = LoadedFile(path, os.path.basename(path), False, False)
+        file = LoadedFile(path, os.path.basename(path), is_log=False, may_be_torn=False)
         if becomes_base:
             self.disk.make_folder(self.log_files.folder())
             file.copy_path = self.log_files.temporary_path(os.getpid())
@@ -129,7 +134,7 @@ class StartFiles:
 
     def _log_state(self, path: str) -> tuple[bytes, bytes]:
         """The kind and state of the log in an RDB file; empty if the file is damaged or from another server."""
-        reader = RdbReader(self.engine.keyspace.values, False)
+        reader = RdbReader(self.engine.keyspace.values, verify=False)
         descriptor = self.disk.open_read(path)
         try:
             reader.feed(self.disk.read(descriptor, HEAD_BYTES))

@@ -72,7 +72,7 @@ class Failover:
         self.engine.log("notice", "FAILOVER requested.")
         self.state = WAITING_FOR_SYNC
         # The stream must not change any more: no writes, no expiry, no pings; only these requests for acknowledgements.
-        self.engine.pause.begin(PAUSE_MS, True, FOR_FAILOVER)
+        self.engine.pause.begin(PAUSE_MS, writes_only=True, reason=FOR_FAILOVER)
         self.engine.keyspace.set_expire_policy(EXPIRE_HIDE)
         # Two requests, because a replica's acknowledgement does not include the request itself: the answer to the
         # second one confirms everything up to and including the first.

@@ -177,7 +177,7 @@ class Incoming:
         if self.mode != DIRECT:
             return True
         head = b"".join(self._pieces)
-        reader = RdbReader(self.engine.keyspace.values, False)
+        reader = RdbReader(self.engine.keyspace.values, verify=False)
         reader.feed(head)
         if self.payload.is_complete:
             reader.finish()
@@ -195,7 +195,9 @@ class Incoming:
 
     def _new_loader(self, keyspace: Keyspace) -> SnapshotLoader:
         verify = self.engine.config.flag("rdbchecksum")
-        return SnapshotLoader(keyspace, False, verify, self.payload.size if not self.payload.mark else -1)
+        return SnapshotLoader(
+            keyspace, drop_expired=False, verify=verify, total_size=self.payload.size if not self.payload.mark else -1
+        )
 
     def _drop_our_data(self) -> None:
         self.has_begun = True

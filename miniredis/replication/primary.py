@@ -185,7 +185,7 @@ class Primary(SyncHost):
         """Disconnect a replica; it may connect again."""
         self.left(follower.session)
         follower.session.closing = True
-        follower.session.port.close(True)
+        follower.session.port.close(abort=True)
 
     def cut_all(self) -> None:
         """Disconnect all replicas, so that they synchronise again."""

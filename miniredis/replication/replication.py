@@ -204,11 +204,11 @@ class ServerReplication(Replication):
         libraries.flush_libraries()
         try:
             for code in functions:
-                libraries.load_library(code, True)
+                libraries.load_library(code, replace=True)
         except ReplyError as problem:
             libraries.flush_libraries()
             for code in own:
-                libraries.load_library(code, True)
+                libraries.load_library(code, replace=True)
             raise FormatError(f"a function library: {problem.message.decode('utf-8', 'replace')}") from None
 
     def _resize(self) -> None:

@@ -51,7 +51,7 @@ class ShutdownWait:
         self._awaited = list(self.primary.followers)
         self._deadline_ms = self.primary.now_ms() + timeout_ms
         self._has_paused = True
-        self.engine.pause.begin(PAUSE_MS, True, FOR_SHUTDOWN)
+        self.engine.pause.begin(PAUSE_MS, writes_only=True, reason=FOR_SHUTDOWN)
         self.primary.request_acknowledgements()
         return True
 

@@ -33,7 +33,7 @@ class Waits:
         if is_enough or not ctx.may_block:
             return reply
         engine = self.engine
-        deferred = engine.wait_for_keys(ctx, [], 0, _never, reply, False)
+        deferred = engine.wait_for_keys(ctx, [], 0, _never, reply, on_removal=False)
         wait = Wait(engine.waiting.waiters[session_of(ctx).id], look)
         self._waits.append(wait)
         if timeout_ms > 0:

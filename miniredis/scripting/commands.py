@@ -65,7 +65,7 @@ def no_script() -> ReplyError:
     syntax="script numkeys [key [key ...]] [arg [arg ...]]",
 )
 def eval_(ctx: Context, argv: list[bytes]) -> object:
-    return _eval(ctx, argv, False)
+    return _eval(ctx, argv, read_only=False)
 
 
 @group.command(
@@ -78,7 +78,7 @@ def eval_(ctx: Context, argv: list[bytes]) -> object:
     syntax="script numkeys [key [key ...]] [arg [arg ...]]",
 )
 def eval_ro(ctx: Context, argv: list[bytes]) -> object:
-    return _eval(ctx, argv, True)
+    return _eval(ctx, argv, read_only=True)
 
 
 @group.command(
@@ -91,7 +91,7 @@ def eval_ro(ctx: Context, argv: list[bytes]) -> object:
     syntax="sha1 numkeys [key [key ...]] [arg [arg ...]]",
 )
 def eval_sha(ctx: Context, argv: list[bytes]) -> object:
-    return _eval_sha(ctx, argv, False)
+    return _eval_sha(ctx, argv, read_only=False)
 
 
 @group.command(
@@ -104,7 +104,7 @@ def eval_sha(ctx: Context, argv: list[bytes]) -> object:
     syntax="sha1 numkeys [key [key ...]] [arg [arg ...]]",
 )
 def eval_sha_ro(ctx: Context, argv: list[bytes]) -> object:
-    return _eval_sha(ctx, argv, True)
+    return _eval_sha(ctx, argv, read_only=True)
 
 
 group.container("SCRIPT", since="2.6.0", summary="Commands about the scripts that the server knows.")
@@ -164,7 +164,7 @@ def script_flush(ctx: Context, argv: list[bytes]) -> object:
     tips="request_policy:all_shards response_policy:one_succeeded",
 )
 def script_kill(ctx: Context, argv: list[bytes]) -> object:
-    runner_of(ctx).kill(False)
+    runner_of(ctx).kill(is_function=False)
     return OK
 
 

@@ -43,7 +43,7 @@ def _call(ctx: Context, argv: list[bytes], read_only: bool) -> object:
     syntax="function numkeys [key [key ...]] [arg [arg ...]]",
 )
 def fcall(ctx: Context, argv: list[bytes]) -> object:
-    return _call(ctx, argv, False)
+    return _call(ctx, argv, read_only=False)
 
 
 @group.command(
@@ -56,7 +56,7 @@ def fcall(ctx: Context, argv: list[bytes]) -> object:
     syntax="function numkeys [key [key ...]] [arg [arg ...]]",
 )
 def fcall_ro(ctx: Context, argv: list[bytes]) -> object:
-    return _call(ctx, argv, True)
+    return _call(ctx, argv, read_only=True)
 
 
 group.container("FUNCTION", since="7.0.0", summary="Commands about libraries of functions.")
@@ -160,7 +160,7 @@ def function_list(ctx: Context, argv: list[bytes]) -> object:
         else:
             raise error(b"Unknown argument " + argv[index].partition(b"\x00")[0])
         index += 1
-    glob = Glob(b"*" if pattern is None else pattern, True)
+    glob = Glob(b"*" if pattern is None else pattern, nocase=True)
     return [
         _described(library, with_code) for library in libraries_of(ctx).libraries.values() if glob.matches(library.name)
     ]
@@ -195,7 +195,7 @@ def function_stats(ctx: Context, argv: list[bytes]) -> object:
     tips="request_policy:all_shards response_policy:one_succeeded",
 )
 def function_kill(ctx: Context, argv: list[bytes]) -> object:
-    runner_of(ctx).kill(True)
+    runner_of(ctx).kill(is_function=True)
     return OK
 
 

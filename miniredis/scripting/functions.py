@@ -104,7 +104,7 @@ class Libraries(FunctionLibraries):
         library = Library(name, code)
         self._loading = library
         try:
-            runner.load_library(runner.sandbox.compile(body, True))
+            runner.load_library(runner.sandbox.compile(body, is_library=True))
         except CompileFailure as problem:
             raise error(b"Error compiling function: " + problem.message) from None
         except ScriptFailure as failure:

@@ -112,7 +112,7 @@ class ScriptRunner(ScriptHost):
             return script
         flags, body = script_flags(source)
         try:
-            bytecode = self.sandbox.compile(body, False)
+            bytecode = self.sandbox.compile(body, is_library=False)
         except CompileFailure as problem:
             raise error(b"Error compiling script (new function): " + problem.message) from None
         except ScriptFailure as failure:
@@ -145,7 +145,7 @@ class ScriptRunner(ScriptHost):
         sandbox = self.sandbox
         try:
             if not script.is_prepared:
-                sandbox.prepare(script.id, script.bytecode, False)
+                sandbox.prepare(script.id, script.bytecode, is_library=False)
                 script.is_prepared = True
             return self._reply(sandbox.run(script.id, ctx.resp, keys, arguments))
         except ScriptFailure as problem:
@@ -173,12 +173,12 @@ class ScriptRunner(ScriptHost):
     def load_library(self, bytecode: bytes) -> None:
         """Run the code of a library, which calls `register` for its functions.  Raises `ScriptFailure`."""
         script_id = self.next_id()
-        self.sandbox.prepare(script_id, bytecode, True)
+        self.sandbox.prepare(script_id, bytecode, is_library=True)
         self._load_deadline_ns = self.engine.time.monotonic_ns() + LOAD_LIMIT_NS
         try:
             self.sandbox.load_library(script_id)
         except ScriptKilled:
-            raise ScriptFailure(b"ERR FUNCTION LOAD timeout", b"", 0, False) from None
+            raise ScriptFailure(b"ERR FUNCTION LOAD timeout", b"", 0, counted=False) from None
         finally:
             self._load_deadline_ns = 0
 
@@ -248,7 +248,7 @@ class ScriptRunner(ScriptHost):
 
     def _killed(self, end: ScriptKilled) -> ReplyError:
         return self._failed(
-            ScriptFailure(b"ERR Script killed by user with SCRIPT KILL...", end.source, end.line, False)
+            ScriptFailure(b"ERR Script killed by user with SCRIPT KILL...", end.source, end.line, counted=False)
         )
 
     def _error(self, message: bytes, counted: bool) -> ReplyError:

@@ -186,7 +186,7 @@ class Sandbox:
         if count > 0:
             self._require_for(keys, argv)
         if self._enter is not None:
-            return self._entered(script_id, resp, keys, argv, False)
+            return self._entered(script_id, resp, keys, argv, is_function=False)
         if count == 0:
             return self._outcome(self._run, (script_id, resp, 0))
         if count <= MAX_PASSED:
@@ -201,7 +201,7 @@ class Sandbox:
         """As `run`, for a registered function."""
         self._require_for(keys, argv)
         if self._enter is not None:
-            return self._entered(function_id, resp, keys, argv, True)
+            return self._entered(function_id, resp, keys, argv, is_function=True)
         return self._outcome(self._call_function, (function_id, resp, self._words(keys), self._words(argv)))
 
     def _words(self, words: list[bytes]) -> object:
@@ -320,7 +320,7 @@ class Sandbox:
         self._is_exhausted = False
 
     def _out_of_memory(self) -> ScriptFailure:
-        return ScriptFailure(b"ERR not enough memory", b"", 0, False)
+        return ScriptFailure(b"ERR not enough memory", b"", 0, counted=False)
 
     # -- functions called by Lua: they return an error message instead of raising an exception
 
@@ -416,7 +416,7 @@ class Sandbox:
         return structs.pack_msgpack_number(number)
 
     def _msgpack_number(self, data: bytes) -> float:
-        return structs.decode_float(data, False)
+        return structs.decode_float(data, little=False)
 
 
 def _load_chunk(runtime: LuaRuntime, source: bytes) -> LuaFunction:

@@ -233,7 +233,7 @@ def size_of(arguments: tuple[object, ...]) -> int:
 
 def pack_msgpack_number(number: float) -> bytes:
     """Encode a non-integer number for MessagePack, in 4 bytes if that is exact."""
-    single = encode_float(number, 4, False)
-    if decode_float(single, False) == number:
+    single = encode_float(number, 4, little=False)
+    if decode_float(single, little=False) == number:
         return b"\xca" + single
-    return b"\xcb" + encode_float(number, 8, False)
+    return b"\xcb" + encode_float(number, 8, little=False)

@@ -205,7 +205,9 @@ def remove(ctx: Context, argv: list[bytes]) -> object:
 @command("RESET", 3, "2.8.4", "Forgets what was found out about primaries.", "pattern")
 def reset(ctx: Context, argv: list[bytes]) -> object:
     sentinel = sentinel_of(ctx)
-    matching = [each for each in sentinel.primaries.values() if glob_match(argv[2], each.name.encode("latin-1"), True)]
+    matching = [
+        each for each in sentinel.primaries.values() if glob_match(argv[2], each.name.encode("latin-1"), nocase=True)
+    ]
     for each in matching:
         sentinel.reset(each, ctx.now_ms, keep_sentinels=False)
         sentinel.event("warning", "+reset-master", each)
@@ -282,7 +284,7 @@ def configure(ctx: Context, argv: list[bytes]) -> object:
     if action == b"get":
         found: list[object] = []
         for name, option in GLOBAL_OPTIONS.items():
-            if any(glob_match(pattern, name.encode(), True) for pattern in argv[3:]):
+            if any(glob_match(pattern, name.encode(), nocase=True) for pattern in argv[3:]):
                 found += [name.encode(), option.get(sentinel)]
         return MapReply(found)
     if action != b"set" or len(argv) < 5 or len(argv) % 2 == 0:

@@ -67,9 +67,9 @@ def decide(sentinel: Sentinel, primary: Instance, now_ms: int) -> None:
     began = failover.start_if_needed(sentinel, primary, now_ms)
     if began:
         sentinel.save()
-        quorum.ask_others(sentinel, primary, now_ms, True)
+        quorum.ask_others(sentinel, primary, now_ms, at_once=True)
     failover.proceed(sentinel, primary, now_ms)
-    quorum.ask_others(sentinel, primary, now_ms, False)
+    quorum.ask_others(sentinel, primary, now_ms, at_once=False)
 
 
 # -- links

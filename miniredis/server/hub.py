@@ -104,16 +104,16 @@ class Watched(HubConnection):
 
     def receive(self) -> None:
         if self.reads:
-            self._run(self.descriptor.doRead, True)
+            self._run(self.descriptor.doRead, is_read=True)
 
     def send_kept(self) -> None:
         if self.writes:
-            self._run(self.descriptor.doWrite, False)
+            self._run(self.descriptor.doWrite, is_read=False)
 
     def proceed(self) -> None:
         """Send the output of this turn; if the kernel does not accept all of it, wait until the socket is writable."""
         if self.writes:
-            self._run(self.descriptor.doWrite, False)
+            self._run(self.descriptor.doWrite, is_read=False)
         if self.reads or self.writes:
             self.renew()
 
@@ -132,13 +132,13 @@ class Watched(HubConnection):
 
     def hang_up(self) -> None:
         if self.reads:
-            self._disconnect(CONNECTION_DONE, True)
+            self._disconnect(CONNECTION_DONE, is_read=True)
         else:
-            self._disconnect(CONNECTION_LOST, False)
+            self._disconnect(CONNECTION_LOST, is_read=False)
 
     def fail(self, defect: Exception) -> None:
         log.err()
-        self._disconnect(defect, False)
+        self._disconnect(defect, is_read=False)
 
     def _disconnect(self, reason: Any, is_read: bool) -> None:
         """Close the connection, or only its reading half, as Twisted's reactors do."""

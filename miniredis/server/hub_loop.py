@@ -87,7 +87,7 @@ class Hub:
             self.engine.begin_turn()
             self.turn_began_ns = self.engine.timer.mark_ns
         self.has_long_pipeline = False
-        self.proceed_pending(True)
+        self.proceed_pending(with_requests=True)
         self.handle_events(self.next_events())
         if self.has_long_pipeline:
             self.run_more_batches()
@@ -109,7 +109,7 @@ class Hub:
             batches += 1
             self.has_long_pipeline = False
             self.handle_events(self.next_events())
-            self.proceed_pending(True)
+            self.proceed_pending(with_requests=True)
 
     def end_turn(self) -> None:
         engine = self.engine
@@ -132,7 +132,7 @@ class Hub:
         engine = self.engine
         if engine is not None:
             engine.send_collected()
-        self.proceed_pending(False)
+        self.proceed_pending(with_requests=False)
         if engine is not None:
             engine.send_collected()  # a client that was unblocked may have run further commands
 
@@ -218,7 +218,7 @@ class Hub:
         self.in_turn = True
         self.is_busy = True
         self.busy_turns += 1
-        self.proceed_pending(True)
+        self.proceed_pending(with_requests=True)
         self.handle_events(self.next_events())
         self.send_to_others()
         self.is_busy = False

@@ -30,7 +30,7 @@ def bind_tcp(host: str, port: int, backlog: int) -> socket.socket:
         listening.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         if family == socket.AF_INET6:
             listening.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 1)
-        listening.setblocking(False)
+        listening.setblocking(False)  # noqa: FBT003
         listening.bind((host, port))
         listening.listen(backlog)
     except OSError:
@@ -67,7 +67,7 @@ class SessionPort:
 
     def adopt(self, listening: socket.socket) -> None:
         """Accept connections from a socket that another program has opened."""
-        listening.setblocking(False)
+        listening.setblocking(False)  # noqa: FBT003
         self.socket = listening
         self._begin()
 
@@ -105,7 +105,7 @@ class SessionPort:
             self._take(accepted, address)
 
     def _take(self, accepted: socket.socket, address: Any) -> None:
-        accepted.setblocking(False)
+        accepted.setblocking(False)  # noqa: FBT003
         try:
             operating_system.tune_client_socket(accepted, self.factory.keepalive_s())
             refusal = self.factory.admit(address[0])

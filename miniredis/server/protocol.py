@@ -120,7 +120,7 @@ class SessionProtocol(Protocol):
             transport.loseConnection()
             return
         self._tune_socket()
-        transport.registerProducer(self.port, True)
+        transport.registerProducer(self.port, streaming=True)
         engine = self.factory.engine
         engine.begin_turn()
         self.session = engine.connect(self.port)

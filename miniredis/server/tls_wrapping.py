@@ -66,12 +66,12 @@ class AtOnce(TLSMemoryBIOFactory):
 
 def wrap_server(factory: Any, context: ContextNow, clock: Any) -> Any:
     creator: Any = Answering(context)
-    return AtOnce(creator, False, factory, clock)
+    return AtOnce(creator, isClient=False, wrappedFactory=factory, clock=clock)
 
 
 def wrap_client(factory: Any, host: str, context: ContextNow, clock: Any) -> Any:
     creator: Any = Dialing(context, host)
-    return AtOnce(creator, True, factory, clock)
+    return AtOnce(creator, isClient=True, wrappedFactory=factory, clock=clock)
 
 
 @implementer(IHandshakeListener)

@@ -112,7 +112,7 @@ def client_import_source(ctx: Context, argv: list[bytes]) -> object:
     else:
         session.gates &= ~GATE_IMPORT
         # GATE_IMPORT is cleared before the reply is written, so expired keys must be hidden again here.
-        ctx.keyspace.show_expired(False)
+        ctx.keyspace.show_expired(shown=False)
     return OK
 
 
@@ -146,7 +146,7 @@ def client_info(ctx: Context, argv: list[bytes]) -> object:
 )
 def client_list(ctx: Context, argv: list[bytes]) -> object:
     engine = engine_of(ctx)
-    filters, skip_me = parse_filters(engine, engine.acl.users, argv, 2, True)
+    filters, skip_me = parse_filters(engine, engine.acl.users, argv, 2, is_list=True)
     lines = [
         describe(session, engine) + b"\n"
         for session in matching(engine, filters)
@@ -170,7 +170,7 @@ def client_kill(ctx: Context, argv: list[bytes]) -> object:
     if len(argv) == 3:
         end_session(find_by_address(engine, argv[2]), ctx)
         return OK
-    filters, skip_me = parse_filters(engine, engine.acl.users, argv, 2, False)
+    filters, skip_me = parse_filters(engine, engine.acl.users, argv, 2, is_list=False)
     return kill_matching(ctx, filters, skip_me is not False)
 
 
@@ -189,7 +189,7 @@ def end_session(session: Session, ctx: Context) -> None:
         session.close_after_output()
     else:
         session.closing = True
-        session.port.close(True)
+        session.port.close(abort=True)
 
 
 @group.command(

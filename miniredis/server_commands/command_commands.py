@@ -200,7 +200,7 @@ def command_list(ctx: Context, argv: list[bytes]) -> object:
         category = wanted.lower().decode("latin-1")
         return [command.full_name for command in commands if category in command.categories]
     if kind == b"pattern":
-        glob = Glob(wanted, True)
+        glob = Glob(wanted, nocase=True)
         return [command.full_name for command in commands if glob.matches(command.full_name)]
     raise syntax_error()
 

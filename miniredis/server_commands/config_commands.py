@@ -86,14 +86,17 @@ def config_rewrite(ctx: Context, argv: list[bytes]) -> object:
     return write_configuration(engine_of(ctx))
 
 
-def write_configuration(engine: Engine, *options: bool) -> object:
-    """Write the configuration file; `options` are those of `engine.rewrite_config`."""
+def write_configuration(engine: Engine, with_defaults: bool = False) -> object:
+    """Write the configuration file."""
     rewrite = engine.rewrite_config
     if rewrite is None:
         raise error(b"The server is running without a config file")
     engine.config.assign_lines("user", engine.acl.config_lines())
     try:
-        rewrite(*options)
+        if with_defaults:
+            rewrite(with_defaults)
+        else:
+            rewrite()
     except OSError as problem:
         reason = problem.strerror or str(problem)
         engine.log("warning", f"CONFIG REWRITE failed: {reason}")

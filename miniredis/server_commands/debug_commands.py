@@ -268,7 +268,7 @@ def debug_nothing(ctx: Context, argv: list[bytes]) -> object:
 
 
 def debug_write_configuration(ctx: Context, argv: list[bytes]) -> object:
-    return write_configuration(engine_of(ctx), True)
+    return write_configuration(engine_of(ctx), with_defaults=True)
 
 
 def debug_leak(ctx: Context, argv: list[bytes]) -> object:

@@ -82,9 +82,9 @@ def size_fields(databases: list[Database], with_memory: bool) -> list[tuple[str,
     for database in databases:
         if database.size() == 0:
             continue
-        fields += _lines(database, TYPES, False)
+        fields += _lines(database, TYPES, by_memory=False)
         if with_memory:
-            fields += _lines(database, TYPES_BY_MEMORY, True)
+            fields += _lines(database, TYPES_BY_MEMORY, by_memory=True)
     return fields
 
 

@@ -53,7 +53,7 @@ def _end_all(session: Session, verb: bytes, names: list[bytes], change: Change, 
     syntax="channel [channel ...]",
 )
 def subscribe(ctx: Context, argv: list[bytes]) -> object:
-    return _change_each(session_of(ctx), b"subscribe", argv[1:], engine_of(ctx).pubsub.subscribe, False)
+    return _change_each(session_of(ctx), b"subscribe", argv[1:], engine_of(ctx).pubsub.subscribe, sharded=False)
 
 
 @group.command(
@@ -67,7 +67,7 @@ def subscribe(ctx: Context, argv: list[bytes]) -> object:
 def unsubscribe(ctx: Context, argv: list[bytes]) -> object:
     session = session_of(ctx)
     names = argv[1:] or list(session.channels)
-    return _end_all(session, b"unsubscribe", names, engine_of(ctx).pubsub.unsubscribe, False)
+    return _end_all(session, b"unsubscribe", names, engine_of(ctx).pubsub.unsubscribe, sharded=False)
 
 
 @group.command(
@@ -79,7 +79,9 @@ def unsubscribe(ctx: Context, argv: list[bytes]) -> object:
     syntax="pattern [pattern ...]",
 )
 def psubscribe(ctx: Context, argv: list[bytes]) -> object:
-    return _change_each(session_of(ctx), b"psubscribe", argv[1:], engine_of(ctx).pubsub.subscribe_pattern, False)
+    return _change_each(
+        session_of(ctx), b"psubscribe", argv[1:], engine_of(ctx).pubsub.subscribe_pattern, sharded=False
+    )
 
 
 @group.command(
@@ -93,7 +95,7 @@ def psubscribe(ctx: Context, argv: list[bytes]) -> object:
 def punsubscribe(ctx: Context, argv: list[bytes]) -> object:
     session = session_of(ctx)
     names = argv[1:] or list(session.patterns)
-    return _end_all(session, b"punsubscribe", names, engine_of(ctx).pubsub.unsubscribe_pattern, False)
+    return _end_all(session, b"punsubscribe", names, engine_of(ctx).pubsub.unsubscribe_pattern, sharded=False)
 
 
 @group.command(
@@ -108,7 +110,7 @@ def punsubscribe(ctx: Context, argv: list[bytes]) -> object:
 def ssubscribe(ctx: Context, argv: list[bytes]) -> object:
     if not ctx.may_block:
         raise error(b"SSUBSCRIBE isn't allowed for a DENY BLOCKING client")
-    return _change_each(session_of(ctx), b"ssubscribe", argv[1:], engine_of(ctx).pubsub.subscribe_shard, True)
+    return _change_each(session_of(ctx), b"ssubscribe", argv[1:], engine_of(ctx).pubsub.subscribe_shard, sharded=True)
 
 
 @group.command(
@@ -123,7 +125,7 @@ def ssubscribe(ctx: Context, argv: list[bytes]) -> object:
 def sunsubscribe(ctx: Context, argv: list[bytes]) -> object:
     session = session_of(ctx)
     names = argv[1:] or list(session.shard_channels)
-    return _end_all(session, b"sunsubscribe", names, engine_of(ctx).pubsub.unsubscribe_shard, True)
+    return _end_all(session, b"sunsubscribe", names, engine_of(ctx).pubsub.unsubscribe_shard, sharded=True)
 
 
 @group.command(
@@ -138,7 +140,7 @@ def publish(ctx: Context, argv: list[bytes]) -> object:
     pubsub = engine_of(ctx).pubsub
     receivers = pubsub.publish(argv[1], argv[2])
     for carry in pubsub.on_publish:
-        carry(argv[1], argv[2], False)
+        carry(argv[1], argv[2], False)  # noqa: FBT003
     if engine_of(ctx).mode != b"cluster":  # in a cluster, the bus sends the message to the replicas
         ctx.replay_message(argv)
     return receivers
@@ -157,7 +159,7 @@ def spublish(ctx: Context, argv: list[bytes]) -> object:
     pubsub = engine_of(ctx).pubsub
     receivers = pubsub.publish_shard(argv[1], argv[2])
     for carry in pubsub.on_publish:
-        carry(argv[1], argv[2], True)
+        carry(argv[1], argv[2], True)  # noqa: FBT003
     if engine_of(ctx).mode != b"cluster":  # in a cluster, the bus sends the message to the replicas
         ctx.replay_message(argv)
     return receivers

@@ -161,7 +161,7 @@ class FaultRule(Rule):
             return self._truncated(session, self._run_command(session, argv), argument)
         if fault.kind == RESET:
             session.closing = True
-            session.port.close(True)
+            session.port.close(abort=True)
             return Preencoded(b"")
         if fault.kind == LOSE:
             self._run_command(session, argv)

@@ -235,7 +235,7 @@ class MiniRedis:
         def cut() -> None:
             for session in list(self.engine.sessions.values()):
                 session.closing = True
-                session.port.close(True)
+                session.port.close(abort=True)
 
         self.call(cut)
 

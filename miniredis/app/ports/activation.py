@@ -73,7 +73,7 @@ def inherited_sockets(descriptors: Sequence[int], environment: Mapping[str, str]
     found = Inherited()
     names = environment.get("LISTEN_FDNAMES", "").split(":")
     for place, descriptor in enumerate(descriptors):
-        os.set_inheritable(descriptor, False)
+        os.set_inheritable(descriptor, False)  # noqa: FBT003
         try:
             given = socket.socket(fileno=descriptor)
         except OSError:
@@ -81,7 +81,7 @@ def inherited_sockets(descriptors: Sequence[int], environment: Mapping[str, str]
         if given.type != socket.SOCK_STREAM or not given.getsockopt(socket.SOL_SOCKET, socket.SO_ACCEPTCONN):
             given.detach()
             continue
-        given.setblocking(False)
+        given.setblocking(False)  # noqa: FBT003
         name = names[place] if place < len(names) else ""
         if name in found.http:
             found.http[name].append(given)

@@ -96,7 +96,7 @@ class Dialect(NamedTuple):
 
 UNKNOWN: Final = Dialect()
 #: The dialect of another miniredis, which supports all formats.
-OURS: Final = Dialect(True, is_valkey=True, reads_lines=True)
+OURS: Final = Dialect(has_extensions=True, is_valkey=True, reads_lines=True)
 
 
 # -- slots
@@ -232,7 +232,7 @@ def decode(frame: bytes, wall_ms: int, by_tls: bool) -> tuple[Message | None, Di
     if version != VERSION:
         raise BadFrame("unsupported version of the bus")
     if kind & LIGHT:
-        return _light(frame, kind & ~LIGHT), Dialect(True, True)
+        return _light(frame, kind & ~LIGHT), Dialect(has_extensions=True, is_valkey=True)
     if len(frame) < HEADER.size:
         raise BadFrame("too short")
     header, gossip_count, extension_count, unused = _header(frame, by_tls)

@@ -35,7 +35,7 @@ def asking(ctx: Context, argv: list[bytes]) -> object:
 )
 def readonly(ctx: Context, argv: list[bytes]) -> object:
     cluster_of(ctx)
-    read_from_replica(session_of(ctx), True)
+    read_from_replica(session_of(ctx), allowed=True)
     return OK
 
 
@@ -48,7 +48,7 @@ def readonly(ctx: Context, argv: list[bytes]) -> object:
 )
 def readwrite(ctx: Context, argv: list[bytes]) -> object:
     cluster_of(ctx)
-    read_from_replica(session_of(ctx), False)
+    read_from_replica(session_of(ctx), allowed=False)
     return OK
 
 

@@ -248,9 +248,9 @@ def _shard_node(ctx: Context, cluster: Cluster, node: ClusterNode) -> MapReply:
     session = session_of(ctx)
     flat: list[object] = [b"id", node.id]
     if node.port:
-        flat += [b"port", node.client_port(False)]
+        flat += [b"port", node.client_port(by_tls=False)]
     if node.tls_port:
-        flat += [b"tls-port", node.client_port(True)]
+        flat += [b"tls-port", node.client_port(by_tls=True)]
     flat += [b"ip", node.client_ip(came_by_ipv6(session))]
     flat += [b"endpoint", preferred_endpoint(engine_of(ctx), node, session)]
     if node.hostname:

@@ -71,7 +71,7 @@ def _ranges(argv: list[bytes]) -> list[int]:
 )
 def addslots(ctx: Context, argv: list[bytes]) -> object:
     cluster = cluster_of(ctx)
-    return _change(cluster, [slot_argument(word) for word in argv[2:]], True)
+    return _change(cluster, [slot_argument(word) for word in argv[2:]], adding=True)
 
 
 @group.command(
@@ -83,7 +83,7 @@ def addslots(ctx: Context, argv: list[bytes]) -> object:
     syntax="start-slot end-slot [start-slot end-slot ...]",
 )
 def addslotsrange(ctx: Context, argv: list[bytes]) -> object:
-    return _change(cluster_of(ctx), _ranges(argv), True)
+    return _change(cluster_of(ctx), _ranges(argv), adding=True)
 
 
 @group.command(
@@ -96,7 +96,7 @@ def addslotsrange(ctx: Context, argv: list[bytes]) -> object:
 )
 def delslots(ctx: Context, argv: list[bytes]) -> object:
     cluster = cluster_of(ctx)
-    return _change(cluster, [slot_argument(word) for word in argv[2:]], False)
+    return _change(cluster, [slot_argument(word) for word in argv[2:]], adding=False)
 
 
 @group.command(
@@ -108,7 +108,7 @@ def delslots(ctx: Context, argv: list[bytes]) -> object:
     syntax="start-slot end-slot [start-slot end-slot ...]",
 )
 def delslotsrange(ctx: Context, argv: list[bytes]) -> object:
-    return _change(cluster_of(ctx), _ranges(argv), False)
+    return _change(cluster_of(ctx), _ranges(argv), adding=False)
 
 
 @group.command(

@@ -66,7 +66,7 @@ class TargetProtocol(OutgoingProtocol, Target):
     def listen(self, listener: Listener) -> None:
         self._cancel()
         self._listener = listener
-        self.transport.registerProducer(self, True)
+        self.transport.registerProducer(self, streaming=True)
         if self._parser.pending_bytes():
             self.links.reactor.callLater(0, self.dataReceived, b"")
 

@@ -143,7 +143,7 @@ class SlotFeed(EventSink):
         expires_ms = db.expiry(key)
         try:
             # Not compressed: that would take longer than sending it.
-            payload = dump_value(self.engine.keyspace.values, value, False, self.form)
+            payload = dump_value(self.engine.keyspace.values, value, compress=False, version=self.form)
         except FormatError as problem:
             raise FormatError(f"{problem}: {shown_key(key)}") from None
         ttl = [b"%d" % expires_ms] if expires_ms >= 0 else [b"0"]

@@ -83,7 +83,7 @@ class SlotSender(Delivery):
         if self.is_granted or self.is_full():
             return IDLE_S
         feed.gather()
-        commands = feed.take(False, self._selected)
+        commands = feed.take(is_asking=False, selected=self._selected)
         if commands:
             self._select(commands)
             self.engine.counters.slot_export_bytes += self.send(commands)

@@ -123,7 +123,7 @@ class Membership:
             node.link = None
         node.flags &= ~NOADDR
         view = self.view
-        address = f"{ip.decode()}:{node.port_by(False)}"
+        address = f"{ip.decode()}:{node.port_by(tls=False)}"
         view.world.log("warning", f"Address updated for node {node.id.decode()}, now {address}")
         if view.myself.primary is node:
             view.world.follow(node)

@@ -74,8 +74,8 @@ def _expire(ctx: Context, argv: list[bytes], unit_ms: int, relative: bool, comma
     if is_past:
         delete_expired_fields(ctx, key, value, changed)
         return results
-    ctx.db.volatile_keys.set(key, True)
-    store_hash(ctx, key, value, False)
+    ctx.db.volatile_keys.set(key, value=True)
+    store_hash(ctx, key, value, is_new=False)
     fields_changed(ctx, key, b"hexpire", changed)
     ctx.replay_as([b"HPEXPIREAT", key, b"%d" % when_ms, b"FIELDS", b"%d" % len(changed), *changed])
     return results
@@ -92,7 +92,7 @@ def _expire(ctx: Context, argv: list[bytes], unit_ms: int, relative: bool, comma
     syntax="key seconds [NX | XX | GT | LT] " + FIELDS_SYNTAX,
 )
 def hexpire(ctx: Context, argv: list[bytes]) -> object:
-    return _expire(ctx, argv, SECONDS, True, b"hexpire")
+    return _expire(ctx, argv, SECONDS, relative=True, command=b"hexpire")
 
 
 @group.command(
@@ -106,7 +106,7 @@ def hexpire(ctx: Context, argv: list[bytes]) -> object:
     syntax="key milliseconds [NX | XX | GT | LT] " + FIELDS_SYNTAX,
 )
 def hpexpire(ctx: Context, argv: list[bytes]) -> object:
-    return _expire(ctx, argv, MILLISECONDS, True, b"hpexpire")
+    return _expire(ctx, argv, MILLISECONDS, relative=True, command=b"hpexpire")
 
 
 @group.command(
@@ -120,7 +120,7 @@ def hpexpire(ctx: Context, argv: list[bytes]) -> object:
     syntax="key unix-time-seconds [NX | XX | GT | LT] " + FIELDS_SYNTAX,
 )
 def hexpireat(ctx: Context, argv: list[bytes]) -> object:
-    return _expire(ctx, argv, SECONDS, False, b"hexpireat")
+    return _expire(ctx, argv, SECONDS, relative=False, command=b"hexpireat")
 
 
 @group.command(
@@ -134,7 +134,7 @@ def hexpireat(ctx: Context, argv: list[bytes]) -> object:
     syntax="key unix-time-milliseconds [NX | XX | GT | LT] " + FIELDS_SYNTAX,
 )
 def hpexpireat(ctx: Context, argv: list[bytes]) -> object:
-    return _expire(ctx, argv, MILLISECONDS, False, b"hpexpireat")
+    return _expire(ctx, argv, MILLISECONDS, relative=False, command=b"hpexpireat")
 
 
 # HTTL, HPTTL, HEXPIRETIME, HPEXPIRETIME, HPERSIST.
@@ -172,7 +172,7 @@ def _read_expiry(ctx: Context, argv: list[bytes], unit_ms: int, relative: bool) 
     tips="nondeterministic_output",
 )
 def httl(ctx: Context, argv: list[bytes]) -> object:
-    return _read_expiry(ctx, argv, SECONDS, True)
+    return _read_expiry(ctx, argv, SECONDS, relative=True)
 
 
 @group.command(
@@ -187,7 +187,7 @@ def httl(ctx: Context, argv: list[bytes]) -> object:
     tips="nondeterministic_output",
 )
 def hpttl(ctx: Context, argv: list[bytes]) -> object:
-    return _read_expiry(ctx, argv, MILLISECONDS, True)
+    return _read_expiry(ctx, argv, MILLISECONDS, relative=True)
 
 
 @group.command(
@@ -201,7 +201,7 @@ def hpttl(ctx: Context, argv: list[bytes]) -> object:
     syntax="key " + FIELDS_SYNTAX,
 )
 def hexpiretime(ctx: Context, argv: list[bytes]) -> object:
-    return _read_expiry(ctx, argv, SECONDS, False)
+    return _read_expiry(ctx, argv, SECONDS, relative=False)
 
 
 @group.command(
@@ -215,7 +215,7 @@ def hexpiretime(ctx: Context, argv: list[bytes]) -> object:
     syntax="key " + FIELDS_SYNTAX,
 )
 def hpexpiretime(ctx: Context, argv: list[bytes]) -> object:
-    return _read_expiry(ctx, argv, MILLISECONDS, False)
+    return _read_expiry(ctx, argv, MILLISECONDS, relative=False)
 
 
 @group.command(

@@ -68,7 +68,7 @@ def hgetex(ctx: Context, argv: list[bytes]) -> object:
             delete_expired_fields(ctx, key, value, present)
         else:
             expire_fields(ctx, key, value, present, options.when_ms)
-            store_hash(ctx, key, value, False)
+            store_hash(ctx, key, value, is_new=False)
             fields_changed(ctx, key, b"hexpire", present)
             when = b"%d" % options.when_ms
             ctx.replay_as([b"HPEXPIREAT", key, when, b"FIELDS", b"%d" % len(present), *present])

@@ -63,7 +63,7 @@ def expire_fields(ctx: Context, key: bytes, value: HashValue, fields: list[bytes
     """Set an expiry in the future on existing fields, and register the key for active expiry."""
     for field in fields:
         value.expire_field(field, at_ms)
-    ctx.db.volatile_keys.set(key, True)
+    ctx.db.volatile_keys.set(key, value=True)
 
 
 def delete_expired_fields(ctx: Context, key: bytes, value: HashValue, fields: list[bytes]) -> None:

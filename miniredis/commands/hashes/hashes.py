@@ -153,7 +153,7 @@ def hmget(ctx: Context, argv: list[bytes]) -> object:
 def hgetall(ctx: Context, argv: list[bytes]) -> object:
     value = read_hash(ctx, argv[1])
     if value is not None and ctx.may_block:
-        pieces = value.replies(True, True)
+        pieces = value.replies(with_fields=True, with_values=True)
         if pieces is not None:
             return EncodedItems(2 * value.size(), pieces, b"%")
     return MapReply([] if value is None else cast("list[object]", value.items()))
@@ -172,7 +172,7 @@ def hgetall(ctx: Context, argv: list[bytes]) -> object:
 def hkeys(ctx: Context, argv: list[bytes]) -> object:
     value = read_hash(ctx, argv[1])
     if value is not None and ctx.may_block:
-        pieces = value.replies(True, False)
+        pieces = value.replies(with_fields=True, with_values=False)
         if pieces is not None:
             return EncodedItems(value.size(), pieces)
     return EMPTY_ARRAY if value is None else value.fields()
@@ -191,7 +191,7 @@ def hkeys(ctx: Context, argv: list[bytes]) -> object:
 def hvals(ctx: Context, argv: list[bytes]) -> object:
     value = read_hash(ctx, argv[1])
     if value is not None and ctx.may_block:
-        pieces = value.replies(False, True)
+        pieces = value.replies(with_fields=False, with_values=True)
         if pieces is not None:
             return EncodedItems(value.size(), pieces)
     return EMPTY_ARRAY if value is None else value.values()

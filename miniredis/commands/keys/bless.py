@@ -29,7 +29,7 @@ def _mark(ctx: Context, argv: list[bytes], keep: bool) -> int:
     if ctx.db.kept.contains(key) == keep:
         return 0
     if keep:
-        ctx.db.kept.set(key, True)
+        ctx.db.kept.set(key, value=True)
     else:
         ctx.db.kept.pop(key)
     ctx.changed(NOTIFY_GENERIC, b"bless" if keep else b"unbless", key)
@@ -46,7 +46,7 @@ def _mark(ctx: Context, argv: list[bytes], keep: bool) -> int:
     acl="dangerous -keyspace",
 )
 def bless_set(ctx: Context, argv: list[bytes]) -> object:
-    return _mark(ctx, argv, True)
+    return _mark(ctx, argv, keep=True)
 
 
 @group.command(
@@ -59,7 +59,7 @@ def bless_set(ctx: Context, argv: list[bytes]) -> object:
     acl="dangerous -keyspace",
 )
 def bless_clear(ctx: Context, argv: list[bytes]) -> object:
-    return _mark(ctx, argv, False)
+    return _mark(ctx, argv, keep=False)
 
 
 @group.command(

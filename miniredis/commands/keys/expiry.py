@@ -139,7 +139,7 @@ def _expire(ctx: Context, argv: list[bytes], command: bytes, seconds: bool, abso
     syntax="key seconds " + _SYNTAX,
 )
 def expire(ctx: Context, argv: list[bytes]) -> object:
-    return _expire(ctx, argv, b"expire", True, False)
+    return _expire(ctx, argv, b"expire", seconds=True, absolute=False)
 
 
 @group.command(
@@ -152,7 +152,7 @@ def expire(ctx: Context, argv: list[bytes]) -> object:
     syntax="key milliseconds " + _SYNTAX,
 )
 def pexpire(ctx: Context, argv: list[bytes]) -> object:
-    return _expire(ctx, argv, b"pexpire", False, False)
+    return _expire(ctx, argv, b"pexpire", seconds=False, absolute=False)
 
 
 @group.command(
@@ -165,7 +165,7 @@ def pexpire(ctx: Context, argv: list[bytes]) -> object:
     syntax="key unix-time-seconds " + _SYNTAX,
 )
 def expireat(ctx: Context, argv: list[bytes]) -> object:
-    return _expire(ctx, argv, b"expireat", True, True)
+    return _expire(ctx, argv, b"expireat", seconds=True, absolute=True)
 
 
 @group.command(
@@ -178,7 +178,7 @@ def expireat(ctx: Context, argv: list[bytes]) -> object:
     syntax="key unix-time-milliseconds " + _SYNTAX,
 )
 def pexpireat(ctx: Context, argv: list[bytes]) -> object:
-    return _expire(ctx, argv, b"pexpireat", False, True)
+    return _expire(ctx, argv, b"pexpireat", seconds=False, absolute=True)
 
 
 @group.command(

@@ -117,9 +117,9 @@ def _transfer(source: Database, key: bytes, target: Database, new_key: bytes, va
     if when_ms != -1:
         target.expire_at(new_key, when_ms)
     if is_volatile:
-        target.volatile_keys.set(new_key, True)
+        target.volatile_keys.set(new_key, value=True)
     if is_kept:
-        target.kept.set(new_key, True)
+        target.kept.set(new_key, value=True)
 
 
 def _rename(ctx: Context, argv: list[bytes], only_new: bool) -> bool:
@@ -155,7 +155,7 @@ _RENAME_SOURCE = "index:1>range:last0/step1/limit0[RW+access+delete]"
     syntax="key newkey",
 )
 def rename(ctx: Context, argv: list[bytes]) -> object:
-    _rename(ctx, argv, False)
+    _rename(ctx, argv, only_new=False)
     return OK
 
 
@@ -167,7 +167,7 @@ def rename(ctx: Context, argv: list[bytes]) -> object:
     syntax="key newkey",
 )
 def renamenx(ctx: Context, argv: list[bytes]) -> object:
-    return 1 if _rename(ctx, argv, True) else 0
+    return 1 if _rename(ctx, argv, only_new=True) else 0
 
 
 def _database(ctx: Context, argument: bytes) -> Database:
@@ -249,7 +249,7 @@ def copy(ctx: Context, argv: list[bytes]) -> object:
     if when_ms != -1:
         target.expire_at(new_key, when_ms)
     if ctx.db.volatile_keys.contains(key):
-        target.volatile_keys.set(new_key, True)
+        target.volatile_keys.set(new_key, value=True)
     ctx.dirty(1)
     if ctx.effects.replaying and isinstance(value, Value) and not value.is_copied_by_redis():
         replay_as_restore(ctx, target, new_key, value)

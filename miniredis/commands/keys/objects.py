@@ -88,7 +88,7 @@ def object_idletime(ctx: Context, argv: list[bytes]) -> object:
     key = argv[2]
     if ctx.db.access is None and ctx.db.exists(key):
         # Recording starts with the first OBJECT IDLETIME, before its own look-up counts as a use of some key.
-        ctx.keyspace.track_access(False)
+        ctx.keyspace.track_access(counts=False)
     if _examine(ctx, key) is None:
         return None
     if _is_counting(ctx):

@@ -44,7 +44,7 @@ def dump(ctx: Context, argv: list[bytes]) -> object:
 def replay_as_restore(ctx: Context, target: Database, key: bytes, value: object) -> None:
     """Replay a key that a command has created as a RESTORE of its value."""
     when_ms = max(target.expiry(key), 0)
-    payload = dump_value(ctx.keyspace.values, value, True, FORMS[ctx.server.config.text("rdb-format")])
+    payload = dump_value(ctx.keyspace.values, value, compress=True, version=FORMS[ctx.server.config.text("rdb-format")])
     restore = [b"RESTORE", key, b"%d" % when_ms, payload, b"REPLACE", b"ABSTTL"]
     if target is ctx.db:
         ctx.replay_as(restore)
@@ -140,7 +140,7 @@ def restore(ctx: Context, argv: list[bytes]) -> object:
     if replayed is not argv:
         ctx.replay_as(replayed)
     if options.idle_s >= 0 and db.access is None:
-        ctx.keyspace.track_access(False)
+        ctx.keyspace.track_access(counts=False)
     if db.access is not None:
         if options.idle_s >= 0 and not db.access.counts:
             db.access.set_idle(key, options.idle_s * 1000)

@@ -239,7 +239,7 @@ _COMPLEXITY = "O(N+M*log(M)) where N is the number of elements and M the number 
     key_search=_keys_of_sort,
 )
 def sort(ctx: Context, argv: list[bytes]) -> object:
-    return _sort(ctx, argv, True)
+    return _sort(ctx, argv, may_store=True)
 
 
 @group.command(
@@ -255,4 +255,4 @@ def sort(ctx: Context, argv: list[bytes]) -> object:
     key_search=lambda argv: [1],
 )
 def sort_ro(ctx: Context, argv: list[bytes]) -> object:
-    return _sort(ctx, argv, False)
+    return _sort(ctx, argv, may_store=False)

@@ -67,7 +67,7 @@ def pop_or_wait(ctx: Context, pop: ListPop, timeout_ms: int) -> object:
     syntax="key [key ...] timeout:double",
 )
 def blpop(ctx: Context, argv: list[bytes]) -> object:
-    return pop_or_wait(ctx, ListPop(argv[1:-1], True, -1), parse_timeout(argv[-1], ctx.now_ms))
+    return pop_or_wait(ctx, ListPop(argv[1:-1], left=True, count=-1), parse_timeout(argv[-1], ctx.now_ms))
 
 
 @group.command(
@@ -80,7 +80,7 @@ def blpop(ctx: Context, argv: list[bytes]) -> object:
     syntax="key [key ...] timeout:double",
 )
 def brpop(ctx: Context, argv: list[bytes]) -> object:
-    return pop_or_wait(ctx, ListPop(argv[1:-1], False, -1), parse_timeout(argv[-1], ctx.now_ms))
+    return pop_or_wait(ctx, ListPop(argv[1:-1], left=False, count=-1), parse_timeout(argv[-1], ctx.now_ms))
 
 
 @group.command(
@@ -131,5 +131,5 @@ def blmove(ctx: Context, argv: list[bytes]) -> object:
 )
 def brpoplpush(ctx: Context, argv: list[bytes]) -> object:
     timeout_ms = parse_timeout(argv[3], ctx.now_ms)
-    waiting = WaitingMove(argv[2], False, True, [b"RPOPLPUSH", argv[1], argv[2]])
+    waiting = WaitingMove(argv[2], from_left=False, to_left=True, replayed=[b"RPOPLPUSH", argv[1], argv[2]])
     return move_or_wait(ctx, argv[1], timeout_ms, waiting)

@@ -75,7 +75,7 @@ def pop(ctx: Context, argv: list[bytes], left: bool) -> object:
 def lpop(ctx: Context, argv: list[bytes]) -> object:
     if len(argv) > 3:
         raise wrong_number_of_arguments(b"lpop")
-    return pop(ctx, argv, True)
+    return pop(ctx, argv, left=True)
 
 
 @group.command(
@@ -89,7 +89,7 @@ def lpop(ctx: Context, argv: list[bytes]) -> object:
 def rpop(ctx: Context, argv: list[bytes]) -> object:
     if len(argv) > 3:
         raise wrong_number_of_arguments(b"rpop")
-    return pop(ctx, argv, False)
+    return pop(ctx, argv, left=False)
 
 
 def parse_side(argument: bytes) -> bool:
@@ -200,4 +200,4 @@ def lmove(ctx: Context, argv: list[bytes]) -> object:
     deprecated="6.2.0, LMOVE with the RIGHT and LEFT arguments",
 )
 def rpoplpush(ctx: Context, argv: list[bytes]) -> object:
-    return move(ctx, argv[1], argv[2], False, True)
+    return move(ctx, argv[1], argv[2], from_left=False, to_left=True)

@@ -57,7 +57,7 @@ def push(ctx: Context, argv: list[bytes], left: bool, create: bool) -> int:
     syntax="key element [element ...]",
 )
 def lpush(ctx: Context, argv: list[bytes]) -> object:
-    return push(ctx, argv, True, True)
+    return push(ctx, argv, left=True, create=True)
 
 
 @group.command(
@@ -68,7 +68,7 @@ def lpush(ctx: Context, argv: list[bytes]) -> object:
     syntax="key element [element ...]",
 )
 def rpush(ctx: Context, argv: list[bytes]) -> object:
-    return push(ctx, argv, False, True)
+    return push(ctx, argv, left=False, create=True)
 
 
 @group.command(
@@ -80,7 +80,7 @@ def rpush(ctx: Context, argv: list[bytes]) -> object:
     syntax="key element [element ...]",
 )
 def lpushx(ctx: Context, argv: list[bytes]) -> object:
-    return push(ctx, argv, True, False)
+    return push(ctx, argv, left=True, create=False)
 
 
 @group.command(
@@ -92,7 +92,7 @@ def lpushx(ctx: Context, argv: list[bytes]) -> object:
     syntax="key element [element ...]",
 )
 def rpushx(ctx: Context, argv: list[bytes]) -> object:
-    return push(ctx, argv, False, False)
+    return push(ctx, argv, left=False, create=False)
 
 
 # -- reading

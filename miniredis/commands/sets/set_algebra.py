@@ -134,7 +134,7 @@ def sinter(ctx: Context, argv: list[bytes]) -> object:
     syntax="destination key [key ...]",
 )
 def sinterstore(ctx: Context, argv: list[bytes]) -> object:
-    return _store(ctx, argv[1], argv[2:], _intersection(ctx, argv[2:]), b"sinterstore", True)
+    return _store(ctx, argv[1], argv[2:], _intersection(ctx, argv[2:]), b"sinterstore", in_all=True)
 
 
 @group.command(
@@ -147,7 +147,7 @@ def sinterstore(ctx: Context, argv: list[bytes]) -> object:
     syntax="numkeys key [key ...] [LIMIT limit]",
 )
 def sintercard(ctx: Context, argv: list[bytes]) -> object:
-    counted = _Counted(argv, False)
+    counted = _Counted(argv, may_approximate=False)
     return len(_intersection(ctx, counted.keys, counted.limit))
 
 
@@ -161,7 +161,7 @@ def sintercard(ctx: Context, argv: list[bytes]) -> object:
     syntax="numkeys key [key ...] [APPROX] [LIMIT limit]",
 )
 def sunioncard(ctx: Context, argv: list[bytes]) -> object:
-    counted = _Counted(argv, True)
+    counted = _Counted(argv, may_approximate=True)
     sets = [each for each in _sets_at(ctx, counted.keys) if each is not None]
     if not counted.approximate or len(sets) < 2:
         count = 0 if not sets else sets[0].size() if len(sets) == 1 else union_size(sets, counted.limit)
@@ -184,7 +184,7 @@ def sunioncard(ctx: Context, argv: list[bytes]) -> object:
     syntax="numkeys key [key ...] [LIMIT limit]",
 )
 def sdiffcard(ctx: Context, argv: list[bytes]) -> object:
-    counted = _Counted(argv, False)
+    counted = _Counted(argv, may_approximate=False)
     count = len(_difference(ctx, counted.keys))
     return min(count, counted.limit) if counted.limit else count
 
@@ -211,7 +211,7 @@ def sunion(ctx: Context, argv: list[bytes]) -> object:
     syntax="destination key [key ...]",
 )
 def sunionstore(ctx: Context, argv: list[bytes]) -> object:
-    return _store(ctx, argv[1], argv[2:], _union(ctx, argv[2:]), b"sunionstore", False)
+    return _store(ctx, argv[1], argv[2:], _union(ctx, argv[2:]), b"sunionstore", in_all=False)
 
 
 @group.command(
@@ -236,4 +236,4 @@ def sdiff(ctx: Context, argv: list[bytes]) -> object:
     syntax="destination key [key ...]",
 )
 def sdiffstore(ctx: Context, argv: list[bytes]) -> object:
-    return _store(ctx, argv[1], argv[2:3], _difference(ctx, argv[2:]), b"sdiffstore", False)
+    return _store(ctx, argv[1], argv[2:3], _difference(ctx, argv[2:]), b"sdiffstore", in_all=False)

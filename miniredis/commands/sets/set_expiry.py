@@ -74,7 +74,7 @@ def _expire(ctx: Context, argv: list[bytes], unit_ms: int, relative: bool, comma
     if is_past:
         _remove_past(ctx, key, value, names)
         return results
-    store_set(ctx, key, expire_members(ctx, key, value, names, when_ms), False)
+    store_set(ctx, key, expire_members(ctx, key, value, names, when_ms), is_new=False)
     ctx.changed(NOTIFY_SET, b"sexpire", key)
     ctx.dirty(len(names) - 1)
     ctx.replay_as([b"SPEXPIREAT", key, b"%d" % when_ms, MEMBERS, b"%d" % len(names), *names])
@@ -92,7 +92,7 @@ def _expire(ctx: Context, argv: list[bytes], unit_ms: int, relative: bool, comma
     syntax="key seconds " + _CONDITIONS + MEMBERS_SYNTAX,
 )
 def sexpire(ctx: Context, argv: list[bytes]) -> object:
-    return _expire(ctx, argv, SECONDS, True, b"sexpire")
+    return _expire(ctx, argv, SECONDS, relative=True, command=b"sexpire")
 
 
 @group.command(
@@ -106,7 +106,7 @@ def sexpire(ctx: Context, argv: list[bytes]) -> object:
     syntax="key milliseconds " + _CONDITIONS + MEMBERS_SYNTAX,
 )
 def spexpire(ctx: Context, argv: list[bytes]) -> object:
-    return _expire(ctx, argv, MILLISECONDS, True, b"spexpire")
+    return _expire(ctx, argv, MILLISECONDS, relative=True, command=b"spexpire")
 
 
 @group.command(
@@ -120,7 +120,7 @@ def spexpire(ctx: Context, argv: list[bytes]) -> object:
     syntax="key unix-time-seconds " + _CONDITIONS + MEMBERS_SYNTAX,
 )
 def sexpireat(ctx: Context, argv: list[bytes]) -> object:
-    return _expire(ctx, argv, SECONDS, False, b"sexpireat")
+    return _expire(ctx, argv, SECONDS, relative=False, command=b"sexpireat")
 
 
 @group.command(
@@ -134,7 +134,7 @@ def sexpireat(ctx: Context, argv: list[bytes]) -> object:
     syntax="key unix-time-milliseconds " + _CONDITIONS + MEMBERS_SYNTAX,
 )
 def spexpireat(ctx: Context, argv: list[bytes]) -> object:
-    return _expire(ctx, argv, MILLISECONDS, False, b"spexpireat")
+    return _expire(ctx, argv, MILLISECONDS, relative=False, command=b"spexpireat")
 
 
 def _read_expiry(ctx: Context, argv: list[bytes], unit_ms: int, relative: bool) -> object:
@@ -154,7 +154,7 @@ def _read_expiry(ctx: Context, argv: list[bytes], unit_ms: int, relative: bool) 
     tips="nondeterministic_output",
 )
 def sttl(ctx: Context, argv: list[bytes]) -> object:
-    return _read_expiry(ctx, argv, SECONDS, True)
+    return _read_expiry(ctx, argv, SECONDS, relative=True)
 
 
 @group.command(
@@ -169,7 +169,7 @@ def sttl(ctx: Context, argv: list[bytes]) -> object:
     tips="nondeterministic_output",
 )
 def spttl(ctx: Context, argv: list[bytes]) -> object:
-    return _read_expiry(ctx, argv, MILLISECONDS, True)
+    return _read_expiry(ctx, argv, MILLISECONDS, relative=True)
 
 
 @group.command(
@@ -183,7 +183,7 @@ def spttl(ctx: Context, argv: list[bytes]) -> object:
     syntax="key " + MEMBERS_SYNTAX,
 )
 def sexpiretime(ctx: Context, argv: list[bytes]) -> object:
-    return _read_expiry(ctx, argv, SECONDS, False)
+    return _read_expiry(ctx, argv, SECONDS, relative=False)
 
 
 @group.command(
@@ -197,7 +197,7 @@ def sexpiretime(ctx: Context, argv: list[bytes]) -> object:
     syntax="key " + MEMBERS_SYNTAX,
 )
 def spexpiretime(ctx: Context, argv: list[bytes]) -> object:
-    return _read_expiry(ctx, argv, MILLISECONDS, False)
+    return _read_expiry(ctx, argv, MILLISECONDS, relative=False)
 
 
 @group.command(

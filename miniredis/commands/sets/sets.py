@@ -220,7 +220,7 @@ def _pop_several(ctx: Context, argv: list[bytes]) -> object:
         popped = value.random_members(random, count)
         for member in popped:
             value.remove(member)
-        store_set(ctx, key, value, False)
+        store_set(ctx, key, value, is_new=False)
     else:
         kept = value.random_members(random, size - count)
         for member in kept:

@@ -59,7 +59,7 @@ def position_reply(score: float) -> list[object]:
 )
 def geoadd(ctx: Context, argv: list[bytes]) -> object:
     options = AddOptions()
-    options.parse(argv, 2, False)
+    options.parse(argv, 2, with_increment=False)
     if options.end == len(argv) or (len(argv) - options.end) % 3 or (options.only_new and options.only_known):
         raise syntax_error()
     scores: list[float] = []

@@ -224,8 +224,8 @@ class GeoQuery:
         reach_m = math.inf  # members farther away are skipped; shrinks when only the nearest are requested
         found: list[Found] = []
         for low, high in area.score_ranges():
-            start = value.count_below(low, False)
-            end = value.count_below(high, False)
+            start = value.count_below(low, inclusive=False)
+            end = value.count_below(high, inclusive=False)
             while start < end:
                 stop = min(start + PIECE, end)
                 found += area.members_within(value.members(start, stop), value.scores(start, stop), reach_m)

@@ -217,7 +217,7 @@ def sorted_result(found: dict[bytes, float]) -> tuple[list[bytes], list[object]]
 
 def combined_reply(ctx: Context, argv: list[bytes], kind: int) -> object:
     """The reply of ZUNION, ZINTER and ZDIFF."""
-    combination = Combination(ctx, argv, 1, kind, False, False)
+    combination = Combination(ctx, argv, 1, kind, storing=False, counting=False)
     members, scores = sorted_result(combination.result())
     if not combination.with_scores:
         return members
@@ -226,7 +226,7 @@ def combined_reply(ctx: Context, argv: list[bytes], kind: int) -> object:
 
 def combined_store(ctx: Context, argv: list[bytes], kind: int, event: bytes) -> object:
     """Run ZUNIONSTORE, ZINTERSTORE or ZDIFFSTORE."""
-    combination = Combination(ctx, argv, 2, kind, True, False)
+    combination = Combination(ctx, argv, 2, kind, storing=True, counting=False)
     limits = ctx.keyspace.limits
     stored = SortedSet(limits)
     found = combination.result()
@@ -302,7 +302,7 @@ def zinterstore(ctx: Context, argv: list[bytes]) -> object:
     syntax="numkeys key [key ...] [LIMIT limit]",
 )
 def zintercard(ctx: Context, argv: list[bytes]) -> object:
-    combination = Combination(ctx, argv, 1, INTERSECTION, False, True)
+    combination = Combination(ctx, argv, 1, INTERSECTION, storing=False, counting=True)
     first, *others = by_size(combination.inputs)
     count = 0
     for member in first.members():

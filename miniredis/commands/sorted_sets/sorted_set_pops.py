@@ -68,7 +68,7 @@ def pop_reply(ctx: Context, argv: list[bytes], from_high: bool) -> object:
     syntax="key [count]",
 )
 def zpopmin(ctx: Context, argv: list[bytes]) -> object:
-    return pop_reply(ctx, argv, False)
+    return pop_reply(ctx, argv, from_high=False)
 
 
 @group.command(
@@ -81,7 +81,7 @@ def zpopmin(ctx: Context, argv: list[bytes]) -> object:
     syntax="key [count]",
 )
 def zpopmax(ctx: Context, argv: list[bytes]) -> object:
-    return pop_reply(ctx, argv, True)
+    return pop_reply(ctx, argv, from_high=True)
 
 
 class Pop:
@@ -134,7 +134,7 @@ def pop_or_wait(ctx: Context, pop: Pop, timeout_ms: int) -> object:
     syntax="key [key ...] timeout:double",
 )
 def bzpopmin(ctx: Context, argv: list[bytes]) -> object:
-    return pop_or_wait(ctx, Pop(argv[1:-1], False, -1), parse_timeout(argv[-1], ctx.now_ms))
+    return pop_or_wait(ctx, Pop(argv[1:-1], from_high=False, count=-1), parse_timeout(argv[-1], ctx.now_ms))
 
 
 @group.command(
@@ -147,7 +147,7 @@ def bzpopmin(ctx: Context, argv: list[bytes]) -> object:
     syntax="key [key ...] timeout:double",
 )
 def bzpopmax(ctx: Context, argv: list[bytes]) -> object:
-    return pop_or_wait(ctx, Pop(argv[1:-1], True, -1), parse_timeout(argv[-1], ctx.now_ms))
+    return pop_or_wait(ctx, Pop(argv[1:-1], from_high=True, count=-1), parse_timeout(argv[-1], ctx.now_ms))
 
 
 def multiple_pop(argv: list[bytes], at: int) -> Pop:

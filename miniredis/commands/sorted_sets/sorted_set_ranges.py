@@ -73,8 +73,8 @@ class LexRange:
 
     def ranks(self, value: SortedSet) -> tuple[int, int]:
         """The first rank in the range, and the rank after the last."""
-        start = _lex_rank(value, self.low, False)
-        return start, max(start, _lex_rank(value, self.high, True))
+        start = _lex_rank(value, self.low, is_upper=False)
+        return start, max(start, _lex_rank(value, self.high, is_upper=True))
 
 
 def _checked_lex_bound(bound: bytes) -> bytes:
@@ -185,7 +185,7 @@ class RangeQuery:
 
 def range_reply(ctx: Context, argv: list[bytes], kind: int, direction: int) -> object:
     """The reply of the commands that return a range."""
-    query = RangeQuery(argv, 2, kind, direction, False)
+    query = RangeQuery(argv, 2, kind, direction, storing=False)
     value = read_sorted_set(ctx, argv[1])
     if value is None:
         return []
@@ -307,7 +307,7 @@ def store_sorted_set(ctx: Context, key: bytes, result: SortedSet, event: bytes) 
     syntax="dst src min max [BYSCORE | BYLEX] [REV] [LIMIT offset count]",
 )
 def zrangestore(ctx: Context, argv: list[bytes]) -> object:
-    query = RangeQuery(argv, 3, AUTO, AUTO, True)
+    query = RangeQuery(argv, 3, AUTO, AUTO, storing=True)
     value = read_sorted_set(ctx, argv[2])
     result = SortedSet(ctx.keyspace.limits)
     if value is not None:

@@ -118,7 +118,7 @@ def zadd(ctx: Context, argv: list[bytes]) -> object:
         if score is not None:
             return _add_one(ctx, argv[1], score, argv[3])
     options = AddOptions()
-    options.parse(argv, 2, True)
+    options.parse(argv, 2, with_increment=True)
     return add_pairs(ctx, argv, options)
 
 
@@ -210,7 +210,7 @@ def _needs_known(options: AddOptions) -> bool:
 )
 def zincrby(ctx: Context, argv: list[bytes]) -> object:
     options = AddOptions()
-    options.parse(argv, 2, True)
+    options.parse(argv, 2, with_increment=True)
     options.increment = True
     return add_pairs(ctx, argv, options)
 
@@ -319,7 +319,7 @@ def rank_reply(ctx: Context, argv: list[bytes], reverse: bool) -> object:
     syntax="key member [WITHSCORE]",
 )
 def zrank(ctx: Context, argv: list[bytes]) -> object:
-    return rank_reply(ctx, argv, False)
+    return rank_reply(ctx, argv, reverse=False)
 
 
 @group.command(
@@ -332,7 +332,7 @@ def zrank(ctx: Context, argv: list[bytes]) -> object:
     syntax="key member [WITHSCORE]",
 )
 def zrevrank(ctx: Context, argv: list[bytes]) -> object:
-    return rank_reply(ctx, argv, True)
+    return rank_reply(ctx, argv, reverse=True)
 
 
 @group.command(

@@ -97,7 +97,7 @@ def named_group(stream: StreamValue, argv: list[bytes]) -> Group:
     syntax="key group <id | $> [MKSTREAM] [ENTRIESREAD entries-read]",
 )
 def xgroup_create(ctx: Context, argv: list[bytes]) -> object:
-    create, entries_read = parse_group_options(argv, True)
+    create, entries_read = parse_group_options(argv, may_create=True)
     key = argv[2]
     stream = write_stream(ctx, key) if create else stream_of_group(ctx, key)
     newest = 0 if stream is None else stream.last_id
@@ -123,7 +123,7 @@ def xgroup_create(ctx: Context, argv: list[bytes]) -> object:
     syntax="key group <id | $> [ENTRIESREAD entries-read]",
 )
 def xgroup_setid(ctx: Context, argv: list[bytes]) -> object:
-    _, entries_read = parse_group_options(argv, False)
+    _, entries_read = parse_group_options(argv, may_create=False)
     key = argv[2]
     stream = stream_of_group(ctx, key)
     found = named_group(stream, argv)

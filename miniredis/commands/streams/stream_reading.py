@@ -178,7 +178,7 @@ class Reading:
             if self.of_group:
                 self._read_for_group(ctx, key, stream, after, reply)
             elif after < stream.last_id:
-                reply.add(stream.range(after + 1, MAX_ID, reply.room()), False)
+                reply.add(stream.range(after + 1, MAX_ID, reply.room()), with_deliveries=False)
             reply.end(self.of_group and after != NEW)
         return reply.finish()
 
@@ -205,7 +205,7 @@ class Reading:
             if entry is None:
                 reply.add_missing(pending.id)
             else:
-                reply.add([entry], False)
+                reply.add([entry], with_deliveries=False)
                 found.give_again(pending, ctx.now_ms)
 
     # Claiming entries that other consumers have not acknowledged in time.
@@ -342,7 +342,7 @@ def read_or_wait(ctx: Context, argv: list[bytes], of_group: bool) -> object:
     "<STREAMS key [key ...] id [id ...]>",
 )
 def xread(ctx: Context, argv: list[bytes]) -> object:
-    return read_or_wait(ctx, argv, False)
+    return read_or_wait(ctx, argv, of_group=False)
 
 
 @group.command(
@@ -356,4 +356,4 @@ def xread(ctx: Context, argv: list[bytes]) -> object:
     "[BLOCK milliseconds] [CLAIM min-idle-time] [NOACK] <STREAMS key [key ...] id [id ...]>",
 )
 def xreadgroup(ctx: Context, argv: list[bytes]) -> object:
-    return read_or_wait(ctx, argv, True)
+    return read_or_wait(ctx, argv, of_group=True)

@@ -188,14 +188,14 @@ def _set_with_options(ctx: Context, argv: list[bytes]) -> object:
 def setnx(ctx: Context, argv: list[bytes]) -> object:
     if ctx.db.lookup_write(argv[1]) is not None:
         return 0
-    _store(ctx, argv[1], argv[2], -1, False)
+    _store(ctx, argv[1], argv[2], -1, keep_ttl=False)
     return 1
 
 
 def _set_expiring(ctx: Context, argv: list[bytes], seconds: bool, command: bytes) -> object:
-    when_ms = expiry_time(ctx, argv[2], seconds, False, command)
-    _store(ctx, argv[1], argv[3], when_ms, False)
-    _replay_set(ctx, argv[1], argv[3], when_ms, False)
+    when_ms = expiry_time(ctx, argv[2], seconds, absolute=False, command=command)
+    _store(ctx, argv[1], argv[3], when_ms, keep_ttl=False)
+    _replay_set(ctx, argv[1], argv[3], when_ms, keep_ttl=False)
     return OK
 
 
@@ -209,7 +209,7 @@ def _set_expiring(ctx: Context, argv: list[bytes], seconds: bool, command: bytes
     syntax="key seconds value",
 )
 def setex(ctx: Context, argv: list[bytes]) -> object:
-    return _set_expiring(ctx, argv, True, b"setex")
+    return _set_expiring(ctx, argv, seconds=True, command=b"setex")
 
 
 @group.command(
@@ -222,7 +222,7 @@ def setex(ctx: Context, argv: list[bytes]) -> object:
     syntax="key milliseconds value",
 )
 def psetex(ctx: Context, argv: list[bytes]) -> object:
-    return _set_expiring(ctx, argv, False, b"psetex")
+    return _set_expiring(ctx, argv, seconds=False, command=b"psetex")
 
 
 @group.command(
@@ -235,8 +235,8 @@ def psetex(ctx: Context, argv: list[bytes]) -> object:
 )
 def getset(ctx: Context, argv: list[bytes]) -> object:
     old = read_string(ctx, argv[1])
-    _store(ctx, argv[1], argv[2], -1, False)
-    _replay_set(ctx, argv[1], argv[2], -1, False)
+    _store(ctx, argv[1], argv[2], -1, keep_ttl=False)
+    _replay_set(ctx, argv[1], argv[2], -1, keep_ttl=False)
     return old
 
 
@@ -335,7 +335,7 @@ def msetnx(ctx: Context, argv: list[bytes]) -> object:
         if ctx.db.lookup_write(argv[index]) is not None:
             return 0
     for index in range(1, count, 2):
-        _store(ctx, argv[index], argv[index + 1], -1, False)
+        _store(ctx, argv[index], argv[index + 1], -1, keep_ttl=False)
     return 1
 
 
@@ -363,7 +363,7 @@ def msetex(ctx: Context, argv: list[bytes]) -> object:
         if not options.hold_for(ctx, argv[index]):
             return 0
     for index in range(2, end, 2):
-        _store(ctx, argv[index], argv[index + 1], when_ms, options.keep_ttl, True)
+        _store(ctx, argv[index], argv[index + 1], when_ms, options.keep_ttl, tells_expiry_first=True)
         # As single SETs, which older replicas and logs support, too.
         _replay_set(ctx, argv[index], argv[index + 1], when_ms, options.keep_ttl)
     return 1

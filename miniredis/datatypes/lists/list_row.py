@@ -180,7 +180,7 @@ class BlockRow(Value):
             upper = block.split(offset + 1 if after else offset)
             self._add_block(place + 1, upper)
             if large:
-                self._add_block(place + 1, self._single(element, True))
+                self._add_block(place + 1, self._single(element, large=True))
             elif after:
                 upper.prepend(element)
             else:
@@ -191,16 +191,16 @@ class BlockRow(Value):
         """Replace a packed entry by an element that needs a node of its own."""
         block = self._blocks[place]
         if block.count == 1:
-            self._blocks[place] = self._single(element, True)
+            self._blocks[place] = self._single(element, large=True)
             return
         if offset == 0:
             block.delete(0, 1)
-            self._add_block(place, self._single(element, True))
+            self._add_block(place, self._single(element, large=True))
             return
         if offset < block.count - 1:
             self._add_block(place + 1, block.split(offset + 1))
         block.delete(offset, 1)
-        self._add_block(place + 1, self._single(element, True))
+        self._add_block(place + 1, self._single(element, large=True))
 
     def _merge_around(self, place: int) -> None:
         """Merge a block and its neighbours where two fit into one."""

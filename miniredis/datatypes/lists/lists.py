@@ -76,11 +76,11 @@ class ListValue(BlockRow):
     def load_plain(self, element: bytes) -> None:
         """Append a node that is a single unpacked element in a file."""
         self._is_listpack = False
-        self._load(self._single(element, True))
+        self._load(self._single(element, large=True))
 
     def settle(self) -> None:
         """Choose the encoding after all nodes were loaded."""
-        self._shrink(False)
+        self._shrink(half=False)
 
     def _load(self, block: Block) -> None:
         self._blocks.append(block)
@@ -125,7 +125,7 @@ class ListValue(BlockRow):
             del self._starts[:1]
             self._compress_ends()
         if not self._is_listpack and len(self._blocks) == 1:
-            self._shrink(True)
+            self._shrink(half=True)
         return element
 
     def pop_right(self) -> bytes:
@@ -141,7 +141,7 @@ class ListValue(BlockRow):
             del self._starts[len(self._blocks) :]
             self._compress_ends()
         if not self._is_listpack and len(self._blocks) == 1:
-            self._shrink(True)
+            self._shrink(half=True)
         return element
 
     def take_left(self, count: int) -> list[bytes]:
@@ -209,13 +209,13 @@ class ListValue(BlockRow):
     def range(self, start: int, stop: int) -> list[bytes]:
         """Elements `start` to `stop`, both included (negative: counted from the end); missing ones are skipped."""
         found: list[bytes] = []
-        self._collect(found, start, stop, False)
+        self._collect(found, start, stop, encoded=False)
         return found
 
     def replies(self, start: int, stop: int) -> tuple[int, list[bytes]]:
         """The number of elements that `range` would return, and these elements encoded for a reply, in pieces."""
         pieces: list[bytes] = []
-        return self._collect(pieces, start, stop, True), pieces
+        return self._collect(pieces, start, stop, encoded=True), pieces
 
     def _collect(self, found: list[bytes], start: int, stop: int, encoded: bool) -> int:
         size = self._size
@@ -264,7 +264,7 @@ class ListValue(BlockRow):
                 block.size = len(element)
             else:
                 # The element is stored as if it were inserted, possibly in the next block.
-                self._insert(place, 0, element, True)
+                self._insert(place, 0, element, after=True)
                 del self._blocks[place]
                 self._forget(place - 1 if place > 0 else 0)
                 place = max(place - 1, 0)
@@ -274,7 +274,7 @@ class ListValue(BlockRow):
             block.replace(offset, element)
         self._compress_near(place)
         if not self._is_listpack:
-            self._shrink(True)
+            self._shrink(half=True)
         return True
 
     def trim(self, start: int, stop: int) -> None:
@@ -315,7 +315,7 @@ class ListValue(BlockRow):
             blocks[0].delete(0, start)
         self._compress_ends()
         if not self._is_listpack:
-            self._shrink(True)
+            self._shrink(half=True)
 
     # Search by value.
 
@@ -368,7 +368,7 @@ class ListValue(BlockRow):
             self._forget(0)
             self._compress_ends()
         if not self._is_listpack:
-            self._shrink(True)
+            self._shrink(half=True)
         return removed
 
     def positions(self, element: bytes, rank: int, count: int, max_compared: int) -> list[int]:

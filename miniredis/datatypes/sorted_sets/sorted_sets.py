@@ -233,7 +233,7 @@ class SortedSet(Value):
         """`count` random members, each followed by its score; if `is_unique`, different ones, at most `size()`."""
         size = self.size()
         if self._packed is None and (not is_unique or count * 3 <= size):
-            return self._scores().sample(random, count, is_unique, True)
+            return self._scores().sample(random, count, is_unique, has_values=True)
         pairs = self.pairs(0, size)
         found: list[object] = []
         for rank in random.sample(range(size), count) if is_unique else random.choices(range(size), k=count):

@@ -122,7 +122,7 @@ class StreamBlock:
                 continue
             if entry_id > end:
                 return
-            out.append(StreamEntry(entry_id, self._items(raw, flags, body, offset), False))
+            out.append(StreamEntry(entry_id, self._items(raw, flags, body, offset), is_deleted=False))
             limit -= 1
 
     def read_backwards_into(self, out: list[StreamEntry], start: int, end: int, limit: int) -> None:
@@ -141,7 +141,7 @@ class StreamBlock:
         places.reverse()
         for place in places[:limit]:
             entry_id, body, body_end = self._header(raw, place)
-            out.append(StreamEntry(entry_id, self._items(raw, raw[place], body, body_end), False))
+            out.append(StreamEntry(entry_id, self._items(raw, raw[place], body, body_end), is_deleted=False))
 
     def all_entries(self) -> list[StreamEntry]:
         """All entries, including deleted ones."""

@@ -91,8 +91,8 @@ class AccessControl(Rule):
         state.rules[GATE_ACL] = self
 
     def _new_default(self) -> User:
-        user = User(DEFAULT, self.state.commands, True)
-        apply_rules(user, EVERYTHING, True)
+        user = User(DEFAULT, self.state.commands, all_channels=True)
+        apply_rules(user, EVERYTHING, all_channels=True)
         return user
 
     # -- authentication
@@ -300,7 +300,7 @@ class AccessControl(Rule):
             session.close_after_output()
         else:
             session.closing = True
-            session.port.close(True)
+            session.port.close(abort=True)
 
     # -- rules as text
 
@@ -315,7 +315,7 @@ class AccessControl(Rule):
         expected = self._new_default()
         password = self.state.config.text("requirepass")
         if password:
-            apply_rules(expected, [b"resetpass", b">" + password], True)
+            apply_rules(expected, [b"resetpass", b">" + password], all_channels=True)
         if len(self.users) == 1 and self.default.describe() == expected.describe():
             return []
         return [line.split(b" ")[1:] for line in self.describe()]

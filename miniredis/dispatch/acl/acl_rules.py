@@ -145,17 +145,17 @@ def apply_to_selector(selector: Selector, rule: bytes, shown: bytes) -> None:
     word = rule.lower()
     first = rule[:1]
     if word in (b"allkeys", b"~*"):
-        selector.set_all_keys(True)
+        selector.set_all_keys(allow=True)
     elif word == b"resetkeys":
-        selector.set_all_keys(False)
+        selector.set_all_keys(allow=False)
     elif word in (b"allchannels", b"&*"):
-        selector.set_all_channels(True)
+        selector.set_all_channels(allow=True)
     elif word == b"resetchannels":
-        selector.set_all_channels(False)
+        selector.set_all_channels(allow=False)
     elif word in (b"allcommands", b"+@all"):
-        selector.set_all_commands(True)
+        selector.set_all_commands(allow=True)
     elif word in (b"nocommands", b"-@all"):
-        selector.set_all_commands(False)
+        selector.set_all_commands(allow=False)
     elif word == b"alldbs":
         selector.set_all_databases()
     elif word == b"resetdbs":

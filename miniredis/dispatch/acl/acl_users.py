@@ -277,7 +277,7 @@ class User:
         return self.selectors[0]
 
     def copy(self) -> User:
-        twin = User(self.name, self.table, False)
+        twin = User(self.name, self.table, all_channels=False)
         twin.take(self)
         return twin
 
@@ -319,9 +319,9 @@ class User:
     def may_listen(self, channels: list[bytes], patterns: list[bytes]) -> bool:
         """Whether every one of these subscriptions is allowed by some selector."""
         for channel in channels:
-            if not self._allows_channel(channel, False):
+            if not self._allows_channel(channel, is_pattern=False):
                 return False
-        return all(self._allows_channel(pattern, True) for pattern in patterns)
+        return all(self._allows_channel(pattern, is_pattern=True) for pattern in patterns)
 
     def _allows_channel(self, channel: bytes, is_pattern: bool) -> bool:
         return any(selector.all_channels or selector.allows_channel(channel, is_pattern) for selector in self.selectors)

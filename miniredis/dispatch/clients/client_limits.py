@@ -171,4 +171,4 @@ class ClientLimits:
 
     def _disconnect(self, session: Session) -> None:
         session.closing = True
-        session.port.close(True)
+        session.port.close(abort=True)

@@ -269,7 +269,7 @@ class Session(Client):
 
     def close_after_output(self) -> None:
         self.closing = True
-        self.port.close(False)
+        self.port.close(abort=False)
 
     def end_queue(self) -> None:
         """Leave MULTI and drop the queued commands."""

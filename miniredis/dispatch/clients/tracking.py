@@ -154,7 +154,7 @@ class Tracking(EventSink):
     def _forget_one(self, client_id: int) -> None:
         victim = self.readers.random_key(self.state.random)
         assert victim is not None
-        self._invalidate(victim, client_id, False)
+        self._invalidate(victim, client_id, by_change=False)
 
     def _note_reader(self, key: bytes, client_id: int) -> None:
         known = self.readers.get(key)
@@ -180,7 +180,7 @@ class Tracking(EventSink):
             if event.modified:
                 if self.prefixes:
                     self._note_change(event.key, client_id)
-                self._invalidate(event.key, client_id, True)
+                self._invalidate(event.key, client_id, by_change=True)
 
     def _invalidate(self, key: bytes, client_id: int, by_change: bool) -> None:
         """Notify the clients that have read `key`, and remove it from the table.

@@ -147,13 +147,13 @@ class BloomFilter(ModuleValue):
 
     def _grow(self, most_bytes: int) -> SubFilter:
         if self.is_fixed():
-            raise FilterFull(False)
+            raise FilterFull(at_bound=False)
         newest = self.links[-1]
         capacity, error_rate = newest.capacity * self.growth, newest.error * TIGHTENING
         if not capacity or error_rate <= 0 or len(self.links) >= MAX_LINKS:
-            raise FilterFull(True)
+            raise FilterFull(at_bound=True)
         if self.bit_bytes() + bytes_needed(capacity, error_rate) > most_bytes:
-            raise FilterFull(True)
+            raise FilterFull(at_bound=True)
         return self._append(capacity, error_rate)
 
     def bit_bytes(self) -> int:

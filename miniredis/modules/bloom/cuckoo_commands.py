@@ -149,7 +149,7 @@ def _one(replies: list[int]) -> bool:
     acl="only cuckoo write",
 )
 def cf_add(ctx: Context, argv: list[bytes]) -> object:
-    return _one(_insert(ctx, argv[1], argv[2:], False, _FilterSettings(ctx)))
+    return _one(_insert(ctx, argv[1], argv[2:], only_new=False, settings=_FilterSettings(ctx)))
 
 
 @cf.command(
@@ -162,7 +162,7 @@ def cf_add(ctx: Context, argv: list[bytes]) -> object:
     acl="only cuckoo write",
 )
 def cf_addnx(ctx: Context, argv: list[bytes]) -> object:
-    return _one(_insert(ctx, argv[1], argv[2:], True, _FilterSettings(ctx)))
+    return _one(_insert(ctx, argv[1], argv[2:], only_new=True, settings=_FilterSettings(ctx)))
 
 
 def _insert_with_options(ctx: Context, argv: list[bytes], only_new: bool) -> object:
@@ -203,7 +203,7 @@ def _insert_with_options(ctx: Context, argv: list[bytes], only_new: bool) -> obj
     acl="only cuckoo write",
 )
 def cf_insert(ctx: Context, argv: list[bytes]) -> object:
-    return _insert_with_options(ctx, argv, False)
+    return _insert_with_options(ctx, argv, only_new=False)
 
 
 @cf.command(
@@ -217,7 +217,7 @@ def cf_insert(ctx: Context, argv: list[bytes]) -> object:
     acl="only cuckoo write",
 )
 def cf_insertnx(ctx: Context, argv: list[bytes]) -> object:
-    return _insert_with_options(ctx, argv, True)
+    return _insert_with_options(ctx, argv, only_new=True)
 
 
 @cf.command(
@@ -298,7 +298,7 @@ def cf_compact(ctx: Context, argv: list[bytes]) -> object:
     found = ctx.db.lookup(argv[1])
     if not isinstance(found, CuckooFilter):
         raise plain_error(b"Cuckoo filter was not found")
-    found.compact(True)
+    found.compact(goes_on=True)
     ctx.db.put(argv[1], found)
     if not engine_of(ctx).is_replica or ctx.client.is_replaying:
         ctx.dirty(1)  # later items find room, or none, by the same layers everywhere

@@ -146,7 +146,7 @@ class CuckooFilter(ModuleValue):
         if not self._remove_mark(item):
             return False
         if len(self.layers) > 1 and self.deleted > self.items * COMPACTED_AT:
-            self.compact(False)
+            self.compact(goes_on=False)
         return True
 
     def _remove_mark(self, item: bytes) -> bool:

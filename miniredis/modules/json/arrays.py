@@ -159,7 +159,7 @@ def json_arrindex(ctx: Context, argv: list[bytes]) -> object:
     if len(argv) > 6:
         raise wrong_number_of_arguments(b"json.arrindex")
     document = read_document(ctx, argv[1])
-    wanted = parse(argv[3], b"ERR ", True)
+    wanted = parse(argv[3], b"ERR ", is_whole=True)
     if document is None:
         raise no_such_path(path.text)
     found = path.values(document.root)

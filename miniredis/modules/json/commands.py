@@ -286,7 +286,7 @@ def json_merge(ctx: Context, argv: list[bytes]) -> object:
         document = JsonValue(patch)
     else:
         document = document or _new_document(ctx, path)
-        if not _write(ctx, document, path, b"", patch, len(argv[3]), True):
+        if not _write(ctx, document, path, b"", patch, len(argv[3]), merges=True):
             return None
     edited(ctx, key, document, b"json.merge")
     return OK

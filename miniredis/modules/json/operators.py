@@ -61,7 +61,7 @@ def _ordered(fits: Callable[[int], bool]) -> Relation:
 
 
 def _matches(walk: Walk, one: Json, other: Json) -> bool:
-    return isinstance(one, str) and isinstance(other, str) and matches(other, one, False, walk.count)
+    return isinstance(one, str) and isinstance(other, str) and matches(other, one, is_whole=False, count=walk.count)
 
 
 def is_member(walk: Walk, one: Json, other: Json) -> bool:

@@ -124,10 +124,10 @@ def _parse(text: bytes, full: bytes) -> _ParsedPath:
             return _ParsedPath(steps)
         part = PathParser(text.decode()).expression()
         if part.steps is None:
-            return _ParsedPath([], part.operand, True)
+            return _ParsedPath([], part.operand, is_expression=True)
         if not text.startswith(b"("):
             raise NotAPath  # without parentheses, `_plain_steps` would have accepted it
-        return _ParsedPath(part.steps, None, True)
+        return _ParsedPath(part.steps, None, is_expression=True)
     except (NotAPath, UnicodeDecodeError):
         raise not_a_path(full) from None
 

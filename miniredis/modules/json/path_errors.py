@@ -203,18 +203,18 @@ def _at_end(trial: Trial) -> bool:
 NONZERO: Final = one_of(frozenset("123456789"))
 DIGIT: Final = one_of(frozenset("0123456789"))
 
-_literal = named("literal", sequence(one_of(LITERAL_LETTERS), repeated(one_of(LITERAL_LETTERS))), True)
-_escape = named("string_escape", text("\\"), True)
-_value = named("string_value", repeated(none_of("\"\\'")), True)
+_literal = named("literal", sequence(one_of(LITERAL_LETTERS), repeated(one_of(LITERAL_LETTERS))), is_atomic=True)
+_escape = named("string_escape", text("\\"), is_atomic=True)
+_value = named("string_value", repeated(none_of("\"\\'")), is_atomic=True)
 _value_1 = named(
     "string_value_escape_1",
     repeated(choice(none_of('"\\'), sequence(_escape, choice(text('"'), text("\\"))))),
-    True,
+    is_atomic=True,
 )
 _value_2 = named(
     "string_value_escape_2",
     repeated(choice(none_of("'\\"), sequence(_escape, choice(text("'"), text("\\"))))),
-    True,
+    is_atomic=True,
 )
 _string = choice(
     sequence(text("'"), _value, text("'")),
@@ -223,13 +223,13 @@ _string = choice(
     sequence(text("'"), _value_2, text("'")),
 )
 _string_list = named("string_list", sequence(_string, repeated(sequence(text(","), _string))))
-_positive = named("pos_number", sequence(NONZERO, repeated(DIGIT)), True)
+_positive = named("pos_number", sequence(NONZERO, repeated(DIGIT)), is_atomic=True)
 _number = named(
     "number",
     choice(sequence(optional(text("-")), NONZERO, repeated(DIGIT)), sequence(optional(text("-")), DIGIT)),
-    True,
+    is_atomic=True,
 )
-_decimal = named("decimal", sequence(_number, optional(sequence(text("."), DIGIT, repeated(DIGIT)))), True)
+_decimal = named("decimal", sequence(_number, optional(sequence(text("."), DIGIT, repeated(DIGIT)))), is_atomic=True)
 _numbers_list = named("numbers_list", sequence(_number, repeated(sequence(text(","), _number))))
 _stride = optional(choice(sequence(text(":"), _positive), text(":")))
 _numbers_range = named(
@@ -246,13 +246,13 @@ _term = choice(
     named("from_root", sequence(text("$"), optional(later("root")))),
     _decimal,
     _string,
-    named("boolean_true", text("true"), True),
-    named("boolean_false", text("false"), True),
-    named("null", text("null"), True),
+    named("boolean_true", text("true"), is_atomic=True),
+    named("boolean_false", text("false"), is_atomic=True),
+    named("null", text("null"), is_atomic=True),
 )
 _operator = choice(
     *[
-        named(name, text(word), True)
+        named(name, text(word), is_atomic=True)
         for name, word in (
             ("ge", ">="),
             ("gt", ">"),

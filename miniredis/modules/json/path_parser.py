@@ -372,10 +372,10 @@ class PathParser:
             return part
         if self._takes("@"):
             self._currents += 1
-            return _of(steps_operand(self._steps(), False))
+            return _of(steps_operand(self._steps(), from_root=False))
         if self._takes("$"):
             steps = self._steps()
-            operand = steps_operand(steps, True)
+            operand = steps_operand(steps, from_root=True)
             return Part(_exists(operand), operand, steps)
         found = FUNCTION.match(self._text, self._at)
         if found is not None:

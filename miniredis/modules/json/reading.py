@@ -20,7 +20,7 @@ DEBUG_KEYS: Final = "kw:MEMORY@1>range:last0/step1/limit0[RO+access]"
 
 
 def _with_expressions(text: bytes) -> Path:
-    return Path(text, True)
+    return Path(text, allows_expressions=True)
 
 
 class _GetOptions:
@@ -61,7 +61,7 @@ class _GetOptions:
         replies: list[object] = []
         for text in self.paths:
             try:
-                found = Path(text, True).values(document.root)
+                found = Path(text, allows_expressions=True).values(document.root)
             except ReplyError:
                 found = []
             replies.append([expanded(node, self.form == b"EXPAND", self.write) for node in found])
@@ -100,7 +100,7 @@ def json_get(ctx: Context, argv: list[bytes]) -> object:
         return options.expand(document)
     if len(options.paths) > 1:
         return options.paths_object(document)
-    path = Path(options.paths[0], True)
+    path = Path(options.paths[0], allows_expressions=True)
     nodes = path.values(document.root)
     if path.is_legacy and not nodes:
         raise no_such_path(path.full)
@@ -126,7 +126,7 @@ def _one_of_several(ctx: Context, key: bytes, text: bytes) -> object:
     if not isinstance(document, JsonValue):
         return None
     try:
-        path = Path(text, True)
+        path = Path(text, allows_expressions=True)
         nodes = path.values(document.root)
     except ReplyError:
         return None
@@ -169,7 +169,7 @@ def json_resp(ctx: Context, argv: list[bytes]) -> object:
     document = read_document(ctx, argv[1])
     if document is None:
         return None
-    path = Path(argv[2] if len(argv) > 2 else b".", True)
+    path = Path(argv[2] if len(argv) > 2 else b".", allows_expressions=True)
     found = [as_resp(node) for node in path.values(document.root)]
     if path.is_legacy and not found:
         raise no_such_path(path.full)

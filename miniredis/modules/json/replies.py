@@ -38,10 +38,10 @@ def expanded(node: Json, is_deep: bool, write: Callable[[Json], bytes] = seriali
     if isinstance(node, str):
         return node.encode()
     if isinstance(node, list):
-        return [expanded(child, True) for child in node]
+        return [expanded(child, is_deep=True) for child in node]
     flat: list[object] = []
     for name, child in node.items():
-        flat += [name.encode(), expanded(child, True)]
+        flat += [name.encode(), expanded(child, is_deep=True)]
     return MapReply(flat)
 
 

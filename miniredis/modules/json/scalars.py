@@ -55,7 +55,7 @@ def _calculate(
         change.demand_one(path.full)
     if not change.places():
         return list[object]([None] * len(change.found)) if ctx.resp == 3 else serialize([None] * len(change.found))
-    operand = parse(argv[3], b"ERR ", True)
+    operand = parse(argv[3], b"ERR ", is_whole=True)
     if isinstance(operand, bool) or not isinstance(operand, (int, float)):
         raise ReplyError(b"bad input number")
     by = operand
@@ -136,7 +136,7 @@ def json_strappend(ctx: Context, argv: list[bytes]) -> object:
         change.demand_one(path.full)
     if not change.places():
         return list[object]([None] * len(change.found))
-    more = parse(text, b"ERR ", True)
+    more = parse(text, b"ERR ", is_whole=True)
     if not isinstance(more, str):
         raise wrong_node(STRING.name, text.replace(b"\r", b" ").replace(b"\n", b" "))
     demand_room(ctx, change.places(), len(text))

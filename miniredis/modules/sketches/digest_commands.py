@@ -277,7 +277,7 @@ def _ranks(ctx: Context, argv: list[bytes], is_reverse: bool) -> object:
     acl="only tdigest read fast",
 )
 def tdigest_rank(ctx: Context, argv: list[bytes]) -> object:
-    return _ranks(ctx, argv, False)
+    return _ranks(ctx, argv, is_reverse=False)
 
 
 @tdigest.command(
@@ -291,7 +291,7 @@ def tdigest_rank(ctx: Context, argv: list[bytes]) -> object:
     acl="only tdigest read fast",
 )
 def tdigest_revrank(ctx: Context, argv: list[bytes]) -> object:
-    return _ranks(ctx, argv, True)
+    return _ranks(ctx, argv, is_reverse=True)
 
 
 def _by_rank(ctx: Context, argv: list[bytes], value_at: Callable[[Digest, int], float]) -> object:

@@ -74,7 +74,7 @@ RANGE_SYNTAX: Final = (
     acl="only timeseries read",
 )
 def ts_range(ctx: Context, argv: list[bytes]) -> object:
-    return _range(ctx, argv, False)
+    return _range(ctx, argv, is_reverse=False)
 
 
 @reading.command(
@@ -89,7 +89,7 @@ def ts_range(ctx: Context, argv: list[bytes]) -> object:
     acl="only timeseries read",
 )
 def ts_revrange(ctx: Context, argv: list[bytes]) -> object:
-    return _range(ctx, argv, True)
+    return _range(ctx, argv, is_reverse=True)
 
 
 # -- TS.NRANGE: several series in one reply
@@ -152,7 +152,7 @@ SEVERAL_SYNTAX: Final = "numkeys key [key ...] " + RANGE_SYNTAX
     acl="only timeseries read",
 )
 def ts_nrange(ctx: Context, argv: list[bytes]) -> object:
-    return _side_by_side(ctx, argv, False)
+    return _side_by_side(ctx, argv, is_reverse=False)
 
 
 @reading.command(
@@ -167,7 +167,7 @@ def ts_nrange(ctx: Context, argv: list[bytes]) -> object:
     acl="only timeseries read",
 )
 def ts_nrevrange(ctx: Context, argv: list[bytes]) -> object:
-    return _side_by_side(ctx, argv, True)
+    return _side_by_side(ctx, argv, is_reverse=True)
 
 
 # -- the newest samples
@@ -291,7 +291,7 @@ def ts_read(ctx: Context, argv: list[bytes]) -> object:
     if not ctx.may_block:
         refuse(b"blocking TS.READ (with BLOCK) is not allowed inside MULTI, EVAL, or a deny-blocking context")
     timed_out = _TimedOut()
-    reply = ctx.wait_for_keys([argv[1]], request.timeout_ms, request.serve, timed_out, True)
+    reply = ctx.wait_for_keys([argv[1]], request.timeout_ms, request.serve, timed_out, on_removal=True)
     assert isinstance(reply, Deferred)
     return reply.addCallback(lambda found: request.found(ctx) if found is timed_out else found)
 

@@ -55,7 +55,7 @@ def _shown_labels(labels: dict[bytes, bytes], label_options: LabelOptions) -> li
 
 def _ranges(ctx: Context, argv: list[bytes], is_reverse: bool) -> object:
     span = RangeOptions(argv, 1)
-    label_options = LabelOptions(argv, True)
+    label_options = LabelOptions(argv, is_range=True)
     if label_options.group_by and len(span.aggregates) > 1:
         raise problem(b"GROUPBY is not allowed when multiple aggregators are specified")
     chosen = _readable(ctx, argv, label_options.filters)
@@ -109,7 +109,7 @@ def _reduced(
     by_time: dict[int, list[float]] = {}
     most, span.most = span.most, -1
     for key, series in members:
-        for time_ms, values in samples_of(ctx, key, series, span, False):
+        for time_ms, values in samples_of(ctx, key, series, span, is_reverse=False):
             by_time.setdefault(time_ms, []).append(values[0])
     span.most = most
     times = sorted(by_time, reverse=is_reverse)
@@ -132,7 +132,7 @@ SEVERAL_SYNTAX: Final = (
     acl="only timeseries read",
 )
 def ts_mrange(ctx: Context, argv: list[bytes]) -> object:
-    return _ranges(ctx, argv, False)
+    return _ranges(ctx, argv, is_reverse=False)
 
 
 @several.command(
@@ -146,7 +146,7 @@ def ts_mrange(ctx: Context, argv: list[bytes]) -> object:
     acl="only timeseries read",
 )
 def ts_mrevrange(ctx: Context, argv: list[bytes]) -> object:
-    return _ranges(ctx, argv, True)
+    return _ranges(ctx, argv, is_reverse=True)
 
 
 @several.command(
@@ -159,7 +159,7 @@ def ts_mrevrange(ctx: Context, argv: list[bytes]) -> object:
     acl="only timeseries read",
 )
 def ts_mget(ctx: Context, argv: list[bytes]) -> object:
-    label_options = LabelOptions(argv, False)
+    label_options = LabelOptions(argv, is_range=False)
     latest = Words(argv).place(b"LATEST") > 0
     replies: list[object] = []
     for key, series in _readable(ctx, argv, label_options.filters):

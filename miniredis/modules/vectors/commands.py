@@ -81,7 +81,7 @@ def _fitting(value: VectorSet, vector: VectorArgument, options: _Options) -> byt
     " [EF build-exploration-factor] [SETATTR attributes] [M numlinks]",
 )
 def vadd(ctx: Context, argv: list[bytes]) -> object:
-    vector = VectorArgument(argv, True)
+    vector = VectorArgument(argv, may_reduce=True)
     if len(argv) <= vector.end:
         raise wrong_number_of_arguments(b"VADD")
     options = _Options(argv[vector.end + 1 :])

@@ -98,7 +98,7 @@ def _query(value: VectorSet, argv: list[bytes]) -> tuple[bytes, int]:
         if vector is None:
             raise error(b"element not found in set")
         return vector, 4
-    given = VectorArgument(argv, False)
+    given = VectorArgument(argv, may_reduce=False)
     if value.projection and given.dimension != value.dimension:
         return projected(given, value), given.end
     if given.dimension != value.dimension:

@@ -67,7 +67,7 @@ class FakeCluster:
                 return
             for server, environment in zip(self.servers, self._environments, strict=True):
                 if environment is not origin:
-                    server.call(partial(environment.published, channel, message, False))
+                    server.call(partial(environment.published, channel, message, is_sharded=False))
 
         return send_to_others
 

@@ -43,14 +43,14 @@ class PortStage(ThreadStage):
     clock_class = ProgramClock
 
     def __init__(self, config: Config, seed: int, bound: socket.socket) -> None:
-        super().__init__(config, seed, False, {"bind"}, None)
+        super().__init__(config, seed, frozen=False, given={"bind"}, starts_at_s=None)
         self._bound = bound
 
     def _free_port(self) -> socket.socket:
         bound = self._bound
         listening: socket.socket = real_module("socket").socket(bound.family, bound.type, fileno=bound.dup().detach())
         listening.listen(self.config.int("tcp-backlog"))
-        listening.setblocking(False)
+        listening.setblocking(False)  # noqa: FBT003
         return listening
 
 

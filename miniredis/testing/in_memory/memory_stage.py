@@ -106,7 +106,7 @@ class MemoryStage(Stage):
     def stop(self) -> None:
         with self.lock:
             for session in list(self.engine.sessions.values()):
-                session.port.close(True)
+                session.port.close(abort=True)
                 self.engine.disconnect(session)
 
     def call(self, function: Callable[[], Any]) -> Any:
