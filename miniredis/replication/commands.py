@@ -9,8 +9,8 @@ from miniredis.commands.arguments import parse_int, parse_milliseconds
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.dispatch.contexts import engine_of, session_of
-from miniredis.replication.follower import Follower
 from miniredis.replication.info import role_reply
+from miniredis.replication.replica import Replica
 from miniredis.replication.replication import ServerReplication
 from miniredis.resp.errors import (
     ReplyError,
@@ -66,7 +66,7 @@ def replicaof(ctx: Context, argv: list[bytes]) -> object:
     if port is None or not 0 <= port <= 65535:
         raise error(b"Invalid master port")
     host = argv[1].decode("utf-8", "replace")
-    if replication.primary_address() == (host, port) and not replication.following.retry_delay.reason:
+    if replication.primary_address() == (host, port) and not replication.primary_link.retry_delay.reason:
         engine.log("notice", "REPLICAOF names the master that we follow already.")
         return Status(b"OK Already connected to specified master")
     replication.follow(host, port)
@@ -165,10 +165,10 @@ def sync(ctx: Context, argv: list[bytes]) -> object:
     if session.is_replica:
         return NO_REPLY
     _check_may_follow(ctx, replication)
-    follower = replication.primary.introduce(session)
-    follower.is_plain = True
-    engine_of(ctx).log("notice", f"Replica {follower.name()} asks for synchronization")
-    replication.primary.begin_full(follower)
+    replica = replication.primary.introduce(session)
+    replica.is_plain = True
+    engine_of(ctx).log("notice", f"Replica {replica.name()} asks for synchronization")
+    replication.primary.begin_full(replica)
     return NO_REPLY
 
 
@@ -196,8 +196,8 @@ def psync(ctx: Context, argv: list[bytes]) -> object:
         engine.log("notice", f"MASTER MODE enabled (failover request from client {session.id})")
     _check_may_follow(ctx, replication)
     offset = parse_int(argv[2])
-    follower = replication.primary.introduce(session)
-    engine.log("notice", f"Replica {follower.name()} asks for synchronization")
+    replica = replication.primary.introduce(session)
+    engine.log("notice", f"Replica {replica.name()} asks for synchronization")
     replication.primary.synchronise(session, argv[1], offset - 1)
     return NO_REPLY
 
@@ -214,23 +214,23 @@ def replconf(ctx: Context, argv: list[bytes]) -> object:
         raise syntax_error()
     replication = replication_of(ctx)
     session = session_of(ctx)
-    follower: Follower | None = None
+    replica: Replica | None = None
     for at in range(1, len(argv), 2):
         option = argv[at].lower()
         value = argv[at + 1]
         if option == b"ack":
-            follower = replication.primary.find(session)
-            if follower is not None:
+            replica = replication.primary.find(session)
+            if replica is not None:
                 synced = -1
                 if len(argv) > 4 and argv[3].lower() == b"fack":
                     synced = parse_int(argv[4])
-                replication.primary.acknowledge(follower, parse_int(value), synced)
+                replication.primary.acknowledge(replica, parse_int(value), synced)
             return NO_REPLY
         if option == b"getack":
-            replication.following.acknowledge()
+            replication.primary_link.acknowledge()
             return NO_REPLY
-        follower = replication.primary.introduce(session)
-        _introduce(ctx, follower, option, value)
+        replica = replication.primary.introduce(session)
+        _introduce(ctx, replica, option, value)
     return OK
 
 
@@ -245,32 +245,32 @@ add_subcommand(
 )
 
 
-def _introduce(ctx: Context, follower: Follower, option: bytes, value: bytes) -> None:
+def _introduce(ctx: Context, replica: Replica, option: bytes, value: bytes) -> None:
     """Store one option of REPLCONF."""
     if option == b"listening-port":
         port = parse_int(value)
-        follower.announced_port = port
+        replica.announced_port = port
     elif option == b"ip-address":
         if len(value) > LONGEST_ADDRESS:
             raise error(b"REPLCONF ip-address provided by replica instance is too long: %d bytes" % len(value))
-        follower.announced_host = value
+        replica.announced_host = value
     elif option == b"capa":
         # Unknown capabilities of newer replicas are ignored.
         if value.lower() == b"eof":
-            follower.takes_end_mark = True
+            replica.takes_end_mark = True
         elif value.lower() == b"psync2":
-            follower.knows_second_id = True
+            replica.knows_second_id = True
     elif option == b"version":
-        follower.version = _version(value)
+        replica.version = _version(value)
     elif option == b"rdb-only":
-        follower.wants_snapshot_only = parse_int(value) == 1
+        replica.wants_snapshot_only = parse_int(value) == 1
     elif option == b"rdb-filter-only":
         words = value.split()
         if any(word.lower() != b"functions" for word in words):
             unknown = next(word for word in words if word.lower() != b"functions")
             raise error(b"Unsupported rdb-filter-only option: " + unknown)
-        follower.wants_functions_only = True
-        follower.wants_nothing = not words
+        replica.wants_functions_only = True
+        replica.wants_nothing = not words
     else:
         raise error(b"Unrecognized REPLCONF option: " + option)
 

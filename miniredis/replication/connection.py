@@ -9,7 +9,7 @@
 
 The data and its offset stay valid through all of this: PSYNC asks to continue from there, even if the primary changes.
 If the primary's data cannot be loaded, or one of its commands fails here, CONNECT lasts longer each time
-(retry_delay.py).  following.py processes what the primary sends.  Neither uses the reactor itself: `tick` is called ten
+(retry_delay.py).  primary_link.py processes what the primary sends.  Neither uses the reactor itself: `tick` is called ten
 times a second, and connections and timers are passed in.
 """
 

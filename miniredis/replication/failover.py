@@ -15,9 +15,9 @@ from miniredis.dispatch.clients.pause import FOR_FAILOVER
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.roles import FAILOVER_IN_PROGRESS, NO_FAILOVER, ONLINE, WAITING_FOR_SYNC
 from miniredis.keyspace.database import EXPIRE_DELETE, EXPIRE_HIDE
-from miniredis.replication.follower import Follower
 from miniredis.replication.history import History
 from miniredis.replication.primary import GETACK, Primary
+from miniredis.replication.replica import Replica
 from miniredis.resp.errors import error
 
 #: Practically no limit: the failover ends the pause.
@@ -55,7 +55,7 @@ class Failover:
             raise error(b"FAILOVER already in progress.")
         if self.engine.is_replica:
             raise error(b"FAILOVER is not valid when server is a replica.")
-        if not self.primary.followers:
+        if not self.primary.replicas:
             raise error(b"FAILOVER requires connected replicas.")
         if is_forced and (timeout_ms == 0 or not host):
             raise error(b"FAILOVER with force option requires both a timeout and target HOST and IP.")
@@ -81,10 +81,10 @@ class Failover:
         self._wanted_offset = self.history.offset() - len(GETACK)
         self.primary.is_paused = True
 
-    def _find(self, host: str, port: int) -> Follower | None:
-        for follower in self.primary.followers:
-            if follower.host().decode("utf-8", "replace") == host and follower.announced_port == port:
-                return follower
+    def _find(self, host: str, port: int) -> Replica | None:
+        for replica in self.primary.replicas:
+            if replica.host().decode("utf-8", "replace") == host and replica.announced_port == port:
+                return replica
         return None
 
     def tick(self) -> None:
@@ -92,12 +92,12 @@ class Failover:
         if self.state != WAITING_FOR_SYNC:
             return
         host, port = self._target
-        for follower in self.primary.followers:
-            if host and follower is not self._find(host, port):
+        for replica in self.primary.replicas:
+            if host and replica is not self._find(host, port):
                 continue
-            if follower.state == ONLINE and follower.acked_offset >= self._wanted_offset:
-                self.engine.log("notice", f"Failover target is {follower.name()}, it has everything.")
-                self._hand_over(follower.host().decode("utf-8", "replace"), follower.announced_port)
+            if replica.state == ONLINE and replica.acked_offset >= self._wanted_offset:
+                self.engine.log("notice", f"Failover target is {replica.name()}, it has everything.")
+                self._hand_over(replica.host().decode("utf-8", "replace"), replica.announced_port)
                 return
         if 0 <= self._deadline_ms <= self.primary.now_ms():
             if self._is_forced:

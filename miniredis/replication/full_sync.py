@@ -16,9 +16,9 @@ from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.roles import SEND_SNAPSHOT
 from miniredis.formats.registry import FIELD_EXPIRY_RDB_VERSION, VALKEY_RDB_VERSION
 from miniredis.keyspace.snapshot import snapshot_version
-from miniredis.replication.follower import Follower
 from miniredis.replication.history import History
 from miniredis.replication.interfaces import FAILED, READY, Snapshot, SnapshotRequest, SnapshotSource
+from miniredis.replication.replica import Replica
 from miniredis.resp.errors import ReplyError
 
 #: Maximum number of snapshot bytes sent to a replica at once.
@@ -62,7 +62,7 @@ class Job:
         #: The stream's offset at the time of the snapshot.
         self.offset = offset
         self.mark = mark
-        self.followers: list[Follower] = []
+        self.replicas: list[Replica] = []
         self.is_ready = False
 
 
@@ -80,10 +80,10 @@ class SyncHost:
         """Call `pump` soon."""
         raise NotImplementedError
 
-    def cut(self, follower: Follower) -> None:
+    def cut(self, replica: Replica) -> None:
         raise NotImplementedError
 
-    def put_online(self, follower: Follower) -> None:
+    def put_online(self, replica: Replica) -> None:
         raise NotImplementedError
 
 
@@ -95,7 +95,7 @@ class FullSyncs:
         self.history: History = history
         self.source: SnapshotSource = source
         self.host: SyncHost = host
-        self.waiting: list[Follower] = []
+        self.waiting: list[Replica] = []
         self.jobs: list[Job] = []
         self._first_came_ms: int = 0
         self._next_try_ms: int = 0
@@ -104,24 +104,24 @@ class FullSyncs:
 
     # -- replicas
 
-    def add(self, follower: Follower) -> None:
+    def add(self, replica: Replica) -> None:
         """Add a replica that waits for a snapshot, or let it join a suitable one that is being written to a file."""
         if not self.waiting:
             self._first_came_ms = self.host.now_ms()
-        self.waiting.append(follower)
-        group = self._group_of(follower)
+        self.waiting.append(replica)
+        group = self._group_of(replica)
         for job in self.jobs:
             if not group.is_streamed and job.group.equals(group) and not job.is_ready and self._may_join(job):
-                self.waiting.remove(follower)
-                self._join(job, follower)
+                self.waiting.remove(replica)
+                self._join(job, replica)
                 return
         if group.is_streamed:
-            self.engine.log("notice", f"Delay next BGSAVE for diskless SYNC: replica {follower.name()} waits")
+            self.engine.log("notice", f"Delay next BGSAVE for diskless SYNC: replica {replica.name()} waits")
         self.tick()
 
-    def check(self, follower: Follower) -> None:
+    def check(self, replica: Replica) -> None:
         """Refuse a replica that could not load our data before, while the reason exists: each try costs a snapshot."""
-        until_ms = self._refused_until_ms.get((follower.host(), follower.announced_port), -1)
+        until_ms = self._refused_until_ms.get((replica.host(), replica.announced_port), -1)
         if until_ms > self.host.now_ms() and snapshot_version(self.engine.keyspace) >= FIELD_EXPIRY_RDB_VERSION:
             raise ReplyError(TOO_NEW)
 
@@ -129,22 +129,22 @@ class FullSyncs:
         backlog = self.history.backlog
         return backlog is not None and backlog.holds(job.offset)
 
-    def remove(self, follower: Follower) -> None:
+    def remove(self, replica: Replica) -> None:
         """Remove a replica that has disconnected."""
-        if follower in self.waiting:
-            self.waiting.remove(follower)
-        if follower.got_new_version and not follower.has_acked:
-            self._refused_until_ms[(follower.host(), follower.announced_port)] = self.host.now_ms() + REFUSE_MS
+        if replica in self.waiting:
+            self.waiting.remove(replica)
+        if replica.got_new_version and not replica.has_acked:
+            self._refused_until_ms[(replica.host(), replica.announced_port)] = self.host.now_ms() + REFUSE_MS
             self.engine.log(
                 "warning",
-                f"Replica {follower.name()} broke off a full sync whose data has fields with an expiry (RDB version "
+                f"Replica {replica.name()} broke off a full sync whose data has fields with an expiry (RDB version "
                 f"{FIELD_EXPIRY_RDB_VERSION}): servers before Redis 7.4 and Valkey 9 cannot load it. It is refused for "
                 f"{REFUSE_MS // 1000} seconds, or until no hash has such fields any more",
             )
         for job in list(self.jobs):
-            if follower in job.followers:
-                job.followers.remove(follower)
-                if not job.followers:
+            if replica in job.replicas:
+                job.replicas.remove(replica)
+                if not job.replicas:
                     self._end(job)
 
     def stop(self) -> None:
@@ -158,23 +158,23 @@ class FullSyncs:
 
     def _fail(self, job: Job, reason: str) -> None:
         self.engine.log("warning", f"Full sync failed: the snapshot could not be made: {reason}")
-        followers = list(job.followers)
+        replicas = list(job.replicas)
         self._next_try_ms = self.host.now_ms() + RETRY_MS
-        for follower in followers:
-            follower.got_new_version = False
-            self.host.cut(follower)
+        for replica in replicas:
+            replica.got_new_version = False
+            self.host.cut(replica)
         if job in self.jobs:
             self._end(job)
 
     # -- starting snapshots
 
-    def _group_of(self, follower: Follower) -> Group:
-        version = VALKEY_RDB_VERSION if follower.version >= VALKEY_WITH_FIELD_EXPIRY else 0
+    def _group_of(self, replica: Replica) -> Group:
+        version = VALKEY_RDB_VERSION if replica.version >= VALKEY_WITH_FIELD_EXPIRY else 0
         if snapshot_version(self.engine.keyspace) != FIELD_EXPIRY_RDB_VERSION:
             version = 0
-        is_streamed = follower.takes_end_mark and self.engine.config.flag("repl-diskless-sync")
-        has_functions = not follower.wants_nothing
-        return Group(is_streamed, version, has_functions and not follower.wants_functions_only, has_functions)
+        is_streamed = replica.takes_end_mark and self.engine.config.flag("repl-diskless-sync")
+        has_functions = not replica.wants_nothing
+        return Group(is_streamed, version, has_functions and not replica.wants_functions_only, has_functions)
 
     def _is_due(self, group: Group, count: int) -> bool:
         now_ms = self.host.now_ms()
@@ -197,11 +197,11 @@ class FullSyncs:
         if not self.waiting or self.is_making():
             return
         group = self._group_of(self.waiting[0])
-        followers = [each for each in self.waiting if self._group_of(each).equals(group)]
-        if self._is_due(group, len(followers)):
-            self._begin(group, followers)
+        replicas = [each for each in self.waiting if self._group_of(each).equals(group)]
+        if self._is_due(group, len(replicas)):
+            self._begin(group, replicas)
 
-    def _begin(self, group: Group, followers: list[Follower]) -> None:
+    def _begin(self, group: Group, replicas: list[Replica]) -> None:
         engine = self.engine
         history = self.history
         # Everything logged so far is included in the snapshot.
@@ -221,28 +221,28 @@ class FullSyncs:
         self.jobs.append(job)
         target = "replicas sockets" if group.is_streamed else "disk"
         engine.log("notice", f"Starting BGSAVE for SYNC with target: {target}")
-        for follower in followers:
-            self.waiting.remove(follower)
-            self._join(job, follower)
+        for replica in replicas:
+            self.waiting.remove(replica)
+            self._join(job, replica)
 
-    def _join(self, job: Job, follower: Follower) -> None:
-        session = follower.session
-        job.followers.append(follower)
-        follower.offset = job.offset
-        follower.sent = 0
-        follower.got_new_version = (
+    def _join(self, job: Job, replica: Replica) -> None:
+        session = replica.session
+        job.replicas.append(replica)
+        replica.offset = job.offset
+        replica.sent = 0
+        replica.got_new_version = (
             job.group.has_keys
             and job.group.version == 0
             and snapshot_version(self.engine.keyspace) >= FIELD_EXPIRY_RDB_VERSION
         )
         backlog = self.history.backlog
         assert backlog is not None
-        if not follower.wants_snapshot_only:
-            backlog.add(follower)
-        if not follower.is_plain:
+        if not replica.wants_snapshot_only:
+            backlog.add(replica)
+        if not replica.is_plain:
             session.push(b"+FULLRESYNC %s %d\r\n" % (self.history.id, job.offset))
         if job.group.is_streamed:
-            follower.state = SEND_SNAPSHOT
+            replica.state = SEND_SNAPSHOT
             session.push(b"$EOF:" + job.mark + b"\r\n")
         self.host.schedule()
 
@@ -258,26 +258,26 @@ class FullSyncs:
         return len(self.jobs) > 0 or len(self.waiting) > 0
 
     def _pump_stream(self, job: Job) -> None:
-        for follower in job.followers:
-            if follower.session.out or follower.session.port.unsent_bytes() > 0:
+        for replica in job.replicas:
+            if replica.session.out or replica.session.port.unsent_bytes() > 0:
                 return  # the slowest replica sets the speed, since only one copy exists
         now_ms = self.host.now_ms()
         piece = job.snapshot.read(0, PIECE_BYTES)
         if piece:
-            for follower in job.followers:
-                follower.progress_ms = now_ms
-                follower.session.push(piece)
+            for replica in job.replicas:
+                replica.progress_ms = now_ms
+                replica.session.push(piece)
             return
         state = job.snapshot.poll()
         if state == FAILED:
             self._fail(job, job.snapshot.message)
         elif state == READY:
-            for follower in job.followers:
-                follower.session.push(job.mark)
+            for replica in job.replicas:
+                replica.session.push(job.mark)
                 # The replica must process the end mark before it receives the stream.
-                follower.awaits_ack = True
-                self._sent(follower)
-            job.followers = []
+                replica.awaits_ack = True
+                self._sent(replica)
+            job.replicas = []
             self._end(job)
 
     def _pump_file(self, job: Job) -> None:
@@ -289,34 +289,34 @@ class FullSyncs:
             if state != READY:
                 return
             job.is_ready = True
-            for follower in job.followers:
-                follower.state = SEND_SNAPSHOT
-                follower.session.push(b"$%d\r\n" % job.snapshot.size)
+            for replica in job.replicas:
+                replica.state = SEND_SNAPSHOT
+                replica.session.push(b"$%d\r\n" % job.snapshot.size)
         now_ms = self.host.now_ms()
-        for follower in list(job.followers):
-            session = follower.session
+        for replica in list(job.replicas):
+            session = replica.session
             if session.out or session.port.unsent_bytes() > 0:
                 continue
-            follower.progress_ms = now_ms
+            replica.progress_ms = now_ms
             try:
-                piece = job.snapshot.read(follower.sent, PIECE_BYTES)
+                piece = job.snapshot.read(replica.sent, PIECE_BYTES)
             except OSError as problem:
                 self._fail(job, problem.strerror or str(problem))
                 return
-            follower.sent += len(piece)
+            replica.sent += len(piece)
             if piece:
                 session.push(piece)
-            if follower.sent >= job.snapshot.size:
-                job.followers.remove(follower)
-                self._sent(follower)
-        if not job.followers and job in self.jobs:
+            if replica.sent >= job.snapshot.size:
+                job.replicas.remove(replica)
+                self._sent(replica)
+        if not job.replicas and job in self.jobs:
             self._end(job)
 
-    def _sent(self, follower: Follower) -> None:
-        if follower.wants_snapshot_only:
+    def _sent(self, replica: Replica) -> None:
+        if replica.wants_snapshot_only:
             # It closes the connection itself after reading everything, and gets no stream.
-            follower.is_plain = True
-            follower.awaits_ack = False
+            replica.is_plain = True
+            replica.awaits_ack = False
         else:
-            self.engine.log("notice", f"Snapshot sent to replica {follower.name()}")
-        self.host.put_online(follower)
+            self.engine.log("notice", f"Snapshot sent to replica {replica.name()}")
+        self.host.put_online(replica)

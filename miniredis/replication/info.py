@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from miniredis.dispatch.roles import ONLINE
 from miniredis.replication.connection import CONNECTED, HANDSHAKE, TRANSFER
-from miniredis.replication.following import Following
+from miniredis.replication.primary_link import PrimaryLink
 from miniredis.replication.replication import ServerReplication
 
 Fields = list[tuple[str, object]]
@@ -25,28 +25,28 @@ def replication_fields(replication: ServerReplication) -> Fields:
     history = replication.history
     fields: Fields = [("role", "slave" if engine.is_replica else "master")]
     if engine.is_replica:
-        fields += _following_fields(replication.following)
+        fields += _link_fields(replication.primary_link)
         fields += [
             # Sentinels never promote a replica with priority 0.
-            ("slave_priority", 0 if replication.following.retry_delay.reason else config.int("replica-priority")),
+            ("slave_priority", 0 if replication.primary_link.retry_delay.reason else config.int("replica-priority")),
             ("slave_read_only", int(config.flag("replica-read-only"))),
             ("replica_announced", int(config.flag("replica-announced"))),
             # The same values under Valkey's names.
             ("replicas_repl_buffer_size", 0),
             ("replicas_repl_buffer_peak", 0),
         ]
-    fields.append(("connected_slaves", len(primary.followers)))
+    fields.append(("connected_slaves", len(primary.replicas)))
     fields.append(("replicas_waiting_psync", 0))  # no snapshot uses a connection of its own
     if config.int("min-replicas-to-write") > 0 and config.int("min-replicas-max-lag") > 0:
-        fields.append(("min_slaves_good_slaves", primary.good_followers()))
+        fields.append(("min_slaves_good_slaves", primary.good_replicas()))
     now_ms = primary.now_ms()
-    for number, follower in enumerate(primary.followers):
-        lag_s = (now_ms - follower.heard_ms) // 1000 if follower.state == ONLINE else 0
+    for number, replica in enumerate(primary.replicas):
+        lag_s = (now_ms - replica.heard_ms) // 1000 if replica.state == ONLINE else 0
         fields.append(
             (
                 f"slave{number}",
-                f"ip={follower.host().decode('latin-1')},port={follower.announced_port},"
-                f"state={follower.state.decode()},offset={follower.acked_offset},lag={lag_s}",
+                f"ip={replica.host().decode('latin-1')},port={replica.announced_port},"
+                f"state={replica.state.decode()},offset={replica.acked_offset},lag={lag_s}",
             )
         )
     backlog = history.backlog
@@ -64,31 +64,31 @@ def replication_fields(replication: ServerReplication) -> Fields:
     return fields
 
 
-def _following_fields(following: Following) -> Fields:
-    now_ms = following.now_ms()
-    is_up = following.is_up()
-    stream = following.stream
-    applied = following.history.offset()
+def _link_fields(primary_link: PrimaryLink) -> Fields:
+    now_ms = primary_link.now_ms()
+    is_up = primary_link.is_up()
+    stream = primary_link.stream
+    applied = primary_link.history.offset()
     fields: Fields = [
-        ("master_host", following.host),
-        ("master_port", following.port),
+        ("master_host", primary_link.host),
+        ("master_port", primary_link.port),
         ("master_link_status", "up" if is_up else "down"),
-        ("master_last_io_seconds_ago", (now_ms - following.heard_ms) // 1000 if is_up else -1),
-        ("master_sync_in_progress", int(following.state == TRANSFER)),
+        ("master_last_io_seconds_ago", (now_ms - primary_link.heard_ms) // 1000 if is_up else -1),
+        ("master_sync_in_progress", int(primary_link.state == TRANSFER)),
         ("slave_read_repl_offset", stream.received if is_up and stream is not None else applied),
         ("slave_repl_offset", applied),
     ]
-    down_ms = 0 if is_up else now_ms - following.down_since_ms
+    down_ms = 0 if is_up else now_ms - primary_link.down_since_ms
     fields += [
         # Buffers for a separate snapshot connection, which this server does not use.
         ("replica_full_sync_buffer_size", 0),
         ("replica_full_sync_buffer_peak", 0),
-        ("master_current_sync_attempts", following.attempts.current),
-        ("master_total_sync_attempts", following.attempts.total),
-        ("total_disconnect_time_sec", (following.attempts.down_ms + down_ms) // 1000),
+        ("master_current_sync_attempts", primary_link.attempts.current),
+        ("master_total_sync_attempts", primary_link.attempts.total),
+        ("total_disconnect_time_sec", (primary_link.attempts.down_ms + down_ms) // 1000),
     ]
-    incoming = following.incoming
-    if following.state == TRANSFER:
+    incoming = primary_link.incoming
+    if primary_link.state == TRANSFER:
         total = incoming.payload.size if incoming is not None and not incoming.payload.mark else 0
         read = incoming.payload.received if incoming is not None else 0
         fields += [
@@ -96,16 +96,16 @@ def _following_fields(following: Following) -> Fields:
             ("master_sync_read_bytes", read),
             ("master_sync_left_bytes", total - read),
             ("master_sync_perc", f"{read * 100 / total if total > 0 else 0:.2f}"),
-            ("master_sync_last_io_seconds_ago", (now_ms - following.heard_ms) // 1000),
+            ("master_sync_last_io_seconds_ago", (now_ms - primary_link.heard_ms) // 1000),
         ]
-    retry_delay = following.retry_delay
+    retry_delay = primary_link.retry_delay
     if retry_delay.reason:
         fields += [
             ("master_link_problem", " ".join(retry_delay.reason.split())),
             ("master_link_next_try_seconds", retry_delay.left_s(now_ms)),
         ]
     if not is_up:
-        fields.append(("master_link_down_since_seconds", (now_ms - following.down_since_ms) // 1000))
+        fields.append(("master_link_down_since_seconds", (now_ms - primary_link.down_since_ms) // 1000))
     return fields
 
 
@@ -132,15 +132,15 @@ def backlog_memory_fields(replication: ServerReplication) -> Fields:
 
 def role_reply(replication: ServerReplication) -> list[object]:
     """The reply of ROLE."""
-    following = replication.following
+    primary_link = replication.primary_link
     offset = replication.history.offset()
     if not replication.engine.is_replica:
         replicas: list[object] = [
             [each.host(), b"%d" % each.announced_port, b"%d" % each.acked_offset]
-            for each in replication.primary.followers
+            for each in replication.primary.replicas
             if each.state == ONLINE
         ]
         return [b"master", offset, replicas]
-    state = "handshake" if following.state == HANDSHAKE else following.state
-    is_known = following.state == CONNECTED
-    return [b"slave", following.host.encode(), following.port, state.encode(), offset if is_known else -1]
+    state = "handshake" if primary_link.state == HANDSHAKE else primary_link.state
+    is_known = primary_link.state == CONNECTED
+    return [b"slave", primary_link.host.encode(), primary_link.port, state.encode(), offset if is_known else -1]

@@ -15,10 +15,10 @@ from miniredis.dispatch.port import DelayedCall, Port
 from miniredis.dispatch.roles import ONLINE, WAIT_SNAPSHOT
 from miniredis.dispatch.write_refusals import refuse_writes
 from miniredis.formats.aof import encode_command
-from miniredis.replication.follower import Follower
 from miniredis.replication.full_sync import FullSyncs, SyncHost
 from miniredis.replication.history import History
 from miniredis.replication.interfaces import SnapshotSource
+from miniredis.replication.replica import Replica
 from miniredis.resp.errors import ReplyError
 
 PING: Final = encode_command([b"PING"])
@@ -38,9 +38,9 @@ class Primary(SyncHost):
         self.engine: Engine = engine
         self.history: History = history
         history.on_behind = self.schedule
-        self.followers: list[Follower] = []
+        self.replicas: list[Replica] = []
         #: Client id -> clients that have sent REPLCONF but no PSYNC yet.
-        self.introduced: dict[int, Follower] = {}
+        self.introduced: dict[int, Replica] = {}
         self.no_port: Port = Port()
         self.full_syncs: FullSyncs = FullSyncs(engine, history, snapshots, self)
         self.on_acknowledged: Callable[[], None] = _nothing
@@ -62,32 +62,32 @@ class Primary(SyncHost):
 
     # -- new replicas
 
-    def introduce(self, session: Session) -> Follower:
+    def introduce(self, session: Session) -> Replica:
         """The replica of this session, created if necessary."""
-        for follower in self.followers:
-            if follower.session is session:
-                return follower
+        for replica in self.replicas:
+            if replica.session is session:
+                return replica
         introduced = self.introduced.get(session.id)
         if introduced is None:
-            introduced = self.introduced[session.id] = Follower(session)
+            introduced = self.introduced[session.id] = Replica(session)
             session.on_closed.append(self.left)
         return introduced
 
-    def find(self, session: Session) -> Follower | None:
+    def find(self, session: Session) -> Replica | None:
         """The replica of this session; None if it is not a replica."""
-        for follower in self.followers:
-            if follower.session is session:
-                return follower
+        for replica in self.replicas:
+            if replica.session is session:
+                return replica
         return None
 
-    def _enlist(self, follower: Follower) -> None:
-        self.introduced.pop(follower.session.id, None)
-        follower.enlist(self.now_ms())
+    def _enlist(self, replica: Replica) -> None:
+        self.introduced.pop(replica.session.id, None)
+        replica.enlist(self.now_ms())
         # Until now its output was counted as an ordinary client's.
-        self.engine.counters.replication_bytes_out -= follower.session.bytes_out
+        self.engine.counters.replication_bytes_out -= replica.session.bytes_out
         if self.engine.config.flag("repl-disable-tcp-nodelay"):
-            follower.session.port.gather_packets()
-        self.followers.append(follower)
+            replica.session.port.gather_packets()
+        self.replicas.append(replica)
 
     def synchronise(self, session: Session, replication_id: bytes, offset: int) -> None:
         """Handle PSYNC: continue from `offset` if possible, otherwise start a full synchronisation.
@@ -96,34 +96,34 @@ class Primary(SyncHost):
         primary that is attached to us while we lag behind.  A full synchronisation would undo writes that it has
         acknowledged; once we have caught up, it can continue.
         """
-        follower = self.introduce(session)
+        replica = self.introduce(session)
         history = self.history
         if self.engine.is_replica and replication_id.lower() == history.id and offset > history.offset():
             self.engine.log(
                 "notice",
-                f"Replica {follower.name()} has more of our history ({offset}) than we have ({history.offset()}).",
+                f"Replica {replica.name()} has more of our history ({offset}) than we have ({history.offset()}).",
             )
             raise ReplyError(BEHIND)
-        if replication_id != b"?" and self._continue_stream(follower, replication_id, offset):
+        if replication_id != b"?" and self._continue_stream(replica, replication_id, offset):
             return
-        self.begin_full(follower)
+        self.begin_full(replica)
 
-    def begin_full(self, follower: Follower) -> None:
+    def begin_full(self, replica: Replica) -> None:
         """Start a full synchronisation: a snapshot, then the stream."""
-        self.full_syncs.check(follower)
+        self.full_syncs.check(replica)
         self.engine.counters.full_syncs += 1
-        if not self.followers and self.history.backlog is None and not self.engine.is_replica:
+        if not self.replicas and self.history.backlog is None and not self.engine.is_replica:
             # Without a backlog, writes were not counted, so the old ID and offset must not be used again.
             self.history.begin_new()
         self.history.open_backlog()
-        self._enlist(follower)
-        self.full_syncs.add(follower)
+        self._enlist(replica)
+        self.full_syncs.add(replica)
         self.schedule()
 
-    def _continue_stream(self, follower: Follower, replication_id: bytes, offset: int) -> bool:
+    def _continue_stream(self, replica: Replica, replication_id: bytes, offset: int) -> bool:
         history = self.history
         log = self.engine.log
-        name = follower.name()
+        name = replica.name()
         if not history.accepts(replication_id, offset):
             self.engine.counters.refused_partial_syncs += 1
             log(
@@ -141,13 +141,13 @@ class Primary(SyncHost):
             )
             return False
         self.engine.counters.partial_syncs += 1
-        self._enlist(follower)
-        follower.state = ONLINE
-        follower.offset = offset
-        follower.acked_offset = offset
-        reply = b"+CONTINUE " + history.id if follower.knows_second_id else b"+CONTINUE"
-        follower.session.push(reply + b"\r\n")
-        backlog.add(follower)
+        self._enlist(replica)
+        replica.state = ONLINE
+        replica.offset = offset
+        replica.acked_offset = offset
+        reply = b"+CONTINUE " + history.id if replica.knows_second_id else b"+CONTINUE"
+        replica.session.push(reply + b"\r\n")
+        backlog.add(replica)
         log(
             "notice",
             f"Partial resynchronization request from {name} accepted. Sending {backlog.end - offset} bytes of backlog "
@@ -160,37 +160,37 @@ class Primary(SyncHost):
     def left(self, session: Session) -> None:
         """Forget a client that was a replica, or had sent REPLCONF, and has disconnected."""
         self.introduced.pop(session.id, None)
-        follower = self.find(session)
-        if follower is None:
+        replica = self.find(session)
+        if replica is None:
             return
-        self.followers.remove(follower)
+        self.replicas.remove(replica)
         backlog = self.history.backlog
         if backlog is not None:
-            backlog.remove(follower)
+            backlog.remove(replica)
             backlog.trim()
-        self.full_syncs.remove(follower)
-        if not self.followers:
+        self.full_syncs.remove(replica)
+        if not self.replicas:
             self._alone_since_ms = self.now_ms()
-        self.engine.log("notice", f"Connection with replica {follower.name()} lost.")
+        self.engine.log("notice", f"Connection with replica {replica.name()} lost.")
         self.check_writes()
 
-    def put_online(self, follower: Follower) -> None:
+    def put_online(self, replica: Replica) -> None:
         """Start to send the stream, from the offset of the snapshot that was sent."""
-        follower.state = ONLINE
-        follower.heard_ms = self.now_ms()
+        replica.state = ONLINE
+        replica.heard_ms = self.now_ms()
         self.check_writes()
         self.schedule()
 
-    def cut(self, follower: Follower) -> None:
+    def cut(self, replica: Replica) -> None:
         """Disconnect a replica; it may connect again."""
-        self.left(follower.session)
-        follower.session.closing = True
-        follower.session.port.close(abort=True)
+        self.left(replica.session)
+        replica.session.closing = True
+        replica.session.port.close(abort=True)
 
     def cut_all(self) -> None:
         """Disconnect all replicas, so that they synchronise again."""
-        for follower in list(self.followers):
-            self.cut(follower)
+        for replica in list(self.replicas):
+            self.cut(replica)
 
     def note_alone(self) -> None:
         """Start the timeout after which an unused backlog is freed."""
@@ -198,29 +198,29 @@ class Primary(SyncHost):
 
     # -- acknowledgements
 
-    def acknowledge(self, follower: Follower, offset: int, synced: int) -> None:
+    def acknowledge(self, replica: Replica, offset: int, synced: int) -> None:
         now_ms = self.now_ms()
-        follower.heard_ms = now_ms
-        follower.has_acked = True
-        follower.acked_offset = max(follower.acked_offset, offset)
+        replica.heard_ms = now_ms
+        replica.has_acked = True
+        replica.acked_offset = max(replica.acked_offset, offset)
         if synced >= 0:
-            follower.synced_offset = max(follower.synced_offset, synced)
-        if follower.awaits_ack and follower.state == ONLINE:
-            follower.awaits_ack = False
-            self.engine.log("notice", f"Synchronization with replica {follower.name()} succeeded")
+            replica.synced_offset = max(replica.synced_offset, synced)
+        if replica.awaits_ack and replica.state == ONLINE:
+            replica.awaits_ack = False
+            self.engine.log("notice", f"Synchronization with replica {replica.name()} succeeded")
             self.check_writes()
             self.schedule()
         self.on_acknowledged()
 
     def acknowledged_by(self, offset: int) -> int:
-        return sum([follower.state == ONLINE and follower.acked_offset >= offset for follower in self.followers])
+        return sum([replica.state == ONLINE and replica.acked_offset >= offset for replica in self.replicas])
 
     def synced_by(self, offset: int) -> int:
         """The number of replicas that have this offset on disk."""
-        return sum([follower.state == ONLINE and follower.synced_offset >= offset for follower in self.followers])
+        return sum([replica.state == ONLINE and replica.synced_offset >= offset for replica in self.replicas])
 
     def request_acknowledgements(self) -> None:
-        if self.followers and not self.engine.is_replica:
+        if self.replicas and not self.engine.is_replica:
             self.history.write(GETACK)
 
     # -- periodic checks
@@ -229,7 +229,7 @@ class Primary(SyncHost):
         """Check for timeouts and send pings; called ten times a second."""
         now_ms = self.now_ms()
         self._check_replicas(now_ms)
-        if self.followers:
+        if self.replicas:
             self.full_syncs.tick()
             if not self.engine.is_replica and not self.is_paused:
                 period_ms = self.engine.config.int("repl-ping-replica-period") * 1000
@@ -243,56 +243,56 @@ class Primary(SyncHost):
             self._each_second(now_ms)
 
     def _each_second(self, now_ms: int) -> None:
-        for follower in self.followers:
-            if follower.state == WAIT_SNAPSHOT:
+        for replica in self.replicas:
+            if replica.state == WAIT_SNAPSHOT:
                 # Avoids a timeout of the replica while the snapshot is written to a file.
-                follower.session.push(b"\n")
+                replica.session.push(b"\n")
         self._forget_unused_backlog(now_ms)
 
     def _check_replicas(self, now_ms: int) -> None:
         timeout_ms = self.engine.config.int("repl-timeout") * 1000
-        for follower in list(self.followers):
-            session = follower.session
-            if session.bytes_in != follower.heard_bytes:
-                follower.heard_bytes = session.bytes_in
-                follower.heard_ms = now_ms
+        for replica in list(self.replicas):
+            session = replica.session
+            if session.bytes_in != replica.heard_bytes:
+                replica.heard_bytes = session.bytes_in
+                replica.heard_ms = now_ms
             unsent = session.port.unsent_bytes()
             backlog = self.history.backlog
-            unread = 0 if backlog is None or follower not in backlog.readers else backlog.unread_bytes(follower)
+            unread = 0 if backlog is None or replica not in backlog.readers else backlog.unread_bytes(replica)
             if self.engine.client_limits.output_exceeded(session, unsent + unread):
-                self.cut(follower)
-            elif follower.state == ONLINE:
-                if not follower.is_plain and now_ms - follower.heard_ms > timeout_ms:
-                    self.engine.log("warning", f"Disconnecting timedout replica (streaming sync): {follower.name()}")
-                    self.cut(follower)
-            elif follower.state != WAIT_SNAPSHOT:
+                self.cut(replica)
+            elif replica.state == ONLINE:
+                if not replica.is_plain and now_ms - replica.heard_ms > timeout_ms:
+                    self.engine.log("warning", f"Disconnecting timedout replica (streaming sync): {replica.name()}")
+                    self.cut(replica)
+            elif replica.state != WAIT_SNAPSHOT:
                 if unsent == 0:
-                    follower.progress_ms = now_ms
-                elif now_ms - follower.progress_ms > timeout_ms:
-                    self.engine.log("warning", f"Disconnecting timedout replica (full sync): {follower.name()}")
-                    self.cut(follower)
+                    replica.progress_ms = now_ms
+                elif now_ms - replica.progress_ms > timeout_ms:
+                    self.engine.log("warning", f"Disconnecting timedout replica (full sync): {replica.name()}")
+                    self.cut(replica)
 
     def _forget_unused_backlog(self, now_ms: int) -> None:
         ttl_ms = self.engine.config.int("repl-backlog-ttl") * 1000
-        if self.followers or self.history.backlog is None or self.engine.is_replica or ttl_ms == 0:
+        if self.replicas or self.history.backlog is None or self.engine.is_replica or ttl_ms == 0:
             return
         if now_ms - self._alone_since_ms > ttl_ms:
             self.history.begin_new()
             self.history.close_backlog()
             self.engine.log("notice", f"Replication backlog freed after {ttl_ms // 1000} seconds without replicas.")
 
-    def good_followers(self) -> int:
+    def good_replicas(self) -> int:
         """The number of online replicas that were heard within min-replicas-max-lag."""
         now_ms = self.now_ms()
         lag_ms = self.engine.config.int("min-replicas-max-lag") * 1000
-        return sum([each.state == ONLINE and now_ms - each.heard_ms <= lag_ms for each in self.followers])
+        return sum([each.state == ONLINE and now_ms - each.heard_ms <= lag_ms for each in self.replicas])
 
     def check_writes(self) -> None:
         """Refuse or allow writes, as min-replicas-to-write requires."""
         config = self.engine.config
         least = config.int("min-replicas-to-write")
         is_set = least > 0 and config.int("min-replicas-max-lag") > 0 and not self.engine.is_replica
-        refuse_writes(self.engine, "replicas", NO_REPLICAS if is_set and self.good_followers() < least else b"")
+        refuse_writes(self.engine, "replicas", NO_REPLICAS if is_set and self.good_replicas() < least else b"")
 
     # -- replicas that lag behind
 
@@ -307,7 +307,7 @@ class Primary(SyncHost):
             again = self.pump()
         except Exception as defect:
             self.engine.log_failure("feeding replicas failed", defect)
-            again = bool(self.followers)
+            again = bool(self.replicas)
         if again:
             self.schedule()
 
@@ -318,19 +318,19 @@ class Primary(SyncHost):
         if backlog is None:
             return again
         now_ms = self.now_ms()
-        for follower in list(self.followers):
-            if follower.in_step or not follower.is_streaming() or follower.wants_snapshot_only:
+        for replica in list(self.replicas):
+            if replica.in_step or not replica.is_streaming() or replica.wants_snapshot_only:
                 continue
             again = True
-            port = follower.session.port
-            if port.unsent_bytes() == 0 and not follower.session.out:
-                follower.progress_ms = now_ms
-                backlog.fetch(follower, PIECE_BYTES)
+            port = replica.session.port
+            if port.unsent_bytes() == 0 and not replica.session.out:
+                replica.progress_ms = now_ms
+                backlog.fetch(replica, PIECE_BYTES)
                 port.wake()
             elif self.engine.client_limits.output_exceeded(
-                follower.session, port.unsent_bytes() + backlog.unread_bytes(follower)
+                replica.session, port.unsent_bytes() + backlog.unread_bytes(replica)
             ):
-                self.cut(follower)
+                self.cut(replica)
         backlog.trim()
         return again
 

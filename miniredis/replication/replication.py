@@ -1,6 +1,6 @@
 """The replication of one server: both sides, and the change between the roles.
 
-primary.py and full_sync.py are the primary's side, connection.py and following.py are the replica's side; a replica
+primary.py and full_sync.py are the primary's side, connection.py and primary_link.py are the replica's side; a replica
 that has replicas itself uses both.  They share the history (history.py): the IDs, the offset and the backlog.
 """
 
@@ -16,11 +16,11 @@ from miniredis.formats.errors import FormatError
 from miniredis.formats.first_release import FOLLOWS_FIRST_RELEASE, is_first_release_file
 from miniredis.keyspace.database import EXPIRE_DELETE, EXPIRE_HIDE
 from miniredis.replication.failover import Failover
-from miniredis.replication.following import Following
 from miniredis.replication.history import History
 from miniredis.replication.interfaces import Network, SnapshotSource, Storage
 from miniredis.replication.local_writes import LocalWrites
 from miniredis.replication.primary import Primary
+from miniredis.replication.primary_link import PrimaryLink
 from miniredis.replication.shutdown_wait import ShutdownWait
 from miniredis.replication.waiting import Waits
 from miniredis.resp.errors import ReplyError
@@ -37,7 +37,7 @@ class ServerReplication(Replication):
         self.engine: Engine = engine
         self.history: History = History(engine)
         self.primary: Primary = Primary(engine, self.history, snapshots)
-        self.following: Following = Following(engine, self.history, network, storage)
+        self.primary_link: PrimaryLink = PrimaryLink(engine, self.history, network, storage)
         self.failover: Failover = Failover(engine, self.history, self.primary, self._offer_primary_role, self.promote)
         self.local_writes: LocalWrites = LocalWrites(engine)
         self.waits: Waits = Waits(engine)
@@ -46,15 +46,15 @@ class ServerReplication(Replication):
         self._marks: list[tuple[int, int]] = []
         self.primary.on_acknowledged = self._acknowledged
         self.primary.origin = self.snapshot_origin
-        following = self.following
-        following.on_link_changed = self._link_changed
-        following.on_new_history = self._new_history
-        following.on_renamed = self.primary.cut_all
-        following.on_replaced = self._replaced
-        following.durable_offset = self.durable_offset
-        following.failover_refused = self.failover.refused
-        following.may_differ = self._may_differ
-        following.take_libraries = self._take_libraries
+        primary_link = self.primary_link
+        primary_link.on_link_changed = self._link_changed
+        primary_link.on_new_history = self._new_history
+        primary_link.on_renamed = self.primary.cut_all
+        primary_link.on_replaced = self._replaced
+        primary_link.durable_offset = self.durable_offset
+        primary_link.failover_refused = self.failover.refused
+        primary_link.may_differ = self._may_differ
+        primary_link.take_libraries = self._take_libraries
         engine.replication = self
         engine.parts.add(self)
         engine.on_unlogged_change.append(self._resynchronise_replicas)
@@ -65,7 +65,7 @@ class ServerReplication(Replication):
 
     def tick(self) -> None:
         """Run all periodic checks; called ten times a second."""
-        self.following.tick()
+        self.primary_link.tick()
         self.primary.tick()
         self.failover.tick()
         self.shutdown_wait.tick()
@@ -85,7 +85,7 @@ class ServerReplication(Replication):
         """Connect to the primary, if there is one, after data was loaded."""
         if self.engine.is_replica:
             self.engine.keyspace.set_expire_policy(EXPIRE_HIDE)
-            self.following.connect()
+            self.primary_link.connect()
 
     def follow(self, host: str, port: int) -> None:
         was_primary = not self.engine.is_replica
@@ -96,7 +96,7 @@ class ServerReplication(Replication):
         self.primary.cut_all()
         for waiter in list(self.engine.waiting.waiters.values()):
             self.engine.release(waiter, ReplyError(UNBLOCKED))
-        self.following.connect()
+        self.primary_link.connect()
         for listener in self.on_role_changed:
             listener()
 
@@ -106,7 +106,7 @@ class ServerReplication(Replication):
         self.history.choose_source()
         engine.keyspace.set_expire_policy(EXPIRE_HIDE)
         engine.config.assign("replicaof", f"{host} {port}".encode())
-        self.following.follow(host, port)
+        self.primary_link.follow(host, port)
         self._choose_gates()
         self.primary.check_writes()
 
@@ -115,8 +115,8 @@ class ServerReplication(Replication):
         if not engine.is_replica:
             return
         history = self.history
-        self.following.stop()
-        self.following.follows_first_release = False
+        self.primary_link.stop()
+        self.primary_link.follows_first_release = False
         if history.is_whole:
             history.part()
         else:
@@ -139,11 +139,11 @@ class ServerReplication(Replication):
     def _offer_primary_role(self, host: str, port: int) -> None:
         """Become a replica of our own replica, and ask it to take over (FAILOVER)."""
         self.follow(host, port)
-        self.following.asks_failover = True
+        self.primary_link.asks_failover = True
 
     def stop(self) -> None:
         """Close the connection to the primary and abort all snapshots."""
-        self.following.drop()
+        self.primary_link.drop()
         self.primary.full_syncs.stop()
 
     def _choose_gates(self) -> None:
@@ -153,7 +153,7 @@ class ServerReplication(Replication):
         if engine.is_replica:
             if config.flag("replica-read-only"):
                 gates |= GATE_REPLICA
-            if not self.following.is_up() and not config.flag("replica-serve-stale-data"):
+            if not self.primary_link.is_up() and not config.flag("replica-serve-stale-data"):
                 gates |= GATE_STALE
         engine.gates = gates
         self.local_writes.configure()
@@ -163,7 +163,7 @@ class ServerReplication(Replication):
 
     def _link_changed(self) -> None:
         self._choose_gates()
-        if self.following.is_up():
+        if self.primary_link.is_up():
             self.failover.completed()
         for listener in self.on_link_changed:
             listener()
@@ -228,7 +228,7 @@ class ServerReplication(Replication):
 
     def _mark(self) -> None:
         log = self.engine.log_buffer
-        stream = self.following.stream
+        stream = self.primary_link.stream
         if log is None or stream is None:
             return
         if not self._marks or self._marks[-1][1] != stream.applied:
@@ -254,22 +254,22 @@ class ServerReplication(Replication):
         return self.engine.is_replica
 
     def primary_address(self) -> tuple[str, int]:
-        return self.following.host, self.following.port
+        return self.primary_link.host, self.primary_link.port
 
     def is_link_up(self) -> bool:
-        return self.following.is_up()
+        return self.primary_link.is_up()
 
     def is_async_loading(self) -> bool:
-        incoming = self.following.incoming
+        incoming = self.primary_link.incoming
         return incoming is not None and incoming.keeps_old_data()
 
     def link_down_since_ms(self) -> int:
-        if self.following.is_up():
+        if self.primary_link.is_up():
             return -1
-        return self._wall_ms(self.following.down_since_ms)
+        return self._wall_ms(self.primary_link.down_since_ms)
 
     def heard_ms(self) -> int:
-        return self._wall_ms(self.following.heard_ms)
+        return self._wall_ms(self.primary_link.heard_ms)
 
     def _wall_ms(self, monotonic_ms: int) -> int:
         if monotonic_ms == 0:
@@ -284,18 +284,18 @@ class ServerReplication(Replication):
 
     def snapshot_origin(self) -> list[tuple[bytes, bytes]]:
         history = self.history
-        if history.backlog is None or not history.is_whole or self.following.is_loading():
+        if history.backlog is None or not history.is_whole or self.primary_link.is_loading():
             return []
         if self.engine.is_replica:
-            stream = self.following.stream
-            db_index = stream.db_index() if stream is not None else self.following.db_index
+            stream = self.primary_link.stream
+            db_index = stream.db_index() if stream is not None else self.primary_link.db_index
         else:
             db_index = max(history.backlog.db_index(), 0)
         return [
             (b"repl-stream-db", b"%d" % db_index),
             (b"repl-id", history.id),
             (b"repl-offset", b"%d" % history.offset()),
-            *([(FOLLOWS_FIRST_RELEASE, b"1")] if self.following.follows_first_release else []),
+            *([(FOLLOWS_FIRST_RELEASE, b"1")] if self.primary_link.follows_first_release else []),
         ]
 
     def take_origin(self, aux: dict[bytes, bytes]) -> None:
@@ -306,12 +306,12 @@ class ServerReplication(Replication):
         if self.engine.is_replica:
             if is_first_release_file(aux):
                 return  # it does not say which release the primary is; a full synchronisation does
-            self.following.follows_first_release = FOLLOWS_FIRST_RELEASE in aux
+            self.primary_link.follows_first_release = FOLLOWS_FIRST_RELEASE in aux
         self.history.restore(replication_id, int(offset), not self.engine.is_replica)
         self.history.open_backlog()
         db_index = aux.get(b"repl-stream-db", b"0")
         if db_index.isdigit():
-            self.following.db_index = int(db_index)
+            self.primary_link.db_index = int(db_index)
 
     def replicas(self) -> list[ReplicaStatus]:
         return [
@@ -323,7 +323,7 @@ class ServerReplication(Replication):
                 each.acked_offset,
                 self._wall_ms(each.heard_ms),
             )
-            for each in self.primary.followers
+            for each in self.primary.replicas
         ]
 
     def acknowledged_by(self, offset: int) -> int:

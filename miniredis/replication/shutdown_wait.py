@@ -8,9 +8,9 @@ from typing import Final
 from miniredis.dispatch.clients.pause import FOR_SHUTDOWN
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.roles import ONLINE
-from miniredis.replication.follower import Follower
 from miniredis.replication.history import History
 from miniredis.replication.primary import Primary
+from miniredis.replication.replica import Replica
 
 #: Practically no limit: `end`, or the end of the process, ends the pause.
 PAUSE_MS: Final = 1 << 40
@@ -28,7 +28,7 @@ class ShutdownWait:
         self._wanted: int = 0
         self._deadline_ms: int = 0
         #: The replicas at the start of the wait; one that has left since is reported too.
-        self._awaited: list[Follower] = []
+        self._awaited: list[Replica] = []
         engine.info_sources.setdefault(b"server", []).append(self.fields)
 
     def fields(self) -> list[tuple[str, object]]:
@@ -39,7 +39,7 @@ class ShutdownWait:
 
     def lagging(self) -> int:
         """The number of replicas that have not acknowledged all data."""
-        return sum([each.state == ONLINE and each.acked_offset < self._wanted for each in self.primary.followers])
+        return sum([each.state == ONLINE and each.acked_offset < self._wanted for each in self.primary.replicas])
 
     def begin(self, timeout_ms: int, done: Callable[[], None]) -> bool:
         """Pause writes, and call `done` when all replicas have all data; return False if they have it already."""
@@ -48,7 +48,7 @@ class ShutdownWait:
             return False
         self.engine.log("notice", f"Waiting up to {timeout_ms // 1000} seconds for replicas before shutting down.")
         self._done = done
-        self._awaited = list(self.primary.followers)
+        self._awaited = list(self.primary.replicas)
         self._deadline_ms = self.primary.now_ms() + timeout_ms
         self._has_paused = True
         self.engine.pause.begin(PAUSE_MS, writes_only=True, reason=FOR_SHUTDOWN)
@@ -71,7 +71,7 @@ class ShutdownWait:
         replicas, self._awaited = self._awaited, []
         behind = [each for each in replicas if each.state != ONLINE or each.acked_offset < self._wanted]
         for each in behind:
-            state = each.state.decode() if each in self.primary.followers else "disconnected"
+            state = each.state.decode() if each in self.primary.replicas else "disconnected"
             missing = self._wanted - max(each.acked_offset, 0)
             self.engine.log(
                 "notice", f"Lagging replica {each.name()} reported offset {missing} behind master, state={state}."

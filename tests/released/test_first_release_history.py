@@ -86,14 +86,14 @@ def replica_of_the_recording(world: World) -> tuple[Node, LogBuffer]:
     """A replica that has received the recorded stream, and its own log."""
     primary, replica = world.add(7001).start(), world.add(7002).start()
     log = LogBuffer()
-    following = replica.replication.following
+    primary_link = replica.replication.primary_link
     replica.engine.log_sinks.append(log)
     replica.engine.refresh_listening()
     world.delay = lambda: 0.1  # type: ignore[method-assign]
     replica.follow(primary)
-    world.run_until(lambda: following.handshake is not None)
+    world.run_until(lambda: primary_link.handshake is not None)
     primary.is_paused = True  # the recording answers in its place
-    following.link_received(b"+PONG\r\n" + b"+OK\r\n" * 3 + (HISTORY / "stream").read_bytes())
+    primary_link.link_received(b"+PONG\r\n" + b"+OK\r\n" * 3 + (HISTORY / "stream").read_bytes())
     world.run_until(lambda: replica.call("EXISTS", "last") == b":1\r\n")
     return replica, log
 
@@ -107,12 +107,12 @@ def test_a_replica_its_own_log_and_its_replicas_follow_the_first_release(tmp_pat
     second = world.add(7003).start()
     second.follow(replica)
     world.run_until(second.is_in_step)
-    assert second.replication.following.follows_first_release
+    assert second.replication.primary_link.follows_first_release
     # Its stream is then that of this release.
     replica.call("REPLICAOF", "NO", "ONE")
     replica.write("JSON.MERGE", "json0", "$.a", "null")
     world.run_until(lambda: second.is_in_step() and second.digest() == replica.digest())
-    assert not second.replication.following.follows_first_release
+    assert not second.replication.primary_link.follows_first_release
 
 
 def test_snapshots_of_redis_with_the_same_version_number_are_told_apart() -> None:

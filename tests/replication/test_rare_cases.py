@@ -20,7 +20,7 @@ def world() -> World:
 @pytest.fixture
 def short_slices(monkeypatch: pytest.MonkeyPatch) -> None:
     """End every time slice after its first step."""
-    monkeypatch.setattr("miniredis.replication.following.SLICE_NS", -1)
+    monkeypatch.setattr("miniredis.replication.primary_link.SLICE_NS", -1)
 
 
 # -- SYNC and snapshots without a stream
@@ -225,13 +225,13 @@ def test_a_replica_pauses_the_link_when_it_cannot_keep_up(world: World):
     primary, replica = world.add(7001).start(), world.add(7002).start()
     replica.follow(primary)
     world.run_until(replica.is_in_step)
-    following = replica.replication.following
+    primary_link = replica.replication.primary_link
     piece = b"*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$100\r\n" + b"x" * 100 + b"\r\n"
-    following.link_received(piece * 60_000)
-    assert following._is_paused
-    assert following._link is not None
+    primary_link.link_received(piece * 60_000)
+    assert primary_link._is_paused
+    assert primary_link._link is not None
     world.run(3)
-    assert not following._is_paused
+    assert not primary_link._is_paused
 
 
 # -- exceptions
@@ -247,7 +247,7 @@ def test_an_exception_while_loading_is_logged_and_the_sync_repeated(world: World
             fails.append(False)
             raise ValueError("a defect")
 
-    replica.replication.following.on_replaced = broken
+    replica.replication.primary_link.on_replaced = broken
     replica.follow(primary)
     world.run_until(replica.is_in_step)
     assert replica.said("a defect")
@@ -293,8 +293,8 @@ def test_a_lost_link_discards_data_loaded_beside_the_old(world: World):
     for number in range(3000):
         primary.call("SET", f"key{number}", "x" * 50)
     replica.follow(primary)
-    world.run_until(lambda: replica.replication.following.incoming is not None)
-    world.run_until(lambda: (incoming := replica.replication.following.incoming) is not None and incoming.keys() > 0)
+    world.run_until(lambda: replica.replication.primary_link.incoming is not None)
+    world.run_until(lambda: (incoming := replica.replication.primary_link.incoming) is not None and incoming.keys() > 0)
     assert replica.call("GET", "old") == b"$1\r\n1\r\n"
     for connection in list(world.connections):
         connection.break_now()

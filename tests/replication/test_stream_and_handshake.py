@@ -238,10 +238,10 @@ def test_an_invalid_reply_in_the_handshake_ends_the_link(sent: bytes, reported: 
     world = World()
     world.add(7001).start()
     replica = world.add(7002).start()
-    following = replica.replication.following
-    following._link = world.connect("10.0.0.1", 7001, following, 1)
-    following.link_made()
-    following.link_received(sent)
+    primary_link = replica.replication.primary_link
+    primary_link._link = world.connect("10.0.0.1", 7001, primary_link, 1)
+    primary_link.link_made()
+    primary_link.link_received(sent)
     assert replica.said(reported)
 
 
@@ -259,11 +259,11 @@ def test_an_invalid_snapshot_header_ends_the_link(header: bytes, reported: str):
     primary.source.takes = 1000
     replica.follow(primary)
     world.run(0.01)
-    following = replica.replication.following
-    following.drop()
-    following._link = world.connect("10.0.0.1", 7001, following, 1)
-    following._enter("sync")
-    following.link_received(b"\n" + header)
+    primary_link = replica.replication.primary_link
+    primary_link.drop()
+    primary_link._link = world.connect("10.0.0.1", 7001, primary_link, 1)
+    primary_link._enter("sync")
+    primary_link.link_received(b"\n" + header)
     assert replica.said(reported)
 
 
@@ -272,7 +272,7 @@ def test_a_protocol_error_in_the_stream_ends_the_link_and_the_replica_syncs_agai
     primary, replica = world.add(7001).start(), world.add(7002).start()
     replica.follow(primary)
     world.run_until(replica.is_in_step)
-    replica.replication.following.link_received(b"*1\r\n:5\r\n")
+    replica.replication.primary_link.link_received(b"*1\r\n:5\r\n")
     assert replica.said("Protocol error in the stream of the MASTER")
     assert not replica.is_in_step()
     world.run_until(replica.is_in_step)

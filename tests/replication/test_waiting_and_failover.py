@@ -386,7 +386,7 @@ def test_a_replica_cannot_run_commands_over_its_link(pair: tuple[Node, Node]):
 
 def test_replicaof_is_refused_over_a_replicas_link(pair: tuple[Node, Node]):
     primary, _ = pair
-    session = primary.replication.primary.followers[0].session
+    session = primary.replication.primary.replicas[0].session
     reply = primary.engine.execute(session, [b"REPLICAOF", b"10.0.0.1", b"7009"])
     assert isinstance(reply, ReplyError)
     assert reply.message == b"ERR Command is not valid when client is a replica."
@@ -559,8 +559,8 @@ def test_a_failover_waits_while_a_script_runs_on_the_primary(world: World, pair:
     primary.call("SET", "k", "v")
     assert primary.call("FAILOVER") == b"+OK\r\n"
     primary.engine.gates |= GATE_BUSY
-    follower = primary.replication.primary.followers[0]
-    primary.replication.primary.acknowledge(follower, primary.replication.offset(), -1)
+    connected = primary.replication.primary.replicas[0]
+    primary.replication.primary.acknowledge(connected, primary.replication.offset(), -1)
     assert not primary.engine.is_replica
     primary.engine.gates &= ~GATE_BUSY
     world.run(0.2)

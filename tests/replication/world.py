@@ -91,7 +91,7 @@ class World(Network):
 
     def port_of(self, user: ConnectionUser) -> int:
         for node in self.nodes.values():
-            if node.replication.following is user:
+            if node.replication.primary_link is user:
                 return node.number
         return 0  # a node that crashed
 

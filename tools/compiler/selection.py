@@ -18,7 +18,7 @@ COMPILED = """
     server_commands.connection server_commands.pubsub_commands server_commands.transactions
     server.*_loop
     persistence.aof_log
-    replication.backlog replication.follower replication.stream
+    replication.backlog replication.replica replication.stream
     modules.search.base.* modules.search.analysis.* modules.search.expr.* modules.search.index.*
     modules.search.query.* modules.search.execution.* modules.search.aggregation.*
     modules.search.ft.catalog modules.search.ft.commands.queries modules.search.ft.formatting

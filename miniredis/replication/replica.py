@@ -13,7 +13,7 @@ from miniredis.dispatch.roles import ONLINE, WAIT_SNAPSHOT
 from miniredis.replication.backlog import Reader
 
 
-class Follower(Reader):
+class Replica(Reader):
     """A client that is a replica, or that has sent REPLCONF and may become one."""
 
     def __init__(self, session: Session) -> None:

@@ -26,7 +26,7 @@ LONGEST_HEADER: Final = 4096
 BUSY_WAIT_S: Final = 0.01
 
 
-class Following(PrimaryConnection):
+class PrimaryLink(PrimaryConnection):
     """Processes what the primary of one server sends."""
 
     def link_made(self) -> None:
