@@ -27,7 +27,7 @@ from miniredis.cluster.bus import binary_codec
 from miniredis.cluster.bus.binary_codec import Dialect
 from miniredis.cluster.bus.codec import Decoder, encode
 from miniredis.cluster.protocol.environment import Link
-from miniredis.cluster.protocol.messages import PING, Message, Ping
+from miniredis.cluster.protocol.messages import Message, Ping, PingKind
 
 from cluster.connected import ConnectedCluster, without_garbage_collection
 from cluster.simulation import Machine, SimulatedCluster
@@ -162,7 +162,7 @@ def cost_of_a_node(count: int, is_binary: bool, times: int = 200) -> str:
 
     def send(number: int) -> None:
         gossip = sending.membership.gossip_for(peers[number % len(peers)])
-        message = Ping(sending.header(), PING, gossip)
+        message = Ping(sending.header(), PingKind.PING, gossip)
         frames.append(
             binary_codec.encode(message, VALKEY, NOW_MS, by_tls=False) if is_binary else encode(message)[0] + b"\n"
         )

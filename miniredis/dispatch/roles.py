@@ -7,19 +7,25 @@ this interface.  Times are Unix times in milliseconds; offsets count bytes of th
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Final
+from enum import Enum
 
 from mypy_extensions import mypyc_attr
 
-# States of a replica, as INFO replication names them.
-WAIT_SNAPSHOT: Final = b"wait_bgsave"
-SEND_SNAPSHOT: Final = b"send_bulk"
-ONLINE: Final = b"online"
 
-# States of a failover, as INFO replication names them.
-NO_FAILOVER: Final = b"no-failover"
-WAITING_FOR_SYNC: Final = b"waiting-for-sync"
-FAILOVER_IN_PROGRESS: Final = b"failover-in-progress"
+class ReplicaState(Enum):
+    """The state of a replica, as INFO replication names it."""
+
+    WAIT_SNAPSHOT = "wait_bgsave"
+    SEND_SNAPSHOT = "send_bulk"
+    ONLINE = "online"
+
+
+class FailoverState(Enum):
+    """The state of FAILOVER, as INFO replication names it."""
+
+    NONE = "no-failover"
+    WAITING_FOR_SYNC = "waiting-for-sync"
+    IN_PROGRESS = "failover-in-progress"
 
 
 class ReplicaStatus:
@@ -27,7 +33,9 @@ class ReplicaStatus:
 
     __slots__ = ("acked_ms", "acked_offset", "client_id", "host", "port", "state")
 
-    def __init__(self, client_id: int, host: bytes, port: int, state: bytes, acked_offset: int, acked_ms: int) -> None:
+    def __init__(
+        self, client_id: int, host: bytes, port: int, state: ReplicaState, acked_offset: int, acked_ms: int
+    ) -> None:
         self.client_id = client_id
         #: The address for other servers: the one that the replica announced, else the one it connected from.
         self.host = host
@@ -135,7 +143,7 @@ class Replication:
         """Abort the failover; False if there is none."""
         raise NotImplementedError
 
-    def failover_state(self) -> bytes:
+    def failover_state(self) -> FailoverState:
         raise NotImplementedError
 
     # -- shutdown

@@ -9,13 +9,14 @@
 
 The data and its offset stay valid through all of this: PSYNC asks to continue from there, even if the primary changes.
 If the primary's data cannot be loaded, or one of its commands fails here, CONNECT lasts longer each time
-(retry_delay.py).  primary_link.py processes what the primary sends.  Neither uses the reactor itself: `tick` is called ten
-times a second, and connections and timers are passed in.
+(retry_delay.py).  primary_link.py processes what the primary sends.  Neither uses the reactor itself: `tick` is called
+ten times a second, and connections and timers are passed in.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable
+from enum import Enum
 from typing import Final
 
 from miniredis.dispatch.executor import Engine
@@ -28,12 +29,17 @@ from miniredis.replication.interfaces import ConnectionUser, Network, OutgoingCo
 from miniredis.replication.retry_delay import Attempts, RetryDelay
 from miniredis.replication.stream import PrimaryStream
 
-IDLE: Final = "none"
-CONNECT: Final = "connect"
-CONNECTING: Final = "connecting"
-HANDSHAKE: Final = "handshake"
-TRANSFER: Final = "sync"
-CONNECTED: Final = "connected"
+
+class LinkState(Enum):
+    """The state of the link to the primary, as ROLE names it."""
+
+    IDLE = "none"
+    CONNECT = "connect"
+    CONNECTING = "connecting"
+    HANDSHAKE = "handshake"
+    TRANSFER = "sync"
+    CONNECTED = "connected"
+
 
 #: Delay after a connection was lost or could not be established.
 RETRY_MS: Final = 1000
@@ -47,7 +53,7 @@ class PrimaryConnection(ConnectionUser):
         self.history: History = history
         self.network: Network = network
         self.storage: Storage = storage
-        self.state: str = IDLE
+        self.state: LinkState = LinkState.IDLE
         self.host: str = ""
         self.port: int = 0
         self.stream: PrimaryStream | None = None
@@ -97,12 +103,12 @@ class PrimaryConnection(ConnectionUser):
         self.attempts = Attempts()
         self.host, self.port = host, port
         self.down_since_ms = self.now_ms()
-        self._enter(CONNECT)
+        self._enter(LinkState.CONNECT)
 
     def connect(self) -> None:
         """Allow connections from now on, and start the first one at once."""
         self._may_connect = True
-        if self.state == CONNECT:
+        if self.state == LinkState.CONNECT:
             self._connect()
 
     def stop(self) -> None:
@@ -111,20 +117,20 @@ class PrimaryConnection(ConnectionUser):
         self.retry_delay.forget()
         self.host, self.port = "", 0
         self.asks_failover = False
-        self._enter(IDLE)
+        self._enter(LinkState.IDLE)
 
     def is_up(self) -> bool:
-        return self.state == CONNECTED
+        return self.state == LinkState.CONNECTED
 
     def is_loading(self) -> bool:
         return self.incoming is not None
 
-    def _enter(self, state: str) -> None:
-        was_up = self.state == CONNECTED
+    def _enter(self, state: LinkState) -> None:
+        was_up = self.state == LinkState.CONNECTED
         self.state = state
         self._state_since_ms = self.now_ms()
-        if was_up != (state == CONNECTED):
-            if state == CONNECTED:
+        if was_up != (state == LinkState.CONNECTED):
+            if state == LinkState.CONNECTED:
                 self.attempts.succeed(self.now_ms() - self.down_since_ms)
             self.down_since_ms = self.now_ms()
             self.on_link_changed()
@@ -159,12 +165,12 @@ class PrimaryConnection(ConnectionUser):
         if why:
             self.engine.log("warning", why)
         self.drop()
-        self._enter(CONNECT)
+        self._enter(LinkState.CONNECT)
 
     def put_off(self, problem: str, first_pause_ms: int) -> None:
         """Retry after a problem that would occur again at once, with a longer delay each time."""
         now_ms = self.now_ms()
-        was_up_ms = now_ms - self._state_since_ms if self.state == CONNECTED else 0
+        was_up_ms = now_ms - self._state_since_ms if self.state == LinkState.CONNECTED else 0
         pause_s = self.retry_delay.begin(problem, first_pause_ms, now_ms, was_up_ms)
         when = f"The next full sync is in {pause_s} seconds, or at once by REPLICAOF"
         self.retry(f"Not following MASTER {self.host}:{self.port}: {problem}. Our own data is kept. {when}")
@@ -173,33 +179,33 @@ class PrimaryConnection(ConnectionUser):
 
     def tick(self) -> None:
         """Check for timeouts, reconnect and acknowledge; called ten times a second."""
-        if self.state == IDLE:
+        if self.state == LinkState.IDLE:
             return
         now_ms = self.now_ms()
-        if self.state == CONNECT:
+        if self.state == LinkState.CONNECT:
             if self._may_connect and now_ms - self._state_since_ms >= RETRY_MS and self.retry_delay.is_over(now_ms):
                 self._connect()
             return
         timeout_ms = self.engine.config.int("repl-timeout") * 1000
         if now_ms - max(self.heard_ms, self._state_since_ms) > timeout_ms and not self._is_paused:
             what = {
-                CONNECTED: "MASTER timeout: no data nor PING received...",
-                TRANSFER: "Timeout receiving bulk data from MASTER... If the problem persists try to set the "
+                LinkState.CONNECTED: "MASTER timeout: no data nor PING received...",
+                LinkState.TRANSFER: "Timeout receiving bulk data from MASTER... If the problem persists try to set the "
                 "'repl-timeout' parameter in redis.conf to a larger value.",
             }.get(self.state, "Timeout connecting to the MASTER...")
             self.retry(what)
             return
         if now_ms - self._last_ack_ms >= 1000:
             self._last_ack_ms = now_ms
-            if self.state == CONNECTED:
+            if self.state == LinkState.CONNECTED:
                 self.acknowledge()
-            elif self.state == TRANSFER and self.incoming is not None and self._link is not None:
+            elif self.state == LinkState.TRANSFER and self.incoming is not None and self._link is not None:
                 self._link.send(b"\n")  # keeps the connection alive while a snapshot is loaded
 
     def _connect(self) -> None:
         self.engine.log("notice", f"Connecting to MASTER {self.host}:{self.port}")
         self.attempts.begin()
-        self._enter(CONNECTING)
+        self._enter(LinkState.CONNECTING)
         self._link = self.network.connect(self.host, self.port, self, self.engine.config.int("repl-timeout"))
         self.engine.log("notice", "MASTER <-> REPLICA sync started")
 
@@ -207,7 +213,7 @@ class PrimaryConnection(ConnectionUser):
         """Tell the primary our offset, and the offset up to which the data is on our disk."""
         link = self._link
         stream = self.stream
-        if link is None or stream is None or self.state != CONNECTED:
+        if link is None or stream is None or self.state != LinkState.CONNECTED:
             return
         argv = [b"REPLCONF", b"ACK", b"%d" % stream.applied]
         durable = self.durable_offset()
@@ -218,12 +224,12 @@ class PrimaryConnection(ConnectionUser):
     def link_lost(self, reason: str) -> None:
         self._link = None
         self.engine.begin_turn()
-        text = f"Error condition on socket for SYNC: {reason}" if self.state == CONNECTING else ""
-        if self.state == CONNECTED:
+        text = f"Error condition on socket for SYNC: {reason}" if self.state == LinkState.CONNECTING else ""
+        if self.state == LinkState.CONNECTED:
             text = "Connection with master lost."
-        elif self.state in (HANDSHAKE, TRANSFER):
+        elif self.state in (LinkState.HANDSHAKE, LinkState.TRANSFER):
             text = f"I/O error trying to sync with MASTER: {reason}"
-        was_up = self.state == CONNECTED
+        was_up = self.state == LinkState.CONNECTED
         self.retry(text)
         if was_up and self._may_connect:
             self._connect()

@@ -13,7 +13,7 @@ from typing import Final
 
 from miniredis.dispatch.clients.pause import FOR_FAILOVER
 from miniredis.dispatch.executor import Engine
-from miniredis.dispatch.roles import FAILOVER_IN_PROGRESS, NO_FAILOVER, ONLINE, WAITING_FOR_SYNC
+from miniredis.dispatch.roles import FailoverState, ReplicaState
 from miniredis.keyspace.database import EXPIRE_DELETE, EXPIRE_HIDE
 from miniredis.replication.history import History
 from miniredis.replication.primary import GETACK, Primary
@@ -41,14 +41,14 @@ class Failover:
         #: Functions that make us a replica of the target, with a request to take over, and a primary again.
         self.hand_over: Callable[[str, int], None] = hand_over
         self.take_back: Callable[[], None] = take_back
-        self.state: bytes = NO_FAILOVER
+        self.state: FailoverState = FailoverState.NONE
         self._target: tuple[str, int] = ("", 0)
         self._is_forced: bool = False
         self._deadline_ms: int = -1
         self._wanted_offset: int = 0
 
     def is_on(self) -> bool:
-        return self.state != NO_FAILOVER
+        return self.state != FailoverState.NONE
 
     def begin(self, host: str, port: int, is_forced: bool, timeout_ms: int) -> None:
         if self.is_on():
@@ -63,14 +63,14 @@ class Failover:
             target = self._find(host, port)
             if target is None:
                 raise error(b"FAILOVER target HOST and PORT is not a replica.")
-            if target.state != ONLINE:
+            if target.state != ReplicaState.ONLINE:
                 raise error(b"FAILOVER target replica is not online.")
         self._target = (host, port)
         self._is_forced = is_forced
         now_ms = self.primary.now_ms()
         self._deadline_ms = now_ms + timeout_ms if timeout_ms > 0 else -1
         self.engine.log("notice", "FAILOVER requested.")
-        self.state = WAITING_FOR_SYNC
+        self.state = FailoverState.WAITING_FOR_SYNC
         # The stream must not change any more: no writes, no expiry, no pings; only these requests for acknowledgements.
         self.engine.pause.begin(PAUSE_MS, writes_only=True, reason=FOR_FAILOVER)
         self.engine.keyspace.set_expire_policy(EXPIRE_HIDE)
@@ -89,13 +89,13 @@ class Failover:
 
     def tick(self) -> None:
         """Check the failover's progress: ten times a second, and after acknowledgements."""
-        if self.state != WAITING_FOR_SYNC:
+        if self.state != FailoverState.WAITING_FOR_SYNC:
             return
         host, port = self._target
         for replica in self.primary.replicas:
             if host and replica is not self._find(host, port):
                 continue
-            if replica.state == ONLINE and replica.acked_offset >= self._wanted_offset:
+            if replica.state == ReplicaState.ONLINE and replica.acked_offset >= self._wanted_offset:
                 self.engine.log("notice", f"Failover target is {replica.name()}, it has everything.")
                 self._hand_over(replica.host().decode("utf-8", "replace"), replica.announced_port)
                 return
@@ -107,17 +107,17 @@ class Failover:
                 self.abort("Replica never caught up before timeout")
 
     def _hand_over(self, host: str, port: int) -> None:
-        self.state = FAILOVER_IN_PROGRESS
+        self.state = FailoverState.IN_PROGRESS
         self.hand_over(host, port)
 
     def refused(self) -> None:
         """Abort the failover, because the target refused to take over."""
-        if self.state == FAILOVER_IN_PROGRESS:
+        if self.state == FailoverState.IN_PROGRESS:
             self.abort("Failover target rejected psync request")
 
     def completed(self) -> None:
         """End the failover, because the target has taken over and we are its replica."""
-        if self.state == FAILOVER_IN_PROGRESS:
+        if self.state == FailoverState.IN_PROGRESS:
             self.engine.log("notice", "Failover was successful.")
             self._end()
 
@@ -126,15 +126,15 @@ class Failover:
         if not self.is_on():
             return False
         self.engine.log("notice", f"Aborting failover: {why}")
-        was_handed_over = self.state == FAILOVER_IN_PROGRESS
-        self.state = NO_FAILOVER
+        was_handed_over = self.state == FailoverState.IN_PROGRESS
+        self.state = FailoverState.NONE
         if was_handed_over:
             self.take_back()
         self._end()
         return True
 
     def _end(self) -> None:
-        self.state = NO_FAILOVER
+        self.state = FailoverState.NONE
         self._target = ("", 0)
         self._deadline_ms = -1
         self.primary.is_paused = False

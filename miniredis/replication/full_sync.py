@@ -13,11 +13,11 @@ from __future__ import annotations
 from typing import Final
 
 from miniredis.dispatch.executor import Engine
-from miniredis.dispatch.roles import SEND_SNAPSHOT
+from miniredis.dispatch.roles import ReplicaState
 from miniredis.formats.registry import FIELD_EXPIRY_RDB_VERSION, VALKEY_RDB_VERSION
 from miniredis.keyspace.snapshot import snapshot_version
 from miniredis.replication.history import History
-from miniredis.replication.interfaces import FAILED, READY, Snapshot, SnapshotRequest, SnapshotSource
+from miniredis.replication.interfaces import Snapshot, SnapshotRequest, SnapshotSource, SnapshotState
 from miniredis.replication.replica import Replica
 from miniredis.resp.errors import ReplyError
 
@@ -242,7 +242,7 @@ class FullSyncs:
         if not replica.is_plain:
             session.push(b"+FULLRESYNC %s %d\r\n" % (self.history.id, job.offset))
         if job.group.is_streamed:
-            replica.state = SEND_SNAPSHOT
+            replica.state = ReplicaState.SEND_SNAPSHOT
             session.push(b"$EOF:" + job.mark + b"\r\n")
         self.host.schedule()
 
@@ -269,9 +269,9 @@ class FullSyncs:
                 replica.session.push(piece)
             return
         state = job.snapshot.poll()
-        if state == FAILED:
+        if state == SnapshotState.FAILED:
             self._fail(job, job.snapshot.message)
-        elif state == READY:
+        elif state == SnapshotState.READY:
             for replica in job.replicas:
                 replica.session.push(job.mark)
                 # The replica must process the end mark before it receives the stream.
@@ -283,14 +283,14 @@ class FullSyncs:
     def _pump_file(self, job: Job) -> None:
         if not job.is_ready:
             state = job.snapshot.poll()
-            if state == FAILED:
+            if state == SnapshotState.FAILED:
                 self._fail(job, job.snapshot.message)
                 return
-            if state != READY:
+            if state != SnapshotState.READY:
                 return
             job.is_ready = True
             for replica in job.replicas:
-                replica.state = SEND_SNAPSHOT
+                replica.state = ReplicaState.SEND_SNAPSHOT
                 replica.session.push(b"$%d\r\n" % job.snapshot.size)
         now_ms = self.host.now_ms()
         for replica in list(job.replicas):

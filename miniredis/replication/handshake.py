@@ -9,18 +9,23 @@ If the primary does not support PSYNC, SYNC is sent instead.
 
 from __future__ import annotations
 
+from enum import Enum, auto
 from typing import Final
 
 from miniredis.config.config import Config
 from miniredis.dispatch.port import Log
 from miniredis.formats.aof import encode_command
 
-# Results of `take`.
-WAIT: Final = 0  # send `output` if there is any, and wait for the next reply
-FULL: Final = 1  # full synchronisation: a snapshot follows, see replication_id and offset
-CONTINUE: Final = 2  # partial resynchronisation: the stream follows; replication_id is empty if it did not change
-PLAIN: Final = 3  # send `output`; then a snapshot with unknown ID and offset follows
-LATER: Final = 4  # not possible now, try again later: `problem` says why
+
+class Outcome(Enum):
+    """What follows a reply."""
+
+    WAIT = auto()  # send `output` if there is any, and wait for the next reply
+    FULL = auto()  # full synchronisation: a snapshot follows, see replication_id and offset
+    CONTINUE = auto()  # partial resynchronisation: the stream follows; replication_id is empty if it did not change
+    PLAIN = auto()  # send `output`; then a snapshot with unknown ID and offset follows
+    LATER = auto()  # not possible now, try again later: `problem` says why
+
 
 #: The version that we announce: primaries choose a format that it can read, and we read all formats of this Valkey.
 FORMAT_VERSION: Final = b"9.1.0"
@@ -51,7 +56,7 @@ class Handshake:
         self._expected = [b"PING"]
         return encode_command([b"PING"])
 
-    def take(self, line: bytes) -> int:
+    def take(self, line: bytes) -> Outcome:
         """Process one reply line, without its line end."""
         self.output = b""
         asked = self._expected.pop(0) if self._expected else b""
@@ -60,19 +65,19 @@ class Handshake:
             return self._take_pong(line, text)
         if asked == b"AUTH" and line.startswith(b"-"):
             self.problem = f"Unable to AUTH to MASTER: {text}"
-            return LATER
+            return Outcome.LATER
         if asked == b"PSYNC":
             return self._take_answer(line, text)
         if line.startswith(b"-"):
             self.log("notice", f"(Non critical) Master does not understand REPLCONF {asked.decode()}: {text}")
         if not self._expected:
             return self._ask()
-        return WAIT
+        return Outcome.WAIT
 
-    def _take_pong(self, line: bytes, text: str) -> int:
+    def _take_pong(self, line: bytes, text: str) -> Outcome:
         if not line.startswith((b"+", *NEEDS_NAME)):
             self.problem = f"Error reply to PING from master: '{text}'"
-            return LATER
+            return Outcome.LATER
         self.log("notice", "Master replied to PING, replication can continue...")
         requests: list[tuple[bytes, list[bytes]]] = []
         if self.password:
@@ -85,9 +90,9 @@ class Handshake:
         requests.append((b"version", [b"REPLCONF", b"version", self.version]))
         self._expected = [name for name, _ in requests]
         self.output = b"".join([encode_command(words) for _, words in requests])
-        return WAIT
+        return Outcome.WAIT
 
-    def _ask(self) -> int:
+    def _ask(self) -> Outcome:
         words = [b"PSYNC", self.replication_id, b"%d" % (self.offset + 1 if self.offset >= 0 else -1)]
         if self.asks_failover:
             words.append(b"FAILOVER")
@@ -100,29 +105,29 @@ class Handshake:
             )
         self._expected = [b"PSYNC"]
         self.output = encode_command(words)
-        return WAIT
+        return Outcome.WAIT
 
-    def _take_answer(self, line: bytes, text: str) -> int:
+    def _take_answer(self, line: bytes, text: str) -> Outcome:
         words = line.split()
         if line.startswith(b"+FULLRESYNC"):
             if len(words) != 3 or len(words[1]) != 40 or not words[2].isdigit():
                 self.problem = f"Master replied with wrong +FULLRESYNC syntax: {text}"
-                return LATER
+                return Outcome.LATER
             self.replication_id = words[1]
             self.offset = int(words[2])
-            return FULL
+            return Outcome.FULL
         if line.startswith(b"+CONTINUE"):
             self.replication_id = words[1] if len(words) > 1 and len(words[1]) == 40 else b""
-            return CONTINUE
+            return Outcome.CONTINUE
         if line.startswith(RETRY_ERRORS):
             self.problem = f"Master is currently unable to PSYNC but should be in the future: {text}"
-            return LATER
+            return Outcome.LATER
         if self.asks_failover:
             self.problem = f"The failover target did not take over: {text}"
-            return LATER
+            return Outcome.LATER
         self.log("warning", f"Unexpected reply to PSYNC from master: {text}. Retrying with SYNC...")
         self.output = encode_command([b"SYNC"])
-        return PLAIN
+        return Outcome.PLAIN
 
 
 def introduce(config: Config, log: Log) -> Handshake:

@@ -18,6 +18,7 @@ Loading is done in slices: call `step` until it returns True, then `put_in_place
 
 from __future__ import annotations
 
+from enum import Enum, auto
 from typing import Final
 
 from miniredis.dispatch.executor import Engine
@@ -38,9 +39,11 @@ CHUNK: Final = 1 << 18
 #: Steps between two checks of the free memory.
 STEPS_BETWEEN_MEMORY_CHECKS: Final = 64
 
-STORED: Final = 0
-DIRECT: Final = 1
-KEEP_OLD_DATA: Final = 2
+
+class LoadMode(Enum):
+    STORED = auto()
+    DIRECT = auto()
+    KEEP_OLD_DATA = auto()
 
 
 class Payload:
@@ -93,14 +96,14 @@ class Incoming:
         self.engine: Engine = engine
         self.payload: Payload = payload
         self.storage: Storage = storage
-        self.mode: int = self._choose_mode()
+        self.mode: LoadMode = self._choose_mode()
         self.delay: LoadDelay = LoadDelay(engine.config)
         #: Whether our data was deleted: without this snapshot it is incomplete.
         self.has_begun: bool = False
         self.loaded_bytes: int = 0
         #: Bytes that were received but not loaded yet.
         self.unread_bytes: int = 0
-        self._store: Store | None = storage.open() if self.mode == STORED else None
+        self._store: Store | None = storage.open() if self.mode == LoadMode.STORED else None
         self._loader: SnapshotLoader | None = None
         self._beside: ReplacementData | None = None
         self._pieces: list[bytes] = []
@@ -108,15 +111,15 @@ class Incoming:
         #: Whether the data received so far is too short to contain the version.
         self._needs_more: bool = False
 
-    def _choose_mode(self) -> int:
+    def _choose_mode(self) -> LoadMode:
         config = self.engine.config
         wanted = config.text("repl-diskless-load")
         if wanted == b"swapdb":
-            return KEEP_OLD_DATA
+            return LoadMode.KEEP_OLD_DATA
         flushes = wanted in (b"flushdb", b"flush-before-load")
         if flushes or (wanted == b"on-empty-db" and self.engine.keyspace.total_keys() == 0):
-            return DIRECT
-        return STORED
+            return LoadMode.DIRECT
+        return LoadMode.STORED
 
     def feed(self, data: bytes) -> None:
         """Process data from the connection."""
@@ -174,7 +177,7 @@ class Incoming:
 
     def _is_readable(self) -> bool:
         """Whether the version is readable, which must be known before our data is deleted; FormatError if it is not."""
-        if self.mode != DIRECT:
+        if self.mode != LoadMode.DIRECT:
             return True
         head = b"".join(self._pieces)
         reader = RdbReader(self.engine.keyspace.values, verify=False)
@@ -186,7 +189,7 @@ class Incoming:
 
     def _begin(self) -> SnapshotLoader:
         keyspace = self.engine.keyspace
-        if self.mode == DIRECT or (self.mode == STORED and keyspace.total_keys() == 0):
+        if self.mode == LoadMode.DIRECT or (self.mode == LoadMode.STORED and keyspace.total_keys() == 0):
             self._drop_our_data()
         else:
             self._beside = ReplacementData(keyspace)

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from miniredis.dispatch.roles import ONLINE
-from miniredis.replication.connection import CONNECTED, HANDSHAKE, TRANSFER
+from miniredis.dispatch.roles import ReplicaState
+from miniredis.replication.connection import LinkState
 from miniredis.replication.primary_link import PrimaryLink
 from miniredis.replication.replication import ServerReplication
 
@@ -41,17 +41,17 @@ def replication_fields(replication: ServerReplication) -> Fields:
         fields.append(("min_slaves_good_slaves", primary.good_replicas()))
     now_ms = primary.now_ms()
     for number, replica in enumerate(primary.replicas):
-        lag_s = (now_ms - replica.heard_ms) // 1000 if replica.state == ONLINE else 0
+        lag_s = (now_ms - replica.heard_ms) // 1000 if replica.state == ReplicaState.ONLINE else 0
         fields.append(
             (
                 f"slave{number}",
                 f"ip={replica.host().decode('latin-1')},port={replica.announced_port},"
-                f"state={replica.state.decode()},offset={replica.acked_offset},lag={lag_s}",
+                f"state={replica.state.value},offset={replica.acked_offset},lag={lag_s}",
             )
         )
     backlog = history.backlog
     fields += [
-        ("master_failover_state", replication.failover.state),
+        ("master_failover_state", replication.failover.state.value),
         ("master_replid", history.id),
         ("master_replid2", history.second_id),
         ("master_repl_offset", history.offset()),
@@ -74,7 +74,7 @@ def _link_fields(primary_link: PrimaryLink) -> Fields:
         ("master_port", primary_link.port),
         ("master_link_status", "up" if is_up else "down"),
         ("master_last_io_seconds_ago", (now_ms - primary_link.heard_ms) // 1000 if is_up else -1),
-        ("master_sync_in_progress", int(primary_link.state == TRANSFER)),
+        ("master_sync_in_progress", int(primary_link.state == LinkState.TRANSFER)),
         ("slave_read_repl_offset", stream.received if is_up and stream is not None else applied),
         ("slave_repl_offset", applied),
     ]
@@ -88,7 +88,7 @@ def _link_fields(primary_link: PrimaryLink) -> Fields:
         ("total_disconnect_time_sec", (primary_link.attempts.down_ms + down_ms) // 1000),
     ]
     incoming = primary_link.incoming
-    if primary_link.state == TRANSFER:
+    if primary_link.state == LinkState.TRANSFER:
         total = incoming.payload.size if incoming is not None and not incoming.payload.mark else 0
         read = incoming.payload.received if incoming is not None else 0
         fields += [
@@ -138,9 +138,9 @@ def role_reply(replication: ServerReplication) -> list[object]:
         replicas: list[object] = [
             [each.host(), b"%d" % each.announced_port, b"%d" % each.acked_offset]
             for each in replication.primary.replicas
-            if each.state == ONLINE
+            if each.state == ReplicaState.ONLINE
         ]
         return [b"master", offset, replicas]
-    state = "handshake" if primary_link.state == HANDSHAKE else primary_link.state
-    is_known = primary_link.state == CONNECTED
+    state = primary_link.state.value
+    is_known = primary_link.state == LinkState.CONNECTED
     return [b"slave", primary_link.host.encode(), primary_link.port, state.encode(), offset if is_known else -1]

@@ -6,12 +6,13 @@ and a Clock.  No command waits for them.
 
 from __future__ import annotations
 
-from typing import Final
+from enum import Enum, auto
 
-# States of a snapshot.
-RUNNING: Final = 0
-READY: Final = 1
-FAILED: Final = 2
+
+class SnapshotState(Enum):
+    RUNNING = auto()
+    READY = auto()
+    FAILED = auto()
 
 
 class ConnectionUser:
@@ -65,7 +66,7 @@ class Snapshot:
     size: int = -1
     message: str = ""
 
-    def poll(self) -> int:
+    def poll(self) -> SnapshotState:
         """RUNNING; READY if all data is written or, for a stream, read; FAILED, and `message` says why."""
         raise NotImplementedError
 

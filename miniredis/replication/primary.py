@@ -12,7 +12,7 @@ from typing import Final
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.port import DelayedCall, Port
-from miniredis.dispatch.roles import ONLINE, WAIT_SNAPSHOT
+from miniredis.dispatch.roles import ReplicaState
 from miniredis.dispatch.write_refusals import refuse_writes
 from miniredis.formats.aof import encode_command
 from miniredis.replication.full_sync import FullSyncs, SyncHost
@@ -142,7 +142,7 @@ class Primary(SyncHost):
             return False
         self.engine.counters.partial_syncs += 1
         self._enlist(replica)
-        replica.state = ONLINE
+        replica.state = ReplicaState.ONLINE
         replica.offset = offset
         replica.acked_offset = offset
         reply = b"+CONTINUE " + history.id if replica.knows_second_id else b"+CONTINUE"
@@ -176,7 +176,7 @@ class Primary(SyncHost):
 
     def put_online(self, replica: Replica) -> None:
         """Start to send the stream, from the offset of the snapshot that was sent."""
-        replica.state = ONLINE
+        replica.state = ReplicaState.ONLINE
         replica.heard_ms = self.now_ms()
         self.check_writes()
         self.schedule()
@@ -205,7 +205,7 @@ class Primary(SyncHost):
         replica.acked_offset = max(replica.acked_offset, offset)
         if synced >= 0:
             replica.synced_offset = max(replica.synced_offset, synced)
-        if replica.awaits_ack and replica.state == ONLINE:
+        if replica.awaits_ack and replica.state == ReplicaState.ONLINE:
             replica.awaits_ack = False
             self.engine.log("notice", f"Synchronization with replica {replica.name()} succeeded")
             self.check_writes()
@@ -213,11 +213,15 @@ class Primary(SyncHost):
         self.on_acknowledged()
 
     def acknowledged_by(self, offset: int) -> int:
-        return sum([replica.state == ONLINE and replica.acked_offset >= offset for replica in self.replicas])
+        return sum(
+            [replica.state == ReplicaState.ONLINE and replica.acked_offset >= offset for replica in self.replicas]
+        )
 
     def synced_by(self, offset: int) -> int:
         """The number of replicas that have this offset on disk."""
-        return sum([replica.state == ONLINE and replica.synced_offset >= offset for replica in self.replicas])
+        return sum(
+            [replica.state == ReplicaState.ONLINE and replica.synced_offset >= offset for replica in self.replicas]
+        )
 
     def request_acknowledgements(self) -> None:
         if self.replicas and not self.engine.is_replica:
@@ -244,7 +248,7 @@ class Primary(SyncHost):
 
     def _each_second(self, now_ms: int) -> None:
         for replica in self.replicas:
-            if replica.state == WAIT_SNAPSHOT:
+            if replica.state == ReplicaState.WAIT_SNAPSHOT:
                 # Avoids a timeout of the replica while the snapshot is written to a file.
                 replica.session.push(b"\n")
         self._forget_unused_backlog(now_ms)
@@ -261,11 +265,11 @@ class Primary(SyncHost):
             unread = 0 if backlog is None or replica not in backlog.readers else backlog.unread_bytes(replica)
             if self.engine.client_limits.output_exceeded(session, unsent + unread):
                 self.cut(replica)
-            elif replica.state == ONLINE:
+            elif replica.state == ReplicaState.ONLINE:
                 if not replica.is_plain and now_ms - replica.heard_ms > timeout_ms:
                     self.engine.log("warning", f"Disconnecting timedout replica (streaming sync): {replica.name()}")
                     self.cut(replica)
-            elif replica.state != WAIT_SNAPSHOT:
+            elif replica.state != ReplicaState.WAIT_SNAPSHOT:
                 if unsent == 0:
                     replica.progress_ms = now_ms
                 elif now_ms - replica.progress_ms > timeout_ms:
@@ -285,7 +289,7 @@ class Primary(SyncHost):
         """The number of online replicas that were heard within min-replicas-max-lag."""
         now_ms = self.now_ms()
         lag_ms = self.engine.config.int("min-replicas-max-lag") * 1000
-        return sum([each.state == ONLINE and now_ms - each.heard_ms <= lag_ms for each in self.replicas])
+        return sum([each.state == ReplicaState.ONLINE and now_ms - each.heard_ms <= lag_ms for each in self.replicas])
 
     def check_writes(self) -> None:
         """Refuse or allow writes, as min-replicas-to-write requires."""

@@ -8,8 +8,8 @@ from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.gates import GATE_BUSY
 from miniredis.formats.errors import FormatError
 from miniredis.formats.first_release import is_first_release_sync
-from miniredis.replication.connection import CONNECTED, HANDSHAKE, TRANSFER, PrimaryConnection
-from miniredis.replication.handshake import CONTINUE, FULL, LATER, PLAIN, introduce
+from miniredis.replication.connection import LinkState, PrimaryConnection
+from miniredis.replication.handshake import Outcome, introduce
 from miniredis.replication.incoming import Incoming, announced_payload
 from miniredis.replication.retry_delay import FAILED_COMMAND_PAUSE_MS, UNREADABLE_PAUSE_MS
 from miniredis.replication.stream import PrimaryPort, PrimaryStream
@@ -40,16 +40,16 @@ class PrimaryLink(PrimaryConnection):
             handshake.replication_id = self.history.id
             handshake.offset = self.history.offset()
         self.handshake = handshake
-        self._enter(HANDSHAKE)
+        self._enter(LinkState.HANDSHAKE)
         link.send(handshake.begin())
 
     def link_received(self, data: bytes) -> None:
         self.engine.begin_turn()
         self.heard_ms = self.now_ms()
         stream = self.stream
-        if self.incoming is not None or self.state == CONNECTED:
+        if self.incoming is not None or self.state == LinkState.CONNECTED:
             self.engine.counters.replication_bytes_in += len(data)
-        if self.state == CONNECTED and stream is not None:
+        if self.state == LinkState.CONNECTED and stream is not None:
             stream.session.bytes_in += len(data)
             stream.feed(data)
             if self._later is None:
@@ -73,11 +73,11 @@ class PrimaryLink(PrimaryConnection):
             del header[: place + 1]
             if not line:
                 continue  # an empty line only keeps the connection alive
-            if self.state == TRANSFER:
+            if self.state == LinkState.TRANSFER:
                 self._begin_payload(line)
             else:
                 self._take_reply(line)
-            if self.incoming is not None or self.state == CONNECTED:
+            if self.incoming is not None or self.state == LinkState.CONNECTED:
                 rest = bytes(header)
                 header.clear()
                 if rest:
@@ -92,24 +92,24 @@ class PrimaryLink(PrimaryConnection):
         if handshake is None or link is None:
             return
         outcome = handshake.take(line)
-        if outcome == LATER:
+        if outcome == Outcome.LATER:
             if handshake.asks_failover:
                 self.failover_refused()
             self.retry(handshake.problem)
-        elif outcome == CONTINUE:
+        elif outcome == Outcome.CONTINUE:
             self._continue_stream(handshake.replication_id)
-        elif outcome == FULL:
+        elif outcome == Outcome.FULL:
             self._target_id = handshake.replication_id
             self._target_offset = handshake.offset
             self.asks_failover = False
             self.engine.log(
                 "notice", f"Full resync from master: {self._target_id.decode('latin-1')}:{self._target_offset}"
             )
-            self._enter(TRANSFER)
-        elif outcome == PLAIN:
+            self._enter(LinkState.TRANSFER)
+        elif outcome == Outcome.PLAIN:
             self._target_id = b""
             self._target_offset = -1
-            self._enter(TRANSFER)
+            self._enter(LinkState.TRANSFER)
             link.send(handshake.output)
         elif handshake.output:
             link.send(handshake.output)
@@ -140,7 +140,7 @@ class PrimaryLink(PrimaryConnection):
         self.stream = PrimaryStream(self.engine, session, self.history.offset(), self.history.write, self.acknowledge)
         self.stream.may_differ = self.may_differ
         self.handshake = None
-        self._enter(CONNECTED)
+        self._enter(LinkState.CONNECTED)
         self.acknowledge()
         self._last_ack_ms = self.now_ms()
 
@@ -248,7 +248,7 @@ class PrimaryLink(PrimaryConnection):
 
     def _apply(self) -> None:
         stream = self.stream
-        if stream is None or self.state != CONNECTED:
+        if stream is None or self.state != LinkState.CONNECTED:
             return
         if self.engine.gates & GATE_BUSY:
             # The data must not change while a script runs, so the stream waits.
@@ -258,7 +258,7 @@ class PrimaryLink(PrimaryConnection):
         end_ns = now_ns() + SLICE_NS
         try:
             while stream.proceed(COMMANDS_AT_ONCE):
-                if self.stream is not stream or self.state != CONNECTED:
+                if self.stream is not stream or self.state != LinkState.CONNECTED:
                     return
                 if now_ns() >= end_ns:
                     self._schedule(self._apply)

@@ -9,7 +9,7 @@ ONLINE           the stream is sent: immediately after +CONTINUE; after a stream
 from __future__ import annotations
 
 from miniredis.dispatch.clients.session import REPLY_OFF, Session
-from miniredis.dispatch.roles import ONLINE, WAIT_SNAPSHOT
+from miniredis.dispatch.roles import ReplicaState
 from miniredis.replication.backlog import Reader
 
 
@@ -29,7 +29,7 @@ class Replica(Reader):
         self.wants_functions_only = False
         self.wants_nothing = False
         # The state since PSYNC.
-        self.state: bytes = WAIT_SNAPSHOT
+        self.state: ReplicaState = ReplicaState.WAIT_SNAPSHOT
         #: It used SYNC or wants only a snapshot, so it sends no acknowledgements; SYNC also gets no +FULLRESYNC.
         self.is_plain = False
         self.has_acked = False
@@ -57,7 +57,7 @@ class Replica(Reader):
 
     def is_streaming(self) -> bool:
         """Whether the stream is sent to the replica."""
-        return self.state == ONLINE and not self.awaits_ack
+        return self.state == ReplicaState.ONLINE and not self.awaits_ack
 
     def host(self) -> bytes:
         return self.announced_host or self.session.port.peer.rpartition(b":")[0].strip(b"[]")

@@ -11,7 +11,7 @@ from typing import Final
 
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_BUSY, GATE_REPLICA, GATE_STALE
-from miniredis.dispatch.roles import ReplicaStatus, Replication
+from miniredis.dispatch.roles import FailoverState, ReplicaStatus, Replication
 from miniredis.formats.errors import FormatError
 from miniredis.formats.first_release import FOLLOWS_FIRST_RELEASE, is_first_release_file
 from miniredis.keyspace.database import EXPIRE_DELETE, EXPIRE_HIDE
@@ -338,7 +338,7 @@ class ServerReplication(Replication):
     def abort_failover(self) -> bool:
         return self.failover.abort("Failover manually aborted")
 
-    def failover_state(self) -> bytes:
+    def failover_state(self) -> FailoverState:
         return self.failover.state
 
     def wait_for_replicas(self, timeout_ms: int, done: Callable[[], None]) -> bool:

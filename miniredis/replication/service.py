@@ -18,16 +18,7 @@ from miniredis.dispatch.executor import Engine
 from miniredis.keyspace.keyspace import Keyspace
 from miniredis.keyspace.snapshot import SnapshotWriter
 from miniredis.replication.info import provide_info
-from miniredis.replication.interfaces import (
-    FAILED,
-    READY,
-    RUNNING,
-    Snapshot,
-    SnapshotRequest,
-    SnapshotSource,
-    Storage,
-    Store,
-)
+from miniredis.replication.interfaces import Snapshot, SnapshotRequest, SnapshotSource, SnapshotState, Storage, Store
 from miniredis.replication.link import TcpNetwork
 from miniredis.replication.replication import ServerReplication
 
@@ -106,7 +97,7 @@ class StreamedSnapshot(Snapshot):
             os.close(writing)
         self._pipe = reading
         self._is_read = False
-        self._state = RUNNING
+        self._state = SnapshotState.RUNNING
 
     def read(self, offset: int, most: int) -> bytes:
         if self._is_read:
@@ -118,14 +109,14 @@ class StreamedSnapshot(Snapshot):
         self._is_read = not data
         return data
 
-    def poll(self) -> int:
+    def poll(self) -> SnapshotState:
         child = self.child
         if child is not None and self._is_read:
             done = child.poll()
             if done is not None:
                 self.child = None
                 self.message = child.message
-                self._state = READY if done else FAILED
+                self._state = SnapshotState.READY if done else SnapshotState.FAILED
         return self._state
 
     def close(self) -> None:
@@ -150,31 +141,31 @@ class FiledSnapshot(Snapshot):
 
         self.child: Child | None = source.start_child(work, now_s, -1)
         self._descriptor = -1
-        self._state = RUNNING
+        self._state = SnapshotState.RUNNING
 
     def path(self, pid: int) -> str:
         return os.path.join(self.folder, f"temp-sync-{pid}.rdb")
 
-    def poll(self) -> int:
+    def poll(self) -> SnapshotState:
         child = self.child
         if child is not None:
             done = child.poll()
             if done is not None:
                 self.child = None
-                self._state = self._open(child.pid) if done else FAILED
+                self._state = self._open(child.pid) if done else SnapshotState.FAILED
                 self.message = self.message or child.message
                 with suppress(OSError):
                     os.unlink(self.path(child.pid))
         return self._state
 
-    def _open(self, pid: int) -> int:
+    def _open(self, pid: int) -> SnapshotState:
         try:
             self._descriptor = os.open(self.path(pid), os.O_RDONLY)
             self.size = os.fstat(self._descriptor).st_size
         except OSError as problem:
             self.message = problem.strerror or str(problem)
-            return FAILED
-        return READY
+            return SnapshotState.FAILED
+        return SnapshotState.READY
 
     def read(self, offset: int, most: int) -> bytes:
         return os.pread(self._descriptor, most, offset)

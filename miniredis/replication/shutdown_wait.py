@@ -7,7 +7,7 @@ from typing import Final
 
 from miniredis.dispatch.clients.pause import FOR_SHUTDOWN
 from miniredis.dispatch.executor import Engine
-from miniredis.dispatch.roles import ONLINE
+from miniredis.dispatch.roles import ReplicaState
 from miniredis.replication.history import History
 from miniredis.replication.primary import Primary
 from miniredis.replication.replica import Replica
@@ -39,7 +39,9 @@ class ShutdownWait:
 
     def lagging(self) -> int:
         """The number of replicas that have not acknowledged all data."""
-        return sum([each.state == ONLINE and each.acked_offset < self._wanted for each in self.primary.replicas])
+        return sum(
+            [each.state == ReplicaState.ONLINE and each.acked_offset < self._wanted for each in self.primary.replicas]
+        )
 
     def begin(self, timeout_ms: int, done: Callable[[], None]) -> bool:
         """Pause writes, and call `done` when all replicas have all data; return False if they have it already."""
@@ -69,9 +71,9 @@ class ShutdownWait:
 
     def _report(self) -> None:
         replicas, self._awaited = self._awaited, []
-        behind = [each for each in replicas if each.state != ONLINE or each.acked_offset < self._wanted]
+        behind = [each for each in replicas if each.state != ReplicaState.ONLINE or each.acked_offset < self._wanted]
         for each in behind:
-            state = each.state.decode() if each in self.primary.replicas else "disconnected"
+            state = each.state.value if each in self.primary.replicas else "disconnected"
             missing = self._wanted - max(each.acked_offset, 0)
             self.engine.log(
                 "notice", f"Lagging replica {each.name()} reported offset {missing} behind master, state={state}."

@@ -14,21 +14,7 @@ from __future__ import annotations
 
 from miniredis.resp.errors import ReplyError
 from miniredis.sentinel import coordinated
-from miniredis.sentinel.instances import (
-    NO_FAILOVER,
-    RECONF_DONE,
-    RECONF_IN_PROGRESS,
-    RECONF_NONE,
-    RECONF_SENT,
-    RECONFIGURE,
-    SELECT_REPLICA,
-    SEND_PROMOTION,
-    UPDATE_CONFIG,
-    WAIT_PROMOTION,
-    WAIT_START,
-    Address,
-    Instance,
-)
+from miniredis.sentinel.instances import Address, FailoverStep, Instance, Reconfiguration
 from miniredis.sentinel.quorum import elected
 from miniredis.sentinel.state import Sentinel
 from miniredis.sentinel.timing import DESYNCHRONIZATION_MS
@@ -51,7 +37,7 @@ def start_if_needed(sentinel: Sentinel, primary: Instance, now_ms: int) -> bool:
 
 def start(sentinel: Sentinel, primary: Instance, now_ms: int) -> None:
     """Start a failover in a new epoch."""
-    primary.failover_state = WAIT_START
+    primary.failover_state = FailoverStep.WAIT_START
     sentinel.enter_epoch(sentinel.epoch + 1)
     primary.failover_epoch = sentinel.epoch
     sentinel.event("warning", "+try-failover", primary)
@@ -74,13 +60,13 @@ def start_coordinated(sentinel: Sentinel, primary: Instance, now_ms: int) -> Non
 def proceed(sentinel: Sentinel, primary: Instance, now_ms: int) -> None:
     """Perform the next step of the primary's failover, if one is running."""
     state = primary.failover_state
-    if state == WAIT_START:
+    if state == FailoverStep.WAIT_START:
         _wait_start(sentinel, primary, now_ms)
-    elif state == SELECT_REPLICA:
+    elif state == FailoverStep.SELECT_REPLICA:
         _select(sentinel, primary, now_ms)
-    elif state == SEND_PROMOTION:
+    elif state == FailoverStep.SEND_PROMOTION:
         _send_promotion(sentinel, primary, now_ms)
-    elif state == WAIT_PROMOTION:
+    elif state == FailoverStep.WAIT_PROMOTION:
         if now_ms - primary.failover_changed_ms > primary.settings.failover_timeout_ms:
             sentinel.event("warning", "-failover-abort-slave-timeout", primary)
             if primary.is_coordinated:
@@ -88,19 +74,19 @@ def proceed(sentinel: Sentinel, primary: Instance, now_ms: int) -> None:
             abort(primary, now_ms)
         elif primary.is_coordinated:
             _wait_for_primary(sentinel, primary, now_ms)
-    elif state == RECONFIGURE:
+    elif state == FailoverStep.RECONFIGURE:
         _reconfigure(sentinel, primary, now_ms)
-    if primary.failover_state == UPDATE_CONFIG:
+    if primary.failover_state == FailoverStep.UPDATE_CONFIG:
         switch_to_promoted(sentinel, primary, now_ms)
 
 
 def abort(primary: Instance, now_ms: int) -> None:
     primary.is_forced = primary.is_coordinated = False
-    _enter(primary, NO_FAILOVER, now_ms)
+    _enter(primary, FailoverStep.NONE, now_ms)
     primary.promoted = None
 
 
-def _enter(primary: Instance, state: str, now_ms: int) -> None:
+def _enter(primary: Instance, state: FailoverStep, now_ms: int) -> None:
     primary.failover_state = state
     primary.failover_changed_ms = now_ms
 
@@ -116,7 +102,7 @@ def _wait_start(sentinel: Sentinel, primary: Instance, now_ms: int) -> None:
     sentinel.event("warning", "+elected-leader", primary)
     if sentinel.crash_after_election:
         sentinel.environment.crash()
-    _enter(primary, SELECT_REPLICA, now_ms)
+    _enter(primary, FailoverStep.SELECT_REPLICA, now_ms)
     sentinel.event("warning", "+failover-state-select-slave", primary)
 
 
@@ -128,7 +114,7 @@ def _select(sentinel: Sentinel, primary: Instance, now_ms: int) -> None:
         return
     sentinel.event("warning", "+selected-slave", chosen)
     primary.promoted = chosen
-    _enter(primary, SEND_PROMOTION, now_ms)
+    _enter(primary, FailoverStep.SEND_PROMOTION, now_ms)
     sentinel.event("notice", "+failover-state-send-slaveof-noone", chosen)
 
 
@@ -171,14 +157,18 @@ def _send_promotion(sentinel: Sentinel, primary: Instance, now_ms: int) -> None:
     elif sentinel.follow(promoted, None):
         promoted.info_ms = 0  # send INFO at once to see the result
         sentinel.event("notice", "+failover-state-wait-promotion", promoted)
-        _enter(primary, WAIT_PROMOTION, now_ms)
+        _enter(primary, FailoverStep.WAIT_PROMOTION, now_ms)
 
 
 def _ask_primary(sentinel: Sentinel, primary: Instance, promoted: Instance, now_ms: int) -> None:
     epoch = primary.failover_epoch
 
     def refused(problem: object) -> None:
-        if primary.is_coordinated and primary.failover_epoch == epoch and primary.failover_state == WAIT_PROMOTION:
+        if (
+            primary.is_coordinated
+            and primary.failover_epoch == epoch
+            and primary.failover_state == FailoverStep.WAIT_PROMOTION
+        ):
             text = problem.message.decode("utf-8", "replace") if isinstance(problem, ReplyError) else ""
             sentinel.event("warning", "-failover-abort-master-refused", primary, text)
             coordinated.take_back(sentinel, primary)
@@ -187,7 +177,7 @@ def _ask_primary(sentinel: Sentinel, primary: Instance, promoted: Instance, now_
     if coordinated.ask_primary(sentinel, primary, promoted, refused):
         promoted.info_ms = 0
         sentinel.event("notice", "+failover-state-wait-promotion", promoted)
-        _enter(primary, WAIT_PROMOTION, now_ms)
+        _enter(primary, FailoverStep.WAIT_PROMOTION, now_ms)
 
 
 def _wait_for_primary(sentinel: Sentinel, primary: Instance, now_ms: int) -> None:
@@ -198,7 +188,7 @@ def _wait_for_primary(sentinel: Sentinel, primary: Instance, now_ms: int) -> Non
     if primary.is_agreed_down:
         primary.is_coordinated = False
         primary.is_forced = True
-        _enter(primary, SEND_PROMOTION, now_ms)
+        _enter(primary, FailoverStep.SEND_PROMOTION, now_ms)
 
 
 def promoted_reports(sentinel: Sentinel, primary: Instance, promoted: Instance, now_ms: int) -> None:
@@ -206,7 +196,7 @@ def promoted_reports(sentinel: Sentinel, primary: Instance, promoted: Instance, 
     if primary.is_coordinated:
         coordinated.disconnect_clients(sentinel, primary, promoted)
     primary.config_epoch = primary.failover_epoch
-    _enter(primary, RECONFIGURE, now_ms)
+    _enter(primary, FailoverStep.RECONFIGURE, now_ms)
     sentinel.save()
     sentinel.event("warning", "+promoted-slave", promoted)
     if sentinel.crash_after_promotion:
@@ -220,19 +210,28 @@ def promoted_reports(sentinel: Sentinel, primary: Instance, promoted: Instance, 
 def _reconfigure(sentinel: Sentinel, primary: Instance, now_ms: int) -> None:
     promoted = primary.promoted
     assert promoted is not None
-    busy = sum(1 for each in primary.replicas.values() if each.reconf in (RECONF_SENT, RECONF_IN_PROGRESS))
+    busy = sum(
+        1 for each in primary.replicas.values() if each.reconf in (Reconfiguration.SENT, Reconfiguration.IN_PROGRESS)
+    )
     for replica in primary.replicas.values():
-        if replica is promoted or replica.reconf == RECONF_DONE:
+        if replica is promoted or replica.reconf == Reconfiguration.DONE:
             continue
-        if replica.reconf == RECONF_SENT and now_ms - replica.reconf_sent_ms > sentinel.timing["slave-reconf-timeout"]:
+        if (
+            replica.reconf == Reconfiguration.SENT
+            and now_ms - replica.reconf_sent_ms > sentinel.timing["slave-reconf-timeout"]
+        ):
             sentinel.event("notice", "-slave-reconf-sent-timeout", replica)
-            replica.reconf = RECONF_DONE
+            replica.reconf = Reconfiguration.DONE
             busy -= 1
             continue
         if busy >= primary.settings.parallel_syncs:
             continue
-        if replica.reconf == RECONF_NONE and replica.is_connected and sentinel.follow(replica, promoted.address):
-            replica.reconf = RECONF_SENT
+        if (
+            replica.reconf == Reconfiguration.NONE
+            and replica.is_connected
+            and sentinel.follow(replica, promoted.address)
+        ):
+            replica.reconf = Reconfiguration.SENT
             replica.reconf_sent_ms = now_ms
             replica.info_ms = 0
             busy += 1
@@ -246,18 +245,22 @@ def _end_if_complete(sentinel: Sentinel, primary: Instance, promoted: Instance, 
     missing = [
         each
         for each in primary.replicas.values()
-        if each is not promoted and each.reconf != RECONF_DONE and not each.is_down
+        if each is not promoted and each.reconf != Reconfiguration.DONE and not each.is_down
     ]
     if missing and now_ms - primary.failover_changed_ms > primary.settings.failover_timeout_ms:
         sentinel.event("warning", "+failover-end-for-timeout", primary)
         for replica in missing:
-            if replica.reconf == RECONF_NONE and replica.is_connected and sentinel.follow(replica, promoted.address):
-                replica.reconf = RECONF_SENT
+            if (
+                replica.reconf == Reconfiguration.NONE
+                and replica.is_connected
+                and sentinel.follow(replica, promoted.address)
+            ):
+                replica.reconf = Reconfiguration.SENT
                 sentinel.event("notice", "+slave-reconf-sent-be", replica)
         missing = []
     if not missing:
         sentinel.event("warning", "+failover-end", primary)
-        _enter(primary, UPDATE_CONFIG, now_ms)
+        _enter(primary, FailoverStep.UPDATE_CONFIG, now_ms)
 
 
 def replica_reports(sentinel: Sentinel, primary: Instance, replica: Instance) -> None:
@@ -265,11 +268,11 @@ def replica_reports(sentinel: Sentinel, primary: Instance, replica: Instance) ->
     promoted = primary.promoted
     if promoted is None:
         return
-    if replica.reconf == RECONF_SENT and promoted.address.is_at(replica.primary_host, replica.primary_port):
-        replica.reconf = RECONF_IN_PROGRESS
+    if replica.reconf == Reconfiguration.SENT and promoted.address.is_at(replica.primary_host, replica.primary_port):
+        replica.reconf = Reconfiguration.IN_PROGRESS
         sentinel.event("notice", "+slave-reconf-inprog", replica)
-    if replica.reconf == RECONF_IN_PROGRESS and replica.primary_link_up:
-        replica.reconf = RECONF_DONE
+    if replica.reconf == Reconfiguration.IN_PROGRESS and replica.primary_link_up:
+        replica.reconf = Reconfiguration.DONE
         sentinel.event("notice", "+slave-reconf-done", replica)
 
 

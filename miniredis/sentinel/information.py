@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from miniredis.resp.numbers import parse_int64
-from miniredis.sentinel.instances import PRIMARY, REPLICA
+from miniredis.sentinel.instances import Role
 
 
 class Information:
@@ -11,7 +11,7 @@ class Information:
 
     def __init__(self) -> None:
         self.run_id = b""
-        self.role = ""
+        self.role: Role | None = None
         #: Of a primary: (host, port) of each replica.
         self.replicas: list[tuple[str, int]] = []
         # Of a replica.
@@ -34,7 +34,7 @@ def read_information(text: bytes) -> Information:
         if name == b"run_id":
             found.run_id = value[:40]
         elif name == b"role":
-            found.role = PRIMARY if value == b"master" else REPLICA if value == b"slave" else ""
+            found.role = Role.PRIMARY if value == b"master" else Role.REPLICA if value == b"slave" else None
         elif name.startswith(b"slave") and name[5:].isdigit():
             _read_replica(found, value)
         elif name == b"master_host":

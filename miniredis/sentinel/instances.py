@@ -7,26 +7,36 @@ events and the configuration are Redis's.
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Final, Protocol
+from enum import StrEnum
+from typing import Protocol
 
-PRIMARY: Final = "master"
-REPLICA: Final = "slave"
-SENTINEL: Final = "sentinel"
 
-# States of a primary's failover.
-NO_FAILOVER: Final = "none"
-WAIT_START: Final = "wait_start"
-SELECT_REPLICA: Final = "select_slave"
-SEND_PROMOTION: Final = "send_slaveof_noone"
-WAIT_PROMOTION: Final = "wait_promotion"
-RECONFIGURE: Final = "reconf_slaves"
-UPDATE_CONFIG: Final = "update_config"
+class Role(StrEnum):
+    PRIMARY = "master"
+    REPLICA = "slave"
+    SENTINEL = "sentinel"
 
-# How far a replica follows the new primary during a failover; INFO and SENTINEL REPLICAS show these flags.
-RECONF_NONE: Final = ""
-RECONF_SENT: Final = "reconf_sent"
-RECONF_IN_PROGRESS: Final = "reconf_inprog"
-RECONF_DONE: Final = "reconf_done"
+
+class FailoverStep(StrEnum):
+    """The state of a primary's failover."""
+
+    NONE = "none"
+    WAIT_START = "wait_start"
+    SELECT_REPLICA = "select_slave"
+    SEND_PROMOTION = "send_slaveof_noone"
+    WAIT_PROMOTION = "wait_promotion"
+    RECONFIGURE = "reconf_slaves"
+    UPDATE_CONFIG = "update_config"
+
+
+class Reconfiguration(StrEnum):
+    """How far a replica follows the new primary during a failover; INFO and SENTINEL REPLICAS show these flags."""
+
+    NONE = ""
+    SENT = "reconf_sent"
+    IN_PROGRESS = "reconf_inprog"
+    DONE = "reconf_done"
+
 
 #: Gets the value of a reply: bytes, int, None, a list or `ReplyError`.  Not called if the connection ends first.
 OnReply = Callable[[object], None]
@@ -84,9 +94,9 @@ class InstanceLink:
         self.pinged_ms: int = 0
         self.answered_ms: int = now_ms  # time of the last reply to PING, even an error
 
-    def is_broken(self, kind: str) -> bool:
+    def is_broken(self, kind: Role) -> bool:
         """Whether a needed connection is missing."""
-        return self.commands is None or (kind != SENTINEL and self.subscription is None)
+        return self.commands is None or (kind != Role.SENTINEL and self.subscription is None)
 
 
 class MonitorSettings:
@@ -111,7 +121,7 @@ class Instance:
 
     def __init__(
         self,
-        kind: str,
+        kind: Role,
         name: str,
         address: Address,
         primary: Instance | None,
@@ -149,7 +159,7 @@ class Instance:
         self.leader_epoch: int = 0
         self.replicas: dict[str, Instance] = {}
         self.sentinels: dict[str, Instance] = {}
-        self.failover_state = NO_FAILOVER
+        self.failover_state = FailoverStep.NONE
         self.failover_epoch: int = 0
         self.failover_started_ms: int = 0
         self.failover_changed_ms: int = 0
@@ -167,7 +177,7 @@ class Instance:
         self.offset: int = 0
         self.is_announced = True
         self.primary_changed_ms: int = now_ms
-        self.reconf = RECONF_NONE
+        self.reconf = Reconfiguration.NONE
         self.reconf_sent_ms: int = 0
         #: It was the primary before the last failover and has not reported another role since.
         self.was_primary = False
@@ -182,7 +192,7 @@ class Instance:
 
     @property
     def in_failover(self) -> bool:
-        return self.failover_state != NO_FAILOVER
+        return self.failover_state != FailoverStep.NONE
 
     @property
     def is_promoted(self) -> bool:
@@ -194,7 +204,7 @@ class Instance:
 
     def present_address(self) -> Address:
         """The address of the primary; during a failover, that of the promoted replica once it is a primary."""
-        if self.promoted is not None and self.failover_state in (RECONFIGURE, UPDATE_CONFIG):
+        if self.promoted is not None and self.failover_state in (FailoverStep.RECONFIGURE, FailoverStep.UPDATE_CONFIG):
             return self.promoted.address
         return self.address
 

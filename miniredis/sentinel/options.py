@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable
+from enum import Enum, auto
 from typing import Final
 
 from miniredis.resp.errors import error
@@ -19,12 +20,19 @@ class Invalid(Exception):
     """The value is not valid for this option."""
 
 
+class ValueKind(Enum):
+    TEXT = auto()
+    HOST = auto()
+    PORT = auto()
+    FLAG = auto()
+
+
 class GlobalOption:
     """An option of the sentinel: an attribute and the kind of its value."""
 
-    def __init__(self, attribute: str, kind: str, default: bytes) -> None:
+    def __init__(self, attribute: str, kind: ValueKind, default: bytes) -> None:
         self.attribute = attribute
-        self.kind = kind  # text, host, port, flag
+        self.kind = kind
         self.default = default
 
     def get(self, sentinel: Sentinel) -> bytes:
@@ -38,27 +46,27 @@ class GlobalOption:
     def set(self, sentinel: Sentinel, text: bytes) -> None:
         """Parse and set the value.  Raises `Invalid`."""
         value: object = text
-        if self.kind == "flag":
+        if self.kind == ValueKind.FLAG:
             if text.lower() not in (b"yes", b"no"):
                 raise Invalid
             value = text.lower() == b"yes"
-        elif self.kind == "port":
+        elif self.kind == ValueKind.PORT:
             number = parse_int64(text)
             if number is None or not 0 <= number <= 65535:
                 raise Invalid
             value = number
-        elif self.kind == "host":
+        elif self.kind == ValueKind.HOST:
             value = text.decode("latin-1")
         setattr(sentinel, self.attribute, value)
 
 
 GLOBAL_OPTIONS: Final[dict[str, GlobalOption]] = {
-    "resolve-hostnames": GlobalOption("resolves_hostnames", "flag", b"no"),
-    "announce-hostnames": GlobalOption("announces_hostnames", "flag", b"no"),
-    "announce-ip": GlobalOption("announce_host", "host", b""),
-    "announce-port": GlobalOption("announce_port", "port", b"0"),
-    "sentinel-user": GlobalOption("user", "text", b""),
-    "sentinel-pass": GlobalOption("password", "text", b""),
+    "resolve-hostnames": GlobalOption("resolves_hostnames", ValueKind.FLAG, b"no"),
+    "announce-hostnames": GlobalOption("announces_hostnames", ValueKind.FLAG, b"no"),
+    "announce-ip": GlobalOption("announce_host", ValueKind.HOST, b""),
+    "announce-port": GlobalOption("announce_port", ValueKind.PORT, b"0"),
+    "sentinel-user": GlobalOption("user", ValueKind.TEXT, b""),
+    "sentinel-pass": GlobalOption("password", ValueKind.TEXT, b""),
 }
 
 

@@ -11,7 +11,7 @@ A vote is for one epoch: a sentinel gives at most one in each, written to disk b
 from __future__ import annotations
 
 from miniredis.resp.numbers import parse_int64
-from miniredis.sentinel.instances import NO_FAILOVER, PRIMARY, REPLICA, Instance
+from miniredis.sentinel.instances import FailoverStep, Instance, Role
 from miniredis.sentinel.state import Sentinel
 from miniredis.sentinel.timing import DESYNCHRONIZATION_MS
 
@@ -30,12 +30,12 @@ def check_subjectively_down(sentinel: Sentinel, instance: Instance, now_ms: int)
         silent_ms = now_ms - link.available_ms
     settings = instance.settings
     demoted = (
-        instance.kind == PRIMARY
-        and instance.reported_role == REPLICA
+        instance.kind == Role.PRIMARY
+        and instance.reported_role == Role.REPLICA
         and now_ms - instance.reported_role_ms > settings.down_after_ms + timing["info-period"] * 2
     )
     rebooted = (
-        instance.kind == PRIMARY
+        instance.kind == Role.PRIMARY
         and instance.rebooted_ms > 0
         and now_ms - instance.rebooted_ms > settings.reboot_down_after_ms
     )
@@ -74,7 +74,7 @@ def ask_others(sentinel: Sentinel, primary: Instance, now_ms: int, at_once: bool
             continue
         if not at_once and now_ms - other.asked_reply_ms < period:
             continue
-        candidate = sentinel.my_id if primary.failover_state != NO_FAILOVER else b"*"
+        candidate = sentinel.my_id if primary.failover_state != FailoverStep.NONE else b"*"
         argv = [
             b"SENTINEL",
             b"is-master-down-by-addr",

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from miniredis.resp.replies import MapReply
-from miniredis.sentinel.instances import PRIMARY, REPLICA, SENTINEL, Instance
+from miniredis.sentinel.instances import Instance, Role
 from miniredis.sentinel.state import Sentinel
 
 Fields = list[tuple[str, object]]
@@ -39,15 +39,15 @@ def _fields(sentinel: Sentinel, instance: Instance, now_ms: int) -> Fields:
     if instance.is_agreed_down:
         fields.append(("o-down-time", now_ms - instance.agreed_down_since_ms))
     fields.append(("down-after-milliseconds", settings.down_after_ms))
-    if instance.kind != SENTINEL:
+    if instance.kind != Role.SENTINEL:
         fields += [
             ("info-refresh", now_ms - instance.info_ms if instance.info_ms else 0),
             ("role-reported", instance.reported_role),
             ("role-reported-time", now_ms - instance.reported_role_ms),
         ]
-    if instance.kind == PRIMARY:
+    if instance.kind == Role.PRIMARY:
         fields += _primary_fields(instance)
-    elif instance.kind == REPLICA:
+    elif instance.kind == Role.REPLICA:
         fields += _replica_fields(instance)
     else:
         fields += [

@@ -24,7 +24,7 @@ from miniredis.dispatch.executor import Engine
 from miniredis.resp.errors import ReplyError, error
 from miniredis.resp.replies import OK
 from miniredis.sentinel import watch
-from miniredis.sentinel.instances import SENTINEL, Address, Channel, Instance
+from miniredis.sentinel.instances import Address, Channel, Instance, Role
 from miniredis.sentinel.link import CONNECT_TIMEOUT_S, SubscriptionChannel, TcpChannel
 from miniredis.sentinel.state import Sentinel
 from miniredis.sentinel.state_lines import read_state, write_state
@@ -148,7 +148,7 @@ class SentinelService:
         """The first commands of a connection: AUTH and CLIENT SETNAME."""
         sentinel, settings = self.sentinel, instance.settings
         user, password = settings.user, settings.password
-        if instance.kind == SENTINEL:
+        if instance.kind == Role.SENTINEL:
             user, password = sentinel.user, sentinel.password or self.engine.config.text("requirepass")
         opening: list[list[bytes]] = []
         if password:

@@ -12,15 +12,14 @@ from random import Random
 from typing import Protocol
 
 from miniredis.sentinel.instances import (
-    PRIMARY,
-    REPLICA,
-    SENTINEL,
     Address,
     Channel,
+    FailoverStep,
     Instance,
     InstanceLink,
     MonitorSettings,
     OnReply,
+    Role,
 )
 from miniredis.sentinel.scripts import ScriptQueue
 from miniredis.sentinel.timing import Timing
@@ -84,7 +83,7 @@ class Sentinel:
 
     def add_primary(self, name: str, address: Address, quorum: int, now_ms: int) -> Instance:
         settings = MonitorSettings(quorum, self.timing["default-down-after"], self.timing["default-failover-timeout"])
-        primary = Instance(PRIMARY, name, address, None, settings, InstanceLink(now_ms))
+        primary = Instance(Role.PRIMARY, name, address, None, settings, InstanceLink(now_ms))
         self.primaries[name] = primary
         return primary
 
@@ -93,7 +92,7 @@ class Sentinel:
         name = address_text(address.host, address.port)
         if any(replica.address.is_same(address) for replica in primary.replicas.values()):
             return None
-        replica = Instance(REPLICA, name, address, primary, primary.settings, InstanceLink(now_ms))
+        replica = Instance(Role.REPLICA, name, address, primary, primary.settings, InstanceLink(now_ms))
         primary.replicas[name] = replica
         return replica
 
@@ -105,7 +104,7 @@ class Sentinel:
             if known is not None and other is not primary and known.address.is_same(address):
                 link = known.link
         name = run_id.decode("latin-1")
-        sentinel = Instance(SENTINEL, name, address, primary, primary.settings, link)
+        sentinel = Instance(Role.SENTINEL, name, address, primary, primary.settings, link)
         sentinel.hello_ms = sentinel.published_ms = now_ms
         sentinel.run_id = run_id
         primary.sentinels[name] = sentinel
@@ -157,7 +156,7 @@ class Sentinel:
         if channel is None:
             return False
         primary = instance.primary or instance
-        renamed = primary.settings.renamed.get(argv[0].lower()) if instance.kind != SENTINEL else None
+        renamed = primary.settings.renamed.get(argv[0].lower()) if instance.kind != Role.SENTINEL else None
         if renamed is not None:
             argv = [renamed, *argv[1:]]
         link.pending += 1
@@ -254,14 +253,14 @@ class Sentinel:
         primary.rebooted_ms = 0
         primary.script_kill_sent = False
         primary.leader = b""
-        primary.failover_state = "none"
+        primary.failover_state = FailoverStep.NONE
         primary.failover_changed_ms = primary.failover_started_ms = 0
         primary.is_forced = primary.is_coordinated = False
         primary.promoted = None
         primary.run_id = b""
         primary.info = b""
         primary.info_ms = 0
-        primary.reported_role = PRIMARY
+        primary.reported_role = Role.PRIMARY
         primary.reported_role_ms = now_ms
 
     def move_primary(self, primary: Instance, address: Address, now_ms: int) -> None:

@@ -12,7 +12,7 @@ from miniredis.resp.replies import Status
 from miniredis.sentinel import failover, quorum
 from miniredis.sentinel.hello import CHANNEL, Hello, parse_hello
 from miniredis.sentinel.information import Information, read_information
-from miniredis.sentinel.instances import PRIMARY, REPLICA, SENTINEL, WAIT_PROMOTION, Address, Channel, Instance
+from miniredis.sentinel.instances import Address, Channel, FailoverStep, Instance, Role
 from miniredis.sentinel.state import Sentinel, ignore
 from miniredis.sentinel.timing import RECONNECT_SILENT_MS
 
@@ -119,7 +119,7 @@ def reconnect(sentinel: Sentinel, instance: Instance, now_ms: int) -> None:
     link.tried_ms = now_ms
     if link.commands is None:
         _Commands(sentinel, instance).open(now_ms)
-    if instance.kind != SENTINEL and link.subscription is None:
+    if instance.kind != Role.SENTINEL and link.subscription is None:
         _Subscription(sentinel, instance).open(now_ms)
 
 
@@ -197,19 +197,19 @@ def ask(sentinel: Sentinel, instance: Instance, now_ms: int) -> None:
     primary = instance.primary
     info_period_ms = timing["info-period"]
     if (
-        instance.kind == REPLICA
+        instance.kind == Role.REPLICA
         and primary is not None
         and (
             primary.is_agreed_down
             or primary.in_failover
             or instance.primary_link_down_ms
             # Or it must be reconfigured as soon as other sentinels confirm the new primary.
-            or (instance.was_primary and instance.reported_role == PRIMARY)
+            or (instance.was_primary and instance.reported_role == Role.PRIMARY)
         )
     ):
         info_period_ms = min(info_period_ms, 1000)
     ping_period_ms = min(instance.settings.down_after_ms, timing["ping-period"])
-    is_due = instance.kind != SENTINEL and (not instance.info_ms or now_ms - instance.info_ms > info_period_ms)
+    is_due = instance.kind != Role.SENTINEL and (not instance.info_ms or now_ms - instance.info_ms > info_period_ms)
     if is_due and not _is_waiting_for_information(instance, now_ms):
         instance.asked_info_ms = now_ms
         sentinel.send(instance, [b"INFO"], _Answers(sentinel, instance).take_information)
@@ -303,34 +303,34 @@ def take_information(sentinel: Sentinel, instance: Instance, text: bytes, now_ms
     instance.info = text
     if information.run_id and information.run_id != instance.run_id:
         if instance.run_id:
-            if instance.kind == PRIMARY and instance.settings.reboot_down_after_ms:
+            if instance.kind == Role.PRIMARY and instance.settings.reboot_down_after_ms:
                 instance.rebooted_ms = now_ms
             sentinel.event("notice", "+reboot", instance)
         instance.run_id = information.run_id
-    if instance.kind == PRIMARY:
+    if instance.kind == Role.PRIMARY:
         for host, port in information.replicas:
             replica = sentinel.add_replica(instance, Address(host, port), now_ms)
             if replica is not None:
                 sentinel.event("notice", "+slave", replica)
                 sentinel.save()
-    if information.role == REPLICA:
+    if information.role == Role.REPLICA:
         _take_replication(instance, information, now_ms)
     instance.info_ms = now_ms
     if information.role and information.role != instance.reported_role:
         instance.reported_role = information.role
         instance.reported_role_ms = now_ms
-        if information.role == REPLICA:
+        if information.role == Role.REPLICA:
             instance.primary_changed_ms = now_ms
         sign = "+" if information.role == instance.kind else "-"
         level = "verbose" if instance.is_promoted else "notice"
         sentinel.event(level, f"{sign}role-change", instance, f"new reported role is {information.role}")
-    if sentinel.in_tilt or instance.kind != REPLICA:
+    if sentinel.in_tilt or instance.kind != Role.REPLICA:
         return
     primary = instance.primary
     assert primary is not None
-    if information.role == PRIMARY:
+    if information.role == Role.PRIMARY:
         _replica_is_primary(sentinel, primary, instance, now_ms)
-    elif information.role == REPLICA:
+    elif information.role == Role.REPLICA:
         instance.was_primary = False
         if not primary.address.is_at(instance.primary_host, instance.primary_port):
             _replica_follows_another(sentinel, primary, instance, now_ms)
@@ -351,7 +351,7 @@ def _take_replication(instance: Instance, information: Information, now_ms: int)
 
 def _replica_is_primary(sentinel: Sentinel, primary: Instance, replica: Instance, now_ms: int) -> None:
     """A replica reports the role of a primary: it was promoted, or is the old primary that returns after a failover."""
-    if replica.is_promoted and primary.failover_state == WAIT_PROMOTION:
+    if replica.is_promoted and primary.failover_state == FailoverStep.WAIT_PROMOTION:
         failover.promoted_reports(sentinel, primary, replica, now_ms)
         return
     if replica.is_promoted or not looks_sane(sentinel, primary, now_ms):
@@ -381,7 +381,7 @@ def _replica_follows_another(sentinel: Sentinel, primary: Instance, replica: Ins
 
 def looks_sane(sentinel: Sentinel, primary: Instance, now_ms: int) -> bool:
     return (
-        primary.reported_role == PRIMARY
+        primary.reported_role == Role.PRIMARY
         and not primary.is_down
         and not primary.is_agreed_down
         and now_ms - primary.info_ms < sentinel.timing["info-period"] * 2

@@ -11,7 +11,7 @@ from miniredis.cluster.cluster import Cluster
 from miniredis.cluster.host import EngineEnvironment, settings_of
 from miniredis.cluster.protocol import messages
 from miniredis.cluster.protocol.environment import Environment
-from miniredis.cluster.protocol.messages import Fail, Gossip, Ping, Publish, Update, Vote, VoteRequest
+from miniredis.cluster.protocol.messages import Fail, Gossip, Ping, PingKind, Publish, Update, Vote, VoteRequest
 from miniredis.cluster.protocol.node import FAIL, HANDSHAKE, NOADDR, PFAIL, PRIMARY, ClusterNode, Link
 from miniredis.config.config import Config
 from miniredis.testing.memory import MemoryServer
@@ -107,7 +107,7 @@ def test_gossip_updates_the_address_of_an_unreachable_node() -> None:
     assert node is not None
     node.flags |= PFAIL | NOADDR
     entry = Gossip(third.id, b"10.2.2.2", 7777, 0, 17777, PRIMARY, 100)
-    first.participant.receive(link_from(second, first), Ping(second.participant.header(), messages.PING, [entry]))
+    first.participant.receive(link_from(second, first), Ping(second.participant.header(), PingKind.PING, [entry]))
     assert (node.ip, node.port, node.bus_port) == (b"10.2.2.2", 7777, 17777)
     assert not node.flags & NOADDR
 

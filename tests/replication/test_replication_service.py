@@ -12,7 +12,7 @@ from twisted.internet.pollreactor import PollReactor
 
 from miniredis.keyspace.snapshot import LOADED, SnapshotLoader
 from miniredis.persistence.child import start_silent_child
-from miniredis.replication.interfaces import FAILED, READY, RUNNING, ConnectionUser, Snapshot, SnapshotRequest
+from miniredis.replication.interfaces import ConnectionUser, Snapshot, SnapshotRequest, SnapshotState
 from miniredis.replication.link import TcpNetwork
 from miniredis.replication.service import FileStorage, ForkedSource, ReplicationService
 from miniredis.testing.memory import MemoryServer
@@ -42,11 +42,11 @@ def request(is_streamed: bool, has_keys: bool = True) -> SnapshotRequest:
 def collect(snapshot: Snapshot, is_streamed: bool) -> tuple[int, bytes]:
     data = b""
     deadline = time.monotonic() + 20
-    while (state := snapshot.poll()) == RUNNING:
+    while (state := snapshot.poll()) == SnapshotState.RUNNING:
         assert time.monotonic() < deadline
         if is_streamed:
             data += snapshot.read(0, 100_000)
-    if not is_streamed and state == READY:
+    if not is_streamed and state == SnapshotState.READY:
         while len(data) < snapshot.size:
             data += snapshot.read(len(data), 10_000)
     return state, data
@@ -69,7 +69,7 @@ def test_a_child_process_writes_a_snapshot_of_the_data_at_its_start(
     server.connect().call(b"FLUSHALL")
     state, data = collect(snapshot, is_streamed)
     snapshot.close()
-    assert state == READY, snapshot.message
+    assert state == SnapshotState.READY, snapshot.message
     loader = load(data)
     assert loader.keys == 200
     assert loader.aux[b"repl-id"] == b"a" * 40
@@ -86,21 +86,21 @@ def test_a_closed_snapshot_leaves_no_file(is_streamed: bool, source: ForkedSourc
 
 def test_a_snapshot_can_contain_only_functions(source: ForkedSource):
     state, data = collect(source.begin(request(True, has_keys=False)), True)
-    assert (state, load(data).keys) == (READY, 0)
+    assert (state, load(data).keys) == (SnapshotState.READY, 0)
 
 
 def test_a_missing_directory_fails_the_snapshot(source: ForkedSource, server: MemoryServer):
     server.engine.config.assign("dir", b"/nonexistent")
     snapshot = source.begin(request(False))
     state, _ = collect(snapshot, False)
-    assert state == FAILED
+    assert state == SnapshotState.FAILED
     assert "No such file" in snapshot.message
 
 
 def test_a_missing_snapshot_file_fails_the_snapshot(source: ForkedSource, tmp_path: Path):
     snapshot = source.begin(request(False))
     snapshot.path = lambda pid: str(tmp_path / "elsewhere")  # type: ignore[attr-defined]
-    assert collect(snapshot, False)[0] == FAILED
+    assert collect(snapshot, False)[0] == SnapshotState.FAILED
 
 
 @pytest.mark.parametrize("is_streamed", [True, False])

@@ -8,7 +8,8 @@ from hypothesis import strategies as st
 
 from miniredis.dispatch.port import Port
 from miniredis.dispatch.write_refusals import SNAPSHOTS, refuse_writes
-from miniredis.replication.handshake import CONTINUE, FULL, LATER, PLAIN, WAIT, Handshake
+from miniredis.replication.connection import LinkState
+from miniredis.replication.handshake import Handshake, Outcome
 from miniredis.replication.incoming import Payload
 from miniredis.replication.stream import FAILURES_LOGGED, PrimaryStream
 from miniredis.resp.encoder import encode_command
@@ -28,15 +29,15 @@ def handshake() -> tuple[Handshake, list[str]]:
 
 
 def until_asked(talk: Handshake) -> bytes:
-    assert talk.take(b"+PONG") == WAIT
+    assert talk.take(b"+PONG") == Outcome.WAIT
     while not talk.output.startswith(b"*3\r\n$5\r\nPSYNC"):
-        assert talk.take(b"+OK") == WAIT
+        assert talk.take(b"+OK") == Outcome.WAIT
     return talk.output
 
 
 def test_a_handshake_announces_the_replica_and_requests_a_full_sync():
     talk, _ = handshake()
-    assert talk.take(b"+PONG") == WAIT
+    assert talk.take(b"+PONG") == Outcome.WAIT
     assert talk.output == b"".join(
         [
             encode_command([b"REPLCONF", b"listening-port", b"7002"]),
@@ -44,12 +45,12 @@ def test_a_handshake_announces_the_replica_and_requests_a_full_sync():
             encode_command([b"REPLCONF", b"version", b"9.1.0"]),
         ]
     )
-    assert talk.take(b"+OK") == WAIT
+    assert talk.take(b"+OK") == Outcome.WAIT
     assert talk.output == b""
-    assert talk.take(b"+OK") == WAIT
-    assert talk.take(b"-ERR Unrecognized REPLCONF option: version") == WAIT
+    assert talk.take(b"+OK") == Outcome.WAIT
+    assert talk.take(b"-ERR Unrecognized REPLCONF option: version") == Outcome.WAIT
     assert talk.output == encode_command([b"PSYNC", b"?", b"-1"])
-    assert talk.take(b"+FULLRESYNC " + ID + b" 17") == FULL
+    assert talk.take(b"+FULLRESYNC " + ID + b" 17") == Outcome.FULL
     assert (talk.replication_id, talk.offset) == (ID, 17)
 
 
@@ -68,14 +69,14 @@ def test_a_handshake_requests_the_next_byte_of_a_known_history():
 @pytest.mark.parametrize(
     ("line", "outcome", "new_id"),
     [
-        (b"+CONTINUE", CONTINUE, b""),
-        (b"+CONTINUE " + b"b" * 40, CONTINUE, b"b" * 40),
-        (b"+CONTINUE short", CONTINUE, b""),
-        (b"+FULLRESYNC short 1", LATER, b"?"),
-        (b"+FULLRESYNC " + ID + b" x", LATER, b"?"),
-        (b"-NOMASTERLINK Can't SYNC while not connected with my master", LATER, b"?"),
-        (b"-LOADING Redis is loading the dataset in memory", LATER, b"?"),
-        (b"-ERR unknown command 'PSYNC'", PLAIN, b"?"),
+        (b"+CONTINUE", Outcome.CONTINUE, b""),
+        (b"+CONTINUE " + b"b" * 40, Outcome.CONTINUE, b"b" * 40),
+        (b"+CONTINUE short", Outcome.CONTINUE, b""),
+        (b"+FULLRESYNC short 1", Outcome.LATER, b"?"),
+        (b"+FULLRESYNC " + ID + b" x", Outcome.LATER, b"?"),
+        (b"-NOMASTERLINK Can't SYNC while not connected with my master", Outcome.LATER, b"?"),
+        (b"-LOADING Redis is loading the dataset in memory", Outcome.LATER, b"?"),
+        (b"-ERR unknown command 'PSYNC'", Outcome.PLAIN, b"?"),
     ],
 )
 def test_replies_to_psync(line: bytes, outcome: int, new_id: bytes):
@@ -83,14 +84,14 @@ def test_replies_to_psync(line: bytes, outcome: int, new_id: bytes):
     until_asked(talk)
     assert talk.take(line) == outcome
     assert talk.replication_id == new_id
-    if outcome == PLAIN:
+    if outcome == Outcome.PLAIN:
         assert talk.output == encode_command([b"SYNC"])
 
 
 @pytest.mark.parametrize("line", [b"-LOADING", b"-ERR what", b"nonsense"])
 def test_an_error_reply_to_ping_delays_the_handshake(line: bytes):
     talk, _ = handshake()
-    assert talk.take(line) == LATER
+    assert talk.take(line) == Outcome.LATER
     assert "Error reply to PING" in talk.problem
 
 
@@ -100,7 +101,7 @@ def test_a_refused_psync_failover_is_not_followed_by_sync():
     talk.take(b"+PONG")
     for _ in range(3):
         talk.take(b"+OK")
-    assert talk.take(b"-ERR PSYNC FAILOVER replid must match my replid.") == LATER
+    assert talk.take(b"-ERR PSYNC FAILOVER replid must match my replid.") == Outcome.LATER
 
 
 # -- separating the snapshot from the stream
@@ -262,7 +263,7 @@ def test_an_invalid_snapshot_header_ends_the_link(header: bytes, reported: str):
     primary_link = replica.replication.primary_link
     primary_link.drop()
     primary_link._link = world.connect("10.0.0.1", 7001, primary_link, 1)
-    primary_link._enter("sync")
+    primary_link._enter(LinkState.TRANSFER)
     primary_link.link_received(b"\n" + header)
     assert replica.said(reported)
 

@@ -9,7 +9,7 @@ import pytest
 
 from miniredis.dispatch.gates import GATE_BUSY
 from miniredis.dispatch.log_buffer import LogBuffer
-from miniredis.dispatch.roles import FAILOVER_IN_PROGRESS, NO_FAILOVER, WAITING_FOR_SYNC
+from miniredis.dispatch.roles import FailoverState, ReplicaState
 from miniredis.resp.errors import ReplyError
 from replication.world import Node, World
 
@@ -168,14 +168,14 @@ def test_failover_holds_writes_and_refuses_them_after_the_change_of_roles(world:
     primary, replica = pair
     primary.call("SET", "k", "v", "PX", 50)
     assert primary.call("FAILOVER") == b"+OK\r\n"
-    assert primary.info("master_failover_state") == WAITING_FOR_SYNC.decode()
+    assert primary.info("master_failover_state") == FailoverState.WAITING_FOR_SYNC.value
     writer = primary.connect()
     assert writer.call(b"SET", b"held", b"1") == b""
     assert primary.call("FAILOVER") == b"-ERR FAILOVER already in progress.\r\n"
     assert primary.call("REPLICAOF", "NO", "ONE") == b"-ERR REPLICAOF not allowed while failing over.\r\n"
     world.run_until(lambda: replica.info("role") == "master")
     world.run_until(primary.is_in_step)
-    assert primary.replication.failover_state() == NO_FAILOVER
+    assert primary.replication.failover_state() == FailoverState.NONE
     assert writer.received() == b"-READONLY You can't write against a read only replica.\r\n"
     world.run(1.5)
     assert primary.digest() == replica.digest()
@@ -211,10 +211,10 @@ def test_failover_force_goes_on_after_the_timeout(world: World, pair: tuple[Node
     primary.call("SET", "k", "v")
     assert primary.call("FAILOVER", "TO", "10.0.0.1", 7002, "FORCE", "TIMEOUT", 500) == b"+OK\r\n"
     world.run(0.8)
-    assert primary.replication.failover_state() == FAILOVER_IN_PROGRESS
+    assert primary.replication.failover_state() == FailoverState.IN_PROGRESS
     replica.is_paused = False
     world.run_until(lambda: replica.info("role") == "master" and primary.is_in_step())
-    assert primary.replication.failover_state() == NO_FAILOVER
+    assert primary.replication.failover_state() == FailoverState.NONE
 
 
 def test_failover_abort_ends_a_failover_in_both_states(world: World, pair: tuple[Node, Node]):
@@ -520,7 +520,7 @@ def test_replication_reports_roles_links_and_acknowledgements_to_listeners(world
     assert 0 <= replica.wall_ms() - replica.replication.heard_ms() < 11_000
     assert primary.replication.heard_ms() == 0
     status = primary.replication.replicas()[0]
-    assert (status.host, status.port, status.state) == (b"10.0.0.1", 7002, b"online")
+    assert (status.host, status.port, status.state) == (b"10.0.0.1", 7002, ReplicaState.ONLINE)
     assert status.acked_offset == primary.replication.offset() == replica.replication.offset()
     assert primary.replication.acknowledged_by(primary.replication.offset()) == 1
     assert primary.replication.replication_id() == replica.replication.replication_id()

@@ -20,15 +20,13 @@ from miniredis.keyspace.keyspace import Keyspace
 from miniredis.keyspace.snapshot import LOADED, SnapshotLoader, SnapshotWriter
 from miniredis.replication.info import provide_info
 from miniredis.replication.interfaces import (
-    FAILED,
-    READY,
-    RUNNING,
     ConnectionUser,
     Network,
     OutgoingConnection,
     Snapshot,
     SnapshotRequest,
     SnapshotSource,
+    SnapshotState,
     Storage,
     Store,
 )
@@ -413,17 +411,17 @@ class MemorySnapshot(Snapshot):
         self.position = 0
         self.is_closed = False
 
-    def poll(self) -> int:
+    def poll(self) -> SnapshotState:
         if self.fails:
             self.message = self.fails
-            return FAILED
+            return SnapshotState.FAILED
         if self.takes > 0:
             self.takes -= 1
-            return RUNNING
+            return SnapshotState.RUNNING
         if self.is_streamed and self.position < len(self.data):
-            return RUNNING
+            return SnapshotState.RUNNING
         self.size = len(self.data)
-        return READY
+        return SnapshotState.READY
 
     def read(self, offset: int, most: int) -> bytes:
         if self.fails == "unreadable":

@@ -6,7 +6,7 @@ import pytest
 
 from miniredis.resp.errors import ReplyError
 from miniredis.sentinel import failover
-from miniredis.sentinel.instances import NO_FAILOVER, WAIT_PROMOTION
+from miniredis.sentinel.instances import FailoverStep
 from sentinel.world import SentinelHost, World, primary_address, small_world
 
 
@@ -119,7 +119,7 @@ def test_a_failover_without_a_replica_to_promote_is_aborted():
     world.hosts["10.0.0.1"].is_up = False
     world.run(4)
     assert any(host.events_named("-failover-abort-no-good-slave") for host in world.sentinels())
-    assert all(host.sentinel.primaries["m"].failover_state == NO_FAILOVER for host in world.sentinels())
+    assert all(host.sentinel.primaries["m"].failover_state == FailoverStep.NONE for host in world.sentinels())
 
 
 def test_a_failover_is_retried_after_twice_its_timeout():
@@ -229,7 +229,9 @@ def test_a_failover_is_aborted_if_the_promotion_is_not_confirmed():
     world.hosts["10.0.0.1"].is_up = False
 
     def leader_waits() -> bool:
-        return any(host.sentinel.primaries["m"].failover_state == WAIT_PROMOTION for host in world.sentinels())
+        return any(
+            host.sentinel.primaries["m"].failover_state == FailoverStep.WAIT_PROMOTION for host in world.sentinels()
+        )
 
     world.run_until(leader_waits, 5)
     for server in world.data()[1:]:
@@ -359,7 +361,7 @@ def test_a_coordinated_failover_is_aborted_if_the_primary_refuses():
     assert "target replica is not online" in host.events_named("-failover-abort-master-refused")[0]
     world.run(1)
     assert old.pauses == 0 and old.primary == ""
-    assert host.sentinel.primaries["m"].failover_state == NO_FAILOVER
+    assert host.sentinel.primaries["m"].failover_state == FailoverStep.NONE
 
 
 def test_a_coordinated_failover_is_aborted_after_its_timeout():
@@ -376,6 +378,6 @@ def test_a_primary_that_fails_during_a_coordinated_failover_is_replaced():
     world = small_world()
     world.hosts["10.0.0.1"].failover_s = 1e9
     host = coordinate(world)
-    world.run_until(lambda: host.sentinel.primaries["m"].failover_state == WAIT_PROMOTION, 3)
+    world.run_until(lambda: host.sentinel.primaries["m"].failover_state == FailoverStep.WAIT_PROMOTION, 3)
     world.hosts["10.0.0.1"].is_up = False
     assert world.run_until(lambda: moved(world), 6) < 5

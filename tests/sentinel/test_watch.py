@@ -51,7 +51,7 @@ def test_info_of_a_replica_is_parsed():
 
 def test_invalid_values_in_info_are_ignored():
     reported = read_information(b"role:queen\r\nmaster_port:x\r\nslave_repl_offset:\r\n")
-    assert (reported.role, reported.primary_port, reported.offset) == ("", 0, 0)
+    assert (reported.role, reported.primary_port, reported.offset) == (None, 0, 0)
 
 
 def test_a_new_run_id_is_recognized_as_a_restart():

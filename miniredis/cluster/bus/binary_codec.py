@@ -26,6 +26,7 @@ from miniredis.cluster.protocol.messages import (
     Header,
     Message,
     Ping,
+    PingKind,
     Publish,
     StartFailover,
     Update,
@@ -251,7 +252,7 @@ def decode(frame: bytes, wall_ms: int, by_tls: bool) -> tuple[Message | None, Di
             for node_id, pong_s, rest in GOSSIP_PARTS.iter_unpack(body[:end])
         ]
         forgotten = _read_extensions(header, body[end:], extension_count, dialect)
-        return Ping(header, kind, gossip, forgotten), dialect
+        return Ping(header, PingKind(kind), gossip, forgotten), dialect
     return _read_other(header, kind, body), dialect
 
 

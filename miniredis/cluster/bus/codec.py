@@ -23,6 +23,7 @@ from miniredis.cluster.protocol.messages import (
     Header,
     Message,
     Ping,
+    PingKind,
     Publish,
     StartFailover,
     Update,
@@ -297,7 +298,7 @@ class Decoder:
         if kind in _KINDS:
             if len(rest) > MAX_GOSSIP:
                 raise BadFrame("too much gossip")
-            return Ping(header, _KINDS.index(kind), [_read_gossip(word) for word in rest])
+            return Ping(header, PingKind(_KINDS.index(kind)), [_read_gossip(word) for word in rest])
         wanted = {b"FAIL": 1, b"ASKVOTE": 0, b"VOTE": 0, b"FAILOVER": 0, b"UPDATE": 3, b"PUBLISH": 3}.get(kind)
         if wanted != len(rest):
             raise BadFrame("a frame of the wrong form")

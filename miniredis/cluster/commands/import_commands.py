@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+from enum import Enum
 from typing import TYPE_CHECKING
 
 from miniredis.cluster.commands.arguments import cluster_of, slot_argument
+from miniredis.cluster.migration.migration import MigrationState
 from miniredis.cluster.protocol.ranges import Ranges, slots_in
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
@@ -24,13 +26,13 @@ if TYPE_CHECKING:
 group = CommandGroup("cluster")
 
 #: Our states of a migration -> the states of Redis.
-STATES = {
-    b"snapshotting": b"send-bulk-and-stream",
-    b"failover-paused": b"handoff",
-    b"failover-granted": b"handoff",
-    b"receive-snapshot": b"accumulate-buffer",
-    b"success": b"completed",
-    b"cancelled": b"canceled",
+STATES: dict[Enum, bytes] = {
+    MigrationState.SNAPSHOTTING: b"send-bulk-and-stream",
+    MigrationState.FAILOVER_PAUSED: b"handoff",
+    MigrationState.FAILOVER_GRANTED: b"handoff",
+    MigrationState.RECEIVE_SNAPSHOT: b"accumulate-buffer",
+    MigrationState.SUCCESS: b"completed",
+    MigrationState.CANCELLED: b"canceled",
 }
 
 
@@ -57,7 +59,7 @@ def _described(
     return MapReply(
         [
             b"id", job.name, b"slots", b" ".join([b"%d-%d" % each for each in job.ranges]), b"source", ids[0],
-            b"dest", ids[1], b"operation", operation, b"state", STATES.get(job.state, job.state),
+            b"dest", ids[1], b"operation", operation, b"state", STATES.get(job.state, job.state.value),
             b"last_error", job.message, b"retries", retries, b"create_time", job.created_ms,
             b"start_time", job.started_ms, b"end_time", job.ended_ms, b"write_pause_ms", pause_ms,
         ]
@@ -76,7 +78,7 @@ def _status(cluster: Cluster) -> list[tuple[bytes, MapReply]]:
     for job in cluster.migrations.log:
         if job.name not in own:
             operation = b"migrate" if isinstance(job, Export) else b"import"
-            pause_ms = job.ended_ms - job.paused_ms if job.state == b"success" and job.paused_ms >= 0 else 0
+            pause_ms = job.ended_ms - job.paused_ms if job.state == MigrationState.SUCCESS and job.paused_ms >= 0 else 0
             found.append((job.name, _described(job, operation, (job.source_id, job.target_id), 0, pause_ms)))
     return found
 
@@ -90,7 +92,7 @@ def _cancel(cluster: Cluster, name: bytes | None) -> int:
             count += 1
     for export in cluster.migrations.exports():
         if name in (None, export.name):
-            export.fail(b"Cancelled due to user request", b"cancelled")
+            export.fail(b"Cancelled due to user request", MigrationState.CANCELLED)
             count += 1
     return count
 

@@ -11,6 +11,7 @@ cancelled, or another import is requested.
 from __future__ import annotations
 
 from collections.abc import Callable
+from enum import Enum
 from typing import Final
 
 from twisted.python.failure import Failure
@@ -32,6 +33,18 @@ RETRY_S: Final = 1.0
 ARCHIVED: Final = 32
 
 
+class TaskState(Enum):
+    """The state of an import task, as CLUSTER MIGRATION STATUS names it."""
+
+    NONE = b"none"
+    CONNECTING = b"connecting"
+    WAIT_RDBCHANNEL = b"wait-rdbchannel"
+    ACCUMULATE_BUFFER = b"accumulate-buffer"
+    COMPLETED = b"completed"
+    FAILED = b"failed"
+    CANCELED = b"canceled"
+
+
 class ImportTask(ImportRequest):
     """One CLUSTER MIGRATION IMPORT."""
 
@@ -41,7 +54,7 @@ class ImportTask(ImportRequest):
         super().__init__(name, source.id, ranges)
         self.cluster = tasks.cluster
         self._tasks = tasks
-        self.state = b"none"
+        self.state = TaskState.NONE
         self.message = b""
         self.retries = 0
         self.is_over = False
@@ -76,11 +89,11 @@ class ImportTask(ImportRequest):
             self.cancel(problem.message.removeprefix(b"ERR "))
             return
         if source is self.cluster.view.myself:
-            self._end(b"completed")
+            self._end(TaskState.COMPLETED)
             return
         self.source_id = source.id
         self.started_ms = self._now_ms()
-        self.state = b"connecting"
+        self.state = TaskState.CONNECTING
         port = source.port_by(self.cluster.engine.config.flag("tls-cluster"))
         self._links.connect(source.ip, port, ANSWER_S).addCallbacks(self._ask, self._broken)
 
@@ -102,7 +115,7 @@ class ImportTask(ImportRequest):
         kind, _ = kind_of(replies[-1])
         if kind == b"redis":
             self.cluster.engine.begin_turn()
-            self.state = b"wait-rdbchannel"
+            self.state = TaskState.WAIT_RDBCHANNEL
             self._link = None
             self._fetch = RedisFetch(self, self._tasks.migrations, link, self._links)
             return
@@ -114,20 +127,20 @@ class ImportTask(ImportRequest):
     def _answered(self, replies: Replies) -> None:
         self.cluster.engine.begin_turn()
         self._close()
-        if self.is_over or self.state != b"connecting":
+        if self.is_over or self.state != TaskState.CONNECTING:
             return
         for reply in replies:
             if isinstance(reply, ReplyError):
                 self.fail(b"The source refused: " + reply.message)
                 return
-        self.state = b"wait-rdbchannel"
+        self.state = TaskState.WAIT_RDBCHANNEL
         self._later(ANSWER_S, self._expire)
 
     def _broken(self, failure: Failure) -> None:
         failure.trap(NotConnected, NotSent)
         self.cluster.engine.begin_turn()
         self._close()
-        if self.state == b"connecting":
+        if self.state == TaskState.CONNECTING:
             self.fail(b"The connection to the source broke")
 
     def _close(self) -> None:
@@ -141,26 +154,26 @@ class ImportTask(ImportRequest):
     def established(self) -> None:
         """The source has started to send keys."""
         self._stop_timer()
-        self.state = b"accumulate-buffer"
+        self.state = TaskState.ACCUMULATE_BUFFER
 
     def fail(self, message: bytes) -> None:
         """Retry after a delay."""
         if self.is_over:
             return
         self._stop_fetching()
-        self.state = b"failed"
+        self.state = TaskState.FAILED
         self.message = message
         self.retries += 1
         self._later(RETRY_S, self.begin)
 
     def succeed(self) -> None:
-        self._end(b"completed")
+        self._end(TaskState.COMPLETED)
 
     def cancel(self, reason: bytes) -> None:
         """Cancel the task and delete the imported keys."""
         if not self.is_over:
             self.message = b"Cancelled due to " + reason
-            self._end(b"canceled")
+            self._end(TaskState.CANCELED)
             self._close()
             for job in self._tasks.migrations.imports():
                 if job.task is self:
@@ -172,7 +185,7 @@ class ImportTask(ImportRequest):
         if fetch is not None:
             fetch.close()
 
-    def _end(self, state: bytes) -> None:
+    def _end(self, state: TaskState) -> None:
         self.is_over = True
         self.state = state
         self.ended_ms = self._now_ms()
@@ -219,7 +232,7 @@ class ImportTasks:
         if links is None:
             raise error(b"this server cannot connect to others")
         for task in self.tasks:
-            if task.state == b"failed":
+            if task.state == TaskState.FAILED:
                 task.cancel(b"new import requested")
         if any(not task.is_over for task in self.tasks) or self.migrations.exports():
             raise error(b"another ASM task is already in progress")
@@ -244,6 +257,10 @@ class ImportTasks:
         """
         found = self.find(name)
         for task in self.tasks:
-            if found is None and task.state in (b"connecting", b"wait-rdbchannel") and task.slots == slots:
+            if (
+                found is None
+                and task.state in (TaskState.CONNECTING, TaskState.WAIT_RDBCHANNEL)
+                and task.slots == slots
+            ):
                 found = task
         return found

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from enum import Enum
 from typing import Final
 
 from miniredis.cluster.local_node import LocalNode
@@ -13,6 +14,29 @@ from miniredis.resp.replies import MapReply
 ANSWER_S: Final = 10.0
 #: The command that nodes use for slot migrations.
 SYNCSLOTS: Final = (b"CLUSTER", b"SYNCSLOTS")
+
+
+class MigrationState(Enum):
+    """The state of a migration, as CLUSTER GETSLOTMIGRATIONS names it."""
+
+    CONNECTING = b"connecting"
+    SNAPSHOTTING = b"snapshotting"
+    RECEIVE_SNAPSHOT = b"receive-snapshot"
+    WAITING_FOR_PAUSED = b"waiting-for-paused"
+    FAILOVER_REQUESTED = b"failover-requested"
+    FAILOVER_PAUSED = b"failover-paused"
+    FAILOVER_GRANTED = b"failover-granted"
+    SUCCESS = b"success"
+    FAILED = b"failed"
+    CANCELLED = b"cancelled"
+
+    def is_in_failover(self) -> bool:
+        """Whether the slots are being handed over, for which the source pauses writes."""
+        return self in (
+            MigrationState.FAILOVER_REQUESTED,
+            MigrationState.FAILOVER_PAUSED,
+            MigrationState.FAILOVER_GRANTED,
+        )
 
 
 class Migration:
@@ -27,7 +51,7 @@ class Migration:
         self.target_id = target_id
         self.ranges = ranges
         self.slots = set(slots_in(ranges))
-        self.state = b"connecting"
+        self.state = MigrationState.CONNECTING
         self.message = b""
         self.is_over = False
         self.created_ms = self.started_ms = self._now_ms()
@@ -39,12 +63,12 @@ class Migration:
     def _now_ms(self) -> int:
         return self.cluster.engine.time.wall_ms()
 
-    def enter(self, state: bytes, message: bytes = b"") -> None:
+    def enter(self, state: MigrationState, message: bytes = b"") -> None:
         self.state = state
         self.message = message
         now_ms = self._now_ms()
         self.updated_s = now_ms // 1000
-        if state == b"failover-paused":
+        if state == MigrationState.FAILOVER_PAUSED:
             self.paused_ms = now_ms
         if self.is_over:
             self.ended_ms = now_ms
@@ -55,7 +79,7 @@ class Migration:
             [
                 b"name", self.name, b"operation", self.operation, b"slot_ranges", ranges,
                 b"target_node", self.target_id, b"source_node", self.source_id, b"create_time", self.created_ms // 1000,
-                b"last_update_time", self.updated_s, b"last_ack_time", self.acked_s, b"state", self.state,
+                b"last_update_time", self.updated_s, b"last_ack_time", self.acked_s, b"state", self.state.value,
                 b"message", self.message, b"cow_size", 0, b"remaining_repl_size", 0,
             ]
         )  # fmt: skip

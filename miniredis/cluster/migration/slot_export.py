@@ -8,7 +8,7 @@ from twisted.internet.defer import Deferred, succeed
 from twisted.python.failure import Failure
 
 from miniredis.cluster.local_node import LocalNode
-from miniredis.cluster.migration.migration import ANSWER_S, SYNCSLOTS, Migration, authentication
+from miniredis.cluster.migration.migration import ANSWER_S, SYNCSLOTS, Migration, MigrationState, authentication
 from miniredis.cluster.migration.moving import NotConnected, NotSent, Replies, Target, TargetLinks
 from miniredis.cluster.migration.slot_feed import SlotFeed
 from miniredis.cluster.migration.target_format import QUESTIONS, format_of, kind_of, modules_of
@@ -143,9 +143,9 @@ class Export(Migration):
             self.sender = self._exports.valkey_sender(self, self.target)
             self.sender.begin()
             return
-        if self.state == b"connecting":
+        if self.state == MigrationState.CONNECTING:
             self.feed.begin()
-            self.enter(b"snapshotting")
+            self.enter(MigrationState.SNAPSHOTTING)
         self._send_some()
 
     def _will_fetch(self, replies: Replies) -> None:
@@ -167,7 +167,7 @@ class Export(Migration):
     def pause(self) -> None:
         """Pause writes; clients that are already waiting continue when the migration ends."""
         self.cluster.world.pause_writes(self.longest_pause_ms(), is_migration=True)
-        self.enter(b"failover-paused")
+        self.enter(MigrationState.FAILOVER_PAUSED)
 
     def longest_pause_ms(self) -> int:
         return self.engine.config.int("cluster-slot-migration-write-pause-timeout")
@@ -175,11 +175,11 @@ class Export(Migration):
     def _send_some(self) -> None:
         feed = self.feed
         feed.gather()
-        if self.state == b"snapshotting" and feed.is_nearly_done():
+        if self.state == MigrationState.SNAPSHOTTING and feed.is_nearly_done():
             self.pause()
         if feed.is_empty():
             self._is_handing_over = True
-            self.enter(b"failover-granted")
+            self.enter(MigrationState.FAILOVER_GRANTED)
             self._ask([[*SYNCSLOTS, b"FINISH", self.name]])
             return
         self._ask(feed.take(is_asking=True))
@@ -209,7 +209,7 @@ class Export(Migration):
         return all(view.owners[slot] is not view.myself for slot in self.slots)
 
     def succeed(self) -> None:
-        self._end(b"success")
+        self._end(MigrationState.SUCCESS)
         self.cluster.participant.settle()
         self._exports.resume_writes()
 
@@ -221,10 +221,10 @@ class Export(Migration):
         self.engine.begin_turn()
         self.fail(b"The connection to the target broke")
 
-    def fail(self, message: bytes, state: bytes = b"failed") -> None:
+    def fail(self, message: bytes, state: MigrationState = MigrationState.FAILED) -> None:
         if self.is_over:
             return
-        was_paused = self.state.startswith(b"failover")
+        was_paused = self.state.is_in_failover()
         may_be_taken = self._is_handing_over or (self.sender is not None and self.sender.is_granted)
         self._end(state, message)
         if was_paused and not may_be_taken:
@@ -232,14 +232,14 @@ class Export(Migration):
         # If the target was asked to take over the slots, writes stay paused until it is known whether it has, or until
         # the pause times out.
 
-    def _end(self, state: bytes, message: bytes = b"") -> None:
+    def _end(self, state: MigrationState, message: bytes = b"") -> None:
         self.is_over = True
         self.enter(state, message)
         self.feed.end()
         if self.sender is not None:
             self.sender.close()
         target = self.target
-        if target is not None and self._kind == b"redis" and state != b"success":
+        if target is not None and self._kind == b"redis" and state != MigrationState.SUCCESS:
             self._cancel_import(target)
         elif target is not None:
             target.close()

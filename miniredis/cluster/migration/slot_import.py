@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from miniredis.cluster.local_node import LocalNode
-from miniredis.cluster.migration.migration import Migration
+from miniredis.cluster.migration.migration import Migration, MigrationState
 from miniredis.cluster.protocol.ranges import Ranges, slots_in
 from miniredis.dispatch.clients.session import Session
 
@@ -48,7 +48,7 @@ class Import(Migration):
         #: Runs the next SYNCSLOTS subcommand of a Valkey source; None until its first one.
         self.on_valkey: Callable[[bytes], None] | None = None
         self._began_bytes = session.bytes_in
-        self.enter(b"receive-snapshot")
+        self.enter(MigrationState.RECEIVE_SNAPSHOT)
 
     def received_bytes(self) -> int:
         return self.session.bytes_in - self._began_bytes
@@ -61,17 +61,17 @@ class Import(Migration):
         view.raise_own_epoch()
         view.save_later(sync=True)
         view.must_update = True
-        self._end(b"success")
+        self._end(MigrationState.SUCCESS)
         self.cluster.participant.settle()
         self.cluster.participant.announce_to(view.peers())
         return view.myself.config_epoch
 
     def fail(self, message: bytes) -> None:
         if not self.is_over:
-            self._end(b"failed", message)
+            self._end(MigrationState.FAILED, message)
             self.cluster.world.drop_keys(sorted(self.slots))
 
-    def _end(self, state: bytes, message: bytes = b"") -> None:
+    def _end(self, state: MigrationState, message: bytes = b"") -> None:
         self.is_over = True
         self.enter(state, message)
         self.cluster.engine.counters.slot_import_bytes += self.received_bytes()
@@ -79,7 +79,7 @@ class Import(Migration):
         self.cluster.world.routes_changed()
         if self.session.takes_slots:
             self.session.close_after_output()
-        if self.task is not None and state == b"success":
+        if self.task is not None and state == MigrationState.SUCCESS:
             self.task.succeed()
         elif self.task is not None:
             self.task.fail(message)

@@ -14,7 +14,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from miniredis.cluster.local_node import LocalNode
-from miniredis.cluster.migration.migration import Migration
+from miniredis.cluster.migration.migration import Migration, MigrationState
 from miniredis.cluster.migration.moving import Target, TargetLinks
 from miniredis.cluster.migration.slot_export import NO_LINKS, Export, Exports
 from miniredis.cluster.migration.slot_feed import BATCH
@@ -54,7 +54,7 @@ class Migrations(Exports):
         return ValkeySender(export, link)
 
     def resume_writes(self) -> None:
-        if not any(each.state.startswith(b"failover") for each in self.exports()):
+        if not any(each.state.is_in_failover() for each in self.exports()):
             self.cluster.world.resume_writes(is_migration=True)
 
     def begin_export(self, node: ClusterNode, slots: set[int], name: bytes = b"") -> None:
@@ -69,7 +69,7 @@ class Migrations(Exports):
     def cancel_all(self) -> int:
         exports = self.exports()
         for export in exports:
-            export.fail(b"", b"cancelled")
+            export.fail(b"", MigrationState.CANCELLED)
         return len(exports)
 
     def serve(self, session: Session, node: ClusterNode, name: bytes, slots: set[int]) -> None:

@@ -14,7 +14,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from miniredis.cluster.migration.migration import SYNCSLOTS
+from miniredis.cluster.migration.migration import SYNCSLOTS, MigrationState
 from miniredis.cluster.migration.moving import Listener, Target
 from miniredis.cluster.migration.slot_export import Delivery, Export
 from miniredis.dispatch.clients.session import Session
@@ -45,7 +45,7 @@ class SlotSender(Delivery):
 
     def begin(self) -> None:
         self.export.feed.begin()
-        self.export.enter(b"snapshotting")
+        self.export.enter(MigrationState.SNAPSHOTTING)
         self.proceed()
 
     def proceed(self) -> None:
@@ -187,7 +187,7 @@ class ValkeySender(SlotSender, Listener):
             self.is_ready = True
         elif request == b"REQUEST-FAILOVER" and self.has_announced_end and export.paused_ms >= 0:
             self.is_granted = True
-            export.enter(b"failover-granted")
+            export.enter(MigrationState.FAILOVER_GRANTED)
             self._send(b"FAILOVER-GRANTED")
 
     def lost(self) -> None:
@@ -232,7 +232,7 @@ class RedisSender(SlotSender):
 
     def all_sent(self) -> None:
         self.is_granted = True
-        self.export.enter(b"failover-granted")
+        self.export.enter(MigrationState.FAILOVER_GRANTED)
         self.send([[*SYNCSLOTS, b"STREAM-EOF"]])
 
     def acknowledged(self, offset: int) -> None:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from miniredis.cluster.migration.migration import SYNCSLOTS
+from miniredis.cluster.migration.migration import SYNCSLOTS, MigrationState
 from miniredis.cluster.migration.redis_fetch import take_slots
 from miniredis.cluster.migration.slot_import import Import
 from miniredis.dispatch.clients.session import REPLY_OFF
@@ -50,10 +50,10 @@ class ValkeyImport:
         job = self.job
         job.acked_s = self.engine.time.wall_ms() // 1000
         if word == b"SNAPSHOT-EOF":
-            job.enter(b"waiting-for-paused")
+            job.enter(MigrationState.WAITING_FOR_PAUSED)
             self._send(b"REQUEST-PAUSE")
         elif word == b"PAUSED":
-            job.enter(b"failover-requested")
+            job.enter(MigrationState.FAILOVER_REQUESTED)
             self._send(b"REQUEST-FAILOVER")
-        elif word == b"FAILOVER-GRANTED" and job.state == b"failover-requested":
+        elif word == b"FAILOVER-GRANTED" and job.state == MigrationState.FAILOVER_REQUESTED:
             job.finish()

@@ -13,6 +13,7 @@ or be a candidate twice in an epoch.
 from __future__ import annotations
 
 from collections.abc import Callable
+from enum import Enum, StrEnum, auto
 
 from miniredis.cluster.protocol.messages import Header
 from miniredis.cluster.protocol.node import NOFAILOVER, ClusterNode
@@ -23,8 +24,25 @@ from miniredis.cluster.protocol.view import ClusterView
 DELAY_MS = 500
 DELAY_SHARE = 30
 MIN_ELECTION_MS = 2000
-#: Reasons why a replica does not take over; each is logged once when it changes.
-NO_REASON, DATA_AGE, WAITING_DELAY, EXPIRED, WAITING_VOTES = "", "data age", "delay", "expired", "votes"
+
+
+class Obstacle(StrEnum):
+    """Why a replica does not take over; logged once when it changes."""
+
+    NONE = ""
+    DATA_AGE = "data age"
+    WAITING_DELAY = "delay"
+    EXPIRED = "expired"
+    WAITING_VOTES = "votes"
+
+
+class Action(Enum):
+    """What a candidate must do next."""
+
+    NONE = auto()
+    ANNOUNCE = auto()  # send our offset to the siblings
+    ASK = auto()  # request votes
+    TAKE_OVER = auto()
 
 
 class Voter:
@@ -88,7 +106,7 @@ class Election:
         self.voters: set[bytes] = set()
         self.was_asked = False
         self.rank = 0
-        self._reason = NO_REASON
+        self._reason = Obstacle.NONE
 
     def restart(self) -> None:
         """Cancel the current election; the next one may begin at once."""
@@ -103,8 +121,7 @@ class Election:
     def delay_ms(self) -> int:
         return min(self.view.world.settings.node_timeout_ms // DELAY_SHARE, DELAY_MS)
 
-    def step(self, is_manual: bool) -> str:
-        """The next action: "" for none, "announce" our offset to the siblings, "ask" for votes, "won"."""
+    def step(self, is_manual: bool) -> Action:
         view = self.view
         world = view.world
         settings = world.settings
@@ -116,8 +133,8 @@ class Election:
             or (settings.no_failover and not is_manual)
             or not primary.slots
         ):
-            self._reason = NO_REASON
-            return ""
+            self._reason = Obstacle.NONE
+            return Action.NONE
         now_ms = world.now_ms()
         timeout_ms = max(settings.node_timeout_ms * 2, MIN_ELECTION_MS)
         age_ms = world.data_age_ms()
@@ -125,31 +142,31 @@ class Election:
             age_ms -= settings.node_timeout_ms
         oldest_ms = settings.ping_replica_period_s * 1000 + settings.node_timeout_ms * settings.validity_factor
         if settings.validity_factor and age_ms > oldest_ms and not is_manual:
-            return self._blocked_by(DATA_AGE)
+            return self._blocked_by(Obstacle.DATA_AGE)
         if self.starts_ms == 0 or now_ms - self.starts_ms > timeout_ms * 2:
             self._begin(now_ms, is_manual)
-            return "announce"
+            return Action.ANNOUNCE
         if not self.was_asked and not is_manual:
             rank = self._own_rank()
             if rank > self.rank:
                 self.starts_ms += (rank - self.rank) * 2 * self.delay_ms()
                 self.rank = rank
         if now_ms < self.starts_ms:
-            return self._blocked_by(WAITING_DELAY)
+            return self._blocked_by(Obstacle.WAITING_DELAY)
         if now_ms - self.starts_ms > timeout_ms:
-            return self._blocked_by(EXPIRED)
+            return self._blocked_by(Obstacle.EXPIRED)
         if not self.was_asked:
             view.current_epoch += 1
             self.epoch = view.current_epoch
             self.was_asked = True
             world.log("notice", f"Starting a failover election for epoch {self.epoch}.")
             view.save_later(sync=True)
-            return "ask"
+            return Action.ASK
         if len(self.voters) >= view.quorum():
             world.log("notice", f"Failover election won: I'm the new primary, configEpoch set to {self.epoch}")
             view.myself.config_epoch = max(view.myself.config_epoch, self.epoch)
-            return "won"
-        return self._blocked_by(WAITING_VOTES)
+            return Action.TAKE_OVER
+        return self._blocked_by(Obstacle.WAITING_VOTES)
 
     def _begin(self, now_ms: int, is_manual: bool) -> None:
         delay_ms = self.delay_ms()
@@ -177,11 +194,11 @@ class Election:
             if sibling is not myself and not sibling.flags & NOFAILOVER and sibling.offset > offset
         )
 
-    def _blocked_by(self, reason: str) -> str:
+    def _blocked_by(self, reason: Obstacle) -> Action:
         if reason != self._reason:
             self._reason = reason
             self.view.world.log("notice", f"Currently unable to failover: {reason}")
-        return ""
+        return Action.NONE
 
 
 def take_over(view: ClusterView) -> None:

@@ -6,16 +6,22 @@ Ages are relative (milliseconds ago), since clocks differ.
 from __future__ import annotations
 
 from dataclasses import dataclass, field
+from enum import IntEnum
 from typing import Final, NamedTuple
 
 from miniredis.cluster.protocol.ranges import Ranges
 
-PING: Final = 0
-PONG: Final = 1
-MEET: Final = 2
 NO_AGE: Final = -1
 #: The maximum length of channel and message together.
 MAX_PUBLISHED: Final = 64 * 1024 * 1024
+
+
+class PingKind(IntEnum):
+    """The numbers are those of Redis's bus."""
+
+    PING = 0
+    PONG = 1
+    MEET = 2
 
 
 class ClientAddress(NamedTuple):
@@ -74,7 +80,7 @@ class Ping:
     """PING and MEET request a PONG (`kind`); a MEET is accepted from an unknown node, too."""
 
     header: Header
-    kind: int
+    kind: PingKind
     gossip: list[Gossip]
     #: Nodes removed by CLUSTER FORGET, and for how many seconds they are blocked.
     forgotten: list[tuple[bytes, int]] = field(default_factory=list)

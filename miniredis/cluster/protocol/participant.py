@@ -7,7 +7,7 @@ The rules are those of Redis Cluster; their state machines are in modules of the
 from __future__ import annotations
 
 from miniredis.cluster.protocol import messages
-from miniredis.cluster.protocol.elections import Election, Voter, take_over
+from miniredis.cluster.protocol.elections import Action, Election, Voter, take_over
 from miniredis.cluster.protocol.environment import Environment
 from miniredis.cluster.protocol.failures import FailureDetector
 from miniredis.cluster.protocol.manual_failover import ManualFailover
@@ -17,6 +17,7 @@ from miniredis.cluster.protocol.messages import (
     Header,
     Message,
     Ping,
+    PingKind,
     Publish,
     StartFailover,
     Update,
@@ -126,15 +127,15 @@ class Participant:
         self.counters.sent[name] = self.counters.sent.get(name, 0) + 1
         link.send(message)
 
-    def ping(self, node: ClusterNode, kind: int = messages.PING) -> None:
+    def ping(self, node: ClusterNode, kind: PingKind = PingKind.PING) -> None:
         link = node.link
         if link is None or not link.is_up:
             return
-        if kind != messages.PONG and node.ping_sent_ms == 0:
+        if kind != PingKind.PONG and node.ping_sent_ms == 0:
             node.ping_sent_ms = self.world.now_ms()
         self.send(link, self._ping(kind, node))
 
-    def _ping(self, kind: int, receiver: ClusterNode | None) -> Ping:
+    def _ping(self, kind: PingKind, receiver: ClusterNode | None) -> Ping:
         gossip = self.membership.gossip_for(receiver)
         return Ping(self.header(), kind, gossip, self.view.forgotten())
 
@@ -155,7 +156,7 @@ class Participant:
         """Send our state to these nodes at once, without a request."""
         for node in nodes:
             if node is not self.view.myself and not node.is_in_handshake:
-                self.ping(node, messages.PONG)
+                self.ping(node, PingKind.PONG)
 
     def publish(self, channel: bytes, message: bytes, is_sharded: bool) -> None:
         """Send a message published by our client to the other nodes; a sharded one only to those of the shard."""
@@ -180,7 +181,7 @@ class Participant:
             return
         old_ping_ms = node.ping_sent_ms
         link.began_with_meet = bool(node.flags & MEET)
-        self.ping(node, messages.MEET if link.began_with_meet else messages.PING)
+        self.ping(node, PingKind.MEET if link.began_with_meet else PingKind.PING)
         if old_ping_ms:
             # Keep the time of the unanswered ping, so that a lost link does not delay failure detection.
             node.ping_sent_ms = old_ping_ms
@@ -233,16 +234,16 @@ class Participant:
         view = self.view
         header = message.header
         kind = message.kind
-        if kind != messages.PONG:
-            wants_ip = (kind == messages.MEET or not view.myself.ip) and not self.world.settings.ip
+        if kind != PingKind.PONG:
+            wants_ip = (kind == PingKind.MEET or not view.myself.ip) and not self.world.settings.ip
             if wants_ip and link.local_ip and view.myself.ip != link.local_ip:
                 # The address at which other nodes reach us is the right one.
                 view.myself.ip = link.local_ip
                 view.save_later()
                 view.routes_changed = True
-            if kind == messages.MEET and sender is None and header.node_id != view.myself.id:
+            if kind == PingKind.MEET and sender is None and header.node_id != view.myself.id:
                 self.membership.was_met(header, link)
-            self.send(link, self._ping(messages.PONG, sender))
+            self.send(link, self._ping(PingKind.PONG, sender))
         node = link.node
         if node is not None:
             if not self.membership.answered(link, node, sender, header):
@@ -252,7 +253,7 @@ class Participant:
                 if sender is not node:
                     return
                 self._note_received(sender, link, header)
-            if kind == messages.PONG:
+            if kind == PingKind.PONG:
                 node.pong_ms = self.world.now_ms()
                 node.ping_sent_ms = 0
                 self.failures.answered(node)
@@ -265,7 +266,7 @@ class Participant:
             self.membership.forget(node_id, for_s)
         if view.find(sender.id) is not sender:
             return
-        if kind == messages.PING and node is None:
+        if kind == PingKind.PING and node is None:
             self.membership.update_address(sender, header, link)
         if self._is_outdated(sender, header):
             return
@@ -413,18 +414,18 @@ class Participant:
         if self.myself.is_primary:
             return
         wanted = self.election.step(self.manual.is_on() and self.manual.may_start)
-        if wanted == "announce":
+        if wanted == Action.ANNOUNCE:
             primary = self.myself.primary
             assert primary is not None
             self.announce_to(list(primary.replicas))
             if self.election.starts_ms <= self.world.now_ms():
                 self._seek_election()
-        elif wanted == "ask":
+        elif wanted == Action.ASK:
             if self.save_now():
                 header = self.header()
                 header.is_forced = self.manual.is_on()
                 self.broadcast(VoteRequest(header))
-        elif wanted == "won":
+        elif wanted == Action.TAKE_OVER:
             self.take_over()
 
     def take_over(self) -> None:

@@ -13,16 +13,14 @@ from miniredis.cluster.bus.binary_codec import UNKNOWN, Dialect, bitmap_of, deco
 from miniredis.cluster.bus.codec import BadFrame
 from miniredis.cluster.bus.framing import MAX_SEALED_LINE, Frames
 from miniredis.cluster.protocol.messages import (
-    MEET,
     NO_AGE,
-    PING,
-    PONG,
     ClientAddress,
     Fail,
     Gossip,
     Header,
     Message,
     Ping,
+    PingKind,
     Publish,
     StartFailover,
     Update,
@@ -88,7 +86,7 @@ def test_a_pong_of_redis_is_decoded() -> None:
             ID, 17, 21121, 0, 32121, b"", b"host.example", b"bob", OTHER, b"", 7, 5, 123, ((0, 1), (16383, 16383)),
             True, secret=SECRET,
         ),
-        PONG,
+        PingKind.PONG,
         [Gossip(OTHER, b"127.0.0.1", 21123, 0, 32123, 1, 3250)],
     )  # fmt: skip
 
@@ -131,7 +129,7 @@ def test_binary_frames_decode_to_the_encoded_messages(
 ) -> None:
     header.flags &= 0x3FF
     messages: list[Message] = [
-        Fail(header, OTHER), VoteRequest(header), Vote(header), StartFailover(header), Ping(header, MEET, []),
+        Fail(header, OTHER), VoteRequest(header), Vote(header), StartFailover(header), Ping(header, PingKind.MEET, []),
         Update(header, OTHER, epoch, slots), Publish(header, b"c", b"x" * 3000, True),
     ]  # fmt: skip
     for message in messages:
@@ -141,7 +139,9 @@ def test_binary_frames_decode_to_the_encoded_messages(
 @given(st.lists(gossip, max_size=5), st.sampled_from([NO_AGE, 250, 7250]))
 def test_binary_gossip_decodes_to_the_encoded_entries(entries: list[Gossip], age_ms: int) -> None:
     message = Ping(
-        plain(HEADER), PING, [replace(entry, flags=entry.flags & 0x3FF, pong_age_ms=age_ms) for entry in entries]
+        plain(HEADER),
+        PingKind.PING,
+        [replace(entry, flags=entry.flags & 0x3FF, pong_age_ms=age_ms) for entry in entries],
     )
     for by_tls in (False, True):
         assert there_and_back(message, UNKNOWN, by_tls) == message
@@ -149,7 +149,7 @@ def test_binary_gossip_decodes_to_the_encoded_entries(entries: list[Gossip], age
 
 def test_node_names_are_encoded_for_redis_and_for_valkey() -> None:
     header = replace(HEADER, client=ClientAddress(b"1.2.3.4", b"", 0, 9), zone=b"z", secret=SECRET, human_name=b"n")
-    message = Ping(header, PING, [GOSSIP, replace(GOSSIP, pong_age_ms=NO_AGE)], [(OTHER, 60)])
+    message = Ping(header, PingKind.PING, [GOSSIP, replace(GOSSIP, pong_age_ms=NO_AGE)], [(OTHER, 60)])
     to_redis, to_valkey = there_and_back(message, REDIS), there_and_back(message, VALKEY)
     # The flags of this node say that it reads Valkey's messages.
     assert isinstance(to_valkey, Ping)

@@ -18,7 +18,7 @@ from miniredis.cluster.bus.bus import BusLink, BusProtocol
 from miniredis.cluster.bus.codec import BadFrame, encode
 from miniredis.cluster.bus.framing import Frames
 from miniredis.cluster.cluster import Cluster
-from miniredis.cluster.protocol.messages import MEET, PING, PONG, Gossip, Header, Message, Ping, Publish
+from miniredis.cluster.protocol.messages import Gossip, Header, Message, Ping, PingKind, Publish
 from miniredis.cluster.service import ClusterFailed, ClusterService
 from miniredis.config.config import Config, SetFailed
 from miniredis.dispatch.executor import Engine
@@ -153,7 +153,7 @@ def test_an_invalid_frame_ends_the_link_and_changes_nothing(wires: Wires, tmp_pa
 def test_frames_of_unknown_nodes_are_answered_and_change_nothing(wires: Wires, tmp_path: Path, is_binary: bool) -> None:
     first, _ = pair(wires, tmp_path)
     third = Server(wires, 7003, tmp_path).start()
-    ping = Ping(third.cluster.participant.header(), PING, [])
+    ping = Ping(third.cluster.participant.header(), PingKind.PING, [])
     stranger = Stranger()
     wires.connectTCP("127.0.0.1", 17001, stranger)
     wires.flow()
@@ -161,7 +161,7 @@ def test_frames_of_unknown_nodes_are_answered_and_change_nothing(wires: Wires, t
     if is_binary:
         pong, _ = binary_codec.decode(stranger.received, 0, False)
         assert isinstance(pong, Ping)
-        assert pong.kind == PONG
+        assert pong.kind == PingKind.PONG
     else:
         assert stranger.received.startswith(b"M1 PONG")
     assert len(first.cluster.view.nodes) == 2
@@ -257,8 +257,8 @@ def met(wires: Wires, tmp_path: Path) -> tuple[Server, RealNode]:
     wires.run(0.3)
     (meeting,) = real.heard()
     assert isinstance(meeting, Ping)
-    assert meeting.kind == MEET
-    real.tell(Ping(real.header(), PONG, []))
+    assert meeting.kind == PingKind.MEET
+    real.tell(Ping(real.header(), PingKind.PONG, []))
     assert b"e" * 40 in server.cluster.view.nodes
     return server, real
 
@@ -278,7 +278,7 @@ def test_a_message_without_a_header_belongs_to_the_last_sender_on_the_link(met: 
     real.wires.connectTCP("127.0.0.1", 17001, caller)
     real.wires.flow()
     caller.tell(Publish(None, b"news", b"from a stranger", False))
-    caller.tell(Ping(caller.header(), PING, []))
+    caller.tell(Ping(caller.header(), PingKind.PING, []))
     caller.tell(Publish(None, b"news", b"hello", False))
     caller.tell(Publish(caller.header(), b"news", b"hello again", True))
     assert heard == [b"hello", b"hello again"]
@@ -290,10 +290,10 @@ def test_nodes_tell_each_other_of_a_forgotten_node(met: tuple[Server, RealNode])
     view = server.cluster.view
     third = b"d" * 40
     gossip = Gossip(third, b"127.0.0.1", 7010, 0, 17010, 1, 0)
-    real.tell(Ping(real.header(), PONG, [gossip]))
+    real.tell(Ping(real.header(), PingKind.PONG, [gossip]))
     assert third in view.nodes
-    real.tell(Ping(real.header(), PONG, [], [(third, 60), (view.myself.id, 60)]))
-    real.tell(Ping(real.header(), PONG, [gossip]))
+    real.tell(Ping(real.header(), PingKind.PONG, [], [(third, 60), (view.myself.id, 60)]))
+    real.tell(Ping(real.header(), PingKind.PONG, [gossip]))
     assert third not in view.nodes
     assert view.myself.id in view.nodes
     real.heard()
@@ -309,13 +309,13 @@ def test_a_forgotten_node_can_be_met_again(met: tuple[Server, RealNode]) -> None
     real.wires.run(5)
     server.call("CLUSTER", "MEET", "127.0.0.1", "7009")
     real.wires.run(0.3)
-    real.tell(Ping(real.header(), PONG, []))
+    real.tell(Ping(real.header(), PingKind.PONG, []))
     assert b"e" * 40 in server.cluster.view.nodes
     assert server.cluster.view.forgotten() == []
     # Other nodes still report it as forgotten for the rest of the minute.
-    real.tell(Ping(real.header(), PONG, [], [(b"e" * 40, 55)]))
+    real.tell(Ping(real.header(), PingKind.PONG, [], [(b"e" * 40, 55)]))
     assert b"e" * 40 in server.cluster.view.nodes
-    real.tell(Ping(real.header(), PONG, [], [(b"e" * 40, 60)]))
+    real.tell(Ping(real.header(), PingKind.PONG, [], [(b"e" * 40, 60)]))
     assert b"e" * 40 not in server.cluster.view.nodes
 
 
@@ -326,7 +326,9 @@ def test_redis_nodes_use_the_smallest_secret_of_the_cluster(wires: Wires, tmp_pa
     server.call("CLUSTER", "MEET", "127.0.0.1", "7009")
     wires.run(0.3)
     for secret in (b"0" * 40, b"f" * 40):
-        frame = binary_codec.encode(Ping(replace(real.header(), secret=secret), PONG, []), real.dialect, 0, False)
+        frame = binary_codec.encode(
+            Ping(replace(real.header(), secret=secret), PingKind.PONG, []), real.dialect, 0, False
+        )
         # Clear the flags that identify Valkey.
         real.say(wires, frame[:2250] + b"\0\x11" + frame[2252:])
         assert view.internal_secret == b"0" * 40
@@ -337,7 +339,7 @@ def test_cluster_secret_refuses_nodes_without_one(wires: Wires, tmp_path: Path) 
     caller = RealNode(wires)
     wires.connectTCP("127.0.0.1", 17001, caller)
     wires.flow()
-    caller.tell(Ping(caller.header(), MEET, []))
+    caller.tell(Ping(caller.header(), PingKind.MEET, []))
     assert caller.is_lost
     assert any("have no cluster-secret" in line for line in server.logged)
     assert len(server.cluster.view.nodes) == 1

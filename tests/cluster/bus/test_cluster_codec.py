@@ -10,15 +10,14 @@ from hypothesis import strategies as st
 
 from miniredis.cluster.bus.codec import MAX_LINE, PIECE, BadFrame, Decoder, encode, sender_of
 from miniredis.cluster.protocol.messages import (
-    MEET,
     NO_AGE,
-    PING,
     ClientAddress,
     Fail,
     Gossip,
     Header,
     Message,
     Ping,
+    PingKind,
     Publish,
     StartFailover,
     Update,
@@ -90,7 +89,7 @@ def there_and_back(message: Message) -> Message | None:
 
 @given(headers, st.lists(gossip, max_size=5))
 def test_pings_decode_to_the_encoded_message(header: Header, entries: list[Gossip]) -> None:
-    message = Ping(header, MEET, entries)
+    message = Ping(header, PingKind.MEET, entries)
     assert there_and_back(message) == message
 
 
@@ -121,7 +120,7 @@ def test_scattered_slots_are_encoded_as_a_bitmap_of_bounded_length() -> None:
 
 
 def test_gossip_over_the_length_limit_is_omitted() -> None:
-    decoded = there_and_back(Ping(HEADER, PING, [GOSSIP] * 250))
+    decoded = there_and_back(Ping(HEADER, PingKind.PING, [GOSSIP] * 250))
     assert isinstance(decoded, Ping)
     assert 100 < len(decoded.gossip) < 250
 
@@ -143,7 +142,7 @@ def changed(message: Message, at: int, word: bytes) -> bytes:
     return b" ".join(words)
 
 
-PING_MESSAGE = Ping(HEADER, PING, [GOSSIP])
+PING_MESSAGE = Ping(HEADER, PingKind.PING, [GOSSIP])
 
 
 @pytest.mark.parametrize(

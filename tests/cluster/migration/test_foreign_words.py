@@ -68,7 +68,7 @@ class Pair:
             self.step()
 
     def state(self, node: MemoryNode) -> bytes:
-        return node.cluster.migrations.log[0].state
+        return node.cluster.migrations.log[0].state.value
 
     def message(self, node: MemoryNode) -> bytes:
         return node.cluster.migrations.log[0].message

@@ -44,7 +44,7 @@ class Moving:
         self.joined.run(1)
 
     def state(self, node: MemoryNode) -> bytes:
-        return node.cluster.migrations.log[0].state
+        return node.cluster.migrations.log[0].state.value
 
 
 def test_migrateslots_moves_slots_with_their_keys() -> None:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from miniredis.cluster.protocol.messages import PING, Ping
+from miniredis.cluster.protocol.messages import Ping, PingKind
 from miniredis.cluster.protocol.node import FAIL, PFAIL
 from miniredis.cluster.protocol.nodes_file import load, own_id
 from miniredis.cluster.protocol.view import ClusterView
@@ -157,7 +157,7 @@ def test_a_delayed_frame_does_not_undo_a_takeover() -> None:
     """Frames of two links can arrive in another order: the older one still calls its sender a replica."""
     joined = formed(3, 1)
     _, second, _, replica, *_ = nodes_of(joined)
-    older = Ping(replica.participant.header(), PING, [])
+    older = Ping(replica.participant.header(), PingKind.PING, [])
     assert replica.call("CLUSTER", "FAILOVER", "TAKEOVER") == b"+OK\r\n"
     joined.pump()
     node = second.view.nodes[replica.id]
@@ -180,7 +180,7 @@ def test_an_invalid_hostname_is_not_stored() -> None:
     header = first.participant.header()
     for name, expected in ((b"good.example", b"good.example"), (b"a b\nvars x", b"good.example")):
         header.hostname = name
-        second.participant.receive(node.inbound, Ping(header, PING, []))
+        second.participant.receive(node.inbound, Ping(header, PingKind.PING, []))
         assert node.hostname == expected
     own_id(second.saved[-1])
     load(ClusterView(second.world, second.id), second.saved[-1])
