@@ -102,6 +102,9 @@ class HashValue(Value):
             other._expiry = self._expiry.copy()
         return other
 
+    def large_table(self) -> Table | None:
+        return self._table
+
     def keep_measuring(self) -> None:
         if self._table is not None:
             self._table.keep_text_bytes()

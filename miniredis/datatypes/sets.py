@@ -102,6 +102,9 @@ class SetValue(Value):
         other._table = None if self._table is None else self._table.copy()
         return other
 
+    def large_table(self) -> Table | None:
+        return self._table
+
     def keep_measuring(self) -> None:
         if self._table is not None:
             self._table.keep_text_bytes()

@@ -23,6 +23,7 @@ from typing import Final
 from mypy_extensions import i64
 
 from miniredis.datatypes.discarded import DISCARDED, LARGE
+from miniredis.datatypes.guards import TableGuard
 from miniredis.datatypes.shards import (
     POSITION_BITS,
     POSITION_MASK,
@@ -74,6 +75,8 @@ class Table:
         self._size: i64 = 0
         self._narrow: i64 = 0  # number of shards with a single place; at 0 the directory can be halved
         self._text_bytes: i64 = -1  # length of all keys and of values that are `bytes`; -1 while it is not kept
+        #: Set while a snapshot needs the old entries: each method that changes one, or returns a value, tells them.
+        self.guards: list[TableGuard] | None = None
 
     def __del__(self) -> None:
         if self._size >= LARGE:
@@ -121,7 +124,7 @@ class Table:
         """Load keys of an RDB file as far as `load_records` supports them; return the next position and the number."""
         total = 0
         self._text_bytes = -1
-        while load_records is not None:
+        while load_records is not None and self.guards is None:
             position, keys, crowded = load_records(
                 data,
                 position,
@@ -154,10 +157,29 @@ class Table:
 
     def get(self, key: bytes) -> object:
         """The value, or None."""
+        value = shard_get(self._directory, self._shift, key)
+        if self.guards is not None:
+            self._before_use(key, value)
+        return value
+
+    def peek(self, key: bytes) -> object:
+        """As `get`, for a caller that certainly does not change the value."""
         return shard_get(self._directory, self._shift, key)
+
+    def _before_use(self, key: bytes, value: object) -> None:
+        if self.guards is not None and value is not None and not isinstance(value, bytes):
+            for guard in self.guards:
+                guard.before_use(self, key, value)
+
+    def _before_change(self, key: bytes) -> None:
+        if self.guards is not None:
+            for guard in self.guards:
+                guard.before_change(self, key)
 
     def find(self, words: list[bytes], first: int) -> list[object]:
         """The values of the keys words[first:], None for missing ones; faster than `get` for each."""
+        if self.guards is not None:
+            return [self.get(word) for word in words[first:]]
         return shard_find(self._directory, self._shift, words, first)
 
     def fetch(self, requests: list[list[bytes]], word: int) -> None:
@@ -192,8 +214,10 @@ class Table:
 
     def store(self, key: bytes, value: object) -> i64:
         """Like `set`; returns REPLACED_BYTES or REPLACED_OBJECT, which are negative, if the key had a value."""
+        if self.guards is not None:
+            self._before_change(key)
         if self._text_bytes >= 0:
-            self._text_bytes += _text_length(key, value) - _text_length(key, self.get(key))
+            self._text_bytes += _text_length(key, value) - _text_length(key, self.peek(key))
         before: i64 = shard_set(self._directory, self._shift, key, value)
         if before >= 0:
             self._size += 1
@@ -204,7 +228,7 @@ class Table:
     def set_all(self, keys: list[bytes], values: list[object]) -> None:
         """Store a value for each key; faster than `set` for each."""
         at = 0
-        if self._text_bytes >= 0:
+        if self._text_bytes >= 0 or self.guards is not None:
             for index, key in enumerate(keys):
                 self.store(key, values[index])
             return
@@ -216,6 +240,8 @@ class Table:
 
     def pop(self, key: bytes) -> object:
         """Remove a key and return its value, or None."""
+        if self.guards is not None:
+            self._before_change(key)
         shard = self._directory[position_of(key) >> self._shift]
         value = shard.take(key)
         if value is not None:
@@ -228,6 +254,9 @@ class Table:
         return value
 
     def clear(self) -> None:
+        if self.guards is not None:
+            for key in self.keys():
+                self._before_change(key)
         if self._size >= LARGE:
             DISCARDED.add(self._directory, self._size)
         self._directory = [new_shard()]
@@ -305,7 +334,9 @@ class Table:
         for shard in self._directory:
             if shard is not last:
                 last = shard
-                yield from shard.pairs()
+                for key, value in shard.pairs():
+                    self._before_use(key, value)
+                    yield key, value
 
     def scan(self, cursor: int, count: int) -> tuple[int, list[bytes]]:
         """About `count` keys from position `cursor` on, and the next cursor; 0 at the end."""

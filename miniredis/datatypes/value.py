@@ -11,6 +11,8 @@ from __future__ import annotations
 
 from mypy_extensions import mypyc_attr
 
+from miniredis.datatypes.table import Table
+
 
 @mypyc_attr(allow_interpreted_subclasses=True, acyclic=True)
 class Value:
@@ -42,6 +44,14 @@ class Value:
     def has_expiries(self) -> bool:
         """Whether any field of a hash or member of a set has an expiry, even one that has passed."""
         return False
+
+    def changes_on_read(self) -> bool:
+        """Whether a command that only reads may change what a snapshot stores of this value."""
+        return self.has_expiries()
+
+    def large_table(self) -> Table | None:
+        """The table of the fields or members, unless the value is packed or of a type that has none."""
+        return None
 
     def next_expiry_ms(self) -> int:
         """The time at which the next field or member that is not hidden is due, or -1."""

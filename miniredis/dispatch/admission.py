@@ -40,6 +40,7 @@ from miniredis.dispatch.gates import (
     GATE_PAUSED,
     GATE_PRIMARY_LINK,
     GATE_REPLICA,
+    GATE_SNAPSHOT,
     GATE_STALE,
     GATE_SUBSCRIBED,
     GATE_WRITES_REFUSED,
@@ -139,6 +140,10 @@ def admit(state: ServerState, session: Session, command: Command, argv: list[byt
             return waiting
     if gates & GATE_HELD_KEYS:
         waiting = state.rules[GATE_HELD_KEYS].apply(session, command, argv)
+        if waiting is not None:
+            return waiting
+    if gates & GATE_SNAPSHOT:
+        waiting = state.rules[GATE_SNAPSHOT].apply(session, command, argv)
         if waiting is not None:
             return waiting
     if gates & GATE_LOG_REQUESTS:  # a delayed request comes here once, when it runs

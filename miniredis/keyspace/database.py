@@ -133,7 +133,7 @@ class Database:
             first = requests[0]
             second = requests[1]
             if len(first) > 2 and len(second) > 2 and first[1] == second[1]:
-                value = self.table.get(first[1])
+                value = self.table.peek(first[1])
                 if value is None and len(first) > 3:
                     self.table.fetch(requests, 3)  # probably a script or a function: this word is its first key
                 elif not isinstance(value, bytes) and isinstance(value, Value):
@@ -262,7 +262,9 @@ class Database:
 
     def clear(self) -> None:
         """Delete all keys.  Keyspace.flush corrects the memory count."""
+        guards = self.table.guards
         self.table = Table()
+        self.table.guards = guards  # MOVE may bring a value that a snapshot has not written yet
         self.expires = Table()
         self.volatile_keys = Table()
         self.kept = Table()

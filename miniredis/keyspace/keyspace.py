@@ -124,7 +124,7 @@ class Keyspace:
         """Count the values of `Database.recount_later`."""
         unsettled, self.memory.unsettled = self.memory.unsettled, {}
         for index, key in unsettled:
-            value = self.databases[index].table.get(key)
+            value = self.databases[index].table.peek(key)
             if isinstance(value, Value):
                 self.databases[index].recount(value)
 

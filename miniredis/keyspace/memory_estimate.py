@@ -91,7 +91,7 @@ def _estimate(database: Database, wanted: int) -> int:
         return sum(sampled.values())
     large: dict[bytes, int] = {key: size for key, size in sampled.items() if size >= MIN_OUTLIER_BYTES}
     for key in database.outliers:
-        found = table.get(key)
+        found = table.peek(key)
         if found is not None:
             large[key] = _key_bytes(key, found)
     # A lower bound of the total: extrapolating the largest value of the sample could multiply an outlier.

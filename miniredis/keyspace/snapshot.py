@@ -43,7 +43,7 @@ def snapshot_version(keyspace: Keyspace) -> int:
         if database.volatile_keys.size() > 0:
             needed = max(needed, FIELD_EXPIRY_RDB_VERSION)
             for key, _ in database.volatile_keys.items():
-                if isinstance(database.table.get(key), ExpiringSet):
+                if isinstance(database.table.peek(key), ExpiringSet):
                     return rdb_version_of(TYPE_EXPIRY)
     return needed
 

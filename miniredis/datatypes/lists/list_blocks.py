@@ -15,6 +15,7 @@ from typing import Final
 from mypy_extensions import mypyc_attr
 
 from miniredis.datatypes.compression import Compressor
+from miniredis.datatypes.guards import BlockGuard, tell_block_guards
 from miniredis.datatypes.packed_entries import (
     LISTPACK_HEADER,
     listpack_size,
@@ -63,6 +64,12 @@ class Block:
         self.raw_length: int = 0  # length of `data` before it was compressed
         self.front: list[bytes] | None = None
         self.back: list[bytes] | None = None
+        self.guards: list[BlockGuard] | None = None
+
+    def _before_change(self) -> None:
+        guards, self.guards = self.guards, None
+        if guards is not None:
+            tell_block_guards(guards, self)
 
     def pack_ends(self) -> None:
         """Pack the elements of `front` and `back` into `data`."""
@@ -98,6 +105,8 @@ class Block:
 
     def decompress(self, compressor: Compressor | None) -> None:
         """Decompress the block; required before any change inside."""
+        if self.guards is not None:
+            self._before_change()
         self.pack_ends()
         if self.compressed is not None:
             self.data = bytearray(self.raw(compressor))
@@ -109,6 +118,8 @@ class Block:
         self.data = bytearray(self.data)
 
     def append(self, element: bytes) -> None:
+        if self.guards is not None:
+            self._before_change()
         self.count += 1
         self.size += listpack_size(element)
         back = self.back
@@ -123,6 +134,8 @@ class Block:
             self.data += pack_entry(element)
 
     def prepend(self, element: bytes) -> None:
+        if self.guards is not None:
+            self._before_change()
         self.count += 1
         self.size += listpack_size(element)
         front = self.front
@@ -138,6 +151,8 @@ class Block:
             self.data[0:0] = pack_entry(element)
 
     def pop_last(self) -> bytes:
+        if self.guards is not None:
+            self._before_change()
         large = self.large
         if large is not None:
             self.count = 0
@@ -163,6 +178,8 @@ class Block:
         return element
 
     def pop_first(self) -> bytes:
+        if self.guards is not None:
+            self._before_change()
         large = self.large
         if large is not None:
             self.count = 0

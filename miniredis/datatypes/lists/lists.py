@@ -56,6 +56,9 @@ class ListValue(BlockRow):
     def block_count(self) -> int:
         return len(self._blocks)
 
+    def blocks(self) -> list[Block]:
+        return self._blocks[:]
+
     def block_entries(self, place: int) -> list[bytes]:
         """The elements of one block."""
         block = self._blocks[place]

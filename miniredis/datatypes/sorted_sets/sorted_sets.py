@@ -268,6 +268,9 @@ class SortedSet(Value):
         twin._table = table
         return twin
 
+    def large_table(self) -> Table | None:
+        return self._table
+
     def keep_measuring(self) -> None:
         if self._table is not None:
             self._table.keep_text_bytes()

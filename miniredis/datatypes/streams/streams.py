@@ -66,10 +66,18 @@ class StreamValue(Value):
         return self._length
 
     def copy(self) -> StreamValue:
-        twin = StreamValue(self.limits)
+        twin = self.without_entries()
         twin._blocks = [block.copy() for block in self._blocks]
         twin._master_ids = list(self._master_ids)
         twin._full_bytes = self._full_bytes
+        return twin
+
+    def changes_on_read(self) -> bool:
+        return self.producers is not None  # their expired message IDs are dropped
+
+    def without_entries(self) -> StreamValue:
+        """A copy of the length, the IDs, the groups and the producers."""
+        twin = StreamValue(self.limits)
         twin._length = self._length
         twin.first_id = self.first_id
         twin.last_id = self.last_id

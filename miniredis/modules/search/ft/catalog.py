@@ -340,7 +340,7 @@ class Catalog(IndexedKeys):
     def _source_without_expiry(self, definition: Definition, key: bytes) -> Source | None:
         """The document at a key, without side effects: a listener must not delete expired data."""
         database = self.engine.keyspace.databases[0]
-        value = database.table.get(key)
+        value = database.table.peek(key)
         if value is None or (database.expires.size() > 0 and database.is_expired(key)):
             return None
         if definition.on_json:
