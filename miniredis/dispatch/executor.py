@@ -24,7 +24,7 @@ from miniredis.dispatch.clients.client_limits import ClientLimits
 from miniredis.dispatch.clients.pause import Pause
 from miniredis.dispatch.clients.pubsub import KeyspaceNotifications, PubSub
 from miniredis.dispatch.clients.session import REPLY_ON, REPLY_SKIP, QueuedCommand, Session
-from miniredis.dispatch.failed_writes import after_defect, after_refusal
+from miniredis.dispatch.failed_writes import after_exception, after_refusal
 from miniredis.dispatch.gates import (
     AFTER_REPLY,
     GATE_ACL,
@@ -53,7 +53,6 @@ from miniredis.resp.encoder import append_bulk, append_integer, command_size
 from miniredis.resp.errors import (
     ProtocolError,
     ReplyError,
-    internal_error,
     transaction_refused,
     wrong_number_of_arguments,
 )
@@ -338,8 +337,7 @@ class Engine(Replying):
             reply = problem
         except Exception as defect:
             command.failed += 1
-            after_defect(self, session.context, command, argv, effects.dirty != dirty)
-            reply = self._internal_error(session, command, defect)
+            reply = after_exception(self, session.context, command, argv, defect, is_dirty=effects.dirty != dirty)
         if self.on_call:
             self._announce(session, command, argv)
         if command is timer.run_of:
@@ -410,10 +408,3 @@ class Engine(Replying):
                 refusal = transaction_refused(refusal)
         self.count_error(refusal.message)
         return refusal
-
-    def _internal_error(self, session: Session, command: Command, defect: Exception) -> ReplyError:
-        self.counters.unexpected_errors += 1
-        self.log_failure(f"defect in command {command.full_name.decode()}", defect, session.id)
-        problem = internal_error()
-        self.count_error(problem.message)
-        return problem

@@ -10,10 +10,11 @@ from __future__ import annotations
 from typing import Final
 
 from miniredis.commands.context import Context
-from miniredis.commands.declaration import WRITE, Command
+from miniredis.commands.declaration import MODULE, WRITE, Command
 from miniredis.commands.keys.serialization import replay_as_restore
 from miniredis.datatypes.value import Value
 from miniredis.dispatch.state import ServerState
+from miniredis.resp.errors import ReplyError, client_error, internal_error
 
 #: These change keys that their key specifications do not name, or name in another database.
 BEYOND_KEYS: Final = (b"move", b"copy")
@@ -43,6 +44,23 @@ def after_defect(state: ServerState, ctx: Context, command: Command, argv: list[
     effects.dirty += 1
     for key in _replay_keys(state, ctx, command, argv):
         effects.touch(ctx.db.index, key)
+
+
+def after_exception(
+    state: ServerState, ctx: Context, command: Command, argv: list[bytes], problem: Exception, *, is_dirty: bool
+) -> ReplyError:
+    """Return the reply of a command that has raised something else than an error reply."""
+    if command.flags & MODULE and isinstance(problem, ValueError):  # in a module it means invalid input
+        reply = client_error(problem)
+        reply.__cause__ = problem
+        after_refusal(state, ctx, command, argv, reply, is_dirty=is_dirty)
+    else:
+        after_defect(state, ctx, command, argv, is_dirty=is_dirty)
+        state.counters.unexpected_errors += 1
+        state.log_failure(f"defect in command {command.full_name.decode()}", problem, ctx.client.id)
+        reply = internal_error()
+    state.count_error(reply.message)
+    return reply
 
 
 def after_unrepeatable(state: ServerState, ctx: Context, command: Command, argv: list[bytes]) -> None:

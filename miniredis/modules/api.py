@@ -13,10 +13,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from types import CoroutineType
-from typing import NoReturn, TypeVar
 
 from twisted.internet.defer import Deferred
-from twisted.python.failure import Failure
 
 from miniredis.commands.context import NOT_READY, Context
 from miniredis.commands.declaration import NOSCRIPT, CommandGroup
@@ -29,32 +27,8 @@ from miniredis.dispatch.port import DelayedCall, Port
 from miniredis.dispatch.sinks import EventSink
 from miniredis.keyspace.effects import NOTIFY_MODULE, Effects
 from miniredis.modules.items import ItemReader, ItemWriter
-from miniredis.modules.values import ModuleValue
-from miniredis.resp.drawn import DrawnReply
-from miniredis.resp.errors import (
-    ReplyError,
-    error,
-    not_a_float,
-    not_an_integer,
-    printed,
-    wrong_number_of_arguments,
-    wrong_type,
-)
-from miniredis.resp.replies import (
-    Attribute,
-    BigNumber,
-    Double,
-    EncodedItems,
-    MapReply,
-    NoReply,
-    NullArray,
-    Preencoded,
-    Push,
-    SetReply,
-    Several,
-    Status,
-    Verbatim,
-)
+from miniredis.modules.values import ModuleValue, read_value, write_value
+from miniredis.resp.errors import ReplyError, error, wrong_number_of_arguments
 
 __all__ = [
     "NOTIFY_MODULE",
@@ -76,25 +50,8 @@ __all__ = [
     "write_value",
 ]
 
-V = TypeVar("V", bound=ModuleValue)
-
 #: Arguments: database index, NOTIFY_ class, event name, key.
 EventListener = Callable[[int, int, bytes, bytes], None]
-PLAIN = (
-    bytes,
-    int,
-    float,
-    ReplyError,
-    Status,
-    Preencoded,
-    EncodedItems,
-    Double,
-    Verbatim,
-    BigNumber,
-    NullArray,
-    NoReply,
-    DrawnReply,
-)
 
 
 class LoadRefused(Exception):
@@ -273,25 +230,6 @@ def server_of(ctx: Context, name: str) -> ModuleServer:
     return engine_of(ctx).parts.get(ModuleServers).servers[name.encode()]
 
 
-def read_value(ctx: Context, key: bytes, value_class: type[V]) -> V | None:
-    """Return the value at `key` to a command that only reads it, or None; raise WRONGTYPE for another type."""
-    value = ctx.db.lookup(key)
-    if value is None or isinstance(value, value_class):
-        return value
-    raise wrong_type()
-
-
-def write_value(ctx: Context, key: bytes, value_class: type[V]) -> V | None:
-    """Return the value at `key` to a command that changes it.
-
-    Call `ctx.db.put(key, value)` after the change to update the memory count.  Raises WRONGTYPE for another type.
-    """
-    value = ctx.db.lookup_write(key)
-    if value is None or isinstance(value, value_class):
-        return value
-    raise wrong_type()
-
-
 def demand_read_access(ctx: Context, argv: list[bytes], keys: list[bytes]) -> None:
     """Raise NOPERM unless the user may read `keys`.  The server checks only the keys that a command declares."""
     if not engine_of(ctx).acl.admit_keys(session_of(ctx), argv, keys, READ):
@@ -354,78 +292,3 @@ def refuse_coroutine(result: object) -> None:
     if isinstance(result, CoroutineType):
         result.close()
         raise TypeError(f"{result.__qualname__} was not run: only commands can be `async def`")
-
-
-def check_reply(reply: object) -> object:
-    """Return `reply`, or raise TypeError if it cannot be encoded.
-
-    Checked here so that the error belongs to the command, not to the connection that sends the reply.
-    """
-    if reply is None or isinstance(reply, PLAIN):
-        return reply
-    waiting = [reply]
-    while waiting:
-        part = waiting.pop()
-        if part is None or isinstance(part, PLAIN):
-            continue
-        if isinstance(part, list):
-            waiting += part
-        elif isinstance(part, MapReply):
-            waiting += part.flat
-        elif isinstance(part, SetReply):
-            waiting += part.members
-        elif isinstance(part, Push):
-            waiting += part.items
-        elif isinstance(part, Several):
-            waiting += part.replies
-        elif isinstance(part, Attribute):
-            waiting += part.flat
-            waiting.append(part.reply)
-        else:
-            raise TypeError(f"a command cannot reply a {type(part).__name__}")
-    return reply
-
-
-class GuardedCode:
-    """Runs a built-in module's command and turns its exceptions and replies into those that the server can handle."""
-
-    def __init__(self, code: Callable[[Context, list[bytes]], object]) -> None:
-        self._code = code
-
-    def __call__(self, ctx: Context, argv: list[bytes]) -> object:
-        try:
-            reply = self._code(ctx, argv)
-        except SystemExit as defect:
-            raise RuntimeError("a module must not end the server") from defect
-        except ValueError as problem:
-            raise client_error(problem) from problem
-        if isinstance(reply, Deferred):
-            if not ctx.may_block:
-                # The reply is dropped here, so its errors have no receiver.
-                reply.addErrback(lambda failure: None)
-                raise cannot_wait()
-            return reply.addErrback(_as_client_error).addCallback(check_reply)
-        return check_reply(reply)
-
-
-def cannot_wait() -> ReplyError:
-    """The error for a command that waits in a transaction, a script or a replay."""
-    return error(b"a command that waits is not allowed here")
-
-
-def client_error(problem: ValueError) -> ReplyError:
-    """The error reply for a ValueError, such as that of `int(b"many")`: the client sent an invalid value."""
-    text = str(problem)
-    if "int()" in text or "integer string conversion" in text:
-        return not_an_integer()
-    if text.startswith("could not convert string to float"):
-        return not_a_float()
-    if isinstance(problem, UnicodeError):
-        return error(b"value is not valid UTF-8")
-    return error(printed(text.encode("utf-8", "replace")) or b"invalid value")
-
-
-def _as_client_error(failure: Failure) -> NoReturn:
-    if isinstance(failure.value, ValueError):
-        raise client_error(failure.value) from failure.value
-    failure.raiseException()

@@ -14,19 +14,18 @@ from __future__ import annotations
 import importlib
 from collections.abc import Callable
 
-from miniredis.commands.context import Context
 from miniredis.commands.declaration import Command, add_category
 from miniredis.config.config import SetFailed, may_be_of_module
 from miniredis.config.module_libraries import is_known_library, library_name, read_arguments
 from miniredis.config.reader import ConfigError, name_of
 from miniredis.dispatch.executor import Engine
-from miniredis.formats.first_release import NEXT_IS_FIRST_RELEASE
-from miniredis.modules.api import GuardedCode, LoadRefused, Module, ModuleServer, ModuleServers, refuse_coroutine
+from miniredis.modules.api import LoadRefused, Module, ModuleServer, ModuleServers, refuse_coroutine
 from miniredis.modules.builtin import BUILT_IN, BuiltIn
+from miniredis.modules.by_release import ByRelease
 from miniredis.modules.files import import_file, is_file_name
 from miniredis.modules.stored_commands import stored_commands
 from miniredis.modules.user_commands import UserCode
-from miniredis.modules.values import register_types, unregister_types
+from miniredis.modules.value_codecs import register_types, unregister_types
 from miniredis.resp.errors import ReplyError, printed
 from miniredis.resp.replies import MapReply
 
@@ -293,8 +292,7 @@ class LoadedModules(ModuleServers):
         loaded.undoing.append(lambda: self._remove_commands(loaded.name))
         declared = [command for group in loaded.module.groups for command in group.commands]
         for command in sorted(declared, key=lambda command: bool(command.container)):
-            twin = guarded(_by_release(command, loaded.module), is_built_in=loaded.built_in is not None)
-            table.add_module_command(twin, loaded.name)
+            table.add_module_command(_runnable(command, loaded), loaded.name)
         self._rebuild_permissions()
 
     def _remove_commands(self, name: bytes) -> None:
@@ -388,32 +386,20 @@ class LoadedModules(ModuleServers):
         ]
 
 
-def _by_release(command: Command, module: Module) -> Command:
-    """The command, with other code for replays from the first release if its rules have changed since."""
-    old, new = module.first_release.get(command.full_name), command.code
-    if old is None or new is None:
-        return command
+def _runnable(command: Command, loaded: Loaded) -> Command:
+    """A copy of the command with the code that the engine runs.
 
-    def code(ctx: Context, argv: list[bytes]) -> object:
-        if not ctx.client.replays_first_release:
-            return new(ctx, argv)
-        reply = old(ctx, argv)
-        ctx.replay_as(NEXT_IS_FIRST_RELEASE)
-        ctx.replay_as(argv)
-        return reply
-
+    That of a built-in module follows the rules of the server's own commands, and is called as directly as they are.
+    """
     twin = command.copy()
-    twin.code = code
-    return twin
-
-
-def guarded(command: Command, *, is_built_in: bool = False) -> Command:
-    """A copy of the command whose code runs in `GuardedCode`, or in `UserCode` if the module is not built in."""
-    twin = command.copy()
-    if command.code is not None:
-        name = command.full_name.decode()
-        twin.code = GuardedCode(command.code) if is_built_in else UserCode(command.code, name)
-        twin.run = twin.code
+    if command.code is None:
+        return twin
+    old = loaded.module.first_release.get(command.full_name)
+    if loaded.built_in is None:
+        twin.run = UserCode(command.code, command.full_name.decode())
+    elif old is not None:
+        twin.run = ByRelease(old, command.code).run
+    twin.code = twin.run
     return twin
 
 

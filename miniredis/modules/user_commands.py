@@ -34,9 +34,8 @@ from miniredis.dispatch.gates import (
     GATE_PAUSED,
     GATE_TRACKING,
 )
-from miniredis.modules.api import cannot_wait, client_error
 from miniredis.modules.user_replies import NotAReply, to_reply
-from miniredis.resp.errors import ReplyError, error
+from miniredis.resp.errors import ReplyError, cannot_wait, client_error, error
 
 #: How often a command that could continue checks whether a pause, a slow script or loading has ended.
 RETRY_S: Final = 0.01
@@ -57,7 +56,7 @@ def _fail_for_engine(failure: Failure) -> NoReturn:
 
 
 class UserCode:
-    """The code of a user's command.  Built-in modules use `GuardedCode`, which converts nothing and so is faster."""
+    """The code of a user's command.  That of a built-in module needs no conversion, so the engine calls it itself."""
 
     def __init__(self, code: Callable[[Context, list[bytes]], object], name: str) -> None:
         self._code = code

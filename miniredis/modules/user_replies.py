@@ -6,9 +6,28 @@ from collections.abc import Iterable, Mapping, MappingView, Sequence, Set
 from itertools import chain
 from typing import Final
 
-from miniredis.modules.api import PLAIN
-from miniredis.resp.replies import Attribute, BigNumber, MapReply, Push, SetReply, Several
+from miniredis.resp.drawn import DrawnReply
+from miniredis.resp.errors import ReplyError
+from miniredis.resp.replies import (
+    Attribute,
+    BigNumber,
+    Double,
+    EncodedItems,
+    MapReply,
+    NoReply,
+    NullArray,
+    Preencoded,
+    Push,
+    SetReply,
+    Several,
+    Status,
+    Verbatim,
+)
 
+#: The replies that contain no other values.
+PLAIN: Final = (
+    ReplyError, Status, Preencoded, EncodedItems, Double, Verbatim, BigNumber, NullArray, NoReply, DrawnReply,
+)  # fmt: skip
 #: The encoder is recursive.  The limit also stops at a collection that contains itself.
 MAX_DEPTH: Final = 200
 

@@ -182,3 +182,20 @@ def subcommand_syntax_error(subcommand: bytes, container: bytes) -> ReplyError:
     return ReplyError(
         b"ERR unknown subcommand or wrong number of arguments for '" + shown + b"'. Try " + container + b" HELP."
     )
+
+
+def cannot_wait() -> ReplyError:
+    """The error for a command that waits in a transaction, a script or a replay."""
+    return error(b"a command that waits is not allowed here")
+
+
+def client_error(problem: ValueError) -> ReplyError:
+    """The error reply for a ValueError, such as that of `int(b"many")`: the client sent an invalid value."""
+    text = str(problem)
+    if "int()" in text or "integer string conversion" in text:
+        return not_an_integer()
+    if text.startswith("could not convert string to float"):
+        return not_a_float()
+    if isinstance(problem, UnicodeError):
+        return error(b"value is not valid UTF-8")
+    return error(printed(text.encode("utf-8", "replace")) or b"invalid value")

@@ -17,7 +17,6 @@ from miniredis.dispatch.log_buffer import LogBuffer
 from miniredis.dispatch.port import Port
 from miniredis.dispatch.registry import with_subcommands
 from miniredis.formats.aof import encode_command
-from miniredis.modules.api import GuardedCode
 from miniredis.replication.stream import PrimaryStream
 from miniredis.testing.memory import MemoryServer
 from persistence.harness import DiskServer
@@ -73,9 +72,7 @@ class Pair:
     def add_command(self, code: Callable[[Context, Words], object], **options: str) -> None:
         """Add the command BREAK, to the primary only."""
         group = CommandGroup("module")
-        group.command("BREAK", arity=-1, summary="Fails.", **{"flags": "write", "keys": CHANGE_KEY, **options})(
-            GuardedCode(code)
-        )
+        group.command("BREAK", arity=-1, summary="Fails.", **{"flags": "write", "keys": CHANGE_KEY, **options})(code)
         self.primary.engine.commands.add_module_command(group.commands[0], b"test")
 
 

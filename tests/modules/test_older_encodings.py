@@ -12,7 +12,7 @@ from miniredis.formats.rdb_file import RdbWriter
 from miniredis.formats.rdb_primitives import RdbSink
 from miniredis.formats.registry import TYPE_MODULE_2
 from miniredis.modules.search.ft.rdb import LANGUAGES
-from miniredis.modules.values import module_type_id
+from miniredis.modules.value_codecs import module_type_id
 from miniredis.persistence.loading import LoadError
 from miniredis.testing.memory import MemoryClient
 from modules.servers import call, serving

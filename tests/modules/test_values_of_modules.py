@@ -14,7 +14,8 @@ from miniredis.formats.registry import TYPE_MODULE_2, CommandSink, SkippedValue
 from miniredis.keyspace.snapshot import LOADED, SnapshotLoader, SnapshotWriter
 from miniredis.modules.api import server_of
 from miniredis.modules.items import ItemReader, ItemWriter, read_item
-from miniredis.modules.values import ModuleCodec, ModuleValue, module_type_id
+from miniredis.modules.value_codecs import ModuleCodec, module_type_id
+from miniredis.modules.values import ModuleValue
 from miniredis.persistence.check_rdb import check_rdb
 from miniredis.testing.memory import MemoryServer
 from modules.sample import Tally

@@ -19,6 +19,7 @@ COMPILED = """
     server.*_loop
     persistence.aof_log
     replication.backlog replication.replica replication.stream
+    modules.by_release modules.values
     modules.search.base.* modules.search.analysis.* modules.search.expr.* modules.search.index.*
     modules.search.query.* modules.search.execution.* modules.search.aggregation.*
     modules.search.ft.catalog modules.search.ft.commands.queries modules.search.ft.formatting
