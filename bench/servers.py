@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import ctypes
 import os
+import re
+import runpy
 import shlex
 import shutil
 import signal
@@ -14,6 +16,32 @@ import time
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[1]
+#: The servers for commands that need no module: Redis 8 and Valkey.  The better figure of the two is the reference.
+CORE_REFERENCES = ("redis8", "valkey")
+#: Follows each batch of requests; its reply shows that the batch is done.
+END = b"end of the batch"
+ERROR_REPLY = re.compile(rb"(?:^|\r\n)-([A-Z][^\r]*)")
+
+
+class Refused(Exception):
+    """A server has answered with an error."""
+
+
+def reference(name: str) -> str:
+    """The command of a server that tests/reference_servers.py has installed and describes."""
+    installed = runpy.run_path(str(ROOT / "tests" / "reference_servers.py"))
+    words = installed["command"](name)
+    if name not in CORE_REFERENCES:
+        words = ["env", f"LD_LIBRARY_PATH={installed['environment']()['LD_LIBRARY_PATH']}", *words]
+    return shlex.join(words) + ' --port {port} --dir {dir} --save "" --enable-debug-command yes'
+
+
+def frame(*words: object) -> bytes:
+    """A request; words that are not bytes are sent as their text."""
+    encoded = [word if isinstance(word, bytes) else str(word).encode() for word in words]
+    return b"*%d\r\n" % len(encoded) + b"".join([b"$%d\r\n%b\r\n" % (len(word), word) for word in encoded])
 
 
 def free_port() -> int:
@@ -97,6 +125,59 @@ class Server:
                 os.killpg(self.process.pid, signal.SIGKILL)
                 self.process.wait()
         shutil.rmtree(self.folder, ignore_errors=True)
+
+
+class Connection:
+    """Sends batches of requests, and reads their replies without parsing them."""
+
+    def __init__(self, server: Server) -> None:
+        self.socket = socket.create_connection(("127.0.0.1", server.port), 600)
+        self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+
+    def send(self, requests: bytes) -> bytes:
+        """Return the replies.  Raises `Refused` if one of them is an error."""
+        self.socket.sendall(requests + frame("ECHO", END))
+        replies = bytearray()
+        while True:
+            received = self.socket.recv(1 << 20)
+            if not received:
+                raise ConnectionError("the server has closed the connection")
+            replies += received
+            if END in replies[-len(received) - len(END) :]:  # pushes may follow it
+                break
+        if refusal := ERROR_REPLY.search(replies):
+            raise Refused(refusal[1].decode(errors="replace"))
+        return bytes(replies)
+
+
+@contextmanager
+def started(name: str, command: str) -> Iterator[Server]:
+    """A server that answers."""
+    server = Server(name, command)
+    try:
+        server.wait_ready(120)
+        yield server
+    finally:
+        server.stop()
+
+
+def wait_for(server: Server, line: str, wanted: bytes) -> None:
+    """Repeat a command until its reply contains `wanted`."""
+    deadline = time.monotonic() + 120
+    while wanted not in server.command(line):
+        if time.monotonic() > deadline:
+            raise SystemExit(f"{server.name}: no {wanted.decode()} in the reply of {line}")
+        time.sleep(0.05)
+
+
+@contextmanager
+def with_replica(primary: Server, command: str) -> Iterator[Server]:
+    """Start a replica, and wait until it follows."""
+    primary.command("CONFIG SET repl-diskless-sync-delay 0")
+    with started(f"{primary.name}-replica", f"{command} --replicaof 127.0.0.1 {primary.port}") as replica:
+        wait_for(replica, "INFO replication", b"master_link_status:up")
+        wait_for(primary, "INFO replication", b"state=online")
+        yield replica
 
 
 @contextmanager
