@@ -22,6 +22,7 @@ PACKAGE = ROOT / "miniredis"
 
 #: A package imports only from those before it.
 ORDER = (
+    "operating_system",
     "native",
     "resp",
     "config",
@@ -44,7 +45,7 @@ ORDER = (
     "benchmark",
     "testing",
 )
-INNER = ORDER[: ORDER.index("scripting") + 1]
+INNER = ORDER[ORDER.index("native") : ORDER.index("scripting") + 1]
 #: The layers of modules/search: each imports only from those before it.  All but the last are inner packages.
 SEARCH_LAYERS = ("base", "analysis", "expr", "index", "query", "execution", "aggregation", "ft")
 #: These packages use the engine through its interfaces and never import each other.
@@ -76,6 +77,27 @@ IMPURE = {
 IMPURE_CALLS = {"open", "input", "print", "eval", "exec", "compile"}
 #: The only name of `random` that inner packages may import: the type of an argument.
 RANDOM_NAMES = {"Random"}
+#: Modules that some system lacks, or that are used to find out which one this is.
+PLATFORM_MODULES = {
+    "fcntl",
+    "grp",
+    "msvcrt",
+    "platform",
+    "pty",
+    "pwd",
+    "resource",
+    "select",
+    "syslog",
+    "termios",
+    "tty",
+}
+#: Names that ask for the system, or that behave differently on Windows.  mypy finds those that it lacks.
+PLATFORM_NAMES = {
+    *("sys.platform", "os.name", "os.uname", "ctypes.CDLL"),
+    *("os.open", "os.rename", "os.replace", "os.fsync", "os.fdatasync", "os.fork", "os.kill", "os.execv"),
+}
+#: Nobody probes these for a name with getattr.
+SYSTEM_MODULES = {"ctypes", "errno", "mmap", "os", "selectors", "signal", "socket", "subprocess", "sys", "time"}
 MAX_LINES = 520
 MAX_FILES = 25
 FORBIDDEN_WORDS = {"manager", "handler", "helper", "utils", "misc"}
@@ -253,7 +275,7 @@ def test_inner_packages_use_no_clock_random_numbers_files_or_sockets() -> None:
     for source in inner_sources():
         for item in source.imports:
             top = item.module.split(".")[0]
-            if top in IMPURE and not item.typing:
+            if (top in IMPURE or imported_package(item) == "operating_system") and not item.typing:
                 wrong.append(f"{source.at(item.line)}: imports {item.module}")
             if top == "random" and item.name and item.name not in RANDOM_NAMES:
                 wrong.append(f"{source.at(item.line)}: imports random.{item.name}")
@@ -265,6 +287,41 @@ def test_inner_packages_use_no_clock_random_numbers_files_or_sockets() -> None:
             if isinstance(node, ast.Call) and isinstance(node.func, ast.Name) and node.func.id in IMPURE_CALLS:
                 wrong.append(f"{source.at(node.lineno)}: {node.func.id}()")
     assert not wrong, "\n".join(wrong)
+
+
+def platform_knowledge(tree: ast.AST) -> Iterator[tuple[int, str]]:
+    """The line and text of each place that depends on the operating system."""
+    for node in ast.walk(tree):
+        if isinstance(node, ast.Import):
+            yield from ((node.lineno, each.name) for each in node.names if each.name in PLATFORM_MODULES)
+        elif isinstance(node, ast.ImportFrom):
+            names = {f"{node.module}.{each.name}" for each in node.names}
+            if node.module in PLATFORM_MODULES or names & PLATFORM_NAMES:
+                yield node.lineno, ast.unparse(node)
+        elif isinstance(node, ast.Attribute) and isinstance(node.value, ast.Name):
+            if f"{node.value.id}.{node.attr}" in PLATFORM_NAMES:
+                yield node.lineno, ast.unparse(node)
+        elif isinstance(node, ast.Call) and isinstance(node.func, ast.Name):
+            is_probe = node.func.id == "getattr" and ast.unparse(node.args[0]) in SYSTEM_MODULES
+            if is_probe or node.func.id == "hasattr":
+                yield node.lineno, ast.unparse(node)
+
+
+@pytest.mark.parametrize(
+    "text", ["import fcntl", "from sys import platform", "os.name", "hasattr(a, 'b')", "getattr(os, 'fork', None)"]
+)
+def test_knowledge_of_the_platform_is_found_in_any_form(text: str) -> None:
+    assert list(platform_knowledge(ast.parse(text)))
+
+
+def test_only_one_package_knows_the_operating_system() -> None:
+    wrong = [
+        f"{source.at(line)}: {text}"
+        for source in SOURCES
+        if source.package != "operating_system"
+        for line, text in platform_knowledge(source.tree)
+    ]
+    assert not wrong, "use miniredis.operating_system, or isinstance for hasattr:\n" + "\n".join(wrong)
 
 
 def test_no_module_is_too_long() -> None:

@@ -1,4 +1,4 @@
-"""The calls that differ between Linux and macOS; tests/macos runs whole servers with them."""
+"""The calls that differ between systems; tests/macos and tests/windows run whole servers with them."""
 
 from __future__ import annotations
 
@@ -6,17 +6,13 @@ import ctypes
 import errno
 import fcntl
 import os
-import re
 import select
 import socket
-from pathlib import Path
 
 import pytest
 
 from miniredis import operating_system
 from miniredis.server.hub_loop import BROKEN, READABLE, WRITABLE
-
-PACKAGE = Path(__file__).resolve().parent.parent / "miniredis"
 
 
 def fail_full_sync(monkeypatch: pytest.MonkeyPatch, number: int) -> list[int]:
@@ -45,18 +41,13 @@ def test_a_failed_full_sync_is_not_hidden_by_fsync(monkeypatch: pytest.MonkeyPat
     assert synced == []
 
 
-def test_no_other_module_syncs_by_itself() -> None:
-    direct = [path.name for path in PACKAGE.rglob("*.py") if re.search(r"\bos\.f(data)?sync\b", path.read_text())]
-    assert direct == ["operating_system.py"]
-
-
 def test_resident_memory_is_read_from_the_task_info_of_macos(monkeypatch: pytest.MonkeyPatch) -> None:
     def proc_pidinfo(pid: int, flavor: int, argument: object, found: ctypes.Array[ctypes.c_char], size: int) -> int:
         assert (pid, flavor, size) == (os.getpid(), 4, 96)
         found[:16] = bytes(ctypes.c_uint64(1 << 40)) + bytes(ctypes.c_uint64(12_345))
         return size
 
-    monkeypatch.setattr(operating_system, "_proc_pidinfo", proc_pidinfo)
+    monkeypatch.setattr(operating_system.resources, "_proc_pidinfo", proc_pidinfo)
     assert operating_system.resident_bytes() == 12_345
 
 

@@ -20,13 +20,13 @@ BOTH = (
 def write_users(path: str, text: bytes) -> None:
     """Replace the file atomically, readable for its owner only: after a crash it has either the old or the new text."""
     beside = f"{path}.tmp-{os.getpid()}"
-    descriptor = os.open(beside, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600)
+    descriptor = operating_system.open_file(beside, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600)
     try:
         with open(descriptor, "wb") as file:
             file.write(text)
             file.flush()
             operating_system.sync_file(file.fileno())
-        os.replace(beside, path)
+        operating_system.replace_file(beside, path)
     except OSError:
         Path(beside).unlink(missing_ok=True)
         raise

@@ -7,7 +7,6 @@ and without a buffer.  If the disk is full, lines are lost, but the server conti
 from __future__ import annotations
 
 import os
-import syslog
 import time
 from collections.abc import Callable
 from contextlib import suppress
@@ -16,15 +15,12 @@ from typing import Final
 from twisted.logger import ILogObserver, LogEvent
 from zope.interface import implementer
 
+from miniredis import operating_system
 from miniredis.app.log_lines import FORMATS, LEVELS, event_failure, event_text, redis_level, timestamp
 from miniredis.config.config import Config
 
-_PRIORITIES: Final = {
-    "debug": syslog.LOG_DEBUG,
-    "verbose": syslog.LOG_INFO,
-    "notice": syslog.LOG_NOTICE,
-    "warning": syslog.LOG_WARNING,
-}
+#: The severities of syslog (RFC 5424).
+_PRIORITIES: Final = {"debug": 7, "verbose": 6, "notice": 5, "warning": 4}
 STANDARD_OUTPUT: Final = 1
 
 
@@ -39,7 +35,7 @@ class LogFile:
     def _open(self) -> int:
         if not self.path:
             return STANDARD_OUTPUT
-        return os.open(self.path, os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_CLOEXEC, 0o644)
+        return operating_system.open_file(self.path, os.O_WRONLY | os.O_APPEND | os.O_CREAT)
 
     def write(self, data: bytes) -> None:
         """Append `data`; ignore errors of the system."""
@@ -95,8 +91,7 @@ class ServerLog:
         # The journal reads the priority of a line from its prefix, such as `<4>`.
         self._to_journal = file.is_journal()
         if self._to_syslog:
-            facility = getattr(syslog, "LOG_" + config.string("syslog-facility").upper())
-            syslog.openlog(config.string("syslog-ident"), syslog.LOG_PID | syslog.LOG_NDELAY, facility)
+            operating_system.open_system_log(config.string("syslog-ident"), config.string("syslog-facility"))
         config.follow(["loglevel", "log-format", "log-timestamp-format"], self._read_config)
 
     def _read_config(self) -> None:
@@ -123,7 +118,7 @@ class ServerLog:
         if self._to_syslog:
             for line in (event_text(event) + "\n" + event_failure(event)).split("\n"):
                 if line:
-                    syslog.syslog(_PRIORITIES[level], line.replace("\0", "\\x00"))
+                    operating_system.write_system_log(_PRIORITIES[level], line.replace("\0", "\\x00"))
 
     def reopen(self) -> None:
         """Open the log file again, for log rotation."""

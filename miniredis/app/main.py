@@ -16,6 +16,8 @@ from contextlib import suppress
 from types import FrameType
 from typing import TYPE_CHECKING, Any
 
+from miniredis import operating_system
+
 if TYPE_CHECKING:
     from miniredis.app.programs.options import Start
 
@@ -82,7 +84,7 @@ def open_standard_descriptors() -> None:
         try:
             os.fstat(number)
         except OSError:
-            os.open(os.devnull, os.O_RDWR)  # gets the lowest free number
+            operating_system.open_file(os.devnull, os.O_RDWR)  # gets the lowest free number
     if sys.stdout is None:
         sys.stdout = open(1, "w", closefd=False)  # noqa: SIM115
     if sys.stderr is None:
@@ -100,7 +102,7 @@ def run(start: Start) -> None:
         run_cluster(start)
         return
     if start.config.flag("daemonize"):
-        daemonize()
+        operating_system.daemonize()
     from miniredis.app.reactor import import_reactor
 
     reactor = import_reactor(with_tls=bool(start.config.words("listen-endpoint")))
@@ -136,8 +138,6 @@ def run(start: Start) -> None:
 
 def run_node() -> None:
     """Run a node of a local cluster: it stops when its parent process exits."""
-    from miniredis import operating_system
-
     operating_system.signal_at_end_of_parent(signal.SIGTERM)
     server()
 
@@ -160,15 +160,3 @@ def run_cluster(start: Start) -> None:
     reactor.run()
     if parent.has_failed:
         sys.exit(1)
-
-
-def daemonize() -> None:
-    """Continue in a background process with a session of its own and without a terminal."""
-    if os.fork() != 0:
-        os._exit(0)
-    os.setsid()
-    null = os.open(os.devnull, os.O_RDWR)
-    for descriptor in range(3):
-        os.dup2(null, descriptor)
-    if null > 2:
-        os.close(null)

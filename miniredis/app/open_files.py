@@ -6,10 +6,10 @@ too.  The log lines and the error are Redis's.
 
 from __future__ import annotations
 
-import resource
 from collections.abc import Callable
 from typing import Final
 
+from miniredis import operating_system
 from miniredis.config.config import Config
 from miniredis.config.values import Refused
 
@@ -28,8 +28,8 @@ class FileLimit:
 
     def __init__(
         self,
-        read: Callable[[int], tuple[int, int]] = resource.getrlimit,
-        write: Callable[[int, tuple[int, int]], None] = resource.setrlimit,
+        read: Callable[[], tuple[int, int]] = operating_system.file_limits,
+        write: Callable[[tuple[int, int]], None] = operating_system.set_file_limits,
     ) -> None:
         self._read = read
         self._write = write
@@ -37,7 +37,7 @@ class FileLimit:
     def current(self) -> int:
         """The current limit of open descriptors."""
         try:
-            soft, _ = self._read(resource.RLIMIT_NOFILE)
+            soft, _ = self._read()
         except (OSError, ValueError):
             return USUAL_LIMIT
         return soft
@@ -48,7 +48,7 @@ class FileLimit:
         Returns the system's error if `wanted` is refused, otherwise an empty string.
         """
         try:
-            soft, hard = self._read(resource.RLIMIT_NOFILE)
+            soft, hard = self._read()
         except (OSError, ValueError) as problem:
             return _reason(problem)
         if _holds(soft, wanted):
@@ -73,14 +73,14 @@ class FileLimit:
 
     def _set(self, soft: int, hard: int) -> str:
         try:
-            self._write(resource.RLIMIT_NOFILE, (soft, hard))
+            self._write((soft, hard))
         except (OSError, ValueError) as problem:
             return _reason(problem)
         return ""
 
 
 def _holds(limit: int, wanted: int) -> bool:
-    return limit == resource.RLIM_INFINITY or limit >= wanted
+    return limit == operating_system.UNLIMITED or limit >= wanted
 
 
 def _reason(problem: BaseException) -> str:

@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import os
-import platform
-import resource
 import sys
 from collections.abc import Callable
 from contextlib import suppress
@@ -53,36 +51,20 @@ def cpu_seconds() -> tuple[float, float, float, float]:
     return times.user, times.system, times.children_user, times.children_system
 
 
-def thread_cpu_seconds() -> tuple[float, float]:
-    """User and system time of the calling thread; of the whole process if the system does not count it per thread."""
-    usage = resource.getrusage(getattr(resource, "RUSAGE_THREAD", resource.RUSAGE_SELF))
-    return usage.ru_utime, usage.ru_stime
-
-
 def queued_reader() -> Callable[[], int]:
-    """A function that returns how many nanoseconds the calling thread has waited for a processor.
-
-    This is the second number of Linux's schedstat; always 0 on other systems.
-    """
-    path = "/proc/thread-self/schedstat"
-
-    def from_proc() -> int:
-        with open(path, "rb") as file:
-            return int(file.read().split()[1])
-
-    return last_known(from_proc) if os.path.exists(path) else lambda: 0
+    """A function that returns how many nanoseconds the calling thread has waited for a processor."""
+    return last_known(operating_system.queued_ns)
 
 
 def describe_platform() -> Platform:
     """The facts about the process and the machine that INFO shows."""
     described = Platform()
-    uname = platform.uname()
-    described.os = f"{uname.system} {uname.release} {uname.machine}"
+    described.os = operating_system.system_name()
     described.process_id = os.getpid()
     described.executable = os.path.abspath(sys.argv[0]) if sys.argv[0] else sys.executable
     described.is_compiled = is_compiled()
-    described.total_memory_bytes = os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES")
+    described.total_memory_bytes = operating_system.total_memory_bytes()
     described.rss_bytes = rss_reader()
     described.cpu_seconds = cpu_seconds
-    described.thread_cpu_seconds = thread_cpu_seconds
+    described.thread_cpu_seconds = operating_system.thread_cpu_seconds
     return described

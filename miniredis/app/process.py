@@ -10,7 +10,6 @@ from __future__ import annotations
 import os
 import signal
 import socket
-import stat
 import sys
 from collections.abc import Callable
 from contextlib import suppress
@@ -25,7 +24,7 @@ from twisted.python.components import Componentized
 
 from miniredis import operating_system
 from miniredis.app.log import LogFile, ServerLog
-from miniredis.app.memory import WORTH_BYTES, Allocator, growth_switch, release_code_pages
+from miniredis.app.memory import WORTH_BYTES, growth_switch
 from miniredis.app.open_files import ClientCapacity, TooFewFiles
 from miniredis.app.platform import build_warning
 from miniredis.app.ports.activation import handed_over, inherited_sockets
@@ -37,10 +36,10 @@ from miniredis.config.rewriter import rewrite
 from miniredis.dispatch.clients.pause import FOR_SHUTDOWN
 from miniredis.dispatch.gates import GATE_BUSY
 from miniredis.dispatch.port import ShutdownRequest
+from miniredis.operating_system import RELOAD_SIGNALS, REOPEN_SIGNALS, STOP_SIGNALS
+from miniredis.operating_system.allocator import Allocator, release_code_pages
 from miniredis.resp.errors import ReplyError, error
 
-#: These signals stop the server; a second one ends the process at once.
-STOP_SIGNALS: Final = (signal.SIGTERM, signal.SIGINT)
 #: Longer than any shutdown takes.
 STOP_MS: Final = 1 << 40
 
@@ -172,7 +171,7 @@ class ServerProcess(Service):
         self.server.log("warning", "Restarting, as asked by DEBUG.")
         self.server.engine.sleep(delay_ms / 1000)
         os.chdir(self.start.folder)
-        os.execv(sys.executable, [sys.executable, *sys.orig_argv[1:]])
+        operating_system.replace_process([sys.executable, *sys.orig_argv[1:]])
 
     def _rewrite_config(self, with_defaults: bool = False) -> None:
         path = self.start.config_file
@@ -251,11 +250,7 @@ class ServerProcess(Service):
     # -- signals
 
     def _install_signal_handlers(self) -> None:
-        taken = (*STOP_SIGNALS, signal.SIGHUP, signal.SIGUSR1)
-        for number in taken:
-            signal.signal(number, self._signalled)
-        # The program that started this process may have blocked these signals, and children inherit that.
-        signal.pthread_sigmask(signal.SIG_UNBLOCK, (*taken, signal.SIGCHLD))
+        operating_system.take_signals((*STOP_SIGNALS, *RELOAD_SIGNALS, *REOPEN_SIGNALS), self._signalled)
 
     def _signalled(self, number: int, frame: FrameType | None) -> None:
         """Pass the signal to the reactor and wake it: Python calls this between two instructions of any function."""
@@ -271,10 +266,10 @@ class ServerProcess(Service):
 
     def handle_signal(self, number: int) -> None:
         """Handle a signal in the reactor's thread."""
-        if number == signal.SIGUSR1:
+        if number in REOPEN_SIGNALS:
             self.log.reopen()
             self.server.log("notice", "Reopened the log file.")
-        elif number == signal.SIGHUP:
+        elif number in RELOAD_SIGNALS:
             self.server.log("notice", "Received SIGHUP, reloading files.")
             self.supervisor.reloading()
             self.log.reopen()
@@ -288,7 +283,7 @@ class ServerProcess(Service):
         elif not self._stopping:
             self.server.log("warning", f"Received {signal.Signals(number).name} scheduling shutdown...")
             self.server.log("warning", "User requested shutdown...")
-            words = self.config.words("shutdown-on-sigterm" if number == signal.SIGTERM else "shutdown-on-sigint")
+            words = self.config.words("shutdown-on-sigint" if number == signal.SIGINT else "shutdown-on-sigterm")
             save = True if b"save" in words else False if b"nosave" in words else None
             is_forced = b"force" in words
             # After a second signal, do not wait for replicas.
@@ -329,7 +324,7 @@ def why_not_writable(folder: str) -> str:
     """
     path = os.path.join(folder, f"temp-{os.getpid()}.try")
     try:
-        os.close(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600))
+        os.close(operating_system.open_file(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600))
         os.unlink(path)
     except OSError as problem:
         return problem.strerror or str(problem)
@@ -345,11 +340,11 @@ def write_file(path: str, data: bytes) -> None:
     try:
         with open(temporary, "wb") as file:
             with suppress(OSError):
-                os.fchmod(file.fileno(), stat.S_IMODE(os.stat(path).st_mode))
+                operating_system.copy_permissions(path, file.fileno())
             file.write(data)
             file.flush()
             operating_system.sync_file(file.fileno())
-        os.replace(temporary, path)
+        operating_system.replace_file(temporary, path)
     except OSError:
         with suppress(OSError):
             os.unlink(temporary)

@@ -1,7 +1,5 @@
 """Chooses the reactor, and imports it without pyOpenSSL, which saves 12 MB and a tenth of the start time.
 
-On macOS, Twisted's default reactor uses select, which fails for descriptors from 1,024 on; we use kqueue there.
-
 Twisted's TCP transports import pyOpenSSL for startTLS() if it is installed, but the server never calls startTLS().  If
 TLS is configured, `twisted.protocols.tls` wraps a listening port and imports pyOpenSSL then.  So pyOpenSSL is hidden
 only while the reactor is imported, and Twisted supports running without it.  Only Twisted's own endpoints
@@ -13,13 +11,13 @@ from __future__ import annotations
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager, nullcontext, suppress
-from importlib import import_module
 from importlib.machinery import ModuleSpec
+from pkgutil import resolve_name
 from typing import Any
 
+from miniredis import operating_system
+
 HIDDEN = "OpenSSL"
-#: Modules and classes of Twisted's reactors, the best first.  A module fails to import without its system call.
-REACTORS = (("epollreactor", "EPollReactor"), ("kqreactor", "KQueueReactor"), ("pollreactor", "PollReactor"))
 
 
 class _Hiding:
@@ -44,10 +42,11 @@ def hidden_openssl() -> Iterator[None]:
 
 def new_reactor() -> Any:
     """The best reactor for this system, without installing it as the global one."""
-    for module, name in REACTORS:
+    *preferred, last = operating_system.REACTORS
+    for name in preferred:
         with suppress(ImportError):
-            return getattr(import_module(f"twisted.internet.{module}"), name)()
-    return import_module("twisted.internet.selectreactor").SelectReactor()
+            return resolve_name(name)()
+    return resolve_name(last)()
 
 
 def install_reactor() -> None:

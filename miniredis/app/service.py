@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import gc
 import os
-import socket
 from collections.abc import Callable
 from functools import partial
 from random import Random, SystemRandom
@@ -25,27 +24,27 @@ from miniredis import REDIS_VERSION, __version__, real_time
 from miniredis.app.acl_file import keep_users_in_file
 from miniredis.app.arenas import ArenaRelease, release_arenas
 from miniredis.app.assembly import build_engine
-from miniredis.app.memory import Allocator, MemoryReturn
+from miniredis.app.memory import MemoryReturn
 from miniredis.app.platform import describe_platform, queued_reader
 from miniredis.app.ports.activation import Inherited
+from miniredis.app.ports.client_ports import ClientPorts
+from miniredis.app.ports.client_ports import ListenFailed as ListenFailed
 from miniredis.app.ports.further_ports import EndpointFailed, FurtherPorts
-from miniredis.app.ports.tls import TlsFailed, TlsService
-from miniredis.app.ports.unix_port import UnixPortFailed, listen_unix
+from miniredis.app.ports.tls import TlsService
 from miniredis.app.upkeep import Upkeep
 from miniredis.cluster.migration.link import ReactorLinks
 from miniredis.config.config import Config
-from miniredis.config.values import Refused
 from miniredis.dispatch.acl.protected_mode import PROTECTED, TOO_MANY_CLIENTS, refusal  # noqa: F401 (released names)
 from miniredis.dispatch.port import Port, TimeSource
+from miniredis.operating_system.allocator import Allocator
+from miniredis.operating_system.free_memory import available_bytes
 from miniredis.persistence.child import Child, may_fork, start_silent_child
 from miniredis.persistence.disk import Disk
-from miniredis.persistence.free_memory import available_bytes
 from miniredis.persistence.service import PersistenceService
 from miniredis.replication.service import ReplicationService
 from miniredis.server.busy import BusyTurns
-from miniredis.server.endpoint import HubEndpoint, has_hub, ordinary_endpoint
+from miniredis.server.endpoint import has_hub
 from miniredis.server.hub import HubReader
-from miniredis.server.listener import SessionPort
 from miniredis.server.protocol import SessionFactory
 from miniredis.web.figures import ProcessFigures, StallWatch, TimedDisk
 from miniredis.web.service import WebService
@@ -63,10 +62,6 @@ LEVELS = {
 #: A garbage collection of a million objects takes 0.2 s: examine few new objects at once, and all objects rarely.
 #: The last number counts collections of new objects; long queries run hundreds of them a second.
 GC_THRESHOLDS = (3_000, 2, 1_000_000)
-
-
-class ListenFailed(Exception):
-    """The server cannot listen on an address that is configured."""
 
 
 def wall_us() -> int:
@@ -141,21 +136,14 @@ class MiniRedisService(Service):
         migration_links.wrap = self.tls.wrap_bus_link
         if self.sentinel is not None:
             self.sentinel.wrap = self.tls.wrap_link
-        self._tcp_ports: list[Any] = []
-        self._unix_ports: list[Any] = []
+        self._ports = ClientPorts(config, self._sessions, self.tls, self._busy, self.log, lambda: bool(self.running))
         self._further = FurtherPorts(reactor, self._sessions, self._busy, self.engine.give_up)
         self._stopping: list[Callable[[], None]] = []
         #: Sockets that systemd opened for this process.
         self.inherited = Inherited()
         #: Called when the data is loaded and the server accepts commands.
         self.on_ready: list[Callable[[], None]] = []
-        for name, change in (
-            ("port", self._port_changed),
-            ("tls-port", self._tls_port_changed),
-            ("bind", self._bind_changed),
-            ("hz", self._hz_changed),
-        ):
-            config.on_change(name, change)
+        config.on_change("hz", self._hz_changed)
 
     def _in_thread(self, work: Callable[[], None]) -> None:
         self.reactor.callInThread(work)
@@ -225,11 +213,11 @@ class MiniRedisService(Service):
         if self.cluster is not None:
             self.cluster.start()
             self._stopping.append(self.cluster.stop)
-        if self._tcp_ports:
+        if self._ports.tcp:
             self.log("notice", "Ready to accept connections tcp")
         if self.tls.ports:
             self.log("notice", "Ready to accept connections tls")
-        if self._unix_ports:
+        if self._ports.unix:
             self.log("notice", "Ready to accept connections unix")
         for call in self.on_ready:
             call()
@@ -269,43 +257,27 @@ class MiniRedisService(Service):
         else:
             self.engine.platform.endpoint = "reactor"
             self.engine.platform.multiplexing = type(self.reactor).__name__
-        if self.inherited.has_clients():
-            self._adopt_inherited()
-        else:
-            port = config.int("port")
-            if port != 0:
-                self._listen_tcp(port)
-            if config.text("unixsocket"):
-                self._listen_unix()
-        self._begin_tls()
         try:
-            self._further.listen(config.words("listen-endpoint"))
+            self._ports.open(self.inherited)
+            self._listen_beside()
+        except ListenFailed:
+            self._close_listeners()
+            raise
+
+    def _listen_beside(self) -> None:
+        """Open the ports of `listen-endpoint`, of the console and of the cluster bus."""
+        try:
+            self._further.listen(self.config.words("listen-endpoint"))
         except EndpointFailed as problem:
             self.log("warning", f"Could not listen on the endpoint {problem}")
-            self._close_listeners()
             raise ListenFailed(f"listen-endpoint {problem}") from problem
         try:
             self.web.listen(self.inherited.http)
         except CannotListenError as problem:
             self.log("warning", f"Could not open an HTTP port (web-port, metrics-port): {problem}")
-            self._close_listeners()
             raise ListenFailed(str(problem)) from problem
-        if config.flag("cluster-enabled"):
+        if self.config.flag("cluster-enabled"):
             self._join_cluster()
-
-    def _begin_tls(self) -> None:
-        self.tls.has_inherited = bool(self.inherited.tls)
-        try:
-            self.tls.start()
-        except TlsFailed as problem:
-            self.log("warning", f"Failed to configure TLS: {problem}")
-            self._close_listeners()
-            raise ListenFailed("Failed to configure TLS. Check logs for more info.") from problem
-        port = self.config.int("tls-port")
-        for listening in self.inherited.tls:
-            self.tls.listen(0, "", 0, listening)
-        if port != 0 and not self.inherited.tls:
-            self._listen_tls(port)
 
     def _join_cluster(self) -> None:
         # Imported here to save memory: only servers in cluster mode need this code.
@@ -318,136 +290,14 @@ class MiniRedisService(Service):
             self.cluster.prepare(self.tcp_port())
         except ClusterFailed as problem:
             self.log("warning", str(problem))
-            self._close_listeners()
             raise ListenFailed(str(problem)) from problem
-
-    def _listen_tcp(self, port: int) -> None:
-        def listen(host: str) -> None:
-            backlog = self.config.int("tcp-backlog")
-            kind = HubEndpoint if self._sessions.hub is not None else ordinary_endpoint
-            listening = kind(self.reactor, port, host, backlog).listen(self._sessions)
-            listening.addCallback(self._tcp_ports.append)
-            failures: list[Failure] = []
-            listening.addErrback(failures.append)
-            for failure in failures:
-                failure.raiseException()
-
-        self._listen_everywhere("tcp", port, listen, self._close_tcp)
-        if self._sessions.hub is None:
-            self._busy.ports += self._tcp_ports
-
-    def _listen_tls(self, port: int) -> None:
-        def listen(host: str) -> None:
-            self.tls.listen(port, host, self.config.int("tcp-backlog"))
-
-        self._listen_everywhere("tls", port, listen, self.tls.close_ports)
-
-    def _listen_everywhere(
-        self, kind: str, port: int, listen: Callable[[str], None], close: Callable[[], None]
-    ) -> None:
-        """Listen on each address of `bind`; `listen` raises CannotListenError, `close` closes all ports of this kind.
-
-        Logs the reason and raises `ListenFailed` if an address cannot be used.
-        """
-        bound = 0
-        for word in self.config.words("bind"):
-            text = word.decode()
-            host = text.removeprefix("-")
-            host = {"*": "0.0.0.0", "::*": "::"}.get(host, host)
-            try:
-                listen(host)
-                bound += 1
-            except CannotListenError as problem:
-                if text.startswith("-"):
-                    continue
-                reason = getattr(problem.socketError, "strerror", None) or str(problem)
-                if host.startswith("#"):
-                    reason = "a comment must stand on a line of its own"
-                self.log("warning", f"Could not create server TCP listening socket {host}:{port}: {reason}")
-                self.log("warning", f"Failed listening on port {port} ({kind}), aborting.")
-                close()
-                raise ListenFailed(f"Failed listening on port {port} ({kind})") from problem
-        # Without any address, the server needs open connections or a Unix socket to be of use.
-        if bound == 0 and (self.config.words("bind") or not (self.running or self.config.text("unixsocket"))):
-            self.log("warning", f"Failed listening on port {port} ({kind}), aborting.")
-            raise ListenFailed(f"Failed listening on port {port} ({kind})")
-
-    def _port_changed(self) -> None:
-        self._reopen_tcp(b"Unable to listen on this port. Check server logs.")
-
-    def _tls_port_changed(self) -> None:
-        self._reopen_tls(b"Unable to listen on this port. Check server logs.")
-
-    def _bind_changed(self) -> None:
-        self._reopen_tcp(b"Failed to bind to specified addresses.")
-        self._reopen_tls(b"Failed to bind to specified addresses.")
-
-    def _reopen_tcp(self, refusal: bytes) -> None:
-        """Listen on other addresses after CONFIG SET.
-
-        If that fails, CONFIG SET restores the old addresses and calls this again.
-        """
-        if not self.running:
-            return
-        self._close_tcp()
-        port = self.config.int("port")
-        if port != 0:
-            try:
-                self._listen_tcp(port)
-            except ListenFailed as problem:
-                raise Refused(refusal) from problem
-
-    def _reopen_tls(self, refusal: bytes) -> None:
-        if not self.running:
-            return
-        self.tls.close_ports()
-        port = self.config.int("tls-port")
-        if port != 0:
-            self.tls.changed()
-            try:
-                self._listen_tls(port)
-            except ListenFailed as problem:
-                raise Refused(refusal) from problem
-
-    def _close_tcp(self) -> None:
-        for port in self._tcp_ports:
-            port.stopListening()
-            if port in self._busy.ports:
-                self._busy.ports.remove(port)
-        self._tcp_ports = []
 
     def _hz_changed(self) -> None:
         self._loop.interval = 1 / self.config.int("hz")
 
-    def _adopt_inherited(self) -> None:
-        """Listen on the sockets that systemd passed to this process, instead of opening new ones."""
-        sessions = self._sessions
-        for listening in self.inherited.tcp:
-            if sessions.hub is not None:
-                port: Any = SessionPort(sessions.hub, sessions, 0, "", 0)
-                port.adopt(listening)
-            else:
-                port = self.reactor.adoptStreamPort(listening.fileno(), listening.family, sessions)
-                self._busy.ports.append(port)
-            self._tcp_ports.append(port)
-        for listening in self.inherited.unix:
-            port = self.reactor.adoptStreamPort(listening.fileno(), socket.AF_UNIX, sessions)
-            self._unix_ports.append(port)
-            self._busy.ports.append(port)
-
-    def _listen_unix(self) -> None:
-        try:
-            listening = listen_unix(self.reactor, self.config, self._sessions)
-        except UnixPortFailed as problem:
-            self.log("warning", str(problem))
-            self._close_listeners()
-            raise ListenFailed(str(problem)) from problem
-        self._unix_ports.append(listening)
-        self._busy.ports.append(listening)
-
     def tcp_port(self) -> int:
         """The port in use; with port 0 the system has chosen it."""
-        return int(self._tcp_ports[0].getHost().port) if self._tcp_ports else 0
+        return int(self._ports.tcp[0].getHost().port) if self._ports.tcp else 0
 
     def tls_port(self) -> int:
         return int(self.tls.ports[0].getHost().port) if self.tls.ports else 0
@@ -500,8 +350,5 @@ class MiniRedisService(Service):
         self.web.stop()
         self.tls.stop()
         self._further.stop()
-        for port in (*self._tcp_ports, *self._unix_ports):
-            port.stopListening()
-        self._tcp_ports = []
-        self._unix_ports = []
+        self._ports.close()
         self._busy.ports = []

@@ -16,6 +16,8 @@ from typing import Any
 
 from twisted.internet.task import LoopingCall
 
+from miniredis import operating_system
+
 
 class Supervisor:
     """The connection to systemd, if it started the server.  `directive`: no, systemd, auto or upstart."""
@@ -58,7 +60,7 @@ class Supervisor:
     def _notify(self, *lines: str) -> None:
         if not self._address:
             return
-        with suppress(OSError), socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as channel:
+        with suppress(OSError), socket.socket(operating_system.unix_family(), socket.SOCK_DGRAM) as channel:
             channel.sendto("\n".join(lines).encode() + b"\n", self._address)
 
 

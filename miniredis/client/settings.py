@@ -150,7 +150,7 @@ def parse_url(url: str) -> Location:
     if password:
         found["password"] = unquote(password)
     for name, text in parse_qsl(parts.query, keep_blank_values=True):
-        if not hasattr(Settings, name):
+        if name not in {field.name for field in fields(Settings)}:
             raise AddressError(f"there is no setting {name!r}")
         found[name] = _converted(name, text)
     segments = [unquote(segment) for segment in parts.path.split("/")[1:] if segment]

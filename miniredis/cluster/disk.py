@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import fcntl
 import os
 from contextlib import suppress
 
@@ -26,16 +25,16 @@ class NodesFile:
 
         The lock is a second file, since each save replaces the first.
         """
-        self._lock = os.open(self.path + ".lock", os.O_CREAT | os.O_RDWR | os.O_CLOEXEC, 0o644)
-        try:
-            fcntl.flock(self._lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        except OSError as problem:
-            self.unlock()
-            raise NodesFileInUse(self.path) from problem
+        self._lock = operating_system.open_file(self.path + ".lock", os.O_CREAT | os.O_RDWR)
+        with suppress(OSError):
+            if operating_system.try_lock(self._lock):
+                return
+        self.unlock()
+        raise NodesFileInUse(self.path)
 
     def unlock(self) -> None:
         if self._lock >= 0:
-            os.close(self._lock)
+            operating_system.close_locked(self._lock)
             self._lock = -1
 
     def read(self) -> bytes:
@@ -61,17 +60,10 @@ class NodesFile:
                 file.flush()
                 if sync:
                     operating_system.sync_file(file.fileno())
-            os.replace(temporary, self.path)
+            operating_system.replace_file(temporary, self.path)
         except OSError:
             with suppress(OSError):
                 os.unlink(temporary)
             raise
         if sync:
-            self._sync_folder()
-
-    def _sync_folder(self) -> None:
-        folder = os.open(os.path.dirname(os.path.abspath(self.path)), os.O_RDONLY | os.O_CLOEXEC)
-        try:
-            operating_system.sync_file(folder)
-        finally:
-            os.close(folder)
+            operating_system.sync_folder(os.path.dirname(os.path.abspath(self.path)))

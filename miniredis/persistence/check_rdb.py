@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-import signal
 import sys
 from collections.abc import Callable, Sequence
 from typing import NoReturn
 
-from miniredis import __version__
+from miniredis import __version__, operating_system
 from miniredis.datatypes.limits import EncodingLimits
 from miniredis.formats import rdb_file
 from miniredis.formats.errors import FormatError
@@ -107,9 +106,7 @@ def run(words: Sequence[str], say: Say) -> int:
 
 def run_program(name: str, text: str, check: Callable[[Sequence[str], Say], int]) -> NoReturn:
     """Run `check` with the command line and exit with the status it returns; `text` is the output of --help."""
-    # End without a traceback on Ctrl-C, and when the output is no longer read (`| head`).
-    for number in (signal.SIGPIPE, signal.SIGINT):
-        signal.signal(number, signal.SIG_DFL)
+    operating_system.end_without_traceback()
     words = sys.argv[1:]
     if words in (["-h"], ["--help"]):
         print(text)

@@ -22,16 +22,12 @@ from typing import Final, NoReturn
 
 from miniredis import operating_system, real_time
 from miniredis.datatypes.shards import value_records
-from miniredis.persistence.free_memory import available_bytes
+from miniredis.operating_system.free_memory import available_bytes
 
 #: The percentage of the process's memory that a child may copy.  Without the C code that is nearly everything; with it,
 #: pages that change meanwhile, and values that C cannot encode.
 COPIED_SHARE: Final = 90 if value_records is None else 25
 REPORT_LIMIT: Final = 4096
-#: Added to the niceness of the child, so that clients are served first when all processors are busy.
-CHILD_NICENESS: Final = 5
-#: Signals that the server handles and a child does not.
-SIGNALS: Final = (signal.SIGTERM, signal.SIGINT, signal.SIGHUP, signal.SIGUSR1, signal.SIGCHLD)
 
 
 class Progress:
@@ -46,7 +42,7 @@ class Progress:
 
     def note_copied(self) -> None:
         """Measure and store how much memory the child does not share with the server."""
-        self._shared[8:16] = private_bytes().to_bytes(8, "little")
+        self._shared[8:16] = operating_system.private_bytes().to_bytes(8, "little")
 
     def keys(self) -> int:
         return int.from_bytes(self._shared[:8], "little")
@@ -77,22 +73,17 @@ class Child:
 
     def poll(self) -> bool | None:
         """None while the child runs, then whether it succeeded; `message` is the reason for a failure."""
-        pid, status = os.waitpid(self.pid, os.WNOHANG)
-        if pid == 0:
-            return None
-        return self._finished(status)
+        status = operating_system.poll_child(self.pid)
+        return None if status is None else self._finished(status)
 
     def wait(self) -> bool:
         """Wait until the child has ended; True if it succeeded."""
-        _, status = os.waitpid(self.pid, 0)
-        return self._finished(status)
+        return self._finished(operating_system.wait_for_child(self.pid))
 
     def kill(self) -> None:
         """Kill the child and wait until it has ended."""
-        with suppress(ProcessLookupError):
-            os.kill(self.pid, signal.SIGKILL)
-        _, status = os.waitpid(self.pid, 0)
-        self._finished(status)
+        operating_system.kill(self.pid)
+        self.wait()
 
     def _finished(self, status: int) -> bool:
         with suppress(OSError):
@@ -100,10 +91,9 @@ class Child:
         os.close(self._report)
         self.copied_bytes = self.progress.copied_bytes()
         self.progress.close()
-        if os.WIFSIGNALED(status):
-            self.message = f"terminated by signal {os.WTERMSIG(status)}"
-            return False
-        return os.WEXITSTATUS(status) == 0
+        if status < 0:
+            self.message = f"terminated by signal {-status}"
+        return status == 0
 
 
 def start_child(work: Work, now_s: float, kept: int = -1) -> Child:
@@ -116,10 +106,10 @@ def start_child(work: Work, now_s: float, kept: int = -1) -> Child:
     reading, writing = os.pipe()
     parent = os.getpid()
     # Block signals until the child has removed the server's handlers.
-    mask = signal.pthread_sigmask(signal.SIG_BLOCK, SIGNALS)
+    mask = operating_system.block_signals(operating_system.SERVER_SIGNALS)
     began_ns = real_time.clock.monotonic_ns()
     try:
-        pid = os.fork()
+        pid = operating_system.fork()
         if pid == 0:
             _run_in_child(work, writing, progress, parent, kept, mask)
     except OSError:
@@ -128,7 +118,7 @@ def start_child(work: Work, now_s: float, kept: int = -1) -> Child:
         progress.close()
         raise
     finally:
-        signal.pthread_sigmask(signal.SIG_SETMASK, mask)
+        operating_system.restore_signal_mask(mask)
     fork_us = (real_time.clock.monotonic_ns() - began_ns) // 1000
     os.close(writing)
     return Child(pid, reading, now_s, progress, fork_us)
@@ -145,15 +135,13 @@ def _run_in_child(
     status = 1
     try:
         gc.disable()
-        for number in SIGNALS:
+        for number in operating_system.SERVER_SIGNALS:
             signal.signal(number, signal.SIG_DFL)
         signal.set_wakeup_fd(-1)
-        signal.pthread_sigmask(signal.SIG_SETMASK, mask)
+        operating_system.restore_signal_mask(mask)
         _close_all_but(report, kept)
         _end_with(parent)
-        with suppress(OSError):  # a sandbox may forbid this
-            os.nice(CHILD_NICENESS)
-        _offer_itself()
+        operating_system.yield_to_parent()
         work(progress)
         progress.note_copied()
         status = 0
@@ -166,27 +154,9 @@ def _run_in_child(
 
 def _end_with(parent: int) -> None:
     """Ask the kernel to kill this process when its parent ends."""
-    operating_system.signal_at_end_of_parent(signal.SIGKILL)
+    operating_system.signal_at_end_of_parent(operating_system.KILL_SIGNAL)
     if os.getppid() != parent:
         os._exit(1)
-
-
-def _offer_itself() -> None:
-    """Make the kernel kill this process, not the server, when memory runs out."""
-    with suppress(OSError), open("/proc/self/oom_score_adj", "wb", 0) as file:
-        file.write(b"1000")
-
-
-def private_bytes() -> int:
-    """Memory that this process has changed and does not share; 0 if unknown."""
-    try:
-        with open("/proc/self/smaps_rollup", "rb") as file:
-            for line in file:
-                if line.startswith(b"Private_Dirty:"):
-                    return int(line.split()[1]) * 1024
-    except OSError:
-        pass
-    return 0
 
 
 def _close_all_but(*kept: int) -> None:

@@ -20,14 +20,14 @@ class Disk:
 
     def open_append(self, path: str) -> int:
         """Open a file for appending and return its descriptor; create the file if needed."""
-        return os.open(path, os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_CLOEXEC, 0o644)
+        return operating_system.open_file(path, os.O_WRONLY | os.O_APPEND | os.O_CREAT)
 
     def open_new(self, path: str) -> int:
         """Open an empty file for writing and return its descriptor."""
-        return os.open(path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_CLOEXEC, 0o644)
+        return operating_system.open_file(path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC)
 
     def open_read(self, path: str) -> int:
-        return os.open(path, os.O_RDONLY | os.O_CLOEXEC)
+        return operating_system.open_file(path, os.O_RDONLY)
 
     def read(self, descriptor: int, size: int) -> bytes:
         return os.read(descriptor, size)
@@ -47,14 +47,14 @@ class Disk:
         os.truncate(path, size)
 
     def rename(self, old: str, new: str) -> None:
-        os.rename(old, new)
+        operating_system.replace_file(old, new)
 
     def link(self, path: str, other: str) -> None:
         """Create a hard link."""
         os.link(path, other)
 
     def unlink(self, path: str) -> None:
-        os.unlink(path)
+        operating_system.remove_file(path)
 
     def exists(self, path: str) -> bool:
         return os.path.exists(path)
@@ -82,11 +82,7 @@ class Disk:
 
     def sync_folder(self, path: str) -> None:
         """Wait until the names in a directory are on disk."""
-        descriptor = os.open(path, os.O_RDONLY | os.O_CLOEXEC)
-        try:
-            operating_system.sync_file(descriptor)
-        finally:
-            os.close(descriptor)
+        operating_system.sync_folder(path)
 
     # Operations that combine others.
 

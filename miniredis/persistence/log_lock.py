@@ -1,37 +1,22 @@
 """Lets one server at a time write the append-only files of one name.
 
-The lock is flock(2) on `appendonlydir/appendonly.aof.lock`.  The system ends it with the process, so a file that a
-killed server left means nothing.  Unlike a lock of fcntl(2), it also separates two servers in one process.  The text
+The lock is on `appendonlydir/appendonly.aof.lock`.  The system ends it with the process, so a file that a
+killed server left means nothing.  It also separates two servers in one process.  The text
 of the file names the holder, for error messages only.
 """
 
 from __future__ import annotations
 
 import os
-import sys
 from collections.abc import Callable
 from contextlib import suppress
 from typing import Final
 from weakref import WeakSet
 
+from miniredis import operating_system
+
 LOCK_SUFFIX: Final = ".lock"
 MAX_HOLDER_BYTES: Final = 200
-
-if sys.platform == "win32":
-
-    def _try_lock(descriptor: int, *, shared: bool) -> bool:
-        raise OSError(0, "this system has no flock")
-
-else:
-    import fcntl
-
-    def _try_lock(descriptor: int, *, shared: bool) -> bool:
-        """False if another one has the lock.  Raises OSError if the file system has no locks."""
-        try:
-            fcntl.flock(descriptor, (fcntl.LOCK_SH if shared else fcntl.LOCK_EX) | fcntl.LOCK_NB)
-        except BlockingIOError:
-            return False
-        return True
 
 
 class LogInUse(Exception):
@@ -59,14 +44,14 @@ class LogLock:
         while not self.path:
             descriptor = _open(path)
             try:
-                if not _try_lock(descriptor, shared=False):
+                if not operating_system.try_lock(descriptor):
                     raise LogInUse(path, _read_holder(descriptor))
                 # The last holder may have deleted the file since we opened it.
                 if _is_at(descriptor, path):
                     self.path, self._descriptor = path, descriptor
             finally:
                 if not self.path:
-                    os.close(descriptor)
+                    operating_system.close_locked(descriptor)
         with suppress(OSError):  # the lock holds on a full disk too
             os.ftruncate(self._descriptor, 0)
             os.write(self._descriptor, self._describe().encode() + b"\n")
@@ -82,24 +67,27 @@ class LogLock:
         """Close this process's descriptor, and leave the file."""
         if self.path:
             with suppress(OSError):
-                os.close(self._descriptor)
+                operating_system.close_locked(self._descriptor)
             self.path, self._descriptor = "", -1
 
 
 def is_locked(path: str) -> bool:
     """Whether anybody has locked this file."""
     try:
-        with open(path, "rb") as file:
-            return not _try_lock(file.fileno(), shared=True)
+        descriptor = operating_system.open_file(path, os.O_RDONLY)
+        try:
+            return not operating_system.try_lock(descriptor, operating_system.LockMode.SHARED)
+        finally:
+            operating_system.close_locked(descriptor)
     except OSError:
         return False
 
 
 def _open(path: str) -> int:
     try:
-        return os.open(path, os.O_RDWR | os.O_CREAT, 0o644)
+        return operating_system.open_file(path, os.O_RDWR | os.O_CREAT)
     except PermissionError:
-        return os.open(path, os.O_RDONLY)  # the file of another user can still be locked
+        return operating_system.open_file(path, os.O_RDONLY)  # the file of another user can still be locked
 
 
 def _is_at(descriptor: int, path: str) -> bool:
@@ -121,5 +109,4 @@ def _close_in_child() -> None:
 
 
 _LOCKS: Final[WeakSet[LogLock]] = WeakSet()
-if sys.platform != "win32":
-    os.register_at_fork(after_in_child=_close_in_child)
+operating_system.after_fork_in_child(_close_in_child)

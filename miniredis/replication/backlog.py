@@ -21,6 +21,7 @@ from typing import Final
 
 from mypy_extensions import i64
 
+from miniredis import operating_system
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.sinks import FOR_REPLICAS, LogSink, Replay
 from miniredis.dispatch.state import ServerState
@@ -258,7 +259,7 @@ class Backlog(LogSink):
 
 def new_block() -> mmap.mmap:
     """A private memory map for one block; a forked child cannot change it."""
-    return mmap.mmap(-1, BLOCK_BYTES, flags=mmap.MAP_PRIVATE | mmap.MAP_ANONYMOUS)
+    return operating_system.anonymous_memory(BLOCK_BYTES)
 
 
 def _nobody() -> None:

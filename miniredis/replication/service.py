@@ -87,7 +87,7 @@ class StreamedSnapshot(Snapshot):
         reading, writing = os.pipe()
         try:
             operating_system.enlarge_pipe(reading, PIPE_BYTES)
-            os.set_blocking(reading, False)
+            operating_system.never_block(reading)
             now_s = source.engine.keyspace.now_ms // 1000
             self.child: Child | None = source.start_child(lambda: source.write_to(writing, request), now_s, writing)
         except OSError:
@@ -136,7 +136,7 @@ class FiledSnapshot(Snapshot):
         now_s = source.engine.keyspace.now_ms // 1000
 
         def work() -> None:
-            descriptor = os.open(self.path(os.getpid()), os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
+            descriptor = operating_system.open_file(self.path(os.getpid()), os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
             source.write_to(descriptor, request)
 
         self.child: Child | None = source.start_child(work, now_s, -1)
@@ -160,7 +160,7 @@ class FiledSnapshot(Snapshot):
 
     def _open(self, pid: int) -> SnapshotState:
         try:
-            self._descriptor = os.open(self.path(pid), os.O_RDONLY)
+            self._descriptor = operating_system.open_file(self.path(pid), os.O_RDONLY)
             self.size = os.fstat(self._descriptor).st_size
         except OSError as problem:
             self.message = problem.strerror or str(problem)
@@ -168,7 +168,7 @@ class FiledSnapshot(Snapshot):
         return SnapshotState.READY
 
     def read(self, offset: int, most: int) -> bytes:
-        return os.pread(self._descriptor, most, offset)
+        return operating_system.read_at(self._descriptor, most, offset)
 
     def close(self) -> None:
         child = self.child
@@ -186,8 +186,7 @@ class FileStore(Store):
     """A file that has no name, so that it disappears when it is closed."""
 
     def __init__(self, path: str) -> None:
-        self._descriptor = os.open(path, os.O_RDWR | os.O_CREAT | os.O_EXCL, 0o600)
-        os.unlink(path)
+        self._descriptor = operating_system.open_temporary(path)
         self._position = 0
 
     def write(self, data: bytes) -> None:
@@ -196,7 +195,7 @@ class FileStore(Store):
             view = view[os.write(self._descriptor, view) :]
 
     def read(self, most: int) -> bytes:
-        data = os.pread(self._descriptor, most, self._position)
+        data = operating_system.read_at(self._descriptor, most, self._position)
         self._position += len(data)
         return data
 

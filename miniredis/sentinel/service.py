@@ -8,10 +8,8 @@ stops.
 from __future__ import annotations
 
 import os
-import signal
 import subprocess
 from collections.abc import Callable
-from contextlib import suppress
 from typing import Any
 
 from twisted.internet.abstract import isIPAddress, isIPv6Address
@@ -19,6 +17,7 @@ from twisted.internet.defer import Deferred
 from twisted.internet.task import LoopingCall
 from twisted.python.failure import Failure
 
+from miniredis import operating_system
 from miniredis.config.config import Config
 from miniredis.dispatch.executor import Engine
 from miniredis.resp.errors import ReplyError, error
@@ -85,7 +84,7 @@ class SentinelService:
         for instance in self.sentinel.instances():
             self.sentinel.disconnect(instance.link)
         for pid in list(self._scripts):
-            self._kill(pid)
+            operating_system.kill(pid)
 
     def _new_loop(self) -> LoopingCall:
         loop = LoopingCall(self.tick)
@@ -210,17 +209,13 @@ class SentinelService:
             if status is not None:
                 del self._scripts[pid]
                 queue.ended(pid, status if status >= 0 else None, now_ms, self._report_script)
-        queue.end_overdue(now_ms, self._kill, self._report_script)
+        queue.end_overdue(now_ms, operating_system.kill, self._report_script)
         queue.run_due(now_ms, self._start_script, self._report_script)
 
     def _start_script(self, argv: list[bytes]) -> int:
         process = subprocess.Popen(argv, stdin=subprocess.DEVNULL, close_fds=True)
         self._scripts[process.pid] = process
         return process.pid
-
-    def _kill(self, pid: int) -> None:
-        with suppress(ProcessLookupError):
-            os.kill(pid, signal.SIGKILL)
 
     def _report_script(self, name: str, text: str) -> None:
         self.event("warning", name, text)

@@ -5,9 +5,9 @@ The C function is in native/resp/bytework.c; the tests compare both versions.
 
 from __future__ import annotations
 
-import os
 from typing import Final
 
+from miniredis import operating_system
 from miniredis.native import from_native
 from miniredis.resp.decoder import ReceiveInto
 
@@ -21,7 +21,7 @@ def receive_into_in_python(fd: int, target: bytes | bytearray, at: int, count: i
     if not 0 <= at <= len(target) - count or not 0 <= beyond <= 2:
         raise ValueError("there is no such place")
     try:
-        return os.readv(fd, [memoryview(target)[at : at + count], bytearray(beyond)])
+        return operating_system.read_into(fd, [memoryview(target)[at : at + count], bytearray(beyond)])
     except BlockingIOError:
         return -1
 

@@ -7,10 +7,11 @@ from __future__ import annotations
 
 from collections import deque
 from socket import IPPROTO_TCP, TCP_NODELAY, socket
-from typing import Final
+from typing import Final, cast
 
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
+from miniredis.operating_system import GatheringSocket
 from miniredis.server.hub_loop import BROKEN, READABLE, WRITABLE, Hub, HubConnection
 from miniredis.server.receiving import receive_into
 
@@ -194,7 +195,7 @@ class SessionConnection(HubConnection):
                 some = self.first_bytes(pieces, at, budget)
                 self.engine.counters.writes += 1
                 try:
-                    sent = self.sock.sendmsg(some)
+                    sent = cast(GatheringSocket, self.sock).sendmsg(some)
                 except BlockingIOError:
                     break
                 except OSError:

@@ -18,12 +18,11 @@ from typing import Any, Final
 
 from OpenSSL import SSL
 
+from miniredis import operating_system
 from miniredis.server.tls_records import direct_calls
 
 #: The maximum size of a record.
 RECORD_BYTES: Final = 16384
-#: Available on Linux, but not on macOS.
-TCP_QUICKACK: Final[int | None] = getattr(socket, "TCP_QUICKACK", None)
 
 
 def acknowledge_handshake(sock: socket.socket) -> None:
@@ -32,9 +31,7 @@ def acknowledge_handshake(sock: socket.socket) -> None:
     Without session tickets the server sends nothing at that moment, and a client without TCP_NODELAY delays its first
     command until the acknowledgement arrives.
     """
-    if TCP_QUICKACK is not None:
-        with suppress(OSError):  # the connection may be gone
-            sock.setsockopt(socket.IPPROTO_TCP, TCP_QUICKACK, 1)
+    operating_system.acknowledge_now(sock)
 
 
 class TlsSocket:

@@ -79,4 +79,4 @@ def asks_for_reactor(request: pytest.FixtureRequest) -> bool:
     """
     known = getattr(request.node, "_fixtureinfo", None)  # pytest has no public API for the functions of fixtures
     fixtures = [each.func for found in known.name2fixturedefs.values() for each in found] if known is not None else []
-    return any(hasattr(code, TWISTED_MARK) for code in (request.function, *fixtures))
+    return any(getattr(code, TWISTED_MARK, None) is not None for code in (request.function, *fixtures))

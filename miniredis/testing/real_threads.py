@@ -66,7 +66,7 @@ def _put_back(patched: dict[str, ModuleType]) -> None:
     for name, module in patched.items():
         known[id(module)] = _real[name]
         for word, value in vars(module).items():
-            if callable(value) and hasattr(_real[name], word):
+            if callable(value) and word in dir(_real[name]):
                 known[id(value)] = getattr(_real[name], word)
     for name, module in list(sys.modules.items()):
         if name.startswith(SERVING) and not name.startswith(KEPT):

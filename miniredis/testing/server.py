@@ -127,7 +127,7 @@ class MiniRedis:
             return
         for client in self._clients:
             # The pools of redis-py 4 have no `close`.
-            (client.close if hasattr(client, "close") else client.disconnect)()
+            (getattr(client, "close", None) or client.disconnect)()
         self._clients = []
         stage.stop()
 

@@ -11,14 +11,13 @@ from pathlib import Path
 
 import pytest
 
-from miniredis.app.memory import (
-    EVERY_NS,
+from miniredis.app.memory import EVERY_NS, MemoryReturn
+from miniredis.operating_system.allocator import (
     IN_MEMORY,
     IN_SWAP,
     OF_FILE,
     READ_ONLY,
     Allocator,
-    MemoryReturn,
     code_ranges,
     is_unchanged,
     release_code_pages,
@@ -150,7 +149,7 @@ def test_the_real_allocator_reports_and_returns_free_memory() -> None:
 
 LARGE_VALUES = """
 from resource import RUSAGE_SELF, getrusage
-from miniredis.app.memory import Allocator
+from miniredis.operating_system.allocator import Allocator
 Allocator().keep_ready()
 kept = [bytes(1 << 20) for _ in range(4)]
 before = getrusage(RUSAGE_SELF).ru_minflt
@@ -167,7 +166,7 @@ def test_memory_of_deleted_large_values_is_reused() -> None:
 
 
 FREED_VALUES = """
-from miniredis.app.memory import Allocator
+from miniredis.operating_system.allocator import Allocator
 def resident():
     return int(open("/proc/self/statm").read().split()[1])
 allocator = Allocator()
@@ -195,7 +194,7 @@ def test_freed_memory_leaves_the_process_in_small_steps() -> None:
 GROWING_LISTS = """
 import sys
 from resource import RUSAGE_SELF, getrusage
-from miniredis.app.memory import Allocator
+from miniredis.operating_system.allocator import Allocator
 sys.path.insert(0, sys.argv[1])
 import _growth
 Allocator().keep_ready()
@@ -259,7 +258,7 @@ def test_constants_of_files_are_released_unless_the_loader_changed_them() -> Non
 
 RESIDENT = """
 import sys
-from miniredis.app.memory import release_code_pages
+from miniredis.operating_system.allocator import release_code_pages
 def rss():
     with open("/proc/self/statm") as file:
         return int(file.read().split()[1])

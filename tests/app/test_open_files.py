@@ -17,11 +17,10 @@ class System:
         self.soft, self.hard = soft, hard
         self.kernel_limit = 1 << 20
 
-    def read(self, which: int) -> tuple[int, int]:
-        assert which == resource.RLIMIT_NOFILE
+    def read(self) -> tuple[int, int]:
         return self.soft, self.hard
 
-    def write(self, which: int, limits: tuple[int, int]) -> None:
+    def write(self, limits: tuple[int, int]) -> None:
         if self.hard != resource.RLIM_INFINITY and not 0 <= limits[1] <= self.hard:
             raise ValueError("not allowed to raise maximum limit")
         if limits[0] > self.kernel_limit or 0 <= limits[1] < limits[0]:

@@ -547,9 +547,9 @@ def test_an_empty_bind_stops_listening_on_tcp(start: Start) -> None:
     process.privilegedStartService()
     process.startService()
     process.config.set_many([(b"bind", b"")])
-    assert process.server._tcp_ports == []
+    assert process.server._ports.tcp == []
     process.config.set_many([(b"bind", b"127.0.0.1")])
-    assert [port.getHost().host for port in process.server._tcp_ports] == ["127.0.0.1"]
+    assert [port.getHost().host for port in process.server._ports.tcp] == ["127.0.0.1"]
 
 
 def test_an_empty_bind_at_the_start_opens_only_the_unix_socket(start: Start) -> None:
@@ -558,7 +558,7 @@ def test_an_empty_bind_at_the_start_opens_only_the_unix_socket(start: Start) -> 
         each.config.assign("bind", b"")
     process.privilegedStartService()
     process.startService()
-    assert process.server._tcp_ports == []
+    assert process.server._ports.tcp == []
     with pytest.raises(SystemExit):
         without_socket.privilegedStartService()
 

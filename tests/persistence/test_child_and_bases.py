@@ -12,6 +12,8 @@ from pathlib import Path
 
 import pytest
 
+from miniredis import operating_system
+from miniredis.operating_system.processes import CHILD_NICENESS
 from miniredis.persistence import child as child_module
 from miniredis.persistence import rewriting as rewriting_module
 from miniredis.persistence import snapshots as snapshots_module
@@ -41,9 +43,8 @@ def as_child(monkeypatch: pytest.MonkeyPatch) -> Run:
     monkeypatch.setattr(os, "closerange", lambda low, high: closed.append((low, high)))
     monkeypatch.setattr(signal, "signal", lambda number, action: None)
     monkeypatch.setattr(signal, "set_wakeup_fd", lambda descriptor: -1)
-    monkeypatch.setattr(os, "nice", lambda more: more)
-    monkeypatch.setattr("miniredis.operating_system._prctl", None)
-    monkeypatch.setattr(child_module, "_offer_itself", lambda: None)
+    monkeypatch.setattr("miniredis.operating_system.signals._prctl", None)
+    monkeypatch.setattr("miniredis.operating_system.yield_to_parent", lambda: None)
 
     def run(work: child_module.Work, parent: int = os.getppid()) -> tuple[int, bytes]:
         import gc
@@ -96,7 +97,7 @@ def test_a_child_process_has_a_lower_priority_and_reports_progress() -> None:
 
     child = child_module.start_child(work, 0)
     os.waitpid(child.pid, os.WUNTRACED)
-    assert child.progress.keys() == min(before + child_module.CHILD_NICENESS, 19) + 20
+    assert child.progress.keys() == min(before + CHILD_NICENESS, 19) + 20
     assert Path(f"/proc/{child.pid}/oom_score_adj").read_text() == "1000\n"
     os.kill(child.pid, signal.SIGCONT)
     while (done := child.poll()) is None:
@@ -144,7 +145,7 @@ def test_private_bytes_is_0_without_proc(monkeypatch: pytest.MonkeyPatch) -> Non
         raise OSError
 
     monkeypatch.setattr("builtins.open", refuse)
-    assert child_module.private_bytes() == 0
+    assert operating_system.private_bytes() == 0
 
 
 def test_killing_a_child_process_that_has_ended_is_harmless() -> None:

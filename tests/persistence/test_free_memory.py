@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from miniredis.persistence.free_memory import available_bytes
+from miniredis.operating_system.free_memory import available_bytes
 
 GB = 1 << 30
 

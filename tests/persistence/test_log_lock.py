@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from miniredis.formats.aof import encode_command
-from miniredis.persistence import check_aof, log_lock
+from miniredis.persistence import check_aof
 from miniredis.persistence.loading import LoadError
 from miniredis.persistence.log_lock import LogInUse, LogLock, is_locked
 from persistence.harness import DiskServer
@@ -150,10 +150,10 @@ def test_a_server_without_a_log_neither_cuts_nor_outdates_one_in_use(start: Star
 
 
 def test_a_file_system_without_locks_gets_a_warning(start: Start, monkeypatch: pytest.MonkeyPatch) -> None:
-    def refuse(descriptor: int, *, shared: bool) -> bool:
+    def refuse(descriptor: int, mode: object = None) -> bool:
         raise OSError(37, "No locks available")
 
-    monkeypatch.setattr(log_lock, "_try_lock", refuse)
+    monkeypatch.setattr("miniredis.operating_system.try_lock", refuse)
     assert start(appendonly="yes").said("against a second server: No locks available")
 
 

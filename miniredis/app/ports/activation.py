@@ -87,8 +87,8 @@ def inherited_sockets(descriptors: Sequence[int], environment: Mapping[str, str]
             found.http[name].append(given)
         elif name == "tls":
             found.tls.append(given)
-        elif given.family == socket.AF_UNIX:
-            found.unix.append(given)
-        else:
+        elif given.family in (socket.AF_INET, socket.AF_INET6):
             found.tcp.append(given)
+        else:
+            found.unix.append(given)
     return found

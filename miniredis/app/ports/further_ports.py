@@ -10,9 +10,11 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
+from twisted.internet.interfaces import IReadDescriptor
 from twisted.python.failure import Failure
 
 from miniredis.server.busy import BusyTurns
+from miniredis.server.listener import SessionPort
 from miniredis.server.protocol import SessionFactory
 
 
@@ -63,11 +65,8 @@ class FurtherPorts:
             port.stopListening()
             return
         self.ports.append(port)
-        if hasattr(port, "doRead") and not self._is_in_hub(port):
+        if IReadDescriptor.providedBy(port) and not isinstance(port, SessionPort):
             self.busy.ports.append(port)
-
-    def _is_in_hub(self, port: Any) -> bool:
-        return hasattr(port, "reader")
 
     def _report_failure(self, done: object, failures: list[Failure], description: str) -> None:
         """Report an endpoint that failed after the start."""

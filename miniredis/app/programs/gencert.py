@@ -23,7 +23,7 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
-from miniredis import __version__
+from miniredis import __version__, operating_system
 
 DEFAULT_HOSTS: Final = ("localhost", "127.0.0.1", "::1")
 SERVER: Final = ExtendedKeyUsageOID.SERVER_AUTH
@@ -157,7 +157,7 @@ def write_pair(folder: Path, name: str, key: Key, chain: Sequence[x509.Certifica
     )
     private = key.private_bytes(serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, encryption)
     key_path, certificate_path = folder / f"{name}.key", folder / f"{name}.crt"
-    with open(os.open(key_path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "wb") as file:
+    with open(operating_system.open_file(key_path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "wb") as file:
         file.write(private)
     certificate_path.write_bytes(b"".join(each.public_bytes(serialization.Encoding.PEM) for each in chain))
     return [certificate_path, key_path]

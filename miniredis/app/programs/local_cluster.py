@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import os
 import shutil
-import signal
 import sys
 import tempfile
 from collections import deque
@@ -23,6 +22,7 @@ from twisted.internet.task import deferLater
 from twisted.logger import Logger, LogLevel
 from twisted.python.failure import Failure
 
+from miniredis import operating_system
 from miniredis.app.log import ServerLog
 from miniredis.app.process import open_log_file
 from miniredis.app.programs.cluster_forming import ANSWER_S, Access, Forming
@@ -177,8 +177,7 @@ class LocalCluster(Service):
         )
 
     def _install_signal_handlers(self) -> None:
-        for number in (signal.SIGTERM, signal.SIGINT):
-            signal.signal(number, lambda *_: self.reactor.callFromThread(self.end))
+        operating_system.take_signals(operating_system.STOP_SIGNALS, lambda *_: self.reactor.callFromThread(self.end))
 
     def end(self) -> None:
         if not self._stopping:

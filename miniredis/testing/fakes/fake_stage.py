@@ -11,14 +11,13 @@ Keys that would have expired during a skipped wait are deleted.
 
 from __future__ import annotations
 
-import signal
 import threading
 import time
 from collections.abc import Callable
 from random import Random
 from typing import Final
 
-from miniredis import real_time
+from miniredis import operating_system, real_time
 from miniredis.commands.declaration import BLOCKING
 from miniredis.config.config import Config
 from miniredis.datatypes.streams.streams import StreamValue
@@ -64,7 +63,7 @@ class FakeStage(MemoryStage):
         return server
 
     def __del__(self) -> None:
-        if self._is_plain and hasattr(self, "server"):
+        if self._is_plain and "server" in vars(self):
             keep_spare(self.server, self._variant)
 
     def catch_up(self) -> None:
@@ -154,4 +153,4 @@ def _is_program_time_running() -> bool:
 
 def _is_alarm_near() -> bool:
     """Whether SIGALRM will come soon, with which job queues end a job that takes too long."""
-    return hasattr(signal, "getitimer") and 0 < signal.getitimer(signal.ITIMER_REAL)[0] <= NEAR_S
+    return 0 < operating_system.alarm_in_s() <= NEAR_S

@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-import os
 import socket
 import threading
 import time
 import weakref
 from typing import Any
 
-from miniredis import real_time
+from miniredis import operating_system, real_time
 from miniredis.config.config import Config
 from miniredis.testing.fakes.fake_replies import Variant, Version, show_variant
 from miniredis.testing.fakes.fake_server import FakeServer
@@ -94,7 +93,7 @@ class TcpFakeServer:
     With port 0 the system chooses a port, which `server_address` shows.
     """
 
-    allow_reuse_address = os.name == "posix"  # on Windows it would let two servers share a port
+    allow_reuse_address = operating_system.REUSES_ADDRESSES
     daemon_threads = False
 
     def __init__(

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from twisted.internet.defer import Deferred, DeferredList
+from twisted.python.failure import Failure
 
 from miniredis.cluster.migration.moving import NotConnected, NotSent
 from miniredis.cluster.protocol.node import FAIL
@@ -67,9 +68,9 @@ def on_all_primaries(code: CommandCode) -> CommandCode:
 
 def _demand_silence(failure: object) -> None:
     """Ignore errors of nodes that do not answer; raise any other exception."""
-    assert hasattr(failure, "check")
+    assert isinstance(failure, Failure)
     if not failure.check(NotConnected, NotSent, NoAnswer):
-        failure.raiseException()  # type: ignore[attr-defined]  # a Failure
+        failure.raiseException()
 
 
 def of_all_shards(merge: Merge, more: tuple[bytes, ...] = ()) -> Callable[[CommandCode], CommandCode]:

@@ -6,9 +6,13 @@ This is limited by the machine and by control groups (a container, or MemoryMax=
 from __future__ import annotations
 
 import os
+import sys
 from collections.abc import Iterator
 from contextlib import suppress
 from typing import Final
+
+if sys.platform == "win32":
+    from miniredis.operating_system import win32
 
 GROUPS: Final = "/sys/fs/cgroup"
 #: For each version of control groups: the files with the limit and the usage, and the field of the reclaimable cache.
@@ -18,6 +22,8 @@ FILES_1: Final = ("memory.limit_in_bytes", "memory.usage_in_bytes", b"total_inac
 
 def available_bytes(proc: str = "/proc", groups: str = GROUPS) -> int:
     """The available memory in bytes; -1 if unknown."""
+    if sys.platform == "win32":
+        return int(win32.memory_status().available_physical)
     found = [_of_machine(proc), *_of_groups(proc, groups)]
     return min([size for size in found if size >= 0], default=-1)
 

@@ -1,0 +1,201 @@
+"""The ports for clients: TCP and TLS on each address of `bind`, and the Unix socket.  They follow CONFIG SET."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any
+
+from twisted.internet.error import CannotListenError
+from twisted.python.failure import Failure
+
+from miniredis.app.ports.activation import Inherited
+from miniredis.app.ports.tls import TlsFailed, TlsService
+from miniredis.app.ports.unix_port import UnixPortFailed, listen_unix
+from miniredis.config.config import Config
+from miniredis.config.values import Refused
+from miniredis.server.busy import BusyTurns
+from miniredis.server.endpoint import HubEndpoint, ordinary_endpoint
+from miniredis.server.listener import SessionPort
+from miniredis.server.protocol import SessionFactory
+
+
+class ListenFailed(Exception):
+    """The server cannot listen on an address that is configured."""
+
+
+class ClientPorts:
+    """The listening ports of one server; those for TLS are kept by `tls`."""
+
+    def __init__(
+        self,
+        config: Config,
+        sessions: SessionFactory,
+        tls: TlsService,
+        busy: BusyTurns,
+        log: Callable[[str, str], None],
+        is_running: Callable[[], bool],
+    ) -> None:
+        self.config = config
+        self.reactor = busy.reactor
+        self.tls = tls
+        self.log = log
+        self.tcp: list[Any] = []
+        self.unix: list[Any] = []
+        self._sessions = sessions
+        self._busy = busy
+        self._is_running = is_running
+        config.on_change("port", self._port_changed)
+        config.on_change("tls-port", self._tls_port_changed)
+        config.on_change("bind", self._bind_changed)
+
+    def open(self, inherited: Inherited) -> None:
+        """Listen as configured, or on inherited sockets.  Logs the reason and raises `ListenFailed` if that fails."""
+        if inherited.has_clients():
+            self._adopt(inherited)
+        else:
+            port = self.config.int("port")
+            if port != 0:
+                self._listen_tcp(port)
+            if self.config.text("unixsocket"):
+                self._listen_unix()
+        self._begin_tls(inherited)
+
+    def close(self) -> None:
+        """Close the TCP ports and the Unix socket."""
+        for port in (*self.tcp, *self.unix):
+            port.stopListening()
+        self.tcp = []
+        self.unix = []
+
+    def _adopt(self, inherited: Inherited) -> None:
+        """Listen on the sockets that systemd passed to this process, instead of opening new ones."""
+        sessions = self._sessions
+        for listening in inherited.tcp:
+            if sessions.hub is not None:
+                port: Any = SessionPort(sessions.hub, sessions, 0, "", 0)
+                port.adopt(listening)
+            else:
+                port = self.reactor.adoptStreamPort(listening.fileno(), listening.family, sessions)
+                self._busy.ports.append(port)
+            self.tcp.append(port)
+        for listening in inherited.unix:
+            port = self.reactor.adoptStreamPort(listening.fileno(), listening.family, sessions)
+            self.unix.append(port)
+            self._busy.ports.append(port)
+
+    def _listen_unix(self) -> None:
+        try:
+            listening = listen_unix(self.reactor, self.config, self._sessions)
+        except UnixPortFailed as problem:
+            self.log("warning", str(problem))
+            raise ListenFailed(str(problem)) from problem
+        self.unix.append(listening)
+        self._busy.ports.append(listening)
+
+    def _begin_tls(self, inherited: Inherited) -> None:
+        self.tls.has_inherited = bool(inherited.tls)
+        try:
+            self.tls.start()
+        except TlsFailed as problem:
+            self.log("warning", f"Failed to configure TLS: {problem}")
+            raise ListenFailed("Failed to configure TLS. Check logs for more info.") from problem
+        port = self.config.int("tls-port")
+        for listening in inherited.tls:
+            self.tls.listen(0, "", 0, listening)
+        if port != 0 and not inherited.tls:
+            self._listen_tls(port)
+
+    def _listen_tcp(self, port: int) -> None:
+        def listen(host: str) -> None:
+            backlog = self.config.int("tcp-backlog")
+            kind = HubEndpoint if self._sessions.hub is not None else ordinary_endpoint
+            listening = kind(self.reactor, port, host, backlog).listen(self._sessions)
+            listening.addCallback(self.tcp.append)
+            failures: list[Failure] = []
+            listening.addErrback(failures.append)
+            for failure in failures:
+                failure.raiseException()
+
+        self._listen_everywhere("tcp", port, listen, self._close_tcp)
+        if self._sessions.hub is None:
+            self._busy.ports += self.tcp
+
+    def _listen_tls(self, port: int) -> None:
+        def listen(host: str) -> None:
+            self.tls.listen(port, host, self.config.int("tcp-backlog"))
+
+        self._listen_everywhere("tls", port, listen, self.tls.close_ports)
+
+    def _listen_everywhere(
+        self, kind: str, port: int, listen: Callable[[str], None], close: Callable[[], None]
+    ) -> None:
+        """Listen on each address of `bind`; `listen` raises CannotListenError, `close` closes all ports of this kind.
+
+        Logs the reason and raises `ListenFailed` if an address cannot be used.
+        """
+        bound = 0
+        for word in self.config.words("bind"):
+            text = word.decode()
+            host = text.removeprefix("-")
+            host = {"*": "0.0.0.0", "::*": "::"}.get(host, host)
+            try:
+                listen(host)
+                bound += 1
+            except CannotListenError as problem:
+                if text.startswith("-"):
+                    continue
+                reason = getattr(problem.socketError, "strerror", None) or str(problem)
+                if host.startswith("#"):
+                    reason = "a comment must stand on a line of its own"
+                self.log("warning", f"Could not create server TCP listening socket {host}:{port}: {reason}")
+                self.log("warning", f"Failed listening on port {port} ({kind}), aborting.")
+                close()
+                raise ListenFailed(f"Failed listening on port {port} ({kind})") from problem
+        # Without any address, the server needs open connections or a Unix socket to be of use.
+        if bound == 0 and (self.config.words("bind") or not (self._is_running() or self.config.text("unixsocket"))):
+            self.log("warning", f"Failed listening on port {port} ({kind}), aborting.")
+            raise ListenFailed(f"Failed listening on port {port} ({kind})")
+
+    def _port_changed(self) -> None:
+        self._reopen_tcp(b"Unable to listen on this port. Check server logs.")
+
+    def _tls_port_changed(self) -> None:
+        self._reopen_tls(b"Unable to listen on this port. Check server logs.")
+
+    def _bind_changed(self) -> None:
+        self._reopen_tcp(b"Failed to bind to specified addresses.")
+        self._reopen_tls(b"Failed to bind to specified addresses.")
+
+    def _reopen_tcp(self, refusal: bytes) -> None:
+        """Listen on other addresses after CONFIG SET.
+
+        If that fails, CONFIG SET restores the old addresses and calls this again.
+        """
+        if not self._is_running():
+            return
+        self._close_tcp()
+        port = self.config.int("port")
+        if port != 0:
+            try:
+                self._listen_tcp(port)
+            except ListenFailed as problem:
+                raise Refused(refusal) from problem
+
+    def _reopen_tls(self, refusal: bytes) -> None:
+        if not self._is_running():
+            return
+        self.tls.close_ports()
+        port = self.config.int("tls-port")
+        if port != 0:
+            self.tls.changed()
+            try:
+                self._listen_tls(port)
+            except ListenFailed as problem:
+                raise Refused(refusal) from problem
+
+    def _close_tcp(self) -> None:
+        for port in self.tcp:
+            port.stopListening()
+            if port in self._busy.ports:
+                self._busy.ports.remove(port)
+        self.tcp = []

@@ -1,0 +1,14 @@
+"""Finds functions of the C library on Linux and macOS."""
+
+from __future__ import annotations
+
+import ctypes
+import sys
+from typing import Any
+
+
+def c_function(name: str) -> Any:
+    """The function of this name, or None.  Look it up before any fork: a child must not load libraries."""
+    if sys.platform == "win32":
+        return None
+    return getattr(ctypes.CDLL(None), name, None)

@@ -1,0 +1,137 @@
+"""Opens, replaces, deletes and syncs files.  All functions raise `OSError`.
+
+Code that uses them must keep the rules of Windows, which tests/windows/file_rules.py enforces on Linux too:
+
+- A file from `open_file` can be renamed or deleted while it is open; one from Python's `open` cannot.
+- No open file can be replaced, and the name of a deleted one may stay taken until it is closed.
+- A folder cannot be renamed or deleted while a file in it is open.
+"""
+
+from __future__ import annotations
+
+import errno
+import os
+import stat
+import sys
+from contextlib import suppress
+from typing import Final
+
+if sys.platform == "win32":
+    from miniredis.operating_system import win32
+else:
+    import fcntl
+
+#: The errors of a file system that has no F_FULLFSYNC, such as a network share.
+NO_FULL_SYNC: Final = (errno.ENOTSUP, errno.EOPNOTSUPP, errno.ENOTTY, errno.EINVAL)
+
+
+def open_file(path: str | os.PathLike[str], flags: int, mode: int = 0o644) -> int:
+    """As `os.open`, which on Windows would translate line ends and forbid renaming the file."""
+    if sys.platform == "win32":
+        return win32.open_file(os.fspath(path), flags)
+    return os.open(path, flags, mode)
+
+
+def open_temporary(path: str) -> int:
+    """Create a private file for reading and writing that disappears when it is closed, also after a crash."""
+    flags = os.O_RDWR | os.O_CREAT | os.O_EXCL
+    if sys.platform == "win32":
+        return win32.open_file(path, flags | os.O_TEMPORARY)
+    descriptor = open_file(path, flags, 0o600)
+    os.unlink(path)
+    return descriptor
+
+
+def read_at(descriptor: int, size: int, offset: int) -> bytes:
+    """Read without moving the position of the descriptor, which only one thread may use."""
+    if sys.platform == "win32":
+        position = os.lseek(descriptor, 0, os.SEEK_CUR)
+        os.lseek(descriptor, offset, os.SEEK_SET)
+        try:
+            return os.read(descriptor, size)
+        finally:
+            os.lseek(descriptor, position, os.SEEK_SET)
+    return os.pread(descriptor, size, offset)
+
+
+def replace_file(old: str, new: str) -> None:
+    """Rename a file or folder atomically; a file with the new name is replaced.  Call `sync_folder` afterwards."""
+    if sys.platform == "win32":
+        win32.replace_file(old, new)
+    else:
+        os.replace(old, new)
+
+
+def remove_file(path: str) -> None:
+    if sys.platform == "win32":
+        win32.patiently(lambda: os.unlink(path))
+    else:
+        os.unlink(path)
+
+
+def copy_permissions(path: str, descriptor: int) -> None:
+    """Give an open file the mode of the file `path`.  On Windows both have the access list of their folder."""
+    if sys.platform != "win32":
+        os.fchmod(descriptor, stat.S_IMODE(os.stat(path).st_mode))
+
+
+def sync_file(descriptor: int) -> None:
+    """Wait until a file is on disk; Windows requires that it is open for writing.
+
+    On macOS, fsync leaves the data in the drive's cache, where a power failure loses it; F_FULLFSYNC flushes the cache.
+    """
+    if sys.platform != "win32":
+        full_sync = getattr(fcntl, "F_FULLFSYNC", None)
+        if full_sync is not None:
+            try:
+                fcntl.fcntl(descriptor, full_sync)
+                return
+            except OSError as problem:
+                if problem.errno not in NO_FULL_SYNC:
+                    raise
+    os.fsync(descriptor)
+
+
+def sync_data(descriptor: int) -> None:
+    """As `sync_file`, but only the data and the size must be on disk, which can save a write."""
+    getattr(os, "fdatasync", sync_file)(descriptor)
+
+
+def sync_folder(path: str) -> None:
+    """Wait until the names in a folder are on disk.
+
+    Windows documents no call for that.  There `replace_file` writes through, and the sync of a file includes its name.
+    """
+    if sys.platform == "win32":
+        os.stat(path)
+        return
+    descriptor = os.open(path, os.O_RDONLY)
+    try:
+        sync_file(descriptor)
+    finally:
+        os.close(descriptor)
+
+
+def enlarge_pipe(descriptor: int, size_bytes: int) -> None:
+    """Ask for a larger buffer for a pipe; only Linux can change it."""
+    if sys.platform != "win32":
+        set_size = getattr(fcntl, "F_SETPIPE_SZ", None)
+        if set_size is not None:
+            with suppress(OSError):
+                fcntl.fcntl(descriptor, set_size, size_bytes)
+
+
+def never_block(pipe: int) -> None:
+    """Let reads of an empty pipe raise `BlockingIOError`.  For the pipe of a forked child, so not for Windows."""
+    if sys.platform != "win32":
+        os.set_blocking(pipe, False)
+
+
+def descriptor_bound() -> int:
+    """A number above all open descriptors of this process."""
+    if sys.platform == "win32":
+        return win32.MAX_DESCRIPTORS
+    for folder in ("/proc/self/fd", "/dev/fd"):
+        with suppress(OSError):
+            return max(int(name) for name in os.listdir(folder)) + 1
+    return os.sysconf("SC_OPEN_MAX")
