@@ -11,6 +11,7 @@ from miniredis.commands.arguments import INT32_MAX, INT64_MAX, parse_int
 from miniredis.commands.context import Context
 from miniredis.commands.keys.expiry import ExpiryCondition
 from miniredis.datatypes.field_expiry import NO_EXPIRY
+from miniredis.datatypes.value import Collection
 from miniredis.resp.errors import ReplyError, error, invalid_expire, printed, wrong_number_of_arguments
 from miniredis.resp.numbers import parse_int64
 
@@ -50,32 +51,31 @@ def listed_items(argv: list[bytes], at: int, word: bytes) -> list[bytes]:
     return argv[at + 2 :]
 
 
-class FieldsToExpire:
-    """The arguments after the time of HEXPIRE and similar commands: a condition and the fields, in any order."""
-
-    def __init__(self, argv: list[bytes]) -> None:
-        self.condition = ExpiryCondition()
-        self.fields: list[bytes] = []
-        at = 3
-        while at < len(argv):
-            word = argv[at]
-            at += 1
-            if word.upper() == FIELDS:
-                if self.fields:
-                    raise _repeated(FIELDS)
-                if at + 1 >= len(argv):
-                    raise error(b"FIELDS requires at least numfields and one field argument")
-                count = _parse_count(argv[at])
-                if count == 0:
-                    raise error(b"Parameter `numFields` should be greater than 0")
-                self.fields = _counted(argv, at + 1, count)
-                at += 1 + count
-            elif not self.condition.take(word):
-                raise _unknown(word)
-        if not self.fields:
-            raise _missing(FIELDS)
-        if self.condition.contradicts_itself():
-            raise error(b"Multiple condition flags specified")
+def fields_to_expire(argv: list[bytes]) -> tuple[ExpiryCondition, list[bytes]]:
+    """Parse the arguments after the time of HEXPIRE and similar commands: a condition and the fields, in any order."""
+    condition = ExpiryCondition()
+    fields: list[bytes] = []
+    at = 3
+    while at < len(argv):
+        word = argv[at]
+        at += 1
+        if word.upper() == FIELDS:
+            if fields:
+                raise _repeated(FIELDS)
+            if at + 1 >= len(argv):
+                raise error(b"FIELDS requires at least numfields and one field argument")
+            count = _parse_count(argv[at])
+            if count == 0:
+                raise error(b"Parameter `numFields` should be greater than 0")
+            fields = _counted(argv, at + 1, count)
+            at += 1 + count
+        elif not condition.take(word):
+            raise _unknown(word)
+    if not fields:
+        raise _missing(FIELDS)
+    if condition.contradicts_itself():
+        raise error(b"Multiple condition flags specified")
+    return condition, fields
 
 
 def members_to_expire(argv: list[bytes]) -> tuple[ExpiryCondition, list[bytes]]:
@@ -174,3 +174,12 @@ class ItemOptions:
                 raise _unknown(argv[at - 1])
         if not self.items:
             raise _missing(word)
+
+    def allows(self, value: Collection | None, names: list[bytes]) -> bool:
+        """Whether all these fields or members meet the condition."""
+        if self.condition:
+            must_exist = self.condition.endswith(b"XX")
+            for name in names:
+                if (value is not None and value.contains(name)) != must_exist:
+                    return False
+        return True

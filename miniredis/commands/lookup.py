@@ -1,9 +1,10 @@
-"""String lookup for commands, which raises WRONGTYPE for other values, and the names of types."""
+"""Lookup for commands: of strings, which raises WRONGTYPE for other values, and of values of any type."""
 
 from __future__ import annotations
 
 from miniredis.commands.context import Context
-from miniredis.datatypes.value import Value
+from miniredis.datatypes.value import Collection, Value
+from miniredis.keyspace.field_expiry import settle_fields
 from miniredis.resp.errors import wrong_type
 
 
@@ -35,6 +36,13 @@ def edit_string(ctx: Context, key: bytes, value: bytes | bytearray | None, lengt
     edited = bytearray(length) if not value else bytearray(value.ljust(length, b"\x00"))
     ctx.db.put(key, edited)
     return edited
+
+
+def settled(ctx: Context, key: bytes, value: object) -> object:
+    """Return `value`, found at `key`, after removing the expired items of a collection; None if none is left."""
+    if isinstance(value, Collection) and value.has_expiries() and not settle_fields(ctx.db, key, value):
+        return None
+    return value
 
 
 def type_name(value: object) -> bytes:

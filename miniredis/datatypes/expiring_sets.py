@@ -98,11 +98,11 @@ class ExpiringSet(SetValue):
     def expiry_of(self, member: bytes) -> int:
         return self._expiry.get(member)
 
-    def expire_member(self, member: bytes, at_ms: int) -> None:
+    def set_expiry(self, member: bytes, at_ms: int) -> None:
         """Set the expiry of an existing member."""
         self._expiry.set(member, at_ms)
 
-    def persist_member(self, member: bytes) -> bool:
+    def persist(self, member: bytes) -> bool:
         return self._expiry.drop(member)
 
     def next_expiry_ms(self) -> int:

@@ -40,14 +40,14 @@ from miniredis.datatypes.packed import (
 )
 from miniredis.datatypes.shared_names import LONGEST_NAMES, SHARED_FROM, SHARED_NAMES
 from miniredis.datatypes.table import Table
-from miniredis.datatypes.value import Value
+from miniredis.datatypes.value import Collection
 
 _OBJECT_BYTES: Final = 96  # the object itself and the header of the garbage collector
 _BYTES_HEADER: Final = 48  # of a bytes object without its text, rounded up
 
 
 @mypyc_attr(acyclic=True)
-class HashValue(Value):
+class HashValue(Collection):
     """Maps fields to values, both byte strings."""
 
     def __init__(self, limits: EncodingLimits) -> None:
@@ -156,7 +156,7 @@ class HashValue(Value):
         if expiry is not None:
             if field in expiry.hidden:
                 self.delete(field)
-            self.persist_field(field)
+            self.persist(field)
         return self._store(field, value)
 
     def replace(self, field: bytes, value: bytes) -> bool:
@@ -213,7 +213,7 @@ class HashValue(Value):
         expiry = self._expiry
         if expiry is not None:
             found = field not in expiry.hidden
-            self.persist_field(field)
+            self.persist(field)
         table = self._table
         if table is not None:
             return table.pop(field) is not None and found
@@ -227,6 +227,9 @@ class HashValue(Value):
         self._blob = packed_delete(self._blob, at, 2)
         self._count -= 1
         return found
+
+    def remove(self, field: bytes) -> bool:
+        return self.delete(field)
 
     # Many fields.
 
@@ -343,14 +346,14 @@ class HashValue(Value):
         """Convert the encoding as Redis does before it sets expiries, even if none of the fields exists."""
         self._had_expiry = True
 
-    def expire_field(self, field: bytes, at_ms: int) -> None:
+    def set_expiry(self, field: bytes, at_ms: int) -> None:
         """Set the expiry of an existing field.  The encoding of a small hash becomes listpackex."""
         if self._expiry is None:
             self._expiry = FieldExpiry()
         self._had_expiry = True
         self._expiry.set(field, at_ms)
 
-    def persist_field(self, field: bytes) -> bool:
+    def persist(self, field: bytes) -> bool:
         """Remove the expiry of a field; True if it had one."""
         expiry = self._expiry
         if expiry is None or not expiry.drop(field):

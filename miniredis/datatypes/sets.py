@@ -18,7 +18,6 @@ from typing import Final, cast
 from mypy_extensions import i64, mypyc_attr
 
 from miniredis.datatypes.collector import untrack
-from miniredis.datatypes.field_expiry import NO_EXPIRY
 from miniredis.datatypes.limits import EncodingLimits
 from miniredis.datatypes.packed import (
     BLOB_LIMIT,
@@ -31,7 +30,7 @@ from miniredis.datatypes.packed import (
     packed_items,
 )
 from miniredis.datatypes.table import Table
-from miniredis.datatypes.value import Value
+from miniredis.datatypes.value import Collection
 from miniredis.resp.numbers import parse_int64
 
 INTSET: Final = 0
@@ -51,7 +50,7 @@ def width_code(value: int) -> str:
 
 
 @mypyc_attr(acyclic=True)
-class SetValue(Value):
+class SetValue(Collection):
     """A set of unique members."""
 
     def __init__(self, limits: EncodingLimits, first: bytes = b"0", expected: int = 1) -> None:
@@ -84,10 +83,6 @@ class SetValue(Value):
         if self._integers is not None:
             return len(self._integers)
         return self._count
-
-    def stored_size(self) -> int:
-        """The number of members, with hidden ones; the key is deleted when it reaches 0."""
-        return self.size()
 
     def fetch(self, requests: list[list[bytes]]) -> None:
         if self._table is not None:
@@ -264,20 +259,6 @@ class SetValue(Value):
         if not is_unique:
             return random.choices(found, k=count)
         return found if count >= size else random.sample(found, count)
-
-    # Expiry of members: `ExpiringSet` implements it.
-
-    def expiry_of(self, member: bytes) -> int:
-        """The expiry in Unix milliseconds, or -1 if the member has none or does not exist."""
-        return NO_EXPIRY
-
-    def persist_member(self, member: bytes) -> bool:
-        """Remove the expiry of a member; True if it had one."""
-        return False
-
-    def expiries(self) -> dict[bytes, int]:
-        """All members that have an expiry, with their times; must not be changed."""
-        return {}
 
     # Changes of encoding.
 

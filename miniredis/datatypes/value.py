@@ -84,3 +84,38 @@ class Value:
     def memory(self) -> int:
         """The approximate size in bytes; may be extrapolated from a sample."""
         raise AssertionError("a value type knows its memory")
+
+
+@mypyc_attr(acyclic=True)
+class Collection(Value):
+    """A hash, set or sorted set.  Its items (fields or members) have names, and each can have an expiry.
+
+    Times are absolute Unix milliseconds.  The methods here are those of a collection without expiries.
+    """
+
+    def contains(self, item: bytes) -> bool:
+        raise AssertionError("a collection knows its items")
+
+    def remove(self, item: bytes) -> bool:
+        """Remove an item with its expiry; True if it existed and was not hidden."""
+        raise AssertionError("a collection can remove an item")
+
+    def stored_size(self) -> int:
+        """The number of items, with hidden ones; the key is deleted when it reaches 0."""
+        return self.size()
+
+    def set_expiry(self, item: bytes, at_ms: int) -> None:
+        """Set the expiry of an existing item.  Only hashes, `ExpiringSet` and its like can store one."""
+        raise AssertionError("this collection cannot store expiries")
+
+    def expiry_of(self, item: bytes) -> int:
+        """The expiry of an item, or -1 if it has none or does not exist."""
+        return -1
+
+    def persist(self, item: bytes) -> bool:
+        """Remove the expiry of an item; True if it had one."""
+        return False
+
+    def expiries(self) -> dict[bytes, int]:
+        """All items that have an expiry, with their times; must not be changed."""
+        return {}

@@ -1,19 +1,38 @@
-"""Expiry of fields of hashes and members of sets.
+"""Expiry of the items of a collection: fields of hashes, and members of sets and sorted sets.
 
 The rules are those for keys: a command that reads the value deletes what has expired and reports it.  A replica hides
-it until its primary sends HDEL or SREM; commands from the primary or the log see it unchanged.
+it until its primary sends HDEL, SREM or ZREM; commands from the primary or the log see it unchanged.
 """
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from typing import Final
 
-from miniredis.datatypes.sets import SetValue
 from miniredis.datatypes.value import Value
 from miniredis.keyspace.database import EXPIRE_DELETE, EXPIRE_IGNORE, Database
-from miniredis.keyspace.effects import NOTIFY_EXPIRED, NOTIFY_GENERIC, NOTIFY_HASH, NOTIFY_SET
+from miniredis.keyspace.effects import NOTIFY_EXPIRED, NOTIFY_GENERIC, NOTIFY_HASH, NOTIFY_SET, NOTIFY_ZSET
 
 ALL_DUE: Final = 1 << 62
+
+
+@dataclass(frozen=True)
+class ItemKind:
+    """How a type of collection reports the expiry of its items."""
+
+    #: The first letter of the type's commands and events.
+    letter: bytes
+    event_class: int
+    #: The command that removes items; also its event, in small letters.
+    removal: bytes
+    #: Only fields of hashes count for `expired_subkeys`, and are named in keyspace events.
+    is_field: bool
+
+
+HASH_FIELDS: Final = ItemKind(b"h", NOTIFY_HASH, b"HDEL", is_field=True)
+SET_MEMBERS: Final = ItemKind(b"s", NOTIFY_SET, b"SREM", is_field=False)
+SORTED_SET_MEMBERS: Final = ItemKind(b"z", NOTIFY_ZSET, b"ZREM", is_field=False)
+_KINDS: Final = {b"hash": HASH_FIELDS, b"set": SET_MEMBERS, b"zset": SORTED_SET_MEMBERS}
 
 
 def settle_fields(database: Database, key: bytes, value: Value) -> bool:
@@ -37,16 +56,15 @@ def delete_due_fields(database: Database, key: bytes, value: Value, limit: int) 
         database.volatile_keys.pop(key)
     if not due:
         return 0
-    is_set = isinstance(value, SetValue)
+    kind = _KINDS[value.type_name()]
     effects = database.effects
-    if not is_set:
+    if kind.is_field:
         database.statistics.expired_fields += len(due)
-    effects.replay_before(database.index, [b"SREM" if is_set else b"HDEL", key, *due])
+    effects.replay_before(database.index, [kind.removal, key, *due])
     if effects.listening:
         # Redis has the class of the type for this event, and Valkey that of expiry: listeners of either get it.
-        kind = NOTIFY_EXPIRED | (NOTIFY_SET if is_set else NOTIFY_HASH)
-        effects.changed_event(database.index, kind, b"sexpired" if is_set else b"hexpired", key)
-        if effects.names_fields and not is_set:
+        effects.changed_event(database.index, NOTIFY_EXPIRED | kind.event_class, kind.letter + b"expired", key)
+        if effects.names_fields and kind.is_field:
             effects.name_fields(due)
     if value.size() == 0:
         database.remove(key)

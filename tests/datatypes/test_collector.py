@@ -55,7 +55,7 @@ def small_stream() -> Value:
 def hash_with_an_expiry() -> Value:
     value = HashValue(LIMITS)
     value.set(b"a", b"1")
-    value.expire_field(b"a", 1000)
+    value.set_expiry(b"a", 1000)
     return value
 
 

@@ -121,10 +121,10 @@ def test_random_actions_on_a_hash_agree_with_a_dict(seed: int) -> None:
             expiries.pop(field, None)
         elif action < 0.8 and field in model:
             at_ms = now + random.randrange(50)
-            value.expire_field(field, at_ms)
+            value.set_expiry(field, at_ms)
             expiries[field] = at_ms
         elif action < 0.85:
-            assert value.persist_field(field) == (expiries.pop(field, None) is not None)
+            assert value.persist(field) == (expiries.pop(field, None) is not None)
         elif action < 0.95:
             now += 1
             due = value.delete_due(now, 1000)
@@ -204,7 +204,7 @@ def test_random_fields_with_repetition_are_as_many_as_wanted(count: int) -> None
 def test_copies_are_independent() -> None:
     for count in (3, 300):
         value = hash_of(count)
-        value.expire_field(b"field:1", 1000)
+        value.set_expiry(b"field:1", 1000)
         other = value.copy()
         other.set(b"field:0", b"changed")
         other.delete(b"field:1")
@@ -224,7 +224,7 @@ def test_memory_grows_with_the_content() -> None:
     assert empty < small < hash_of(200).memory() < large.memory()
     assert 100 * 10000 < large.memory() < 200 * 10000
     before = large.memory()
-    large.expire_field(b"field:1", 1)
+    large.set_expiry(b"field:1", 1)
     assert large.memory() > before
 
 
@@ -236,21 +236,21 @@ def test_a_small_hash_with_a_field_expiry_is_a_listpackex() -> None:
     assert value.delete_due(1 << 62, 10) == []
     value.hide_due(1 << 62)
     value.show_hidden()
-    assert not value.persist_field(b"field:0")
-    value.expire_field(b"field:0", 77)
+    assert not value.persist(b"field:0")
+    value.set_expiry(b"field:0", 77)
     assert value.has_expiries()
     assert value.encoding() == b"listpackex"
     assert value.expiry_of(b"field:0") == 77
     assert value.expiry_of(b"field:1") == -1
-    assert value.persist_field(b"field:0")
+    assert value.persist(b"field:0")
     assert not value.has_expiries()
     assert value.encoding() == b"listpackex"
 
 
 def test_set_removes_the_expiry_of_a_field_and_replace_keeps_it() -> None:
     value = hash_of(2)
-    value.expire_field(b"field:0", 77)
-    value.expire_field(b"field:1", 78)
+    value.set_expiry(b"field:0", 77)
+    value.set_expiry(b"field:1", 78)
     value.replace(b"field:0", b"x")
     value.set(b"field:1", b"x")
     assert value.expiry_of(b"field:0") == 77
@@ -261,8 +261,8 @@ def test_set_removes_the_expiry_of_a_field_and_replace_keeps_it() -> None:
 def test_delete_due_deletes_the_earliest_fields_up_to_its_limit(count: int) -> None:
     value = hash_of(count)
     for number in range(8):
-        value.expire_field(b"field:%d" % number, 100 - number)
-    value.expire_field(b"field:3", 500)
+        value.set_expiry(b"field:%d" % number, 100 - number)
+    value.set_expiry(b"field:3", 500)
     assert value.next_expiry_ms() == 93
     value.hide_due(1)
     value.show_hidden()
@@ -280,8 +280,8 @@ def test_hidden_fields_are_stored_but_not_returned(count: int) -> None:
     value = hash_of(count)
     hidden = [b"field:%d" % number for number in range(count - 2)]
     for field in hidden:
-        value.expire_field(field, 100)
-    value.expire_field(b"field:%d" % (count - 1), 200)
+        value.set_expiry(field, 100)
+    value.set_expiry(b"field:%d" % (count - 1), 200)
     value.hide_due(99)
     assert value.size() == count
     value.hide_due(100)
@@ -310,7 +310,7 @@ def test_hidden_fields_are_stored_but_not_returned(count: int) -> None:
     assert value.get(b"field:1") == b"back"
     assert value.replace(b"field:4", b"back")
     assert value.expiry_of(b"field:4") == -1
-    value.expire_field(b"field:2", 300)
+    value.set_expiry(b"field:2", 300)
     assert value.contains(b"field:2")
     other = value.copy()
     assert not other.contains(b"field:3")
@@ -324,7 +324,7 @@ def test_hidden_fields_are_stored_but_not_returned(count: int) -> None:
 
 def test_random_field_never_returns_a_hidden_field() -> None:
     value = hash_of(10)
-    value.expire_field(b"field:3", 1)
+    value.set_expiry(b"field:3", 1)
     value.hide_due(1)
     random = Random(1)
     assert {value.random_field(random) for _ in range(500)} == {b"field:%d" % n for n in range(10) if n != 3}

@@ -299,10 +299,10 @@ def test_a_set_with_expiring_members_agrees_with_a_dict(steps: list[tuple[str, i
         elif action == "r":
             assert value.remove(member) == (model.pop(member, None) is not None)
         elif action == "e" and member in model:
-            value.expire_member(member, now_ms + 1 + time_ms)
+            value.set_expiry(member, now_ms + 1 + time_ms)
             model[member] = now_ms + 1 + time_ms
         elif action == "p" and member in model:
-            assert value.persist_member(member) == (model[member] >= 0)
+            assert value.persist(member) == (model[member] >= 0)
             model[member] = -1
         else:
             now_ms += time_ms
@@ -322,7 +322,7 @@ def test_a_set_with_expiring_members_agrees_with_a_dict(steps: list[tuple[str, i
 
 def test_persist_member_returns_false_for_a_set_without_expiries() -> None:
     value = set_of([b"a"])
-    assert not value.persist_member(b"a")
+    assert not value.persist(b"a")
     assert value.contains(b"a")
 
 
@@ -332,7 +332,7 @@ def expiring_set(count: int, due: int) -> ExpiringSet:
     for at, member in enumerate(numbers(count, b"m")):
         value.add(member)
         if at < due:
-            value.expire_member(member, 5)
+            value.set_expiry(member, 5)
     value.hide_due(5)
     value._check()
     return value
@@ -386,7 +386,7 @@ def test_hidden_members_are_not_chosen() -> None:
     value = ExpiringSet(EncodingLimits())
     for member in (b"a", b"b", b"c"):
         value.add(member)
-    value.expire_member(b"a", 5)
+    value.set_expiry(b"a", 5)
     assert value.choose([b"a", b"b", b"x"], True) == [b"a", b"b"]
     value.hide_due(10)
     assert value.choose([b"a", b"b", b"x"], True) == [b"b"]

@@ -271,7 +271,7 @@ def test_values_with_expiries_or_groups_are_left_to_their_codecs(native: ModuleT
     limits = limits_of()
     expiring = HashValue(limits)
     expiring.set(b"field", b"text")
-    expiring.expire_field(b"field", 1)
+    expiring.set_expiry(b"field", 1)
     members = ExpiringSet(limits)
     members.add(b"member")
     grouped = StreamValue(limits)

@@ -230,7 +230,7 @@ def test_a_valkey_file_with_field_expiries_is_read() -> None:
     expected = HashValue(EncodingLimits())
     expected.set(b"f", b"v")
     expected.set(b"g", b"w")
-    expected.expire_field(b"f", 2_000_000_000_000)
+    expected.set_expiry(b"f", 2_000_000_000_000)
     found = read(seal(body, b"VALKEY080"), size=5)[0]
     assert found[1] == ("KEY", 0, b"h", digest(expected), -1, -1, -1)
 
@@ -238,7 +238,7 @@ def test_a_valkey_file_with_field_expiries_is_read() -> None:
 def test_field_expiries_need_rdb_version_12() -> None:
     value = HashValue(EncodingLimits())
     value.set(b"f", b"v")
-    value.expire_field(b"f", 1_900_000_000_000)
+    value.set_expiry(b"f", 1_900_000_000_000)
     writer = RdbWriter(REGISTRY, 10)
     with pytest.raises(FormatError):
         writer.entry(b"h", value)

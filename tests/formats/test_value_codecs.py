@@ -147,7 +147,7 @@ def make_expiring_set(limits: EncodingLimits, count: int, expiring: int) -> Expi
     for number in range(count):
         value.add(b"member:%d" % number)
         if number < expiring:
-            value.expire_member(b"member:%d" % number, 1_900_000_000_000 + number)
+            value.set_expiry(b"member:%d" % number, 1_900_000_000_000 + number)
     return value
 
 
@@ -163,7 +163,7 @@ def make_hash(limits: EncodingLimits, count: int, expiring: int = 0) -> HashValu
     for number in range(count):
         value.set(b"field:%d" % number, b"%d" % number if number % 2 else b"value %d" % number)
     for number in range(expiring):
-        value.expire_field(b"field:%d" % number, 1_900_000_000_000 + number * 1000)
+        value.set_expiry(b"field:%d" % number, 1_900_000_000_000 + number * 1000)
     return value
 
 

@@ -114,7 +114,7 @@ def test_a_snapshot_with_field_expiries_has_a_newer_version() -> None:
     assert snapshot_version(source) == 10
     value = HashValue(source.limits)
     value.set(b"f", b"1")
-    value.expire_field(b"f", 5_000_000)
+    value.set_expiry(b"f", 5_000_000)
     source.databases[1].put(b"h", value)
     assert snapshot_version(source) == 12
     target = keyspace()
@@ -126,7 +126,7 @@ def test_loaded_sets_with_member_expiries_are_expired_actively() -> None:
     source, target = keyspace(), keyspace()
     value = ExpiringSet(source.limits)
     value.add(b"m")
-    value.expire_member(b"m", 5_000_000)
+    value.set_expiry(b"m", 5_000_000)
     source.databases[1].put(b"s", value)
     assert snapshot_version(source) == rdb_version_of(TYPE_EXPIRY)
     load(b"".join(chunks_of(source)), target)

@@ -125,7 +125,7 @@ def test_field_expiries_in_payloads_of_valkey_are_restored(valkey_backend: Backe
     assert value.expiries() == {b"f": 2_000_000_000_000}  # type: ignore[attr-defined]
     assert isinstance(value, HashValue)
     # As in Redis 8 and unlike in Valkey, the digest shows that a field has an expiry.
-    value.persist_field(b"f")
+    value.persist(b"f")
     assert b"%040x" % REGISTRY.digest(value, -1) == value_digest(connection, b"h")
     connection(b"FLUSHALL")
     connection.close()

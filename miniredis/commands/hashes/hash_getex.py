@@ -10,18 +10,17 @@ from miniredis.commands.field_arguments import (
     ItemOptions,
     listed_items,
 )
+from miniredis.commands.hashes.hash_expiry import HASH_EXPIRY
 from miniredis.commands.hashes.hash_lookup import (
-    delete_expired_fields,
-    expire_fields,
     fields_changed,
     shrink_hash,
     store_hash,
     write_hash,
 )
+from miniredis.commands.item_expiry import is_past, set_expiries
 from miniredis.commands.key_specs import CHANGE_KEY, TAKE_KEY, UPDATE_KEY
 from miniredis.datatypes.field_expiry import NO_EXPIRY
 from miniredis.datatypes.hashes import HashValue
-from miniredis.keyspace.database import EXPIRE_DELETE
 from miniredis.keyspace.effects import NOTIFY_HASH
 
 group = CommandGroup("hash")
@@ -47,7 +46,7 @@ def hgetex(ctx: Context, argv: list[bytes]) -> object:
         return [None] * len(fields)
     if options.when_ms != NO_EXPIRY or options.leaves:
         value.make_room_for_expiries()
-    is_past = options.when_ms != NO_EXPIRY and _is_past(ctx, options.when_ms)
+    removes = is_past(ctx, options.when_ms)
     found: list[object] = []
     present: list[bytes] = []
     gone: set[bytes] = set()
@@ -56,38 +55,20 @@ def hgetex(ctx: Context, argv: list[bytes]) -> object:
         found.append(text)
         if text is not None:
             present.append(field)
-            if is_past:
+            if removes:
                 gone.add(field)
     if options.leaves:
-        persisted = [field for field in present if value.persist_field(field)]
+        persisted = [field for field in present if value.persist(field)]
         if persisted:
-            fields_changed(ctx, key, b"hpersist", persisted)
+            HASH_EXPIRY.report_expiry(ctx, key, persisted, NO_EXPIRY)
             ctx.replay_as([b"HPERSIST", key, b"FIELDS", b"%d" % len(persisted), *persisted])
     elif options.when_ms != NO_EXPIRY and present:
-        if is_past:
-            delete_expired_fields(ctx, key, value, present)
+        if removes:
+            HASH_EXPIRY.remove_past(ctx, key, value, present)
         else:
-            expire_fields(ctx, key, value, present, options.when_ms)
-            store_hash(ctx, key, value, is_new=False)
-            fields_changed(ctx, key, b"hexpire", present)
-            when = b"%d" % options.when_ms
-            ctx.replay_as([b"HPEXPIREAT", key, when, b"FIELDS", b"%d" % len(present), *present])
+            set_expiries(ctx, key, value, present, options.when_ms)
+            HASH_EXPIRY.report_expiry(ctx, key, present, options.when_ms)
     return found
-
-
-def _is_past(ctx: Context, when_ms: int) -> bool:
-    """Whether fields with this expiry must be deleted at once; never on a replica or while the log is loaded."""
-    return when_ms <= ctx.now_ms and ctx.db.expire_policy == EXPIRE_DELETE
-
-
-def _may_store(options: ItemOptions, value: HashValue | None, fields: list[bytes]) -> bool:
-    """Whether the hash meets FNX or FXX for all fields."""
-    if options.condition:
-        wanted = options.condition == b"FXX"
-        for field in fields:
-            if (value is not None and value.contains(field)) != wanted:
-                return False
-    return True
 
 
 @group.command(
@@ -108,10 +89,10 @@ def hsetex(ctx: Context, argv: list[bytes]) -> object:
     value = write_hash(ctx, key)
     if options.key_condition and (options.key_condition == b"XX") != (value is not None):
         return 0
-    if not _may_store(options, value, fields):
+    if not options.allows(value, fields):
         return 0
     when_ms = options.when_ms
-    is_past = when_ms != NO_EXPIRY and _is_past(ctx, when_ms)
+    removes = is_past(ctx, when_ms)
     is_new = value is None
     if value is None:
         value = HashValue(ctx.keyspace.limits)
@@ -123,16 +104,16 @@ def hsetex(ctx: Context, argv: list[bytes]) -> object:
             value.replace(pairs[index], pairs[index + 1])
         else:
             value.set(pairs[index], pairs[index + 1])
-        if is_past:
+        if removes:
             value.delete(pairs[index])
     store_hash(ctx, key, value, is_new)
     fields_changed(ctx, key, b"hset", fields)
     replayed = [b"HSETEX", key]
     if when_ms != NO_EXPIRY:
-        if is_past:
-            delete_expired_fields(ctx, key, value, fields)
+        if removes:
+            HASH_EXPIRY.remove_past(ctx, key, value, fields)
             return 1
-        expire_fields(ctx, key, value, fields, when_ms)
+        set_expiries(ctx, key, value, fields, when_ms)
         ctx.notify(NOTIFY_HASH, b"hexpire", key)
         if ctx.effects.names_fields:
             ctx.effects.name_fields(fields)

@@ -57,20 +57,3 @@ def fields_changed(ctx: Context, key: bytes, event: bytes, fields: list[bytes]) 
     if ctx.effects.names_fields:
         ctx.effects.name_fields(fields)
     ctx.dirty(len(fields) - 1)
-
-
-def expire_fields(ctx: Context, key: bytes, value: HashValue, fields: list[bytes], at_ms: int) -> None:
-    """Set an expiry in the future on existing fields, and register the key for active expiry."""
-    for field in fields:
-        value.expire_field(field, at_ms)
-    ctx.db.volatile_keys.set(key, value=True)
-
-
-def delete_expired_fields(ctx: Context, key: bytes, value: HashValue, fields: list[bytes]) -> None:
-    """Delete existing fields whose new expiry has passed; report and replay it."""
-    for field in fields:
-        value.delete(field)
-    ctx.keyspace.statistics.expired_fields += len(fields)
-    ctx.replay_as([b"HDEL", key, *fields])
-    fields_changed(ctx, key, b"hdel", fields)
-    shrink_hash(ctx, key, value)

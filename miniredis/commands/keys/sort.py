@@ -5,7 +5,7 @@ from __future__ import annotations
 from miniredis.commands.arguments import parse_int
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
-from miniredis.commands.sets.set_lookup import settled
+from miniredis.commands.lookup import settled
 from miniredis.datatypes.hashes import HashValue
 from miniredis.datatypes.lists.lists import ListValue
 from miniredis.datatypes.sets import SetValue

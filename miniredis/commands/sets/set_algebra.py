@@ -7,13 +7,15 @@ from typing import cast
 from miniredis.commands.arguments import parse_limit
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
+from miniredis.commands.item_expiry import set_expiries
 from miniredis.commands.key_specs import READ_KEYS
-from miniredis.commands.sets.set_lookup import expire_members, read_set
+from miniredis.commands.sets.set_lookup import read_set
 from miniredis.commands.sets.sets import new_set
 from miniredis.datatypes.field_expiry import NO_EXPIRY
 from miniredis.datatypes.sets import SetValue, difference, intersection, union, union_size
 from miniredis.datatypes.strings.hyperloglog import add as add_to_sketch
 from miniredis.datatypes.strings.hyperloglog import estimate, new_sparse, registers
+from miniredis.datatypes.value import Collection
 from miniredis.keyspace.effects import NOTIFY_GENERIC, NOTIFY_SET
 from miniredis.resp.errors import error, syntax_error
 from miniredis.resp.numbers import parse_int64
@@ -101,10 +103,10 @@ def _store(
     """Store the result at `destination`; an empty result deletes that key."""
     if members:
         times = _latest_times(ctx, keys, members, in_all)
-        value = new_set(ctx, members, len(members) if in_all else 1)
+        value: Collection = new_set(ctx, members, len(members) if in_all else 1)
         ctx.db.set_key(destination, value)
         for when_ms, expiring in times.items():
-            value = expire_members(ctx, destination, value, expiring, when_ms)
+            value = set_expiries(ctx, destination, value, expiring, when_ms)
         ctx.changed(NOTIFY_SET, event, destination)
     elif ctx.db.lookup_write(destination) is not None:
         ctx.db.remove(destination)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from miniredis.commands.context import Context
-from miniredis.datatypes.expiring_sets import ExpiringSet
 from miniredis.datatypes.sets import SetValue
 from miniredis.keyspace.field_expiry import settle_fields
 from miniredis.resp.errors import wrong_type
@@ -49,22 +48,3 @@ def shrink_set(ctx: Context, key: bytes, value: SetValue) -> None:
         ctx.remove_empty(key)
     elif ctx.db.memory.active:
         ctx.db.recount(value)
-
-
-def settled(ctx: Context, key: bytes, value: object) -> object:
-    """Return `value`, found at `key`, after removing expired members if it is a set; None if no member is left."""
-    if isinstance(value, SetValue) and value.has_expiries() and not settle_fields(ctx.db, key, value):
-        return None
-    return value
-
-
-def expire_members(ctx: Context, key: bytes, value: SetValue, members: list[bytes], at_ms: int) -> ExpiringSet:
-    """Set an expiry in the future on existing members; returns the set, a new object if none of them had an expiry."""
-    if not isinstance(value, ExpiringSet):
-        expiring = ExpiringSet(ctx.keyspace.limits)
-        expiring.take_from(value)
-        value = expiring
-    for member in members:
-        value.expire_member(member, at_ms)
-    ctx.db.put(key, value)  # also registers the key for active expiry
-    return value

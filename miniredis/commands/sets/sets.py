@@ -7,10 +7,11 @@ from typing import Final, cast
 from miniredis.commands.arguments import INT64_MAX, INT64_MIN, parse_int
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
+from miniredis.commands.item_expiry import set_expiries
 from miniredis.commands.key_specs import DELETE_KEY, INSERT_KEY, READ_KEY, TAKE_KEY, TEST_KEY
 from miniredis.commands.random_replies import drawn_items, is_endless
 from miniredis.commands.scanning import ScanOptions, parse_cursor, scan_reply
-from miniredis.commands.sets.set_lookup import expire_members, read_set, shrink_set, store_set, write_set
+from miniredis.commands.sets.set_lookup import read_set, shrink_set, store_set, write_set
 from miniredis.datatypes.field_expiry import NO_EXPIRY
 from miniredis.datatypes.sets import SetValue
 from miniredis.keyspace.effects import NOTIFY_SET
@@ -104,10 +105,9 @@ def smove(ctx: Context, argv: list[bytes]) -> object:
     if taking is None:
         taking = SetValue(ctx.keyspace.limits, member)
     added = taking.add(member)
-    if when_ms != NO_EXPIRY and added:
-        taking = expire_members(ctx, destination, taking, [member], when_ms)
-        is_new = False
     store_set(ctx, destination, taking, is_new)
+    if when_ms != NO_EXPIRY and added:
+        set_expiries(ctx, destination, taking, [member], when_ms)
     if added:
         ctx.changed(NOTIFY_SET, b"sadd", destination)
     return 1

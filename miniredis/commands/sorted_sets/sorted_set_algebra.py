@@ -12,7 +12,7 @@ from typing import Final
 from miniredis.commands.arguments import parse_int, parse_limit
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
-from miniredis.commands.sets.set_lookup import settled
+from miniredis.commands.lookup import settled
 from miniredis.commands.sorted_sets.sorted_set_ranges import store_sorted_set
 from miniredis.commands.sorted_sets.sorted_sets import scored_reply
 from miniredis.datatypes.sets import SetValue

@@ -159,7 +159,7 @@ def _put(value: HashValue, field: bytes, text: bytes, expiry_ms: int) -> None:
     if expiry_ms >= 0:
         if expiry_ms > GREATEST_EXPIRY_MS:
             raise FormatError("an impossible expiry of a field")
-        value.expire_field(field, expiry_ms)
+        value.set_expiry(field, expiry_ms)
 
 
 class _HashLoader(CountedLoader):

@@ -107,7 +107,7 @@ def _put(value: ExpiringSet, member: bytes, expiry_ms: int) -> None:
     if expiry_ms >= 0:
         if expiry_ms > GREATEST_EXPIRY_MS:
             raise FormatError("an impossible expiry of a member")
-        value.expire_member(member, expiry_ms)
+        value.set_expiry(member, expiry_ms)
 
 
 class _ExpiryLoader(CountedLoader):
