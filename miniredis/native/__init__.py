@@ -12,7 +12,7 @@ from typing import Any, Final
 
 #: NAME.c is built as the module _NAME of this package.
 MODULES: Final = (
-    "batches", "bits", "bytework", "entries", "filters", "growth", "lua_bridge", "lzf", "marking", "positions",
+    "bits", "block_scoring", "bytework", "doc_sets", "entries", "filters", "growth", "lua_bridge", "lzf", "positions",
     "rdb_items", "samples", "shards", "sorting", "terms", "tls", "vectors",
 )  # fmt: skip
 

@@ -23,8 +23,9 @@ COMPILED = """
     modules.search.base.* modules.search.analysis.* modules.search.expr.* modules.search.index.*
     modules.search.query.* modules.search.execution.* modules.search.aggregation.*
     modules.search.ft.catalog modules.search.ft.commands.queries modules.search.ft.formatting
-    modules.search.ft.index_access modules.search.ft.key_listener modules.search.ft.key_scan modules.search.ft.opening
-    modules.search.ft.request modules.search.ft.row_loading modules.search.ft.row_writing modules.search.ft.scheduler
+    modules.search.ft.index_access modules.search.ft.key_listener modules.search.ft.key_scan
+    modules.search.ft.query_parsing modules.search.ft.request modules.search.ft.row_loading
+    modules.search.ft.row_writing modules.search.ft.scheduler
     modules.search.ft.search_replies modules.search.ft.searching modules.search.ft.sources
 """.split()  # noqa: SIM905
 #: Exceptions from COMPILED: they run at the start, for an administrator, for rare commands or for the files of other
@@ -32,7 +33,7 @@ COMPILED = """
 INTERPRETED = """
     commands.keys.bless commands.hashes.hash_import commands.help commands.streams.stream_info commands.syntax
     commands.arrays.array_search commands.streams.stream_producers commands.streams.stream_releasing resp.regex
-    datatypes.layouts datatypes.vectors.graph_search datatypes.vectors.vector_graph datatypes.vectors.vector_numbers
+    datatypes.layouts datatypes.vectors.flat_index datatypes.vectors.hnsw datatypes.vectors.vector_numbers
     dispatch.acl.acl_log dispatch.acl.acl_rules dispatch.load_delay dispatch.stats.hot_keys
     formats.codecs.bitmap_loader formats.manifest formats.module_aux formats.compact.ziplist formats.compact.zipmap
     scripting.lua_api scripting.lua_base scripting.lua_json scripting.lua_libraries

@@ -15,7 +15,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final, Protocol
 
-from miniredis.datatypes.vectors.vector_graph import FlatIndexInPython, VectorIndexInPython, project_in_python
+from miniredis.datatypes.vectors.flat_index import FlatIndexInPython, project_in_python
+from miniredis.datatypes.vectors.hnsw import VectorIndexInPython
 from miniredis.native import from_native, native_module
 
 #: The highest number of dimensions of a vector.

@@ -74,7 +74,7 @@ class Point:
             self.numbers = unpack_numbers(raw, kind)
 
 
-class Measure:
+class VectorSpace:
     """Converts and compares the vectors of one index."""
 
     def __init__(self, dimension: int, metric: bytes, kind: bytes) -> None:

@@ -10,8 +10,9 @@ from typing import Any
 
 import pytest
 
-from miniredis.datatypes.vectors.vector_graph import FlatIndexInPython, VectorIndexInPython, project_in_python
-from miniredis.datatypes.vectors.vector_numbers import Measure, Point
+from miniredis.datatypes.vectors.flat_index import FlatIndexInPython, project_in_python
+from miniredis.datatypes.vectors.hnsw import VectorIndexInPython
+from miniredis.datatypes.vectors.vector_numbers import Point, VectorSpace
 from native_build import build_native
 
 
@@ -456,14 +457,14 @@ def test_a_search_in_steps_refuses_wrong_arguments(native: Any) -> None:
 def test_copies_of_a_vector_are_added_with_no_more_distances_than_different_vectors(
     metric: bytes, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    between = Measure.between
+    between = VectorSpace.between
     counts: list[int] = []
 
-    def counted(measure: Measure, one: Point, other: Point) -> float:
+    def counted(measure: VectorSpace, one: Point, other: Point) -> float:
         counts[-1] += 1
         return between(measure, one, other)
 
-    monkeypatch.setattr(Measure, "between", counted)
+    monkeypatch.setattr(VectorSpace, "between", counted)
     chance = random.Random(3)
     for vectors in ([f32(0.1, 0.7, 0.3)] * 300, [f32(*[chance.gauss(0, 1) for _ in range(3)]) for _ in range(300)]):
         counts.append(0)

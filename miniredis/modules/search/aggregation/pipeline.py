@@ -15,7 +15,7 @@ from mypy_extensions import mypyc_attr
 
 from miniredis.modules.search.aggregation.steps import Group, Limit, Sort, Step
 from miniredis.modules.search.base.columns import Columns, Row
-from miniredis.modules.search.execution.matched_terms import matched_terms
+from miniredis.modules.search.execution.combined_iterators import matched_terms
 from miniredis.modules.search.execution.matches import Matches
 from miniredis.modules.search.index.doc_table import Document
 from miniredis.resp.errors import ReplyError
@@ -99,7 +99,7 @@ class MatchedRows(RowSource):
                 row[columns.terms_place] = matched_terms(matches.iterator())
             if columns.score_place >= 0:
                 row[columns.score_place] = matches.score()
-            if matches.measures:
+            if matches.has_distances:
                 for name, distance in matches.distances():
                     row[columns.place(name)] = distance
             found.append(row)

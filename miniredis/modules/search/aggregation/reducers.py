@@ -12,7 +12,7 @@ from itertools import islice
 from random import Random
 from typing import Final
 
-from miniredis.modules.search.aggregation.value_hashes import DistinctValues, Sketch
+from miniredis.modules.search.aggregation.value_hashes import DistinctValues, HyperLogLog
 from miniredis.modules.search.base.columns import Row
 from miniredis.modules.search.base.split_dict import SplitDict
 from miniredis.modules.search.base.values import NULL, compare, distinct_mark, number_of
@@ -276,10 +276,10 @@ class CountRoughly(Reducer):
         super().__init__()
         self._gives_registers = gives_registers
         self._takes_registers = takes_registers
-        self._sketches: list[Sketch] = []
+        self._sketches: list[HyperLogLog] = []
 
     def open(self) -> None:
-        self._sketches.append(Sketch())
+        self._sketches.append(HyperLogLog())
 
     def take(self, groups: list[int], values: list[object]) -> None:
         for index in range(len(groups)):

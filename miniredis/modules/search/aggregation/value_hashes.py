@@ -264,7 +264,7 @@ class DistinctValues:
                     yield entry[1]
 
 
-class Sketch:
+class HyperLogLog:
     """A HyperLogLog with 256 registers, for approximate counts of distinct values."""
 
     SIZE: Final = 256

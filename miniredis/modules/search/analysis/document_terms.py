@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from miniredis.modules.search.analysis.phonetic import sounds
+from miniredis.modules.search.analysis.phonetic import shared_phonetic
 from miniredis.modules.search.analysis.tokenizer import SYNONYM_MARK, Stemmer
 from miniredis.modules.search.base.schema import Field
 
@@ -40,7 +40,7 @@ class DocumentTerms:
         position = self.position
         place = field.text_number
         stems = not field.no_stem
-        spoken = sounds() if field.phonetic else None
+        phonetic = shared_phonetic() if field.phonetic else None
         count = 0
         for word in words:
             if word in stopwords:
@@ -56,8 +56,8 @@ class DocumentTerms:
             if synonyms:
                 for group in synonyms.get(word, _NO_GROUPS):
                     _note(several, once, SYNONYM_MARK + group, occurrence)
-            if spoken is not None:
-                sound = spoken.term(word)
+            if phonetic is not None:
+                sound = phonetic.term(word)
                 if sound:
                     _note(several, once, sound, occurrence)
         self.position = position

@@ -7,11 +7,11 @@ from typing import Final
 from miniredis.modules.search.analysis.metaphone import Metaphone
 
 #: The prefix of phonetic codes among the terms.
-SOUND_MARK: Final = b"<"
+PHONETIC_MARK: Final = b"<"
 #: Shorter words have no code.
-MIN_SPOKEN: Final = 3
+MIN_WORD_LENGTH: Final = 3
 #: Longer codes are cut to this number of characters.
-MAX_SIGNS: Final = 4
+MAX_CODE_LENGTH: Final = 4
 MAX_KNOWN: Final = 100_000
 
 
@@ -28,20 +28,20 @@ class Phonetic:
         if known is not None:
             return known
         term = b""
-        if len(word) >= MIN_SPOKEN:
-            code = self._metaphone.code(word, MAX_SIGNS)
-            term = SOUND_MARK + code if code else b""
+        if len(word) >= MIN_WORD_LENGTH:
+            code = self._metaphone.code(word, MAX_CODE_LENGTH)
+            term = PHONETIC_MARK + code if code else b""
         if len(self._known) >= MAX_KNOWN:
             self._known = {}
         self._known[word] = term
         return term
 
 
-_sounds: Final[list[Phonetic]] = []
+_shared: Final[list[Phonetic]] = []
 
 
-def sounds() -> Phonetic:
+def shared_phonetic() -> Phonetic:
     """The instance that all indexes share."""
-    if not _sounds:
-        _sounds.append(Phonetic())
-    return _sounds[0]
+    if not _shared:
+        _shared.append(Phonetic())
+    return _shared[0]

@@ -42,7 +42,7 @@ SYNONYM_MARK: Final = b"~"
 MAX_STEMS: Final = 100_000
 
 
-def small_letters(text: bytes) -> bytes:
+def lower_case(text: bytes) -> bytes:
     """Convert to lower case; beyond ASCII if the text is UTF-8."""
     if text.isascii():
         return text.lower()
@@ -59,7 +59,7 @@ def folded(text: bytes) -> bytes:
 def split_words(text: bytes) -> list[bytes]:
     """All words of a text in order, duplicates included."""
     if not text.isascii():
-        text = small_letters(text)
+        text = lower_case(text)
     if b"\\" in text:
         return _split_escaped(text)
     return text.translate(_FOLDING, CONTROL).split()

@@ -132,11 +132,11 @@ class Definition:
         #: The trees of recent queries, by text and by the options that affect parsing.
         self._trees: dict[tuple[bytes, int, bool, bool, bytes], Node] = {}
 
-    def known_tree(self, query: tuple[bytes, int, bool, bool, bytes]) -> Node | None:
+    def cached_tree(self, query: tuple[bytes, int, bool, bool, bytes]) -> Node | None:
         """The tree of a query that was parsed since the definition changed last."""
         return self._trees.get(query)
 
-    def keep_tree(self, query: tuple[bytes, int, bool, bool, bytes], tree: Node) -> None:
+    def cache_tree(self, query: tuple[bytes, int, bool, bool, bytes], tree: Node) -> None:
         """Keep the tree of a query, which must not change any more."""
         if len(self._trees) >= MAX_TREES:
             self._trees.clear()

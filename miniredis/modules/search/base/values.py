@@ -12,10 +12,10 @@ from miniredis.resp.errors import ReplyError
 
 
 class Null:
-    """A null value, unlike a missing one.  `shown`: its text in replies."""
+    """A null value, unlike a missing one.  `display`: its text in replies."""
 
-    def __init__(self, shown: bytes | None = None) -> None:
-        self.shown = shown
+    def __init__(self, display: bytes | None = None) -> None:
+        self.display = display
 
 
 NULL: Final = Null()

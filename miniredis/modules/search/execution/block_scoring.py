@@ -1,8 +1,8 @@
 """Find and score the matches of a query among all documents of a page at once.
 
 An iterator (`iterators.py`) moves from match to match.  For a query with many matches that takes long, so the functions
-in native/search/batches.c go through the postings of each word in a simple loop.  They count the matches and return the
-few documents that can be in the top k; the iterator then moves only to those.
+in native/search/block_scoring.c go through the postings of each word in a simple loop.  They count the matches and
+return the few documents that can be in the top k; the iterator then moves only to those.
 
 Each part of a query marks its matches in an array with a byte for each document of the page, and adds its scores in
 another one.  In an intersection a mark counts the children that match so far.
@@ -15,8 +15,7 @@ from collections.abc import Callable
 from typing import Any, Final, TypeAlias
 
 from miniredis.modules.search.base.ast import ALL_FIELDS
-from miniredis.modules.search.base.marking import Numbers
-from miniredis.modules.search.base.options import BM25_STANDARD, TFIDF, TFIDF_DOCNORM
+from miniredis.modules.search.base.doc_sets import Numbers
 from miniredis.modules.search.execution.combined_iterators import IntersectionIterator, TermSetIterator, UnionIterator
 from miniredis.modules.search.execution.iterators import (
     DocIterator,
@@ -27,14 +26,15 @@ from miniredis.modules.search.execution.iterators import (
     OptionalIterator,
     TermIterator,
 )
-from miniredis.modules.search.index.doc_table import EMPTY, PAGE, DocTable, Measures
+from miniredis.modules.search.execution.options import BM25_STANDARD, TFIDF, TFIDF_DOCNORM
+from miniredis.modules.search.index.doc_table import EMPTY, PAGE, DocTable, PageStats
 from miniredis.modules.search.index.postings import PostingList
 from miniredis.native import from_native, native_module
 
 #: Instead of a scorer: no scores are needed, or each match scores the weight.
 UNSCORED: Final = -1
 CONSTANT: Final = -2
-#: The scorers that native/search/batches.c knows.
+#: The scorers that native/search/block_scoring.c knows.
 KNOWN_SCORERS: Final = (UNSCORED, TFIDF, TFIDF_DOCNORM, BM25_STANDARD)
 
 # How a child joins its parent.  Place 1 and up: it is this child of an intersection.
@@ -54,17 +54,17 @@ _ONES: Final = array("d", [1.0]) * PAGE
 
 
 class Functions:
-    """The functions of native/search/batches.c."""
+    """The functions of native/search/block_scoring.c."""
 
     def __init__(self) -> None:
         #: Whether the module was compiled.
-        self.are_there: bool = native_module("batches") is not None
-        self.add_postings: Callable[..., int] = from_native("batches", "add_postings", _missing)
-        self.add_marked: Callable[..., None] = from_native("batches", "add_marked", _missing)
-        self.keep_phrases: Callable[..., None] = from_native("batches", "keep_phrases", _missing)
-        self.clear: Callable[..., None] = from_native("batches", "clear", _missing)
-        self.select: Callable[..., tuple[int, int]] = from_native("batches", "select", _missing)
-        self.prefetch: Callable[..., None] = from_native("batches", "prefetch", _missing)
+        self.is_built: bool = native_module("block_scoring") is not None
+        self.add_postings: Callable[..., int] = from_native("block_scoring", "add_postings", _missing)
+        self.add_marked: Callable[..., None] = from_native("block_scoring", "add_marked", _missing)
+        self.keep_phrases: Callable[..., None] = from_native("block_scoring", "keep_phrases", _missing)
+        self.clear: Callable[..., None] = from_native("block_scoring", "clear", _missing)
+        self.select: Callable[..., tuple[int, int]] = from_native("block_scoring", "select", _missing)
+        self.prefetch: Callable[..., None] = from_native("block_scoring", "prefetch", _missing)
 
 
 def _missing(*_: object) -> Any:
@@ -77,9 +77,9 @@ native: Final = Functions()
 class Page:
     """The documents of one page, from number `start` on."""
 
-    def __init__(self, start: int, measures: Measures) -> None:
+    def __init__(self, start: int, stats: PageStats) -> None:
         self.start = start
-        self.measures = measures
+        self.stats = stats
 
 
 class BlockScorer:
@@ -109,7 +109,7 @@ class TermScorer(BlockScorer):
         self.notes: list[bytes | None] | None = None
 
     def add(self, page: Page, marks: bytearray, scores: Scores, way: int) -> None:
-        lengths = page.measures.lengths
+        lengths = page.stats.lengths
         while self._next < page.start + PAGE and self._list < len(self._lists):
             each = self._lists[self._list]
             numbers: Numbers = each.numbers
@@ -136,7 +136,7 @@ class ConstantScorer(BlockScorer):
 
     def add(self, page: Page, marks: bytearray, scores: Scores, way: int) -> None:
         start = page.start
-        lengths = page.measures.lengths
+        lengths = page.stats.lengths
         if self._marks is not None:
             own = self._marks[start : start + PAGE]
             native.add_marked(marks, scores, own, 1, None, self._score, way, False)
@@ -153,7 +153,7 @@ class MatchAllScorer(BlockScorer):
         self._weighing = (scorer, weight, 1.0, average)
 
     def add(self, page: Page, marks: bytearray, scores: Scores, way: int) -> None:
-        lengths = page.measures.lengths
+        lengths = page.stats.lengths
         native.add_postings(marks, scores, page.start, None, None, 0, 0, way, self._weighing, lengths, None)
 
 
@@ -212,19 +212,19 @@ class NotScorer(BlockScorer):
         native.add_marked(marks, scores, self._child.marks, 1, None, 0.0, way, True)
 
 
-def part_of(iterator: DocIterator, scorer: int, measure: Measure) -> BlockScorer | None:
+def block_scorer_of(iterator: DocIterator, scorer: int, measure: Measure) -> BlockScorer | None:
     """The scorer that matches the same documents as an iterator; None if this kind of iterator has none."""
     average = measure.average_length
     if isinstance(iterator, TermIterator):
         is_fit = iterator.mask == ALL_FIELDS or iterator.mask >> MAX_FIELDS == 0
         return TermScorer(iterator, scorer, average) if is_fit else None
     if isinstance(iterator, (UnionIterator, IntersectionIterator)):
-        return _combined_part(iterator, scorer, measure)
+        return _combined_scorer(iterator, scorer, measure)
     if isinstance(iterator, ListIterator):
         if scorer == UNSCORED:
             return ConstantScorer(iterator, 0.0)
         if isinstance(iterator, TermSetIterator):
-            words = _parts_of([*iterator.words], scorer, measure) if len(iterator.words) <= MAX_WORDS else None
+            words = _block_scorers_of([*iterator.words], scorer, measure) if len(iterator.words) <= MAX_WORDS else None
             return None if words is None else CombinedScorer(words, iterator.weight, FIRST, True)
         return ConstantScorer(
             iterator, iterator.bm25_standard(measure) if scorer == BM25_STANDARD else iterator.tfidf()
@@ -232,26 +232,26 @@ def part_of(iterator: DocIterator, scorer: int, measure: Measure) -> BlockScorer
     if isinstance(iterator, MatchAllIterator):
         return MatchAllScorer(scorer if scorer == BM25_STANDARD else CONSTANT, iterator.weight, average)
     if isinstance(iterator, NotIterator):
-        child = part_of(iterator.child, UNSCORED, measure)
+        child = block_scorer_of(iterator.child, UNSCORED, measure)
         return None if child is None else NotScorer(child)
     if isinstance(iterator, OptionalIterator):
-        child = part_of(iterator.child, scorer, measure)
+        child = block_scorer_of(iterator.child, scorer, measure)
         every = MatchAllScorer(CONSTANT, 0.0, average)
         return None if child is None else CombinedScorer([every, child], 1.0, EACH, scorer != UNSCORED)
     return BlockScorer() if type(iterator) is DocIterator else None
 
 
-def _parts_of(iterators: list[DocIterator], scorer: int, measure: Measure) -> list[BlockScorer] | None:
+def _block_scorers_of(iterators: list[DocIterator], scorer: int, measure: Measure) -> list[BlockScorer] | None:
     parts: list[BlockScorer] = []
     for iterator in iterators:
-        part = part_of(iterator, scorer, measure)
+        part = block_scorer_of(iterator, scorer, measure)
         if part is None:
             return None
         parts.append(part)
     return parts
 
 
-def _combined_part(
+def _combined_scorer(
     iterator: UnionIterator | IntersectionIterator, scorer: int, measure: Measure
 ) -> CombinedScorer | None:
     way = EACH
@@ -261,7 +261,7 @@ def _combined_part(
             return None
     elif iterator.first_only:
         way = FIRST
-    parts = _parts_of(iterator.children, scorer, measure)
+    parts = _block_scorers_of(iterator.children, scorer, measure)
     if parts is None:
         return None
     if isinstance(iterator, IntersectionIterator) and iterator.slop >= 0:
@@ -273,7 +273,7 @@ def _combined_part(
     return CombinedScorer(parts, iterator.weight, way, scorer != UNSCORED)
 
 
-class Batches:
+class BlockMatches:
     """The matches of a query, page by page."""
 
     def __init__(self, root: BlockScorer, scorer: int, documents: DocTable) -> None:
@@ -292,13 +292,13 @@ class Batches:
         Scores do not include the distance between words, which can only lower them.  Without a scorer: all matches.
         """
         number = self._skip_empty(number)
-        measures = self._open_page(number).measures
+        stats = self._open_page(number).stats
         norms: Scores = None
         if self._scorer == TFIDF:
-            norms = measures.max_frequencies
+            norms = stats.max_frequencies
         elif self._scorer == TFIDF_DOCNORM:
-            norms = measures.lengths
-        return self._select(number, self._root.scores, self._root.weight, measures.scores, norms, too_low, limit, most)
+            norms = stats.lengths
+        return self._select(number, self._root.scores, self._root.weight, stats.scores, norms, too_low, limit, most)
 
     def first(
         self, number: int, sort_number: int, descends: bool, too_low: float | None, limit: int, most: int
@@ -308,7 +308,7 @@ class Batches:
         All matches whose value is not a number are returned, too, and without `too_low` all matches.
         """
         number = self._skip_empty(number)
-        sort_values = self._open_page(number).measures.sort_values.get(sort_number)
+        sort_values = self._open_page(number).stats.sort_values.get(sort_number)
         if too_low is None or sort_values is None:
             return self._select(number, None, 1.0, _ONES, None, 0.0, limit, most)
         sign = 1.0 if descends else -1.0
@@ -316,10 +316,10 @@ class Batches:
 
     def _skip_empty(self, number: int) -> int:
         """The first number from `number` on whose page has documents; the last page always counts."""
-        measures = self._documents.measures
+        stats = self._documents.stats
         page = number // PAGE
         last = self._last // PAGE
-        while page < last and measures[page] is EMPTY:
+        while page < last and stats[page] is EMPTY:
             page += 1
             number = page * PAGE
         return number
@@ -329,7 +329,7 @@ class Batches:
         start = number - number % PAGE
         page = self._page
         if page is None or page.start != start:
-            page = Page(start, self._documents.measures[start // PAGE])
+            page = Page(start, self._documents.stats[start // PAGE])
             self._page = page
             self._root.fill(page)
         return page
@@ -363,7 +363,7 @@ def prefetch_matches(iterator: DocIterator, documents: DocTable) -> None:
 
     An iterator would wait for the memory of each one in turn.
     """
-    if not native.are_there or iterator.estimate() > MAX_PREFETCHED:
+    if not native.is_built or iterator.estimate() > MAX_PREFETCHED:
         return
     for word in iterator.children[:MAX_WORDS] if isinstance(iterator, UnionIterator) else [iterator]:
         if isinstance(word, TermIterator):
@@ -371,9 +371,9 @@ def prefetch_matches(iterator: DocIterator, documents: DocTable) -> None:
                 native.prefetch(documents.pages(), PAGE, each.numbers)
 
 
-def batches_of(iterator: DocIterator, scorer: int, measure: Measure, documents: DocTable) -> Batches | None:
+def block_matches_of(iterator: DocIterator, scorer: int, measure: Measure, documents: DocTable) -> BlockMatches | None:
     """The matches of an iterator that has not moved yet; None if they can only be found one by one."""
-    if not native.are_there or scorer not in KNOWN_SCORERS:
+    if not native.is_built or scorer not in KNOWN_SCORERS:
         return None
-    root = part_of(iterator, scorer, measure)
-    return None if root is None else Batches(root, scorer, documents)
+    root = block_scorer_of(iterator, scorer, measure)
+    return None if root is None else BlockMatches(root, scorer, documents)

@@ -8,7 +8,7 @@ from array import array
 from bisect import bisect_left
 from typing import Final
 
-from miniredis.modules.search.base.marking import mark
+from miniredis.modules.search.base.doc_sets import mark
 from miniredis.modules.search.execution.iterators import (
     PAST_END,
     Budget,
@@ -16,6 +16,7 @@ from miniredis.modules.search.execution.iterators import (
     GeoIterator,
     ListIterator,
     Measure,
+    OptionalIterator,
     TermIterator,
 )
 from miniredis.modules.search.index.postings import PostingList
@@ -390,3 +391,28 @@ def within(placed: list[list[int]], slop: int) -> bool:
         places[lowest] += 1
         if places[lowest] == len(placed[lowest]):
             return False
+
+
+def matched_terms(iterator: DocIterator) -> list[object]:
+    """Each word once, in the order of the query; without stems, phonetic codes and synonym groups."""
+    return [term for term in all_matched_terms(iterator) if term[:1] not in (b"+", b"<", b"~")]
+
+
+def all_matched_terms(iterator: DocIterator) -> dict[bytes, float]:
+    """Like `matched_terms`, with stems, phonetic codes and synonym groups; each with its inverse document frequency."""
+    found: dict[bytes, float] = {}
+    _gather(iterator, found)
+    return found
+
+
+def _gather(iterator: DocIterator, found: dict[bytes, float]) -> None:
+    if isinstance(iterator, TermIterator):
+        found[iterator.term] = iterator.idf
+    elif isinstance(iterator, TermSetIterator):
+        _gather(iterator.word(), found)
+    elif isinstance(iterator, OptionalIterator):
+        if iterator.matches():
+            _gather(iterator.child, found)
+    elif isinstance(iterator, CombinedIterator):
+        for child in iterator.matching():
+            _gather(child, found)

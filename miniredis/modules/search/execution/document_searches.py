@@ -10,7 +10,7 @@ from typing import Final
 
 from miniredis.datatypes.sorted_sets.geo import Circle
 from miniredis.modules.search.base.ast import GeoRadius, Keys, Node, Shape, VectorQuery
-from miniredis.modules.search.base.marking import Numbers, mark
+from miniredis.modules.search.base.doc_sets import Numbers, mark
 from miniredis.modules.search.base.schema import GEO, GEOSHAPE, VECTOR
 from miniredis.modules.search.base.split_dict import SplitDict
 from miniredis.modules.search.execution.combined_iterators import LISTS_AT_ONCE, TermSetIterator

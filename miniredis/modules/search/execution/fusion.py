@@ -15,7 +15,7 @@ TEXT_SHARE: Final = 0.3
 VECTOR_SHARE: Final = 0.7
 
 
-class Found:
+class BranchHit:
     """A document that one of the two searches found."""
 
     def __init__(self, score: float, document: Document, explanation: object = None) -> None:
@@ -25,13 +25,13 @@ class Found:
         self.explanation = explanation
 
 
-class Fused:
+class FusedHit:
     """A document with its result in each search; None if that search did not find it."""
 
     def __init__(self, document: Document) -> None:
         self.document = document
-        self.text: Found | None = None
-        self.vector: Found | None = None
+        self.text: BranchHit | None = None
+        self.vector: BranchHit | None = None
         #: The ranks in the two searches, from 1 on; 0: not found.
         self.text_rank: int = 0
         self.vector_rank: int = 0
@@ -48,7 +48,9 @@ class Fusion:
         self.text_share: float = TEXT_SHARE
         self.vector_share: float = VECTOR_SHARE
 
-    def fuse(self, texts: list[Found], vectors: list[Found], by_score: bool, result: list[Fused]) -> Iterator[bool]:
+    def fuse(
+        self, texts: list[BranchHit], vectors: list[BranchHit], by_score: bool, result: list[FusedHit]
+    ) -> Iterator[bool]:
         """Merge two rankings into `result`; yields True after each step.
 
         The order is that of the document numbers, or with `by_score` only for equal scores.
@@ -59,7 +61,7 @@ class Fusion:
                 found = half[rank - 1]
                 fused = known.get(found.document.number)
                 if fused is None:
-                    fused = Fused(found.document)
+                    fused = FusedHit(found.document)
                     known.put(found.document.number, fused)
                     result.append(fused)
                 self._add(fused, found, rank, half is texts)
@@ -67,7 +69,7 @@ class Fusion:
                     yield True
         yield from sort_in_steps(result, _order if by_score else _number)
 
-    def _add(self, fused: Fused, found: Found, rank: int, is_text: bool) -> None:
+    def _add(self, fused: FusedHit, found: BranchHit, rank: int, is_text: bool) -> None:
         if is_text:
             fused.text, fused.text_rank = found, rank
         else:
@@ -76,15 +78,15 @@ class Fusion:
         fused.score += share * found.score if self.is_linear else 1.0 / (self.constant + rank)
 
 
-def _number(fused: Fused) -> int:
+def _number(fused: FusedHit) -> int:
     return fused.document.number
 
 
-def _order(fused: Fused) -> tuple[float, int]:
+def _order(fused: FusedHit) -> tuple[float, int]:
     return (-fused.score, fused.document.number)
 
 
-def likeness(metric: bytes, distance: float) -> float:
+def vector_score(metric: bytes, distance: float) -> float:
     """Convert a distance to a score: the nearer, the higher.  With L2 and COSINE it is between 0 and 1."""
     if metric == b"L2":
         return 1.0 / (1.0 + distance)

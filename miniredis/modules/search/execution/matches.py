@@ -17,7 +17,14 @@ from operator import itemgetter
 from typing import Final
 
 from miniredis.modules.search.base.ast import Node, VectorQuery, special_nodes
-from miniredis.modules.search.base.options import (
+from miniredis.modules.search.base.schema import VECTOR
+from miniredis.modules.search.base.sorted_runs import SortedRuns
+from miniredis.modules.search.base.split_dict import SplitDict
+from miniredis.modules.search.execution.block_scoring import UNSCORED, BlockMatches, block_matches_of, prefetch_matches
+from miniredis.modules.search.execution.combined_iterators import IntersectionIterator, all_matched_terms
+from miniredis.modules.search.execution.document_searches import searches_of
+from miniredis.modules.search.execution.iterators import WORK_AT_ONCE, DocIterator, MatchAllIterator, Measure
+from miniredis.modules.search.execution.options import (
     BM25,
     BM25_STANDARD,
     DISMAX,
@@ -26,18 +33,9 @@ from miniredis.modules.search.base.options import (
     TFIDF_DOCNORM,
     Options,
 )
-from miniredis.modules.search.base.schema import VECTOR
-from miniredis.modules.search.base.sorted_runs import SortedRuns
-from miniredis.modules.search.base.split_dict import SplitDict
-from miniredis.modules.search.execution.block_scoring import UNSCORED, Batches, batches_of, prefetch_matches
-from miniredis.modules.search.execution.combined_iterators import IntersectionIterator
-from miniredis.modules.search.execution.document_searches import searches_of
-from miniredis.modules.search.execution.iterators import WORK_AT_ONCE, DocIterator, MatchAllIterator, Measure
-from miniredis.modules.search.execution.matched_terms import all_matched_terms
-from miniredis.modules.search.execution.planner import Planner
+from miniredis.modules.search.execution.planner import Planner, SubqueryPlanner
 from miniredis.modules.search.execution.profile import CountedPlanner, ProfileNode, describe
 from miniredis.modules.search.execution.score_explanation import ScoreTexts
-from miniredis.modules.search.execution.subqueries import SubqueryPlanner
 from miniredis.modules.search.execution.term_scans import scans_of
 from miniredis.modules.search.index.doc_table import Document
 from miniredis.modules.search.index.search_index import SearchIndex
@@ -48,8 +46,8 @@ NUMBERS_AT_ONCE: Final = 1000
 #: Results of a KNN query to score in one step.
 SCORED_AT_ONCE: Final = 128
 #: Fewer possible matches than this are found one by one, and those that are fewer than one in so many documents.
-MIN_FOR_BATCHES: Final = 500
-RAREST_FOR_BATCHES: Final = 128
+MIN_FOR_BLOCKS: Final = 500
+RAREST_FOR_BLOCKS: Final = 128
 #: The same for intersections, whose iterators skip most postings of frequent words.
 RAREST_INTERSECTION: Final = 32
 #: Queries with more nodes than this take too long for a whole page of documents.
@@ -67,9 +65,9 @@ class Matches:
         self._scorer = options.scorer
         self._payload = options.payload
         clock_ns = options.clock_ns
-        self._evaluation = Planner(index, options)
+        self._planner = Planner(index, options)
         if clock_ns is not None:
-            self._evaluation = CountedPlanner(index, options, clock_ns)
+            self._planner = CountedPlanner(index, options, clock_ns)
         #: The filter of a KNN query.
         self._allowing: DocIterator | None = None
         average = index.documents.total_length / max(index.documents.size(), 1)
@@ -96,7 +94,7 @@ class Matches:
         special = special_nodes(tree)
         self._scans = scans_of(special, index, options)
         self._searches = searches_of(special, index)
-        self._budget = self._evaluation.budget
+        self._budget = self._planner.budget
         #: The vector search of a KNN query.
         self._search: VectorSearch | None = None
         #: Whether `prepare` is finished.
@@ -111,42 +109,42 @@ class Matches:
         self._distance_names = [
             node.distance_name for node in special if isinstance(node, VectorQuery) and node.distance_name
         ]
-        self._batches: Batches | None = None
-        self._has_batches = False
+        self._blocks: BlockMatches | None = None
+        self._tried_blocks = False
         #: Whether the query returns distances.
-        self.measures = len(self._distance_names) > 0
+        self.has_distances = len(self._distance_names) > 0
 
     def prepare(self) -> bool:
         """Do one step of the work before the first match; returns whether there is more.  `next` calls it if needed."""
-        evaluation = self._evaluation
+        planner = self._planner
         if self._scans:
             scan = self._scans[-1]
             if not scan.step():
-                evaluation.known[id(scan.node)] = scan.found
+                planner.known[id(scan.node)] = scan.found
                 self._scans.pop()
             return True
         if self._searches:
             node, documents = self._searches[-1]
             if not documents.step():
-                evaluation.searches[id(node)] = documents
+                planner.searches[id(node)] = documents
                 self._searches.pop()
             return True
         tree = self._tree
         nearest = tree if isinstance(tree, VectorQuery) and tree.count >= 0 else None
         if not self._has_iterator:
             if self._finding is None:
-                self._finding = SubqueryPlanner(evaluation, tree)
+                self._finding = SubqueryPlanner(planner, tree)
                 self.nodes = self._finding.nodes
             if self._finding.step():
                 return True
             self._has_iterator = True
             if nearest is None:
-                self._iterator = evaluation.find(tree) or self._iterator
+                self._iterator = planner.find(tree) or self._iterator
             elif nearest.children:
-                self._allowing = evaluation.find(nearest.children[0]) or DocIterator(0.0)
+                self._allowing = planner.find(nearest.children[0]) or DocIterator(0.0)
                 self._allowed = bytearray((self._last >> 3) + 1)
-        if evaluation.gathering:
-            evaluation.gather()
+        if planner.gathering:
+            planner.gather()
             return True
         if nearest is not None:
             if self._allowing is not None and self._allow(self._allowing, self._vector_field(nearest)):
@@ -238,24 +236,24 @@ class Matches:
 
     # -- many matches at once
 
-    def _open_batches(self, scorer: int) -> Batches | None:
+    def _open_blocks(self, scorer: int) -> BlockMatches | None:
         """Finds the matches of a page at once; None if they can only be found one by one, or are few."""
-        if not self._has_batches:
-            self._has_batches = True
+        if not self._tried_blocks:
+            self._tried_blocks = True
             is_fit = self._nearest is None and self._next_number == 1 and self._last > 0 and self.nodes <= MAX_NODES
-            rarest = RAREST_INTERSECTION if isinstance(self._iterator, IntersectionIterator) else RAREST_FOR_BATCHES
-            least = max(MIN_FOR_BATCHES, self._last // rarest)
+            rarest = RAREST_INTERSECTION if isinstance(self._iterator, IntersectionIterator) else RAREST_FOR_BLOCKS
+            least = max(MIN_FOR_BLOCKS, self._last // rarest)
             if is_fit and self._iterator.estimate() >= least:
-                self._batches = batches_of(self._iterator, scorer, self._measure, self._documents)
+                self._blocks = block_matches_of(self._iterator, scorer, self._measure, self._documents)
             elif is_fit:
                 prefetch_matches(self._iterator, self._documents)
-        return self._batches
+        return self._blocks
 
-    def has_batches(self) -> bool:
+    def scores_by_page(self) -> bool:
         """Whether `best_of_page` can be used."""
         while not self.is_ready:
             self.prepare()
-        return self._open_batches(self._scorer) is not None
+        return self._open_blocks(self._scorer) is not None
 
     def pages_at_once(self) -> int:
         """How often to call `best_of_page` in one step."""
@@ -263,30 +261,30 @@ class Matches:
 
     def best_of_page(self, too_low: float, limit: int, most: int) -> tuple[int, list[int]]:
         """The count of the next matches, up to `limit`, and the numbers of up to `most` that score above `too_low`."""
-        batches = self._batches
-        assert batches is not None
-        numbers = batches.best(self._next_number, too_low, limit, most)
-        self._next_number = batches.next_number
+        blocks = self._blocks
+        assert blocks is not None
+        numbers = blocks.best(self._next_number, too_low, limit, most)
+        self._next_number = blocks.next_number
         self.is_over = self._next_number > self._last
-        return batches.count, numbers
+        return blocks.count, numbers
 
-    def sorts_batches(self, sort_number: int) -> bool:
+    def sorts_by_page(self, sort_number: int) -> bool:
         """Whether `first_of_page` can be used for a SORTABLE field."""
         while not self.is_ready:
             self.prepare()
-        return sort_number in self._documents.numeric and self._open_batches(UNSCORED) is not None
+        return sort_number in self._documents.numeric and self._open_blocks(UNSCORED) is not None
 
     def first_of_page(
         self, sort_number: int, descends: bool, too_low: float | None, limit: int, most: int
     ) -> tuple[int, list[Document]]:
-        """Like `best_of_page`, but compare the values of a SORTABLE field; see `Batches.first`."""
-        batches = self._batches
-        assert batches is not None
-        numbers = batches.first(self._next_number, sort_number, descends, too_low, limit, most)
-        self._next_number = batches.next_number
+        """Like `best_of_page`, but compare the values of a SORTABLE field; see `BlockMatches.first`."""
+        blocks = self._blocks
+        assert blocks is not None
+        numbers = blocks.first(self._next_number, sort_number, descends, too_low, limit, most)
+        self._next_number = blocks.next_number
         self.is_over = self._next_number > self._last
         found = [self._documents.get(number) for number in numbers]
-        return batches.count, [document for document in found if document is not None]
+        return blocks.count, [document for document in found if document is not None]
 
     def go_to(self, number: int) -> Document | None:
         """Return a document that `best_of_page` found as `next` does; numbers must ascend."""
@@ -306,7 +304,7 @@ class Matches:
                 self.is_over = True
             return every
         found: list[Document] = []
-        if self._open_batches(UNSCORED) is not None:
+        if self._open_blocks(UNSCORED) is not None:
             for _ in range(self.pages_at_once()):
                 if len(found) >= most or self.is_over:
                     break
@@ -341,7 +339,7 @@ class Matches:
         tree = self._tree.children[0] if self.is_nearest and self._tree.children else self._tree
         if self.is_nearest and tree is self._tree:
             return found
-        iterator = self._evaluation.iterator(tree)
+        iterator = self._planner.iterator(tree)
         for number in sorted(numbers):
             if self._is_at(iterator, number):
                 found[number] = all_matched_terms(iterator)
@@ -363,7 +361,7 @@ class Matches:
         found: list[tuple[bytes, float]] = []
         if self._nearest is not None:
             found.append((self._nearest_name, self._nearest[self._nearest_at - 1][0]))
-        for name, known in self._evaluation.distances.items():
+        for name, known in self._planner.distances.items():
             distance = known.get(document.number)
             if distance is not None:
                 found.append((name, distance))
@@ -447,7 +445,7 @@ class Matches:
             if self._sorted_count < len(nearest):
                 return True
             self._unscored = self._by_number.drain()
-            self._scoring = self._evaluation.iterator(node.children[0])
+            self._scoring = self._planner.iterator(node.children[0])
         some = list(islice(self._unscored, SCORED_AT_ONCE))
         for _, number in some:
             document = self._documents.get(number)

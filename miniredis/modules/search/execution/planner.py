@@ -24,8 +24,7 @@ from miniredis.modules.search.base.ast import (
     VectorQuery,
     Word,
 )
-from miniredis.modules.search.base.marking import Numbers
-from miniredis.modules.search.base.options import Options
+from miniredis.modules.search.base.doc_sets import Numbers
 from miniredis.modules.search.base.schema import GEO, GEOSHAPE, NUMERIC, TAG, VECTOR, Field
 from miniredis.modules.search.base.split_dict import SplitDict
 from miniredis.modules.search.execution.combined_iterators import (
@@ -54,7 +53,8 @@ from miniredis.modules.search.execution.iterators import (
     TermIterator,
     UnscoredIterator,
 )
-from miniredis.modules.search.execution.term_scans import expansions, in_small_letters, tag_node, tag_text
+from miniredis.modules.search.execution.options import Options
+from miniredis.modules.search.execution.term_scans import expansions, in_lower_case, tag_node, tag_text
 from miniredis.modules.search.index.search_index import SearchIndex
 from miniredis.modules.search.index.terms import Terms
 from miniredis.resp.errors import ReplyError
@@ -63,6 +63,8 @@ from miniredis.resp.errors import ReplyError
 FEW_WORDS: Final = 4
 #: The slop of a phrase without a limit.
 ANYWHERE: Final = 1 << 40
+#: Nodes whose iterators are found in one step.
+NODES_AT_ONCE: Final = 500
 
 
 class Planner:
@@ -75,7 +77,7 @@ class Planner:
         self._documents = index.documents.size()
         #: Distances that vector ranges measured, by the name that results use, then by document number.
         self.distances: dict[bytes, SplitDict] = {}
-        #: Terms that `Scan` found beforehand, by the id() of their node.
+        #: Terms that `TermScan` found beforehand, by the id() of their node.
         self.known: dict[int, list[bytes]] = {}
         #: Finished searches, by the id() of their node.
         self.searches: dict[int, DocumentSearch] = {}
@@ -128,7 +130,7 @@ class Planner:
         if isinstance(node, (Affix, Pattern, Fuzzy)):
             terms = self.known.get(id(node))
             if terms is None:
-                terms = expansions(index.terms.vocabulary, False, in_small_letters(node), self.options)
+                terms = expansions(index.terms.vocabulary, False, in_lower_case(node), self.options)
             return self._first_of([self._word(term, node.mask, 1.0) for term in terms], node.weight)
         if isinstance(node, Tags):
             return self._tags(node)
@@ -306,3 +308,50 @@ class Planner:
 
 def _estimate(iterator: DocIterator) -> int:
     return iterator.estimate()
+
+
+class Subquery:
+    """A child of a large node.  `size`: how many nodes, itself included, get their iterators with its own."""
+
+    def __init__(self, parent: Node, node: Node, size: int) -> None:
+        self.parent = parent
+        self.node = node
+        self.size = size
+
+
+class SubqueryPlanner:
+    """Finds the iterators of a query's parts beforehand."""
+
+    def __init__(self, planner: Planner, tree: Node) -> None:
+        self._planner = planner
+        self._parts: list[Subquery] = []
+        #: The number of nodes in the whole tree.
+        self.nodes: int = 0
+        self._split(tree)
+        self._at: int = 0
+
+    def _split(self, node: Node) -> int:
+        """Split a large node into its children; returns the number of nodes that remain for its own step."""
+        self.nodes += 1
+        if not node.children:
+            return 1
+        sizes = [self._split(child) for child in node.children]
+        size = sum(sizes) + 1
+        if size <= NODES_AT_ONCE:
+            return size
+        for child, its_size in zip(node.children, sizes, strict=True):
+            self._parts.append(Subquery(node, child, its_size))
+        return 1
+
+    def step(self) -> bool:
+        """Find some iterators; returns whether there are more."""
+        parts = self._parts
+        if self._at == len(parts):
+            return False
+        left = NODES_AT_ONCE
+        while self._at < len(parts) and left > 0:
+            part = parts[self._at]
+            self._at += 1
+            left -= part.size
+            self._planner.find_before(part.parent, part.node)
+        return True

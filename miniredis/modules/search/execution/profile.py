@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from miniredis.modules.search.base.ast import Affix, Fuzzy, GeoRadius, Keys, Node, Pattern, Range, Tags, VectorQuery
-from miniredis.modules.search.base.options import Options
 from miniredis.modules.search.execution.combined_iterators import (
     CombinedIterator,
     IntersectionIterator,
@@ -22,6 +21,7 @@ from miniredis.modules.search.execution.iterators import (
     OptionalIterator,
     TermIterator,
 )
+from miniredis.modules.search.execution.options import Options
 from miniredis.modules.search.execution.planner import Planner
 from miniredis.modules.search.index.search_index import SearchIndex
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from miniredis.modules.search.base.options import BM25, BM25_STANDARD, DISMAX, DOCSCORE, TFIDF, TFIDF_DOCNORM
 from miniredis.modules.search.execution.combined_iterators import CombinedIterator, TermSetIterator
 from miniredis.modules.search.execution.iterators import (
     DocIterator,
@@ -11,6 +10,7 @@ from miniredis.modules.search.execution.iterators import (
     OptionalIterator,
     TermIterator,
 )
+from miniredis.modules.search.execution.options import BM25, BM25_STANDARD, DISMAX, DOCSCORE, TFIDF, TFIDF_DOCNORM
 from miniredis.modules.search.index.doc_table import Document
 
 #: A text, or a list of a text and its parts.

@@ -10,7 +10,7 @@ import re
 from collections.abc import Callable
 from typing import Final
 
-from miniredis.modules.search.analysis.tokenizer import CONTROL, SEPARATORS, small_letters
+from miniredis.modules.search.analysis.tokenizer import CONTROL, SEPARATORS, lower_case
 
 #: Found words with this many others in between are in different fragments.
 FAR: Final = 8
@@ -56,7 +56,7 @@ def fragments_of(text: bytes, term_of: Callable[[bytes], bytes | None], stopword
         if written in terms:
             term = terms[written]
         else:
-            word = small_letters(written.translate(None, b"\\" + CONTROL))
+            word = lower_case(written.translate(None, b"\\" + CONTROL))
             if word in stopwords:
                 ignored.add(written)
                 continue

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import Final
 
-from miniredis.modules.search.analysis.tokenizer import small_letters
+from miniredis.modules.search.analysis.tokenizer import lower_case
 from miniredis.modules.search.base.ast import Affix, Fuzzy, Node, Pattern, Tags
-from miniredis.modules.search.base.options import Options
 from miniredis.modules.search.base.schema import TAG, Field
+from miniredis.modules.search.execution.options import Options
 from miniredis.modules.search.index.fuzzy import FuzzySearch
 from miniredis.modules.search.index.search_index import SearchIndex
 from miniredis.modules.search.index.term_dictionary import TermDictionary, containing, fitting
@@ -17,17 +17,17 @@ from miniredis.modules.search.query.parser import unescape
 TERMS_AT_ONCE: Final = 2000
 
 
-def in_small_letters(node: Node) -> Node:
+def in_lower_case(node: Node) -> Node:
     """Put the text in lower case, as words are indexed."""
     if isinstance(node, Affix):
-        return Affix(small_letters(unescape(node.text)), node.opens, node.closes)
+        return Affix(lower_case(unescape(node.text)), node.opens, node.closes)
     return node
 
 
 def tag_text(field: Field, text: bytes) -> bytes:
     """Convert a tag of a query to the form in which the field's tags are indexed."""
     text = unescape(text)
-    return text if field.case_sensitive else small_letters(text)
+    return text if field.case_sensitive else lower_case(text)
 
 
 def tag_node(field: Field, node: Node) -> Node:
@@ -37,7 +37,7 @@ def tag_node(field: Field, node: Node) -> Node:
     return Pattern(tag_text(field, node.text)) if isinstance(node, Pattern) else node
 
 
-class Scan:
+class TermScan:
     """Finds the terms that match a node, in steps.  `wanted`: the node with its text in the form of the terms."""
 
     def __init__(self, vocabulary: TermDictionary, are_tags: bool, node: Node, wanted: Node, options: Options) -> None:
@@ -50,7 +50,7 @@ class Scan:
         self._last: bytes | None = None
         self._fuzzy: FuzzySearch | None = None
         if isinstance(wanted, Fuzzy):
-            self._fuzzy = FuzzySearch(vocabulary, wanted.text, wanted.distance, options.most_expansions)
+            self._fuzzy = FuzzySearch(vocabulary, wanted.text, wanted.distance, options.max_expansions)
             self.found = self._fuzzy.found
 
     def step(self) -> bool:
@@ -61,15 +61,15 @@ class Scan:
         if not terms:
             return False
         self._last = terms[-1]
-        most = self._options.most_expansions
+        most = self._options.max_expansions
         self.found += _chosen(terms, self._are_tags, self._wanted, self._options)
         del self.found[most:]
         return len(self.found) < most
 
 
-def scans_of(nodes: list[Node], index: SearchIndex, options: Options) -> list[Scan]:
-    """A `Scan` for each pattern, fuzzy word and affix among the `special_nodes` of a query; prefixes need none."""
-    found: list[Scan] = []
+def scans_of(nodes: list[Node], index: SearchIndex, options: Options) -> list[TermScan]:
+    """A `TermScan` for each pattern, fuzzy word and affix among the `special_nodes` of a query; prefixes need none."""
+    found: list[TermScan] = []
     for node in nodes:
         if isinstance(node, Tags):
             field = index.definition.field(node.field)
@@ -77,24 +77,24 @@ def scans_of(nodes: list[Node], index: SearchIndex, options: Options) -> list[Sc
                 for child in node.children:
                     if _looks_at_all(child):
                         vocabulary = index.tags[field.number].vocabulary
-                        found.append(Scan(vocabulary, True, child, tag_node(field, child), options))
+                        found.append(TermScan(vocabulary, True, child, tag_node(field, child), options))
         elif _looks_at_all(node):
-            found.append(Scan(index.terms.vocabulary, False, node, in_small_letters(node), options))
+            found.append(TermScan(index.terms.vocabulary, False, node, in_lower_case(node), options))
     return found
 
 
 def _looks_at_all(node: Node) -> bool:
-    """Whether a `Scan` must find the terms, since they can be anywhere in the vocabulary."""
+    """Whether a `TermScan` must find the terms, since they can be anywhere in the vocabulary."""
     return isinstance(node, (Pattern, Fuzzy)) or (isinstance(node, Affix) and not node.opens)
 
 
 def expansions(vocabulary: TermDictionary, are_tags: bool, node: Node, options: Options) -> list[bytes]:
     """The terms that match an affix, a pattern or a fuzzy word."""
     if isinstance(node, Affix) and node.opens:
-        if len(node.text) < options.least_affix:
+        if len(node.text) < options.min_affix:
             return []
-        return vocabulary.beginning(node.text, options.most_expansions)
-    scan = Scan(vocabulary, are_tags, node, node, options)
+        return vocabulary.beginning(node.text, options.max_expansions)
+    scan = TermScan(vocabulary, are_tags, node, node, options)
     while scan.step():
         pass
     return scan.found
@@ -102,9 +102,9 @@ def expansions(vocabulary: TermDictionary, are_tags: bool, node: Node, options: 
 
 def _chosen(terms: list[bytes], are_tags: bool, node: Node, options: Options) -> list[bytes]:
     """Those of `terms` that match a pattern or an affix."""
-    most = options.most_expansions
+    most = options.max_expansions
     if isinstance(node, Affix):
-        if len(node.text) < options.least_affix:
+        if len(node.text) < options.min_affix:
             return []
         return containing(terms, node.text, node.closes, most, are_tags)
     assert isinstance(node, Pattern)

@@ -71,7 +71,7 @@ class TopK:
 
     def take(self, matches: Matches, most: int) -> int:
         """Rank up to `most` matches by score; returns how many there were.  `matches.is_over` is true at the end."""
-        if matches.has_batches():
+        if matches.scores_by_page():
             return self._take_pages(matches, most)
         for count in range(most):
             document = matches.next_in_step()
@@ -102,7 +102,7 @@ class TopK:
         if score <= self._too_low and not matches.is_nearest:
             return
         hit = Hit(document, score, score)
-        if matches.measures:
+        if matches.has_distances:
             hit.distances = matches.distances()
         if self._explains:
             hit.explanation = matches.explanation(score)
@@ -110,7 +110,7 @@ class TopK:
 
     def take_sorted(self, matches: Matches, most: int, number: int) -> int:
         """Like `take`, but rank by a SORTABLE field; `number` is that of its value."""
-        if not matches.sorts_batches(number):
+        if not matches.sorts_by_page(number):
             documents = matches.several(most)
             self._take_documents(documents, number)
             return len(documents)

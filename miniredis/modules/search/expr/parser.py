@@ -29,7 +29,7 @@ from miniredis.modules.search.expr.nodes import (
 from miniredis.resp.errors import ReplyError
 
 #: The limit for nested expressions.
-DEEPEST: Final = 200
+MAX_DEPTH: Final = 200
 
 _MISSING: Final = b"Missing (or badly formatted) value for "
 
@@ -135,7 +135,7 @@ class _Parser:
     def expression(self, level: int) -> Expression:
         """Parse an expression whose operators have a higher precedence than `level`."""
         self.depth += 1
-        if self.depth > DEEPEST:
+        if self.depth > MAX_DEPTH:
             raise ReplyError(b"Expression is nested too deeply")
         left = self._operand()
         operations: Operations | None = None

@@ -14,13 +14,13 @@ from miniredis.modules.search.ft.aggregate_reducers import make_reducer
 from miniredis.modules.search.ft.aggregate_request import (
     SORTED_ROWS,
     AggregateRequest,
-    WantedApply,
-    WantedGroup,
-    WantedLoad,
-    WantedOrder,
+    ApplyClause,
+    GroupClause,
+    LoadClause,
+    OrderClause,
 )
 from miniredis.modules.search.ft.catalog import Catalog
-from miniredis.modules.search.ft.request import ShownField
+from miniredis.modules.search.ft.request import ReturnField
 from miniredis.modules.search.ft.row_loading import Load
 from miniredis.resp.errors import ReplyError
 
@@ -45,16 +45,16 @@ class Plan:
             self.columns.score_place = self.columns.place(SCORE)
         self.columns.measured = len(self.columns.names)
         for wanted in request.steps:
-            if isinstance(wanted, WantedLoad):
+            if isinstance(wanted, LoadClause):
                 self._load(wanted.fields)
-            elif isinstance(wanted, WantedApply):
+            elif isinstance(wanted, ApplyClause):
                 self._apply(wanted)
-            elif isinstance(wanted, WantedGroup):
+            elif isinstance(wanted, GroupClause):
                 self._group(wanted)
-            elif isinstance(wanted, WantedOrder):
+            elif isinstance(wanted, OrderClause):
                 self._order(wanted)
 
-    def _load(self, fields: list[ShownField] | None) -> None:
+    def _load(self, fields: list[ReturnField] | None) -> None:
         columns = self.last_columns
         if columns.definition is None:
             raise ReplyError(b"LOAD cannot be applied after projectors or reducers")
@@ -70,7 +70,7 @@ class Plan:
                 return  # one step reads each document once; FT.PROFILE shows both
             self.steps.append(Load(columns, self._catalog, self._definition, wanted, self._request.dialect))
 
-    def _apply(self, wanted: WantedApply) -> None:
+    def _apply(self, wanted: ApplyClause) -> None:
         columns = self.last_columns
         expression = parse_expression(wanted.expression)
         known = len(columns.sortable)
@@ -87,7 +87,7 @@ class Plan:
         """The columns of properties.  Adds a LOAD for fields of the schema that have no column yet."""
         columns = self.last_columns
         found: list[int] = []
-        missing: list[ShownField] = []
+        missing: list[ReturnField] = []
         known = len(columns.sortable)
         for name in names:
             place = columns.find(name)
@@ -95,7 +95,7 @@ class Plan:
             if place < 0:
                 if field is None:
                     raise ReplyError(complaint % name)
-                missing.append(ShownField(name, name))
+                missing.append(ReturnField(name, name))
                 place = columns.place(name)
             if field is not None and field.kind == NUMERIC and columns.has_everything:
                 columns.numeric.add(place)
@@ -112,11 +112,11 @@ class Plan:
         """
         if self._definition.on_json and self._request.dialect >= 3:
             fields = [self._definition.sort_fields[number] for _, number in self.last_columns.sortable[known:]]
-            arrays = [ShownField(field.name, field.name) for field in fields if field.has_several_places()]
+            arrays = [ReturnField(field.name, field.name) for field in fields if field.has_several_places()]
             if arrays:
                 self._load(arrays)
 
-    def _order(self, wanted: WantedOrder) -> None:
+    def _order(self, wanted: OrderClause) -> None:
         columns = self.last_columns
         if wanted.keys is None:
             self.steps.append(Limit(columns, wanted.offset, wanted.count))
@@ -128,7 +128,7 @@ class Plan:
 
     # -- groups
 
-    def _group(self, wanted: WantedGroup) -> None:
+    def _group(self, wanted: GroupClause) -> None:
         places = self._places(wanted.properties, b"No such property `%s`")
         columns = Columns(None)
         for name in wanted.properties:

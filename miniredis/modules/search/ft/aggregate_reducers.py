@@ -22,8 +22,8 @@ from miniredis.modules.search.aggregation.reducers import (
     ToList,
 )
 from miniredis.modules.search.base.columns import Columns
-from miniredis.modules.search.ft.aggregate_request import WantedReducer, parse_sort_keys
-from miniredis.modules.search.index.definition import Words
+from miniredis.modules.search.ft.aggregate_request import ReduceClause, parse_sort_keys
+from miniredis.modules.search.index.definition import ArgumentReader
 from miniredis.resp.errors import ReplyError
 
 #: Reducers whose only argument is a property.
@@ -44,7 +44,7 @@ PLAIN: Final[dict[bytes, Callable[[], Reducer]]] = {
 Find = Callable[[bytes], int]
 
 
-def make_reducer(wanted: WantedReducer, find: Find, columns: Columns, random: Random) -> Reducer:
+def make_reducer(wanted: ReduceClause, find: Find, columns: Columns, random: Random) -> Reducer:
     """Make the reducer for one REDUCE.  Raises an error reply."""
     name = wanted.function.upper()
     if name == b"COUNT":
@@ -52,13 +52,13 @@ def make_reducer(wanted: WantedReducer, find: Find, columns: Columns, random: Ra
             raise ReplyError(b"Count accepts 0 values only")
         return Count()
     if name == b"COLLECT":
-        return _collect(Words(wanted.arguments, 0), find, columns)
+        return _collect(ArgumentReader(wanted.arguments, 0), find, columns)
     if name not in PLAIN and name not in (b"QUANTILE", b"FIRST_VALUE", b"RANDOM_SAMPLE"):
         raise ReplyError(b"No such reducer: " + wanted.function)
     if not wanted.arguments:
         raise ReplyError(b"Missing arguments for " + wanted.function)
     place = find(wanted.arguments[0].removeprefix(b"@"))
-    words = Words(wanted.arguments, 1)
+    words = ArgumentReader(wanted.arguments, 1)
     if name == b"QUANTILE":
         reducer = _quantile(words)
     elif name == b"FIRST_VALUE":
@@ -75,7 +75,7 @@ def make_reducer(wanted: WantedReducer, find: Find, columns: Columns, random: Ra
     return reducer
 
 
-def _quantile(words: Words) -> Reducer:
+def _quantile(words: ArgumentReader) -> Reducer:
     try:
         share = float(words.argument(b"QUANTILE"))
     except ValueError:
@@ -85,7 +85,7 @@ def _quantile(words: Words) -> Reducer:
     return Quantile(share)
 
 
-def _first_value(words: Words, find: Find) -> Reducer:
+def _first_value(words: ArgumentReader, find: Find) -> Reducer:
     descends = False
     place = -1
     if words.take(b"BY"):
@@ -99,7 +99,7 @@ def _first_value(words: Words, find: Find) -> Reducer:
     return reducer
 
 
-def _collect(words: Words, find: Find, columns: Columns) -> Reducer:
+def _collect(words: ArgumentReader, find: Find, columns: Columns) -> Reducer:
     """`FIELDS <* | count field ...> [DISTINCT] [SORTBY count field ...] [LIMIT offset count]`"""
     if not words.take(b"FIELDS"):
         raise ReplyError(b"Missing FIELDS for COLLECT")

@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import Final
 
 from miniredis.config.config import Config
-from miniredis.modules.search.ft.request import SearchRequest, ShownField, choose_dialect, parse_limit, parse_option
-from miniredis.modules.search.index.definition import Words
+from miniredis.modules.search.ft.request import ReturnField, SearchRequest, choose_dialect, parse_limit, parse_option
+from miniredis.modules.search.index.definition import ArgumentReader
 from miniredis.modules.search_directives import CURSOR_IDLE, MAX_AGGREGATE_RESULTS, UNLIMITED
 from miniredis.resp.errors import ReplyError
 
@@ -22,18 +22,18 @@ _SEARCH_ONLY: Final = frozenset(
 )
 
 
-class Wanted:
+class Clause:
     """A requested step."""
 
 
-class WantedLoad(Wanted):
+class LoadClause(Clause):
     """LOAD; `fields` is None for `LOAD *`."""
 
-    def __init__(self, fields: list[ShownField] | None) -> None:
+    def __init__(self, fields: list[ReturnField] | None) -> None:
         self.fields = fields
 
 
-class WantedApply(Wanted):
+class ApplyClause(Clause):
     """APPLY; FILTER if `name` is None."""
 
     def __init__(self, expression: bytes, name: bytes | None) -> None:
@@ -41,7 +41,7 @@ class WantedApply(Wanted):
         self.name = name
 
 
-class WantedReducer:
+class ReduceClause:
     """REDUCE"""
 
     def __init__(self, function: bytes, arguments: list[bytes], name: bytes) -> None:
@@ -50,15 +50,15 @@ class WantedReducer:
         self.name = name
 
 
-class WantedGroup(Wanted):
+class GroupClause(Clause):
     """GROUPBY"""
 
-    def __init__(self, properties: list[bytes], reducers: list[WantedReducer]) -> None:
+    def __init__(self, properties: list[bytes], reducers: list[ReduceClause]) -> None:
         self.properties = properties
         self.reducers = reducers
 
 
-class WantedOrder(Wanted):
+class OrderClause(Clause):
     """SORTBY, LIMIT, or both.  There is at most one such step before each GROUPBY and one at the end."""
 
     def __init__(self) -> None:
@@ -72,7 +72,7 @@ class AggregateRequest(SearchRequest):
 
     def __init__(self, config: Config) -> None:
         super().__init__(config)
-        self.steps: list[Wanted] = []
+        self.steps: list[Clause] = []
         self.adds_scores = False
         self.has_cursor = False
         self.cursor_rows = CURSOR_ROWS
@@ -80,14 +80,14 @@ class AggregateRequest(SearchRequest):
         self.cursor_idle_ms = self.max_idle_ms
         self.max_rows = config.int(MAX_AGGREGATE_RESULTS.name)
 
-    def order(self) -> WantedOrder:
+    def order(self) -> OrderClause:
         """The step for SORTBY and LIMIT since the last GROUPBY; adds it if it is new."""
         for step in reversed(self.steps):
-            if isinstance(step, WantedOrder):
+            if isinstance(step, OrderClause):
                 return step
-            if isinstance(step, WantedGroup):
+            if isinstance(step, GroupClause):
                 break
-        added = WantedOrder()
+        added = OrderClause()
         self.steps.append(added)
         return added
 
@@ -95,18 +95,18 @@ class AggregateRequest(SearchRequest):
 def parse_aggregation(argv: list[bytes], config: Config) -> AggregateRequest:
     """Parse the arguments after the query.  Raises an error reply."""
     request = AggregateRequest(config)
-    parse_steps(request, Words(argv, 3))
+    parse_steps(request, ArgumentReader(argv, 3))
     choose_dialect(request)
     return request
 
 
-def parse_steps(request: AggregateRequest, words: Words) -> None:
+def parse_steps(request: AggregateRequest, words: ArgumentReader) -> None:
     """Parse all remaining steps and options."""
     while words.left() > 0:
         parse_next(request, words)
 
 
-def parse_next(request: AggregateRequest, words: Words) -> None:
+def parse_next(request: AggregateRequest, words: ArgumentReader) -> None:
     """Parse one step or option."""
     if not parse_step(request, words):
         if words.peek() in _SEARCH_ONLY:
@@ -115,14 +115,14 @@ def parse_next(request: AggregateRequest, words: Words) -> None:
         parse_option(request, words)
 
 
-def parse_step(request: AggregateRequest, words: Words) -> bool:
+def parse_step(request: AggregateRequest, words: ArgumentReader) -> bool:
     """Parse one step; returns whether there was one."""
     if words.take(b"GROUPBY"):
         request.steps.append(_parse_group(words))
     elif words.take(b"APPLY"):
         request.steps.append(_parse_apply(words))
     elif words.take(b"FILTER"):
-        request.steps.append(WantedApply(words.argument(b"APPLY/FILTER"), None))
+        request.steps.append(ApplyClause(words.argument(b"APPLY/FILTER"), None))
     elif words.take(b"LOAD"):
         request.steps.append(_parse_load(words))
     elif words.take(b"SORTBY"):
@@ -145,7 +145,7 @@ def parse_step(request: AggregateRequest, words: Words) -> bool:
     return True
 
 
-def _parse_limit(request: AggregateRequest, words: Words) -> None:
+def _parse_limit(request: AggregateRequest, words: ArgumentReader) -> None:
     order = request.order()
     order.offset, order.count = parse_limit(words)
     if 0 <= request.max_rows < min(max(order.offset, order.count), UNLIMITED):
@@ -153,24 +153,24 @@ def _parse_limit(request: AggregateRequest, words: Words) -> None:
         raise ReplyError(b"%s exceeds maximum of %d" % (word, request.max_rows))
 
 
-def _parse_apply(words: Words) -> WantedApply:
+def _parse_apply(words: ArgumentReader) -> ApplyClause:
     expression = words.argument(b"APPLY/FILTER")
     name = expression
     if words.take(b"AS"):
         if words.left() == 0:
             raise ReplyError(b"AS needs argument")
         name = words.next()
-    return WantedApply(expression, name)
+    return ApplyClause(expression, name)
 
 
-def _parse_load(words: Words) -> WantedLoad:
+def _parse_load(words: ArgumentReader) -> LoadClause:
     if words.take(b"*"):
-        return WantedLoad(None)
+        return LoadClause(None)
     text = words.next() if words.left() else b""
     if not text.isdigit() or int(text) > words.left():
         raise ReplyError(b"Bad arguments for LOAD: Expected number of fields or `*`")
     end = words.at + int(text)
-    fields: list[ShownField] = []
+    fields: list[ReturnField] = []
     while words.at < end:
         path = words.next().removeprefix(b"@")
         name = path
@@ -178,11 +178,11 @@ def _parse_load(words: Words) -> WantedLoad:
             if words.at == end:
                 raise ReplyError(b"LOAD path AS name - must be accompanied with NAME")
             name = words.next()
-        fields.append(ShownField(path, name))
-    return WantedLoad(fields)
+        fields.append(ReturnField(path, name))
+    return LoadClause(fields)
 
 
-def _parse_group(words: Words) -> WantedGroup:
+def _parse_group(words: ArgumentReader) -> GroupClause:
     properties: dict[bytes, None] = {}
     for word in words.several(b"GROUPBY"):
         if not word.startswith(b"@"):
@@ -192,7 +192,7 @@ def _parse_group(words: Words) -> WantedGroup:
         if word[1:] in properties:
             raise ReplyError(b"Property `" + word[1:] + b"` specified more than once")
         properties[word[1:]] = None
-    reducers: list[WantedReducer] = []
+    reducers: list[ReduceClause] = []
     while words.take(b"REDUCE"):
         if words.left() == 0:
             raise ReplyError(b"Bad arguments for REDUCE: Expected an argument, but none provided")
@@ -204,8 +204,8 @@ def _parse_group(words: Words) -> WantedGroup:
             name = (
                 b"__generated_alias" + (function + b",".join([each.removeprefix(b"@") for each in arguments])).lower()
             )
-        reducers.append(WantedReducer(function, arguments, name))
-    return WantedGroup(list(properties), reducers)
+        reducers.append(ReduceClause(function, arguments, name))
+    return GroupClause(list(properties), reducers)
 
 
 def parse_sort_keys(given: list[bytes]) -> list[tuple[bytes, bool]]:
@@ -223,7 +223,7 @@ def parse_sort_keys(given: list[bytes]) -> list[tuple[bytes, bool]]:
     return keys
 
 
-def _parse_order(order: WantedOrder, words: Words) -> None:
+def _parse_order(order: OrderClause, words: ArgumentReader) -> None:
     if order.keys is not None:
         raise ReplyError(b"Multiple SORTBY steps are not allowed. Sort multiple fields in a single step")
     order.keys = parse_sort_keys(words.several(b"SORTBY"))

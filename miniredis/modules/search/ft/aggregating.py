@@ -14,7 +14,7 @@ from miniredis.modules.search.ft.aggregate_plan import Plan
 from miniredis.modules.search.ft.aggregate_request import AggregateRequest, parse_aggregation
 from miniredis.modules.search.ft.catalog import Catalog, Entry
 from miniredis.modules.search.ft.index_access import readable_cursor
-from miniredis.modules.search.ft.opening import opened, query_tree
+from miniredis.modules.search.ft.query_parsing import open_query, query_tree
 from miniredis.modules.search.ft.request import demand_expandable
 from miniredis.modules.search.ft.result_cursors import OpenCursor, RemoteRows, ResultCursors
 from miniredis.modules.search.ft.row_writing import RowWriter
@@ -47,13 +47,13 @@ class Aggregation(SlicedQuery):
         rows: int,
         fails_on_timeout: bool,
         resp: int,
-        gathering: RemoteRows | None = None,
+        remote_rows: RemoteRows | None = None,
         wraps_rows: bool = True,
         expands: bool = False,
     ) -> None:
         """`wraps_rows`: each row is in a map with further attributes in RESP3; `expands`: FORMAT EXPAND."""
         #: Receives the rows of other shards, in a cluster.
-        self._gathering = gathering
+        self._remote_rows = remote_rows
         self._pipeline = pipeline
         self._columns = columns
         self._wanted = rows
@@ -75,8 +75,8 @@ class Aggregation(SlicedQuery):
             return True
         if self._is_cut or pipeline.is_done() or len(self.rows) >= self._wanted:
             return False
-        if self._gathering is not None:
-            self.pending = self._gathering.wait()
+        if self._remote_rows is not None:
+            self.pending = self._remote_rows.wait()
             if self.pending is not None:
                 return True
         pipeline.advance(self._wanted - len(self.rows))
@@ -102,11 +102,11 @@ class Aggregation(SlicedQuery):
     def reply(self) -> object:
         total = self._pipeline.total
         failure = self._pipeline.failure
-        if self._gathering is not None:
-            self.warnings += self._gathering.warnings()
-            failure = failure or self._gathering.failure
+        if self._remote_rows is not None:
+            self.warnings += self._remote_rows.warnings()
+            failure = failure or self._remote_rows.failure
             if self._pipeline.is_done():
-                self._gathering.end()
+                self._remote_rows.end()
         if self._resp == 2:
             self.rows.insert(0, total)  # a copy would read every row
             return self.rows
@@ -116,11 +116,11 @@ class Aggregation(SlicedQuery):
             [ATTRIBUTES, [], TOTAL_RESULTS, total, FORMAT, self._format, RESULTS, self.rows, WARNING, self.warnings]
         )
 
-    def steps(self) -> list[tuple[bytes, int]]:
+    def profile_counts(self) -> list[tuple[bytes, int]]:
         return self._pipeline.given()
 
 
-class CursorPart(Aggregation):
+class CursorRead(Aggregation):
     """One part of the rows.  The cursor stays open while there may be more."""
 
     def __init__(self, cursors: ResultCursors, cursor: OpenCursor, rows: int, resp: int) -> None:
@@ -130,7 +130,7 @@ class CursorPart(Aggregation):
             rows,
             cursor.fails_on_timeout,
             resp,
-            cursor.gathering,
+            cursor.remote_rows,
             expands=cursor.expands,
         )
         self._cursors = cursors
@@ -170,11 +170,11 @@ def open_pipeline(
 
 
 def make_aggregation(
-    pipeline: Pipeline, columns: Columns, request: AggregateRequest, resp: int, gathering: RemoteRows | None = None
+    pipeline: Pipeline, columns: Columns, request: AggregateRequest, resp: int, remote_rows: RemoteRows | None = None
 ) -> Aggregation:
     """The reply of FT.AGGREGATE without a cursor."""
     fails = request.fails_on_timeout
-    return Aggregation(pipeline, columns, ALL, fails, resp, gathering, expands=request.expands)
+    return Aggregation(pipeline, columns, ALL, fails, resp, remote_rows, expands=request.expands)
 
 
 def aggregate_reply(catalog: Catalog, entry: Entry, ctx: Context, argv: list[bytes]) -> object:
@@ -190,9 +190,9 @@ def aggregate_reply(catalog: Catalog, entry: Entry, ctx: Context, argv: list[byt
             return make_aggregation(pipeline, columns, request, resp)
         catalog.cursors.demand_room(entry.definition)
         cursor = OpenCursor(pipeline, columns, entry.definition, request)
-        return CursorPart(catalog.cursors, cursor, request.cursor_rows, resp)
+        return CursorRead(catalog.cursors, cursor, request.cursor_rows, resp)
 
-    query = opened(entry, request, [argv[2]], open_)
+    query = open_query(entry, request, [argv[2]], open_)
     return reply_in_slices(catalog.engine, query, request.timeout_ms, ctx)
 
 
@@ -205,5 +205,5 @@ def read_cursor(catalog: Catalog, ctx: Context, argv: list[bytes]) -> object:
             raise ReplyError(b"Bad value for COUNT")
         rows = int(argv[5])
     cursor = catalog.cursors.take(number)
-    query = CursorPart(catalog.cursors, cursor, rows or cursor.rows, ctx.resp)
+    query = CursorRead(catalog.cursors, cursor, rows or cursor.rows, ctx.resp)
     return reply_in_slices(catalog.engine, query, cursor.timeout_ms, ctx)

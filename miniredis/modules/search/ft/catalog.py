@@ -22,7 +22,7 @@ from miniredis.modules.search.ft.sources import JsonSource, Source
 from miniredis.modules.search.index.definition import LANGUAGES
 from miniredis.modules.search.index.libraries import missing_libraries
 from miniredis.modules.search.index.long_documents import LongDocument, is_long
-from miniredis.modules.search.index.memory_total import MemoryTotal
+from miniredis.modules.search.index.memory import MemoryTotal
 from miniredis.modules.search.index.search_index import CannotIndex, Cleaning, SearchIndex
 from miniredis.modules.search.index.shared_values import trim_caches
 from miniredis.resp.errors import ReplyError

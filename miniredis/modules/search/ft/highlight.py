@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from miniredis.modules.search.analysis.phonetic import sounds
+from miniredis.modules.search.analysis.phonetic import shared_phonetic
 from miniredis.modules.search.analysis.tokenizer import SYNONYM_MARK, Stemmer
 from miniredis.modules.search.base.schema import TEXT, Definition
 from miniredis.modules.search.execution.snippets import Marks, Summary, fragments_of, highlighted, summarized
-from miniredis.modules.search.index.definition import Words
+from miniredis.modules.search.index.definition import ArgumentReader
 from miniredis.resp.errors import ReplyError
 
 
@@ -17,7 +17,7 @@ class _Finder:
         self._terms = terms
         self._definition = definition
         self._stemmer = stemmer
-        self._has_sounds = any(field.phonetic for field in definition.text_fields)
+        self._has_phonetic = any(field.phonetic for field in definition.text_fields)
 
     def term_of(self, word: bytes) -> bytes | None:
         terms = self._terms
@@ -29,9 +29,9 @@ class _Finder:
         for group in self._definition.synonyms.get(word, ()):
             if SYNONYM_MARK + group in terms:
                 return SYNONYM_MARK + group
-        if self._has_sounds:
-            sound = sounds().term(word)
-            return sound if sound in terms else None
+        if self._has_phonetic:
+            code = shared_phonetic().term(word)
+            return code if code in terms else None
         return None
 
 
@@ -44,7 +44,7 @@ class Highlight:
         self._marked: list[bytes] | None = None
         self._summarized: list[bytes] | None = None
 
-    def parse_highlight(self, words: Words) -> None:
+    def parse_highlight(self, words: ArgumentReader) -> None:
         """`[FIELDS count field ...] [TAGS opening closing]`"""
         complaint = ReplyError(b"Bad arguments for HIGHLIGHT")
         self.marks = Marks(b"<b>", b"</b>")
@@ -54,7 +54,7 @@ class Highlight:
                 raise complaint
             self.marks = Marks(words.next(), words.next())
 
-    def parse_summary(self, words: Words) -> None:
+    def parse_summary(self, words: ArgumentReader) -> None:
         """`[FIELDS count field ...] [FRAGS count] [LEN words] [SEPARATOR text]`"""
         complaint = ReplyError(b"Bad arguments for SUMMARIZE")
         self.summary = Summary()
@@ -92,7 +92,7 @@ class Highlight:
                 if definition.field(name) is None:
                     raise ReplyError(b"Property `" + name + b"` is not in schema")
 
-    def shape(
+    def apply(
         self,
         fields: dict[bytes, bytes],
         definition: Definition,
@@ -118,7 +118,7 @@ class Highlight:
                 fields[name] = highlighted(text, fragments, marks)
 
 
-def _fields(words: Words, complaint: ReplyError) -> list[bytes] | None:
+def _fields(words: ArgumentReader, complaint: ReplyError) -> list[bytes] | None:
     if not words.take(b"FIELDS"):
         return None
     text = words.next() if words.left() else b""

@@ -9,10 +9,10 @@ from mypy_extensions import mypyc_attr
 
 from miniredis.config.config import Config
 from miniredis.modules.search.base.ast import Keys, Node, Range
-from miniredis.modules.search.base.options import SCORERS
 from miniredis.modules.search.base.schema import Definition
+from miniredis.modules.search.execution.options import SCORERS
 from miniredis.modules.search.ft.highlight import Highlight
-from miniredis.modules.search.index.definition import LANGUAGES, Words
+from miniredis.modules.search.index.definition import LANGUAGES, ArgumentReader
 from miniredis.modules.search.query.attributes import UNITS, checked_circle
 from miniredis.modules.search_directives import (
     DIALECT,
@@ -32,7 +32,7 @@ EXPANDING_DIALECT: Final = 3
 ANY: Final = 1 << 60
 
 
-class ShownField:
+class ReturnField:
     """A field or path to return, and its name in the reply."""
 
     def __init__(self, path: bytes, name: bytes) -> None:
@@ -58,12 +58,12 @@ class SearchRequest:
     language = b""
     payload = b""
     in_fields: list[bytes] | None = None
-    returned: list[ShownField] | None = None
+    returned: list[ReturnField] | None = None
     sort_by = b""
     descends = False
     #: Times each part of the query, for FT.PROFILE.
     clock_ns: Callable[[], int] | None = None
-    shaping: Highlight | None = None
+    highlight: Highlight | None = None
     #: FORMAT EXPAND: replies contain JSON values as lists and maps.
     expands = False
     names_dialect = False
@@ -73,8 +73,8 @@ class SearchRequest:
         self.timeout_ms = config.int(TIMEOUT.name)
         self.fails_on_timeout = config.text(ON_TIMEOUT.name) == b"fail"
         self.most_results = config.int(MAX_RESULTS.name)
-        self.most_expansions = config.int(MAX_EXPANSIONS.name)
-        self.least_affix = config.int(MIN_PREFIX.name)
+        self.max_expansions = config.int(MAX_EXPANSIONS.name)
+        self.min_affix = config.int(MIN_PREFIX.name)
         self.scorer = SCORERS[config.text(SCORER.name).upper()]
         #: Conditions outside the query text: INKEYS, FILTER, GEOFILTER.
         self.conditions: list[Node] = []
@@ -92,7 +92,7 @@ def parse_request(argv: list[bytes], config: Config, is_part: bool = False) -> S
     request = SearchRequest(config)
     if is_part:
         request.most_results = ANY
-    words = Words(argv, 3)
+    words = ArgumentReader(argv, 3)
     while words.left() > 0:
         parse_option(request, words)
     if request.explains_scores and not request.with_scores:
@@ -117,7 +117,7 @@ def demand_expandable(request: SearchRequest, definition: Definition, resp: int)
         raise ReplyError(b"EXPAND format is only supported with JSON")
 
 
-def parse_option(request: SearchRequest, words: Words) -> None:
+def parse_option(request: SearchRequest, words: ArgumentReader) -> None:
     place = words.at - 2
     written = words.next()
     option = written.upper()
@@ -190,12 +190,12 @@ def parse_option(request: SearchRequest, words: Words) -> None:
 
 
 def _shaping_of(request: SearchRequest) -> Highlight:
-    if request.shaping is None:
-        request.shaping = Highlight()
-    return request.shaping
+    if request.highlight is None:
+        request.highlight = Highlight()
+    return request.highlight
 
 
-def parse_dialect(words: Words) -> int:
+def parse_dialect(words: ArgumentReader) -> int:
     """Parse the number after DIALECT."""
     if words.left() == 0:
         raise ReplyError(b"Need an argument for DIALECT")
@@ -205,7 +205,7 @@ def parse_dialect(words: Words) -> int:
     return int(text)
 
 
-def _parse_format(words: Words) -> bool:
+def _parse_format(words: ArgumentReader) -> bool:
     """Whether the format is EXPAND, not STRING."""
     if words.left() == 0:
         raise ReplyError(b"Need an argument for FORMAT")
@@ -215,7 +215,7 @@ def _parse_format(words: Words) -> bool:
     return name.upper() == b"EXPAND"
 
 
-def _parse_timeout(words: Words) -> int:
+def _parse_timeout(words: ArgumentReader) -> int:
     if words.left() == 0:
         raise ReplyError(b"Need argument for TIMEOUT")
     text = words.next()
@@ -224,7 +224,7 @@ def _parse_timeout(words: Words) -> int:
     return int(text)
 
 
-def parse_limit(words: Words) -> tuple[int, int]:
+def parse_limit(words: ArgumentReader) -> tuple[int, int]:
     """Parse the offset and the count after LIMIT."""
     if words.left() < 2:
         raise ReplyError(b"LIMIT requires two arguments")
@@ -234,7 +234,7 @@ def parse_limit(words: Words) -> tuple[int, int]:
     return int(offset), int(count)
 
 
-def _limit_results(request: SearchRequest, words: Words) -> None:
+def _limit_results(request: SearchRequest, words: ArgumentReader) -> None:
     request.offset, request.count = parse_limit(words)
     if 0 <= request.most_results < request.count:
         raise ReplyError(b"LIMIT exceeds maximum of %d" % request.most_results)
@@ -242,7 +242,7 @@ def _limit_results(request: SearchRequest, words: Words) -> None:
         raise ReplyError(b"OFFSET exceeds maximum of %d" % request.most_results)
 
 
-def _parse_sorting(request: SearchRequest, words: Words) -> None:
+def _parse_sorting(request: SearchRequest, words: ArgumentReader) -> None:
     if request.sort_by:
         raise ReplyError(b"Multiple SORTBY steps are not allowed")
     if words.left() == 0:
@@ -254,8 +254,8 @@ def _parse_sorting(request: SearchRequest, words: Words) -> None:
         words.take(b"ASC")
 
 
-def _parse_returned(given: list[bytes]) -> list[ShownField]:
-    found: dict[bytes, ShownField] = {}
+def _parse_returned(given: list[bytes]) -> list[ReturnField]:
+    found: dict[bytes, ReturnField] = {}
     at = 0
     while at < len(given):
         path = name = given[at]
@@ -265,11 +265,11 @@ def _parse_returned(given: list[bytes]) -> list[ShownField]:
                 raise ReplyError(b"RETURN path AS name - must be accompanied with NAME")
             name = given[at + 1]
             at += 2
-        found.setdefault(name, ShownField(path, name))
+        found.setdefault(name, ReturnField(path, name))
     return list(found.values())
 
 
-def _parse_filter(words: Words) -> Node:
+def _parse_filter(words: ArgumentReader) -> Node:
     if words.left() < 3:
         raise ReplyError(b"FILTER requires 3 arguments")
     field = words.next()
@@ -285,7 +285,7 @@ def _parse_filter(words: Words) -> Node:
     return Range(field, ends[0], ends[1], is_open[0], is_open[1])
 
 
-def _parse_geo_filter(words: Words) -> Node:
+def _parse_geo_filter(words: ArgumentReader) -> Node:
     if words.left() < 5:
         raise ReplyError(b"GEOFILTER requires 5 arguments")
     field = words.next()

@@ -14,7 +14,7 @@ from miniredis.modules.search.base.object_sizes import CURSOR_BYTES
 from miniredis.modules.search.base.schema import Definition
 from miniredis.modules.search.ft.aggregate_request import AggregateRequest
 from miniredis.modules.search.ft.scheduler import free_in_slices
-from miniredis.modules.search.index.memory_total import MemoryTotal
+from miniredis.modules.search.index.memory import MemoryTotal
 from miniredis.modules.search_directives import MAX_CURSORS
 from miniredis.resp.errors import ReplyError
 
@@ -22,7 +22,7 @@ MAX_NUMBER: Final = (1 << 31) - 1
 
 
 class RemoteRows:
-    """Receives the rows of other shards; `Gathering` does it."""
+    """Receives the rows of other shards; `ClusterReader` does it."""
 
     #: The error that ended the rows after some were received.
     failure: ReplyError | None = None
@@ -54,7 +54,7 @@ class OpenCursor:
         self.fails_on_timeout = request.fails_on_timeout
         self.expands = request.expands
         #: Receives the rows of other shards, in a cluster.
-        self.gathering: RemoteRows | None = None
+        self.remote_rows: RemoteRows | None = None
         #: When the cursor is deleted unless it is read.
         self.due_ns: int = 0
         #: Its memory while it waits to be read.
@@ -123,8 +123,8 @@ class ResultCursors:
         if cursor is None:
             return False
         self._memory.cursors -= cursor.size
-        if cursor.gathering is not None:
-            cursor.gathering.end()
+        if cursor.remote_rows is not None:
+            cursor.remote_rows.end()
         self.free(cursor)
         return True
 

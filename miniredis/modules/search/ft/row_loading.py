@@ -14,7 +14,7 @@ from miniredis.modules.search.base.columns import Columns, Row
 from miniredis.modules.search.base.schema import NUMERIC, Definition, Field
 from miniredis.modules.search.base.values import parsed_number
 from miniredis.modules.search.ft.catalog import Catalog
-from miniredis.modules.search.ft.shown_values import shown_as
+from miniredis.modules.search.ft.display_values import with_display
 from miniredis.modules.search.ft.sources import Source, without_fields
 from miniredis.modules.search.index.doc_table import Document
 
@@ -171,7 +171,7 @@ def _number_of(text: bytes) -> object:
 def _number_as_stored(text: bytes) -> object:
     """The number of a text; replies show the text."""
     number = parsed_number(text)
-    return text if number is None else shown_as(number, text)
+    return text if number is None else with_display(number, text)
 
 
 def _value(source: Source, document: Document, field: LoadedField) -> object:

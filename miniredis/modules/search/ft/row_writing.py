@@ -10,8 +10,8 @@ from typing import Final
 from miniredis.modules.json.text import parse
 from miniredis.modules.search.base.columns import Columns, Row
 from miniredis.modules.search.base.values import MAX_WHOLE, Null, Record, number_text
+from miniredis.modules.search.ft.display_values import DisplayNumber, DisplayText
 from miniredis.modules.search.ft.formatting import format_score
-from miniredis.modules.search.ft.shown_values import ShownNumber, ShownText
 from miniredis.resp.bytework import encode_plain
 from miniredis.resp.encoder import append_reply, encode_reply
 from miniredis.resp.replies import Double, EncodedItems, MapReply, Preencoded, Status
@@ -44,8 +44,8 @@ def explained_reply(explanation: object) -> object:
 
 def value_reply(value: object) -> object:
     """Convert a value for a reply; numbers become texts."""
-    if isinstance(value, (ShownText, ShownNumber, Null)):
-        return value.shown
+    if isinstance(value, (DisplayText, DisplayNumber, Null)):
+        return value.display
     if isinstance(value, bytes):
         return value
     if isinstance(value, float):
@@ -64,8 +64,8 @@ def value_reply(value: object) -> object:
 
 def expanded_reply(value: object) -> object:
     """Convert a value for a reply with FORMAT EXPAND: JSON becomes lists and maps, and numbers stay numbers."""
-    if isinstance(value, (ShownText, ShownNumber, Null)):
-        return None if value.shown is None else json_reply(parse(value.shown))
+    if isinstance(value, (DisplayText, DisplayNumber, Null)):
+        return None if value.display is None else json_reply(parse(value.display))
     if isinstance(value, list):
         return [expanded_reply(each) for each in value]
     if isinstance(value, Record):

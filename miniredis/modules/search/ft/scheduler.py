@@ -50,7 +50,7 @@ class SlicedQuery:
         """Whether the reply is so long that it must be encoded in parts."""
         return False
 
-    def steps(self) -> list[tuple[bytes, int]]:
+    def profile_counts(self) -> list[tuple[bytes, int]]:
         """The number of results from each step, for FT.PROFILE."""
         return []
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from miniredis.modules.search.aggregation.sent_values import received, sent
+from miniredis.modules.search.aggregation.wire_values import from_wire, to_wire
 from miniredis.modules.search.ft.formatting import format_score
 from miniredis.modules.search.ft.request import SearchRequest
 from miniredis.modules.search.ft.row_writing import explained_reply
@@ -27,7 +27,7 @@ EXTRA_ATTRIBUTES: Final = Status(b"extra_attributes")
 VALUES: Final = Status(b"values")
 
 
-class ShownHit:
+class ReplyHit:
     """The data of one match for the reply."""
 
     __slots__ = ("distance", "explanation", "fields", "key", "payload", "rank", "score", "sort_text")
@@ -45,19 +45,19 @@ class ShownHit:
         #: The distance from the vector of a KNN query.
         self.distance: float | None = None
 
-    def part(self) -> list[object]:
+    def to_wire(self) -> list[object]:
         """Convert to a list, to be sent to another node."""
         return [
-            *(self.key, sent(self.rank), self.score, self.explanation),
+            *(self.key, to_wire(self.rank), self.score, self.explanation),
             *(self.payload, self.sort_text, self.fields, self.distance),
         ]
 
 
-def hit_of(part: object) -> ShownHit:
-    """Convert the result of `part` back."""
+def hit_from_wire(part: object) -> ReplyHit:
+    """Convert the result of `to_wire` back."""
     assert isinstance(part, list)
     key, rank, score, explanation, payload, sort_text, fields, distance = part
-    hit = ShownHit(key, received(rank), score)
+    hit = ReplyHit(key, from_wire(rank), score)
     hit.explanation = explanation
     hit.payload = payload
     hit.sort_text = sort_text
@@ -75,7 +75,7 @@ class SearchReply:
         self._is_bare = request.is_bare()
         self._items: list[object] = []
 
-    def add(self, hit: ShownHit) -> None:
+    def add(self, hit: ReplyHit) -> None:
         if self._resp == 3:
             self._items.append(self._as_map(hit))
         else:
@@ -93,7 +93,7 @@ class SearchReply:
         shown = EXPAND if self._request.expands else STRING
         return MapReply([ATTRIBUTES, [], TOTAL_RESULTS, total, FORMAT, shown, RESULTS, self._items, WARNING, warnings])
 
-    def _append(self, hit: ShownHit) -> None:
+    def _append(self, hit: ReplyHit) -> None:
         request = self._request
         items = self._items
         items.append(hit.key)
@@ -106,11 +106,11 @@ class SearchReply:
         if not self._is_bare:
             items.append(hit.fields)
 
-    def _score(self, hit: ShownHit) -> object:
+    def _score(self, hit: ReplyHit) -> object:
         score = Double(format_score(hit.score))
         return [score, explained_reply(hit.explanation)] if self._request.explains_scores else score
 
-    def _as_map(self, hit: ShownHit) -> MapReply:
+    def _as_map(self, hit: ReplyHit) -> MapReply:
         request = self._request
         flat: list[object] = [ID, hit.key]
         if request.with_scores:

@@ -10,19 +10,19 @@ from mypy_extensions import mypyc_attr
 
 from miniredis.commands.context import Context
 from miniredis.modules.search.analysis.tokenizer import stemmer_for
-from miniredis.modules.search.base.options import Options
 from miniredis.modules.search.base.schema import NUMERIC, Definition, Field
 from miniredis.modules.search.base.sorted_runs import skip_some
 from miniredis.modules.search.base.values import NULL, Null, number_text
 from miniredis.modules.search.execution.matches import Matches
+from miniredis.modules.search.execution.options import Options
 from miniredis.modules.search.execution.top_k import Hit, TopK
 from miniredis.modules.search.ft.catalog import Catalog, Entry
-from miniredis.modules.search.ft.opening import opened, query_tree
-from miniredis.modules.search.ft.request import SearchRequest, ShownField, demand_expandable, parse_request
+from miniredis.modules.search.ft.query_parsing import open_query, query_tree
+from miniredis.modules.search.ft.request import ReturnField, SearchRequest, demand_expandable, parse_request
 from miniredis.modules.search.ft.row_loading import KEY
 from miniredis.modules.search.ft.row_writing import expanded_reply
 from miniredis.modules.search.ft.scheduler import SlicedQuery, reply_in_slices
-from miniredis.modules.search.ft.search_replies import SearchReply, ShownHit
+from miniredis.modules.search.ft.search_replies import ReplyHit, SearchReply
 from miniredis.modules.search.ft.sources import Source
 from miniredis.modules.search.index.doc_table import Document
 from miniredis.resp.errors import ReplyError
@@ -47,8 +47,8 @@ def options_of(request: SearchRequest, definition: Definition) -> Options:
     options.scorer = request.scorer
     options.payload = request.payload
     options.clock_ns = request.clock_ns
-    options.most_expansions = request.most_expansions
-    options.least_affix = request.least_affix
+    options.max_expansions = request.max_expansions
+    options.min_affix = request.min_affix
     if request.in_fields is not None:
         options.mask = 0
         for name in request.in_fields:
@@ -93,16 +93,16 @@ class Search(SlicedQuery):
         for name in self.matches.distance_names():
             if entry.definition.field(name) is not None:
                 raise ReplyError(b"Property `" + name + b"` already exists in schema")
-        if request.shaping is not None and not request.no_content:
+        if request.highlight is not None and not request.no_content:
             returned = request.returned
             names = None if returned is None else [each.path for each in returned]
-            request.shaping.demand_known(names, entry.definition)
+            request.highlight.demand_known(names, entry.definition)
         self._sort_field = self._find_sort_field()
         #: Whether the index has all that is needed for sorting.
         self._sorts_by_index = (
             self._sort_field is not None
             and self._sort_field.is_sortable
-            and not (request.with_scores or request.explains_scores or self.matches.measures)
+            and not (request.with_scores or request.explains_scores or self.matches.has_distances)
         )
         by_score = not request.sort_by
         self._ranking = TopK(
@@ -171,7 +171,7 @@ class Search(SlicedQuery):
             self._to_skip = skip_some(hits, self._to_skip)
             return True
         shown = list(islice(hits, SHOWN_AT_ONCE))
-        if self._request.shaping is not None and not self._is_bare:
+        if self._request.highlight is not None and not self._is_bare:
             self._terms = self.matches.terms_of([hit.document.number for hit in shown])
         if not self._is_bare:
             self._catalog.engine.keyspace.databases[0].table.fetch([[hit.document.key] for hit in shown], 0)
@@ -179,7 +179,7 @@ class Search(SlicedQuery):
             self._show(self._as_shown(hit))
         return len(shown) == SHOWN_AT_ONCE
 
-    def _show(self, hit: ShownHit) -> None:
+    def _show(self, hit: ReplyHit) -> None:
         self._reply.add(hit)
 
     def _sort_key(self, hit: Hit) -> object:
@@ -201,7 +201,7 @@ class Search(SlicedQuery):
         if self._hits is None:
             self._end_ranking()
 
-    def steps(self) -> list[tuple[bytes, int]]:
+    def profile_counts(self) -> list[tuple[bytes, int]]:
         request = self._request
         found = [(b"Index", self._total)]
         if not request.count:
@@ -221,9 +221,9 @@ class Search(SlicedQuery):
     def is_long(self) -> bool:
         return self._reply.is_long()
 
-    def _as_shown(self, hit: Hit) -> ShownHit:
+    def _as_shown(self, hit: Hit) -> ReplyHit:
         request = self._request
-        shown = ShownHit(hit.document.key, hit.key, hit.score)
+        shown = ReplyHit(hit.document.key, hit.key, hit.score)
         shown.explanation = hit.explanation
         shown.payload = hit.document.payload
         shown.fields = self._shown(hit)
@@ -258,12 +258,12 @@ class Search(SlicedQuery):
         returned = request.returned
         if request.expands:
             return self._shown_expanded(hit, source)
-        if returned is None and request.shaping is None and self._sort_field is None and not hit.distances:
+        if returned is None and request.highlight is None and self._sort_field is None and not hit.distances:
             return self._shown_whole(source)
         fields: dict[bytes, bytes] = {}
         nulls: set[bytes] = set()
-        if request.shaping is not None and not self._names:
-            self._names.update(dict.fromkeys(request.shaping.names()))
+        if request.highlight is not None and not self._names:
+            self._names.update(dict.fromkeys(request.highlight.names()))
         if returned is None:
             for name, distance in hit.distances:
                 fields[name] = number_text(distance)
@@ -281,9 +281,9 @@ class Search(SlicedQuery):
                     fields[each.name] = found
                 elif found is NULL:
                     nulls.add(each.name)
-        if request.shaping is not None:
+        if request.highlight is not None:
             index_terms = self._terms.get(hit.document.number, {})
-            request.shaping.shape(fields, self._definition, self._stopwords, self._stemmer, index_terms)
+            request.highlight.apply(fields, self._definition, self._stopwords, self._stemmer, index_terms)
         # Fields are in the order in which they first occurred, in this document or an earlier one.
         self._names.update(dict.fromkeys([*nulls, *fields]))
         flat: list[object] = []
@@ -298,7 +298,7 @@ class Search(SlicedQuery):
         returned = self._request.returned
         if returned is None:
             names = [*distances, b"$"] if self._sort_field is None else [*distances, self._sort_field.name, b"$"]
-            returned = [ShownField(name, name) for name in names]
+            returned = [ReturnField(name, name) for name in names]
         flat: list[object] = []
         for each in sorted(returned, key=self._rank_of_shown):
             field = self._definition.field(each.path)
@@ -322,14 +322,14 @@ class Search(SlicedQuery):
             self._last_names = names
         return found
 
-    def _rank_of_shown(self, each: ShownField) -> int:
+    def _rank_of_shown(self, each: ReturnField) -> int:
         """The order of returned fields: distances, the sort field, all others."""
         names = self.matches.distance_names()
         if each.path in names:
             return names.index(each.path) - len(names)
         return 1 if each.path == self._request.sort_by and each.name == each.path else 2
 
-    def _returned_text(self, each: ShownField, distances: dict[bytes, float], source: Source) -> bytes | Null | None:
+    def _returned_text(self, each: ReturnField, distances: dict[bytes, float], source: Source) -> bytes | Null | None:
         distance = distances.get(each.path)
         if distance is not None:
             return number_text(distance)
@@ -357,5 +357,5 @@ def search_reply(catalog: Catalog, entry: Entry, ctx: Context, argv: list[bytes]
     request = parse_request(argv, ctx.server.config)
     entry.dialects |= 1 << request.dialect
     resp = ctx.resp
-    query = opened(entry, request, [argv[2]], lambda: Search(catalog, entry, request, argv[2], resp))
+    query = open_query(entry, request, [argv[2]], lambda: Search(catalog, entry, request, argv[2], resp))
     return reply_in_slices(catalog.engine, query, request.timeout_ms, ctx)

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Final
 from miniredis.datatypes.hashes import HashValue
 from miniredis.modules.search.base.schema import GEO, NUMERIC, TAG, TEXT, VECTOR, Definition, Field
 from miniredis.modules.search.base.values import NULL, Null, number_text, parsed_number
-from miniredis.modules.search.ft.shown_values import MAX_EXACT, shown_as
+from miniredis.modules.search.ft.display_values import MAX_EXACT, with_display
 from miniredis.modules.search.index.search_index import CannotIndex, Value
 from miniredis.resp.errors import ReplyError
 
@@ -145,12 +145,12 @@ class JsonSource(Source):
             # The reply shows all values, but expressions use the first one.
             first = found[0][0] if isinstance(found[0], list) and found[0] else found[0]
             if isinstance(first, (int, float)):
-                return shown_as(float(first), shown)
-            return shown_as(None if first is None else _plain(first), shown)
+                return with_display(float(first), shown)
+            return with_display(None if first is None else _plain(first), shown)
         if field is not None or not isinstance(found[0], (int, float)):
             return _numeric(field, shown)
         number = float(found[0])
-        return number if abs(number) < MAX_EXACT and number_text(number) == shown else shown_as(number, shown)
+        return number if abs(number) < MAX_EXACT and number_text(number) == shown else with_display(number, shown)
 
     def _written(self, found: list[Json]) -> bytes:
         from miniredis.modules.json.text import serialize

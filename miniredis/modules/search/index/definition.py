@@ -48,7 +48,7 @@ _NO_ARGUMENT: Final = b"Expected an argument, but none provided"
 _OUT_OF_BOUNDS: Final = b"Value is outside acceptable bounds"
 
 
-class Words:
+class ArgumentReader:
     """The arguments of a command, read one by one."""
 
     def __init__(self, words: list[bytes], at: int) -> None:
@@ -114,7 +114,7 @@ def _bad(what: bytes, why: bytes) -> ReplyError:
 def parse_definition(name: bytes, options: list[bytes]) -> Definition:
     """Parse `options`, the arguments of FT.CREATE after the index name.  Raises an error reply."""
     definition = Definition(name)
-    words = Words(options, 0)
+    words = ArgumentReader(options, 0)
     while not words.take(b"SCHEMA"):
         if words.left() == 0:
             raise ReplyError(b"No schema found")
@@ -126,7 +126,7 @@ def parse_definition(name: bytes, options: list[bytes]) -> Definition:
     return definition
 
 
-def _parse_option(definition: Definition, words: Words) -> None:
+def _parse_option(definition: Definition, words: ArgumentReader) -> None:
     written = words.next()
     option = written.upper()
     if option == b"ON":
@@ -199,7 +199,7 @@ def add_new_field(definition: Definition, field: Field) -> None:
     definition.add_field(field)
 
 
-def parse_field(words: Words) -> Field:
+def parse_field(words: ArgumentReader) -> Field:
     """Parse `path [AS name] TYPE options`."""
     path = words.next()
     name = path
@@ -239,7 +239,7 @@ def parse_field(words: Words) -> Field:
             return field
 
 
-def _parse_field_option(field: Field, words: Words) -> bool:
+def _parse_field_option(field: Field, words: ArgumentReader) -> bool:
     """Parse INDEXMISSING, or one option of a text or tag field; returns whether there was one."""
     if words.take(b"INDEXMISSING"):
         field.index_missing = True
@@ -280,7 +280,7 @@ def _parse_field_option(field: Field, words: Words) -> bool:
     return True
 
 
-def _parse_vector(words: Words) -> VectorOptions:
+def _parse_vector(words: ArgumentReader) -> VectorOptions:
     algorithm = words.argument(b"vector similarity algorithm").upper()
     if algorithm not in (b"FLAT", b"HNSW", VAMANA):
         raise _bad(b"vector similarity algorithm", b"Unknown argument")
@@ -358,7 +358,7 @@ VAMANA_OPTIONS: Final = frozenset(
 )
 
 
-def _parse_vamana(options: VectorOptions, name: bytes, words: Words, of: bytes) -> None:
+def _parse_vamana(options: VectorOptions, name: bytes, words: ArgumentReader, of: bytes) -> None:
     if name == b"COMPRESSION":
         written = words.next()
         known = {each.upper(): each for each in COMPRESSIONS[2:]}

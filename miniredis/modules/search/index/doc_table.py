@@ -7,7 +7,7 @@ from array import array
 from typing import Final, cast
 
 from miniredis.datatypes.table import Table
-from miniredis.modules.search.base.marking import Numbers
+from miniredis.modules.search.base.doc_sets import Numbers
 from miniredis.modules.search.index.postings import Postings
 
 #: The value of a SORTABLE field: a number, a text, or None.
@@ -15,7 +15,7 @@ SortValue = float | bytes | None
 
 PAGE: Final = 1024
 _NO_VALUES: Final[tuple[SortValue, ...]] = ()
-#: The measures of a page before its documents are indexed.
+#: The stats of a page before its documents are indexed.
 _ZEROS: Final = bytes(8 * PAGE)
 
 
@@ -45,8 +45,8 @@ class Document:
         return self.sort_values[number] if number < len(self.sort_values) else None
 
 
-class Measures:
-    """What scorers need of the documents of one page, in arrays for `batches.py`."""
+class PageStats:
+    """What scorers need of the documents of one page, in arrays for `execution/block_scoring.py`."""
 
     def __init__(self) -> None:
         self.scores = array("d", _ZEROS)
@@ -63,13 +63,13 @@ class DocTable:
         #: Not a dict, which would pause a write whenever it is full.
         self._by_key = Table()
         #: Those of each page.
-        self.measures: list[Measures] = []
+        self.stats: list[PageStats] = []
         #: The numbers of the SORTABLE fields that have had numbers as values.
         self.numeric: set[int] = set()
         self._pages: list[list[Document | None]] = []
         #: How many documents each page still has.
         self._living: list[int] = []
-        #: The number of pages that have their own lists and measures.
+        #: The number of pages that have their own lists and stats.
         self._open_pages: int = 0
         #: By document number: 1 if the document exists.
         self.alive = bytearray(PAGE)
@@ -114,7 +114,7 @@ class DocTable:
             self._open_pages += 1
             self._pages.append([None] * PAGE)
             self._living.append(0)
-            self.measures.append(Measures())
+            self.stats.append(PageStats())
         if number >= len(self.alive):
             self.alive.extend(bytes(len(self.alive)))
         return Document(key, number, score)
@@ -128,19 +128,19 @@ class DocTable:
         self.alive[number] = 1
         self.total_length += document.length
 
-    def note_measures(self, document: Document) -> None:
-        """Copy the measures of a document, once it is indexed."""
-        measures = self.measures[document.number // PAGE]
+    def note_stats(self, document: Document) -> None:
+        """Copy the stats of a document, once it is indexed."""
+        stats = self.stats[document.number // PAGE]
         place = document.number % PAGE
-        measures.scores[place] = document.score
-        measures.lengths[place] = float(document.length)
-        measures.max_frequencies[place] = float(document.max_frequency)
+        stats.scores[place] = document.score
+        stats.lengths[place] = float(document.length)
+        stats.max_frequencies[place] = float(document.max_frequency)
         for number, value in enumerate(document.sort_values):
             if isinstance(value, float):
-                values = measures.sort_values.get(number)
+                values = stats.sort_values.get(number)
                 if values is None:
                     values = array("d", [math.nan]) * PAGE
-                    measures.sort_values[number] = values
+                    stats.sort_values[number] = values
                     self.numeric.add(number)
                 values[place] = value
 
@@ -190,7 +190,7 @@ class DocTable:
 
     def _close_page(self, page: int) -> None:
         self._pages[page] = _EMPTY_PAGE
-        self.measures[page] = EMPTY
+        self.stats[page] = EMPTY
         self._open_pages -= 1
 
     def rename(self, old: bytes, new: bytes) -> None:
@@ -201,5 +201,5 @@ class DocTable:
 
 
 _EMPTY_PAGE: Final[list[Document | None]] = [None] * PAGE
-#: The measures of a page without documents.
-EMPTY: Final = Measures()
+#: The stats of a page without documents.
+EMPTY: Final = PageStats()

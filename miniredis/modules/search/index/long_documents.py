@@ -90,7 +90,7 @@ def _put(
         value = prepared[field.number]
         if value is None or field.kind in (VECTOR, GEOSHAPE):
             index.add_value(field, value, document)
-    index.documents.note_measures(document)
+    index.documents.note_stats(document)
 
 
 def _read_texts(index: SearchIndex, prepared: list[Value], terms: DocumentTerms) -> Iterator[None]:

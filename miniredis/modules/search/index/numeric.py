@@ -11,7 +11,7 @@ from array import array
 from bisect import bisect_left, bisect_right
 from typing import Final
 
-from miniredis.modules.search.base.marking import Numbers
+from miniredis.modules.search.base.doc_sets import Numbers
 
 MAX_PAIRS: Final = 1024
 

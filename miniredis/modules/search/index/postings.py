@@ -17,7 +17,7 @@ from typing import Any, Final
 from mypy_extensions import i64
 
 from miniredis.modules.search.base.ast import ALL_FIELDS
-from miniredis.modules.search.base.marking import Numbers
+from miniredis.modules.search.base.doc_sets import Numbers
 
 #: The number of postings in a full block.
 BLOCK: Final = 1024
@@ -224,7 +224,7 @@ def append_number(data: bytearray, number: int) -> None:
 
 _known: Final[dict[bytes, bytes]] = {}
 #: Share only short strings: longer ones are seldom equal.
-LONGEST_SHARED_DETAIL: Final = 4
+MAX_SHARED_DETAIL: Final = 4
 _MAX_SHARED: Final = 200_000
 
 
@@ -237,7 +237,7 @@ def make_detail(frequency: int, mask: int, positions: list[int]) -> bytes:
         append_number(data, position - last)
         last = position
     detail = bytes(data)
-    if len(detail) <= LONGEST_SHARED_DETAIL:
+    if len(detail) <= MAX_SHARED_DETAIL:
         shared = _known.get(detail)
         if shared is not None:
             return shared

@@ -16,7 +16,7 @@ from miniredis.modules.search.analysis.tokenizer import (
     STOPWORDS,
     Stemmer,
     folded,
-    small_letters,
+    lower_case,
     split_words,
     stemmer_for,
 )
@@ -38,7 +38,7 @@ from miniredis.modules.search.base.values import parsed_position
 from miniredis.modules.search.index.doc_table import DocTable, Document, SortValue
 from miniredis.modules.search.index.geoshape import NoShape, Shapes
 from miniredis.modules.search.index.numeric import MAX_PAIRS, NumericIndex
-from miniredis.modules.search.index.postings import BLOCK, LONGEST_SHARED_DETAIL, PostingCleaning, Postings, make_detail
+from miniredis.modules.search.index.postings import BLOCK, MAX_SHARED_DETAIL, PostingCleaning, Postings, make_detail
 from miniredis.modules.search.index.shared_values import shared, shared_number, single_detail
 from miniredis.modules.search.index.terms import Terms
 from miniredis.modules.search.index.vector import VectorField
@@ -158,7 +158,7 @@ class SearchIndex:
             for field in definition.fields:
                 if field.kind != TEXT or field.index_missing:
                     self.add_value(field, prepared[field.number], document)
-            self.documents.note_measures(document)
+            self.documents.note_stats(document)
         finally:
             # Only now, so that terms of both versions are not removed and added again.
             if old is not None:
@@ -336,7 +336,7 @@ class SearchIndex:
                     mask |= 1 << place
                     positions.append(each // FIELD_PLACES)
                 detail = make_detail(frequency if counts else 1, mask, positions)
-                size += STRING_BYTES + len(detail) if len(detail) > LONGEST_SHARED_DETAIL else 0
+                size += STRING_BYTES + len(detail) if len(detail) > MAX_SHARED_DETAIL else 0
             else:
                 place = occurrence % FIELD_PLACES
                 frequency = own[place]
@@ -468,7 +468,7 @@ def tags_of(field: Field, value: Value, on_json: bool) -> list[bytes]:
         for part in parts:
             tag = part.strip()
             if not field.case_sensitive:
-                tag = small_letters(tag)
+                tag = lower_case(tag)
             if tag or field.index_empty:
                 found[tag] = None
     return list(found)

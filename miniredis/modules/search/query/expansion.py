@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from miniredis.modules.search.analysis.phonetic import sounds
+from miniredis.modules.search.analysis.phonetic import shared_phonetic
 from miniredis.modules.search.analysis.tokenizer import STEM_MARK, SYNONYM_MARK, Stemmer
 from miniredis.modules.search.base.ast import ALL_FIELDS, Intersection, Node, Union, Word
 from miniredis.modules.search.base.schema import Definition
@@ -72,13 +72,15 @@ def _with_stems(word: Word, stemmer: Stemmer, definition: Definition) -> Node:
             if field.no_stem:
                 mask &= ~(1 << field.text_number)
     children: list[Node] = [word]
-    spoken = [field for field in definition.text_fields if field.phonetic and word.mask >> field.text_number & 1]
-    if word.phonetic >= 0 and not spoken:
+    phonetic_fields = [
+        field for field in definition.text_fields if field.phonetic and word.mask >> field.text_number & 1
+    ]
+    if word.phonetic >= 0 and not phonetic_fields:
         raise ReplyError(b"field does not support phonetics")
-    if spoken and word.phonetic != 0:
-        sound = sounds().term(word.text)
-        if sound:
-            children.append(Word(sound, True))
+    if phonetic_fields and word.phonetic != 0:
+        code = shared_phonetic().term(word.text)
+        if code:
+            children.append(Word(code, True))
     for group in definition.synonyms.get(word.text, []):
         children.append(Word(SYNONYM_MARK + group, True))
     stem = stemmer.query_stem(word.text)

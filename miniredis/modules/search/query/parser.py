@@ -14,7 +14,7 @@ import re
 from collections.abc import Generator
 from typing import Final
 
-from miniredis.modules.search.analysis.tokenizer import small_letters, split_words
+from miniredis.modules.search.analysis.tokenizer import lower_case, split_words
 from miniredis.modules.search.base.ast import (
     Affix,
     Fuzzy,
@@ -50,12 +50,12 @@ from miniredis.modules.search.query.lexer import (
     QUOTED,
     SIGN,
     WORD,
+    TokenReader,
 )
-from miniredis.modules.search.query.token_reader import TokenReader
 from miniredis.resp.errors import ReplyError
 
 #: The limit for nested parentheses and signs.
-DEEPEST: Final = 200
+MAX_DEPTH: Final = 200
 #: Tokens that belong to the term before them.
 BELONGING: Final = (AFFIX, NUMBER, PARAMETER, PATTERN)
 #: Tokens of which several can form one tag.
@@ -166,7 +166,7 @@ class QueryParser(TokenReader):
         if self.ends_step():
             yield
         self.depth += 1
-        if self.depth > DEEPEST:
+        if self.depth > MAX_DEPTH:
             raise ReplyError(b"Parser stack overflow. Try moving nested parentheses more to the left")
         node = yield from self._term_within()
         while self.peek().kind == ARROW and self.is_sign(b"{", 1):
@@ -228,14 +228,14 @@ class QueryParser(TokenReader):
             self.at += 1
             if is_tag:
                 return Word(token.text)
-            text = small_letters(unescape(token.text))
+            text = lower_case(unescape(token.text))
             if text in self.stopwords:
                 return None
             return Word(text, self.dialect >= 2 and token.kind == NUMBER)
         if token.kind == PARAMETER and self.dialect >= 2:
             self.at += 1
             value = self.parameter(token.text)
-            return Word(value if is_tag else small_letters(unescape(value)))
+            return Word(value if is_tag else lower_case(unescape(value)))
         if token.kind == AFFIX and not (token.is_parameter and self.dialect < 2):
             self.at += 1
             text = self.parameter(token.text) if token.is_parameter else token.text
@@ -243,7 +243,7 @@ class QueryParser(TokenReader):
         if token.kind == PATTERN:
             self.at += 1
             text = self.parameter(token.text) if token.is_parameter else token.text
-            return Pattern(text if is_tag else small_letters(text))
+            return Pattern(text if is_tag else lower_case(text))
         if token.kind == QUOTED and (token.quote == b'"' or not token.text):
             self.at += 1
             if not token.text:
@@ -258,7 +258,7 @@ class QueryParser(TokenReader):
             token = self.peek()
             if token.kind not in (WORD, NUMBER):
                 raise self.syntax_error()
-            text = small_letters(unescape(token.text))
+            text = lower_case(unescape(token.text))
             if text in self.stopwords and len(words) < 2:
                 raise self.syntax_error()
             if text not in self.stopwords:
@@ -279,7 +279,7 @@ class QueryParser(TokenReader):
         text = self.parameter(token.text) if token.kind == PARAMETER else unescape(token.text)
         for _ in range(distance):
             self.demand(b"%")
-        return Fuzzy(small_letters(text), distance)
+        return Fuzzy(lower_case(text), distance)
 
     def _missing(self) -> Node:
         if not self.is_sign(b"(", 1):

@@ -6,7 +6,7 @@ from hashlib import sha256
 from itertools import product
 
 from miniredis.modules.search.analysis.metaphone import Metaphone
-from miniredis.modules.search.analysis.phonetic import sounds
+from miniredis.modules.search.analysis.phonetic import shared_phonetic
 
 CODES = """
 smith SM0 schmidt XMT caesar SSR chianti KNT michael MKL chorus KRS orchestra ARKS czerny SRN focaccia FKX
@@ -18,11 +18,16 @@ PARTS = [*"abcdefghijklmnopqrstuvwxyz", "ch", "gh", "sch", "cc", "th", "gn", "wi
 
 
 def test_words_have_their_known_codes() -> None:
-    assert [sounds().term(word) for word in CODES[::2]] == [b"<" + code for code in CODES[1::2]]
+    assert [shared_phonetic().term(word) for word in CODES[::2]] == [b"<" + code for code in CODES[1::2]]
 
 
 def test_short_words_and_words_without_letters_have_no_code() -> None:
-    assert sounds().term(b"ab") == sounds().term(b"1234") == sounds().term(b"\xff\xfe\xfd") == b""
+    assert (
+        shared_phonetic().term(b"ab")
+        == shared_phonetic().term(b"1234")
+        == shared_phonetic().term(b"\xff\xfe\xfd")
+        == b""
+    )
 
 
 def test_all_sequences_of_three_parts_have_the_codes_of_the_package_doublemetaphone() -> None:

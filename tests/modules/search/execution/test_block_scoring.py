@@ -10,9 +10,9 @@ from types import ModuleType
 import pytest
 
 from miniredis.modules.search.analysis.tokenizer import STOPWORDS, stemmer_for
-from miniredis.modules.search.base.options import BM25_STANDARD, TFIDF, TFIDF_DOCNORM, Options
-from miniredis.modules.search.execution import block_scoring as batches
+from miniredis.modules.search.execution import block_scoring
 from miniredis.modules.search.execution.matches import Matches
+from miniredis.modules.search.execution.options import BM25_STANDARD, TFIDF, TFIDF_DOCNORM, Options
 from miniredis.modules.search.execution.top_k import TopK
 from miniredis.modules.search.index.definition import parse_definition
 from miniredis.modules.search.index.doc_table import PAGE
@@ -33,16 +33,16 @@ CONDITIONS = [
 
 @pytest.fixture(scope="module")
 def native(tmp_path_factory: pytest.TempPathFactory) -> ModuleType:
-    return build_native("batches", tmp_path_factory.mktemp("native"))
+    return build_native("block_scoring", tmp_path_factory.mktemp("native"))
 
 
 @pytest.fixture
 def in_c(native: ModuleType) -> Iterator[None]:
     """Use the C functions, also if the package was not compiled."""
-    functions = batches.native
+    functions = block_scoring.native
     names = ["add_postings", "add_marked", "keep_phrases", "clear", "select", "prefetch"]
-    before = [(name, getattr(functions, name)) for name in ["are_there", *names]]
-    functions.are_there = True
+    before = [(name, getattr(functions, name)) for name in ["is_built", *names]]
+    functions.is_built = True
     for name in names:
         setattr(functions, name, getattr(native, name))
     yield
@@ -78,14 +78,14 @@ def ranked(index: SearchIndex, query: bytes, scorer: int, wanted: int, by_name: 
     """The number of matches, the best ones with their scores, and whether pages were used."""
     options = Options()
     options.scorer = scorer
-    options.least_affix = 1
+    options.min_affix = 1
     tree = expanded(parse_query(query, index.definition, STOPWORDS, 2, {}), stemmer_for(b"english"), index.definition)
     matches = Matches(index, tree, options)
     ranking = TopK(wanted, True, False, False, by_name)
     total = 0
     while not matches.is_over:
         total += ranking.take(matches, 300)
-    return total, [(hit.document.key, hit.score) for hit in ranking.in_order()], matches.has_batches()
+    return total, [(hit.document.key, hit.score) for hit in ranking.in_order()], matches.scores_by_page()
 
 
 @pytest.mark.parametrize("scorer", [BM25_STANDARD, TFIDF, TFIDF_DOCNORM])
@@ -100,9 +100,9 @@ def test_pages_have_the_matches_and_scores_of_iterators(scorer: int, in_c: None)
         query = text.encode()
         wanted, by_name = random.choice([0, 1, 10, 100, 5000]), random.random() < 0.2
         found = ranked(index, query, scorer, wanted, by_name)
-        batches.native.are_there = False
+        block_scoring.native.is_built = False
         expected = ranked(index, query, scorer, wanted, by_name)
-        batches.native.are_there = True
+        block_scoring.native.is_built = True
         assert found[:2] == expected[:2], query
         assert not expected[2]
         used += found[2]
@@ -117,7 +117,7 @@ def test_pages_are_sorted_as_single_documents_are(descends: bool, in_c: None) ->
         for number in range(2):
             wanted = random.choice([0, 1, 10, 100, 3000])
             found = []
-            for batches.native.are_there in (False, True):
+            for block_scoring.native.is_built in (False, True):
                 matches = Matches(index, parse_query(query, index.definition, STOPWORDS, 2, {}), Options())
                 ranking = TopK(wanted, descends, descends)
                 total = 0
@@ -131,7 +131,7 @@ def test_documents_without_scores_come_from_pages_too(in_c: None) -> None:
     index = filled(Random(5))
     for query in (b"run", b"sea -stone", b"@tag:{red} run|house", b"@n:[10 700]", b"-sea"):
         found = []
-        for batches.native.are_there in (False, True):
+        for block_scoring.native.is_built in (False, True):
             matches = Matches(index, parse_query(query, index.definition, STOPWORDS, 2, {}), Options())
             numbers = [each.number for each in matches.several(200)]
             while len(numbers) < 400 and (document := matches.next()) is not None:

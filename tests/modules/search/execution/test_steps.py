@@ -8,10 +8,10 @@ from random import Random
 import pytest
 
 from miniredis.modules.search.analysis.tokenizer import STOPWORDS
-from miniredis.modules.search.base.options import Options
 from miniredis.modules.search.execution import combined_iterators as combined_iterators
 from miniredis.modules.search.execution import iterators as iterators
 from miniredis.modules.search.execution.matches import Matches
+from miniredis.modules.search.execution.options import Options
 from miniredis.modules.search.index.definition import parse_definition
 from miniredis.modules.search.index.postings import PostingReader
 from miniredis.modules.search.index.search_index import SearchIndex

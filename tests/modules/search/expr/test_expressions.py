@@ -6,7 +6,7 @@ import pytest
 
 from miniredis.modules.search.base.columns import Columns
 from miniredis.modules.search.base.values import NULL, text_of
-from miniredis.modules.search.expr.parser import DEEPEST, parse_expression
+from miniredis.modules.search.expr.parser import MAX_DEPTH, parse_expression
 from miniredis.modules.search.index.definition import parse_definition
 from miniredis.resp.errors import ReplyError
 
@@ -80,7 +80,7 @@ def test_expressions_return_their_value(source: str, expected: object) -> None:
         ("'a'+1", b"Could not convert value to a number"),
         ("@t > 5", b"Error converting string 'hello world' to number"),
         ("upper('a','b')", b"Invalid arguments for function 'upper'"),
-        ("(" * (DEEPEST + 1) + "1", b"Expression is nested too deeply"),
+        ("(" * (MAX_DEPTH + 1) + "1", b"Expression is nested too deeply"),
     ],
 )
 def test_invalid_expressions_are_refused_with_the_reason(source: str, expected: bytes) -> None:
@@ -100,7 +100,7 @@ def test_an_expression_may_have_thousands_of_operators(operand: str, sign: str, 
 @pytest.mark.parametrize("opening", ["(", "!", "abs(", "case(1, "])
 def test_the_deepest_expressions_are_computed(opening: str) -> None:
     closing = {"(": ")", "!": "", "abs(": ")", "case(1, ": ", 1)"}[opening]
-    assert computed(opening * (DEEPEST - 1) + "1" + closing * (DEEPEST - 1)) in (b"0", b"1")
+    assert computed(opening * (MAX_DEPTH - 1) + "1" + closing * (MAX_DEPTH - 1)) in (b"0", b"1")
     with pytest.raises(ReplyError, match="nested too deeply"):
         parse_expression(opening.encode() * 1000)
 

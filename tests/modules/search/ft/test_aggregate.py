@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from miniredis.modules.search.ft import scheduler as slices
+from miniredis.modules.search.ft import scheduler
 from miniredis.testing.memory import MemoryClient, MemoryServer
 from modules.servers import call, serving
 
@@ -84,15 +84,15 @@ def test_other_clients_are_served_during_a_long_aggregation(
     server, client = served
     for number in range(1000):
         call(client, f"HSET d:{number} n {number}")
-    monkeypatch.setattr(slices, "SLICE_NS", -1)
+    monkeypatch.setattr(scheduler, "SLICE_NS", -1)
     taken: list[bool] = []
-    run_slice = slices.run_slice
+    run_slice = scheduler.run_slice
 
     def counted(*arguments: Any) -> bool:
         taken.append(run_slice(*arguments))
         return taken[-1]
 
-    monkeypatch.setattr(slices, "run_slice", counted)
+    monkeypatch.setattr(scheduler, "run_slice", counted)
     client.send(b"FT.AGGREGATE i * LOAD 1 m GROUPBY 0 REDUCE COUNT 0 AS c\r\n")
     call(server.connect(), "PING")
     server.advance(1)

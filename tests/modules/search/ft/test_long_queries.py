@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from miniredis.modules.search.ft import scheduler as slices
-from miniredis.modules.search.ft.opening import SHORT_TEXT
+from miniredis.modules.search.ft import scheduler
+from miniredis.modules.search.ft.query_parsing import SHORT_TEXT
 from miniredis.testing.memory import MemoryClient
 from modules.servers import call, serving
 
@@ -69,14 +69,14 @@ def test_the_timeout_also_counts_while_a_query_is_parsed(monkeypatch: pytest.Mon
     call(client, "FT.CREATE i SCHEMA t TEXT")
     client.call(b"HSET", b"d", b"t", b"w1")
 
-    def run(running: slices.RunningQuery) -> bool:
+    def run(running: scheduler.RunningQuery) -> bool:
         assert running.query.step()
         running.query.time_is_over()
         while running.query.step():
             pass
         return True
 
-    monkeypatch.setattr(slices, "run_slice", run)
+    monkeypatch.setattr(scheduler, "run_slice", run)
     reply = client.call(b"FT.SEARCH", b"i", WORDS)
     assert reply == (b"*1\r\n:0\r\n" if policy == b"return" else b"-Timeout limit was reached\r\n")
 

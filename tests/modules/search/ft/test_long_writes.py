@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from miniredis.modules.loading import LoadedModules
-from miniredis.modules.search.ft import scheduler as slices
+from miniredis.modules.search.ft import scheduler
 from miniredis.modules.search.ft.catalog import Catalog, Entry
 from modules.servers import call, serving
 
@@ -162,15 +162,15 @@ def test_a_command_waits_for_the_index_in_slices(
     call(served.client, "CONFIG SET search-on-timeout fail")
     served.write_long()
     behind: list[bool] = []
-    run_slice = slices.run_slice
+    run_slice = scheduler.run_slice
 
-    def run(running: slices.RunningQuery) -> bool:
+    def run(running: scheduler.RunningQuery) -> bool:
         behind.append(served.entry().is_behind())
         if behind[-1]:
             served.server.clock.moved_s += 1
         return run_slice(running)
 
-    monkeypatch.setattr(slices, "SLICE_NS", -1)
-    monkeypatch.setattr(slices, "run_slice", run)
+    monkeypatch.setattr(scheduler, "SLICE_NS", -1)
+    monkeypatch.setattr(scheduler, "run_slice", run)
     assert reply in call(served.client, command)
     assert behind.count(True) > 5

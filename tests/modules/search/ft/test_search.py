@@ -11,7 +11,7 @@ from miniredis.datatypes.discarded import DISCARDED, LARGE
 from miniredis.dispatch.sinks import LogSink, Replay
 from miniredis.formats.errors import FormatError
 from miniredis.modules.loading import LoadedModules
-from miniredis.modules.search.ft import scheduler as slices
+from miniredis.modules.search.ft import scheduler
 from miniredis.modules.search.ft.definitions import definition_commands
 from miniredis.resp.drawn import PIECE_BYTES, ListedReply
 from miniredis.resp.encoder import encode_reply
@@ -239,7 +239,7 @@ def test_other_clients_are_served_during_a_long_search(
     server, client = served
     for number in range(1000):
         call(client, f"HSET d:{number} t hello n {number}")
-    monkeypatch.setattr(slices, "SLICE_NS", -1)
+    monkeypatch.setattr(scheduler, "SLICE_NS", -1)
     client.send(b"FT.SEARCH i hello SORTBY n DESC LIMIT 0 2 NOCONTENT\r\n")
     other = server.connect()
     assert call(other, "DEL d:999") == b":1\r\n"
@@ -427,7 +427,7 @@ def test_a_script_reads_the_rows_of_an_aggregation(client: MemoryClient, count: 
 
 def test_the_unsent_rest_of_a_long_reply_is_freed_in_steps() -> None:
     items: list[object] = [[number] for number in range(3 * LARGE)]
-    listed = slices.in_pieces(items, 2)
+    listed = scheduler.in_pieces(items, 2)
     assert isinstance(listed, ListedReply)
     listed.append_piece([])
     before, left = DISCARDED.pending, listed.left
@@ -444,7 +444,7 @@ def test_the_longest_list_of_a_reply_is_encoded_in_pieces() -> None:
         whole = encode_reply(reply, resp)
         out: list[bytes] = []
         pieces = 1
-        listed = slices.in_pieces(reply, resp)
+        listed = scheduler.in_pieces(reply, resp)
         assert isinstance(listed, ListedReply)
         while listed.append_piece(out):
             pieces += 1

@@ -12,7 +12,7 @@ from typing import Any
 
 import pytest
 
-from miniredis.modules.search.ft import scheduler as slices
+from miniredis.modules.search.ft import scheduler
 from miniredis.testing.memory import MemoryClient
 from modules.servers import serving
 
@@ -100,7 +100,7 @@ def lines_of_steps(monkeypatch: pytest.MonkeyPatch) -> Iterator[list[int]]:
         found[-1] += event == "line"
         return trace
 
-    def run(running: slices.Running) -> bool:
+    def run(running: scheduler.Running) -> bool:
         more = True
         while more:
             found.append(0)
@@ -108,7 +108,7 @@ def lines_of_steps(monkeypatch: pytest.MonkeyPatch) -> Iterator[list[int]]:
         sys.settrace(before)
         return True
 
-    monkeypatch.setattr(slices, "run_slice", run)
+    monkeypatch.setattr(scheduler, "run_slice", run)
     sys.settrace(trace)
     try:
         yield found
@@ -202,15 +202,15 @@ def test_a_long_query_is_freed_in_steps(client: MemoryClient, monkeypatch: pytes
     """This fails if the query is part of a reference cycle, which only a full garbage collection would free."""
     freed = []
 
-    class CountedFree(slices.IncrementalFree):
+    class CountedFree(scheduler.IncrementalFree):
         def step(self) -> bool:
             before = sys.getallocatedblocks()
             more = super().step()
             freed.append(before - sys.getallocatedblocks())
             return more
 
-    monkeypatch.setattr(slices, "IncrementalFree", CountedFree)
-    monkeypatch.setattr(slices, "SLICE_NS", -1)
+    monkeypatch.setattr(scheduler, "IncrementalFree", CountedFree)
+    monkeypatch.setattr(scheduler, "SLICE_NS", -1)
     gc.collect()
     reply = ask(client, command)
     client._server.advance(0)

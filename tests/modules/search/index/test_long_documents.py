@@ -59,11 +59,11 @@ def content(index: SearchIndex) -> list[object]:
         (each.key, each.number, each.score, each.length, each.max_frequency, each.payload, each.sort_values)
         for each in map(index.documents.find, index.documents.keys())
     ]
-    measures = [
-        (each.scores, each.lengths, each.max_frequencies, sorted(each.sort_values)) for each in index.documents.measures
+    stats = [
+        (each.scores, each.lengths, each.max_frequencies, sorted(each.sort_values)) for each in index.documents.stats
     ]
     return [
-        measures,
+        stats,
         documents,
         postings_of(index.terms),
         {number: postings_of(tags) for number, tags in index.tags.items()},

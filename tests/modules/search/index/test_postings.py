@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from miniredis.modules.search.base.ast import ALL_FIELDS
-from miniredis.modules.search.base.marking import mark, mark_in_python
+from miniredis.modules.search.base.doc_sets import mark, mark_in_python
 from miniredis.modules.search.index.postings import (
     BLOCK,
     PostingCleaning,

@@ -7,9 +7,9 @@ from random import Random
 import pytest
 
 from miniredis.modules.search.analysis.tokenizer import STOPWORDS
-from miniredis.modules.search.base.options import DOCSCORE, Options
 from miniredis.modules.search.execution.iterators import WORK_AT_ONCE
 from miniredis.modules.search.execution.matches import Matches
+from miniredis.modules.search.execution.options import DOCSCORE, Options
 from miniredis.modules.search.index.definition import parse_definition
 from miniredis.modules.search.index.search_index import SearchIndex
 from miniredis.modules.search.query.parser import parse_query
@@ -58,7 +58,7 @@ def test_queries_find_the_current_documents(seed: int) -> None:
             }
             for query, keys in expected.items():
                 options = Options()
-                options.least_affix = 1
+                options.min_affix = 1
                 results = found(index, query, options)
                 assert len(results) == len(set(results)) and set(results) == keys, query
     assert index.documents.size() == len(known)

@@ -8,19 +8,19 @@ from typing import Final
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.modules.search.aggregation.pipeline import Pipeline, RowSource
-from miniredis.modules.search.aggregation.sent_values import sent_rows
 from miniredis.modules.search.aggregation.steps import Group, Step
+from miniredis.modules.search.aggregation.wire_values import rows_to_wire
 from miniredis.modules.search.base.columns import Columns, Row
-from miniredis.modules.search.execution.fusion import Found, Fused
+from miniredis.modules.search.execution.fusion import BranchHit, FusedHit
 from miniredis.modules.search.ft.aggregate_plan import SCORE, Plan
-from miniredis.modules.search.ft.aggregate_request import WantedGroup, WantedLoad
+from miniredis.modules.search.ft.aggregate_request import GroupClause, LoadClause
 from miniredis.modules.search.ft.aggregating import ALL, Aggregation
 from miniredis.modules.search.ft.catalog import Catalog, Entry
 from miniredis.modules.search.ft.commands.hybrid_branches import (
     MATCHES_AT_ONCE,
     Branches,
-    GatheredBranches,
-    OwnBranches,
+    ClusterBranches,
+    LocalBranches,
 )
 from miniredis.modules.search.ft.commands.hybrid_explaining import explained_fusion
 from miniredis.modules.search.ft.commands.hybrid_request import HybridRequest, parse_hybrid
@@ -28,7 +28,7 @@ from miniredis.modules.search.ft.coordinator.search_merging import shared_option
 from miniredis.modules.search.ft.coordinator.shards import Shard, demand_waiting, shards_of
 from miniredis.modules.search.ft.formatting import format_score
 from miniredis.modules.search.ft.index_access import catalog_of, readable_index
-from miniredis.modules.search.ft.opening import opened
+from miniredis.modules.search.ft.query_parsing import open_query
 from miniredis.modules.search.ft.result_cursors import OpenCursor
 from miniredis.modules.search.ft.row_loading import KEY, Load
 from miniredis.modules.search.ft.row_writing import Explained
@@ -60,7 +60,7 @@ class FusedRows(RowSource):
 
     def __init__(self, columns: Columns, request: HybridRequest, branches: Branches) -> None:
         super().__init__(columns)
-        self.found: list[Fused] = []
+        self.found: list[FusedHit] = []
         self._request = request
         self._branches = branches
         self._at = 0
@@ -72,7 +72,7 @@ class FusedRows(RowSource):
         self.taken += len(rows)
         return rows
 
-    def _row(self, fused: Fused) -> Row:
+    def _row(self, fused: FusedHit) -> Row:
         request = self._request
         columns = self.columns
         row = self._branches.row(columns, fused.document)
@@ -92,14 +92,14 @@ class FusedRows(RowSource):
 
 def hybrid_plan(catalog: Catalog, entry: Entry, request: HybridRequest, random: Random) -> Plan:
     """The steps after the merge, and their columns."""
-    is_plain = not any(isinstance(step, (WantedLoad, WantedGroup)) for step in request.steps)
+    is_plain = not any(isinstance(step, (LoadClause, GroupClause)) for step in request.steps)
     names = [EXPLAINED] if request.explains_scores else []
     if is_plain:
         names.append(KEY)
     names += [name for name in (request.text_name, request.vector_name) if name]
     if request.has_cursor:
         # With a cursor, clients read the results of each search; the only steps are those that load fields.
-        request.steps = [step for step in request.steps if isinstance(step, WantedLoad)]
+        request.steps = [step for step in request.steps if isinstance(step, LoadClause)]
     else:
         names.append(request.score_name or SCORE)
         order = request.order()
@@ -132,7 +132,7 @@ class Hybrid(SlicedQuery):
     def _steps(self) -> list[Step]:
         """The steps to run here; without LOAD in a cluster, where shards have loaded the fields."""
         steps = self._plan.steps
-        return steps if isinstance(self._branches, OwnBranches) else _without_loads(steps)
+        return steps if isinstance(self._branches, LocalBranches) else _without_loads(steps)
 
     def step(self) -> bool:
         if self.pending is not None:
@@ -148,8 +148,8 @@ class Hybrid(SlicedQuery):
     def is_long(self) -> bool:
         return self._aggregation.is_long()
 
-    def steps(self) -> list[tuple[bytes, int]]:
-        return [(b"Hybrid Merger", self._source.taken), *self._aggregation.steps()[1:]]
+    def profile_counts(self) -> list[tuple[bytes, int]]:
+        return [(b"Hybrid Merger", self._source.taken), *self._aggregation.profile_counts()[1:]]
 
     def reply(self) -> object:
         warnings = self._aggregation.warnings + self._branches.warnings()
@@ -165,11 +165,11 @@ class Hybrid(SlicedQuery):
             ]
         )
 
-    def _open_cursor(self, half: list[Found]) -> int:
+    def _open_cursor(self, half: list[BranchHit]) -> int:
         """Open a cursor for the results of one search."""
         source = FusedRows(self._plan.columns, self._request, self._branches)
         for found in half[: self._request.fusion.window]:
-            fused = Fused(found.document)
+            fused = FusedHit(found.document)
             if half is self._branches.texts:
                 fused.text = found
             else:
@@ -184,11 +184,11 @@ def _without_loads(steps: list[Step]) -> list[Step]:
     return [step for step in steps if not isinstance(step, Load)]
 
 
-class HybridPart(SlicedQuery):
+class ShardHybrid(SlicedQuery):
     """The results of both searches on this shard, for the node that merges them."""
 
     def __init__(self, catalog: Catalog, entry: Entry, ctx: Context, request: HybridRequest) -> None:
-        self._branches = OwnBranches(entry, request, True)
+        self._branches = LocalBranches(entry, request, True)
         self._searching = self._branches.search()
         #: For each result: its key, whether it was found by text, its score, the explanation of that, and its row.
         self._parts: list[object] = []
@@ -212,7 +212,7 @@ class HybridPart(SlicedQuery):
         for load in self._loads:
             rows = load.take(rows)
         is_text = int(half is self._branches.texts)
-        for found, row in zip(some, sent_rows(rows), strict=True):
+        for found, row in zip(some, rows_to_wire(rows), strict=True):
             self._parts.append([found.document.key, is_text, found.score, found.explanation, row])
         return len(some) > 0
 
@@ -223,12 +223,12 @@ class HybridPart(SlicedQuery):
         return [self._parts, self._columns.names if self._columns.has_everything else None, self._was_cut]
 
 
-def hybrid_part(ctx: Context, argv: list[bytes]) -> object:
+def shard_hybrid(ctx: Context, argv: list[bytes]) -> object:
     """Run FT.HYBRID for another node."""
     catalog = catalog_of(ctx)
     entry = readable_index(ctx, argv)
     request = parse_hybrid(argv, ctx.server.config)
-    query = opened(entry, request, request.texts(), lambda: HybridPart(catalog, entry, ctx, request))
+    query = open_query(entry, request, request.texts(), lambda: ShardHybrid(catalog, entry, ctx, request))
     return reply_in_slices(catalog.engine, query, request.timeout_ms, ctx)
 
 
@@ -240,7 +240,7 @@ def merged_hybrid(ctx: Context, shards: list[Shard], argv: list[bytes], request:
         catalog.cursors.demand_room(entry.definition, 2)
     demand_waiting(ctx, argv)
     words = [*argv, *shared_options(request)]
-    branches = GatheredBranches(shards, request, words, lambda: hybrid_part(ctx, words))
+    branches = ClusterBranches(shards, request, words, lambda: shard_hybrid(ctx, words))
     return Hybrid(catalog, entry, ctx, request, branches)
 
 
@@ -262,7 +262,7 @@ def ft_hybrid(ctx: Context, argv: list[bytes]) -> object:
     entry = readable_index(ctx, argv)
     if request.has_cursor:
         catalog.cursors.demand_room(entry.definition, 2)
-    query = opened(
-        entry, request, request.texts(), lambda: Hybrid(catalog, entry, ctx, request, OwnBranches(entry, request))
+    query = open_query(
+        entry, request, request.texts(), lambda: Hybrid(catalog, entry, ctx, request, LocalBranches(entry, request))
     )
     return reply_in_slices(catalog.engine, query, request.timeout_ms, ctx)

@@ -8,22 +8,22 @@ from typing import Any, Final
 
 from twisted.internet.defer import Deferred, DeferredList
 
-from miniredis.modules.search.aggregation.sent_values import received_rows
+from miniredis.modules.search.aggregation.wire_values import rows_from_wire
 from miniredis.modules.search.base.ast import MatchAll, Node, VectorQuery
 from miniredis.modules.search.base.columns import Columns, Row
 from miniredis.modules.search.base.schema import VECTOR
 from miniredis.modules.search.base.sorted_runs import sort_in_steps
-from miniredis.modules.search.execution.fusion import Found, likeness
+from miniredis.modules.search.execution.fusion import BranchHit, vector_score
 from miniredis.modules.search.execution.matches import Matches
 from miniredis.modules.search.execution.top_k import Hit, TopK
 from miniredis.modules.search.ft.catalog import Entry
 from miniredis.modules.search.ft.commands.hybrid_request import HybridRequest
-from miniredis.modules.search.ft.coordinator.gathering import placed_rows
 from miniredis.modules.search.ft.coordinator.search_merging import Answers, patience_s
+from miniredis.modules.search.ft.coordinator.shard_rows import placed_rows
 from miniredis.modules.search.ft.coordinator.shards import READ, Here, Shard
-from miniredis.modules.search.ft.opening import query_tree
+from miniredis.modules.search.ft.display_values import with_display
+from miniredis.modules.search.ft.query_parsing import query_tree
 from miniredis.modules.search.ft.searching import options_of
-from miniredis.modules.search.ft.shown_values import shown_as
 from miniredis.modules.search.index.doc_table import Document
 from miniredis.resp.errors import ReplyError
 
@@ -34,8 +34,8 @@ class Branches:
     """The results of both searches, best first; complete at the end of `search`."""
 
     def __init__(self) -> None:
-        self.texts: list[Found] = []
-        self.vectors: list[Found] = []
+        self.texts: list[BranchHit] = []
+        self.vectors: list[BranchHit] = []
         #: Fires when the next step can run; None: at once.
         self.pending: Deferred[None] | None = None
 
@@ -51,7 +51,7 @@ class Branches:
         return []
 
 
-class OwnBranches(Branches):
+class LocalBranches(Branches):
     """Searches this server: first by text, then by vector.  Raises an error reply."""
 
     def __init__(self, entry: Entry, request: HybridRequest, by_name: bool = False) -> None:
@@ -117,7 +117,7 @@ class OwnBranches(Branches):
             if document is None:
                 return
             if self._allowing is None or self._allowed[document.number]:
-                score = likeness(self._metric, matches.distances()[0][1])
+                score = vector_score(self._metric, matches.distances()[0][1])
                 self._vector_ranking.add(Hit(document, score, score))
                 self.vector_count += 1
 
@@ -135,14 +135,14 @@ def _prepare(matches: Matches) -> Iterator[bool]:
         yield True
 
 
-def _read(ranking: TopK, found: list[Found]) -> Iterator[bool]:
+def _read(ranking: TopK, found: list[BranchHit]) -> Iterator[bool]:
     for hit in ranking.in_order():
-        found.append(Found(hit.score, hit.document, hit.explanation))
+        found.append(BranchHit(hit.score, hit.document, hit.explanation))
         if len(found) % MATCHES_AT_ONCE == 0:
             yield True
 
 
-class GatheredBranches(Branches):
+class ClusterBranches(Branches):
     """Searches all shards.  `here` runs the request on this node."""
 
     def __init__(self, shards: list[Shard], request: HybridRequest, words: list[bytes], here: Here) -> None:
@@ -169,7 +169,7 @@ class GatheredBranches(Branches):
         for parts_of_shard, names, was_cut in replies:
             for first in range(0, len(parts_of_shard), MATCHES_AT_ONCE):
                 some = parts_of_shard[first : first + MATCHES_AT_ONCE]
-                for part, row in zip(some, received_rows([part[-1] for part in some], shown_as), strict=True):
+                for part, row in zip(some, rows_from_wire([part[-1] for part in some], with_display), strict=True):
                     self._rows[part[0]] = (names, row)
                 parts += some
                 yield True
@@ -181,7 +181,7 @@ class GatheredBranches(Branches):
         for number, (key, is_text, score, explanation, _) in enumerate(parts, 1):
             if document is None or document.key != key:
                 document = Document(key, number, 1.0)
-            (self.texts if is_text else self.vectors).append(Found(score, document, explanation))
+            (self.texts if is_text else self.vectors).append(BranchHit(score, document, explanation))
             if number % MATCHES_AT_ONCE == 0:
                 yield True
         for half in (self.texts, self.vectors):

@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from miniredis.modules.search.base.options import SCORERS
-from miniredis.modules.search.execution.fusion import Found, Fused, Fusion
+from miniredis.modules.search.execution.fusion import BranchHit, FusedHit, Fusion
+from miniredis.modules.search.execution.options import SCORERS
 from miniredis.modules.search.ft.commands.hybrid_request import HybridRequest
 
 NO_MATCH = b"<no match>"
 
 
-def explained_fusion(fused: Fused, request: HybridRequest) -> object:
+def explained_fusion(fused: FusedHit, request: HybridRequest) -> object:
     """The explanation as texts, each with its parts."""
     fusion = request.fusion
     terms = [
@@ -28,7 +28,7 @@ def explained_fusion(fused: Fused, request: HybridRequest) -> object:
     return [whole, [[b"Hybrid score (" + method + b")", [_text_part(fused, request), _vector_part(fused, request)]]]]
 
 
-def _term(fusion: Fusion, name: bytes, found: Found | None, rank: int, share: float) -> bytes:
+def _term(fusion: Fusion, name: bytes, found: BranchHit | None, rank: int, share: float) -> bytes:
     if found is None:
         return b"0 [" + name + b": no match]"
     if fusion.is_linear:
@@ -36,11 +36,11 @@ def _term(fusion: Fusion, name: bytes, found: Found | None, rank: int, share: fl
     return b"1 / (constant %.2f + rank %d)" % (fusion.constant, rank)
 
 
-def _contribution(found: Found | None, share: float) -> bytes:
+def _contribution(found: BranchHit | None, share: float) -> bytes:
     return NO_MATCH if found is None else b"%.4f * %.4f = %.4f" % (share, found.score, share * found.score)
 
 
-def _text_part(fused: Fused, request: HybridRequest) -> object:
+def _text_part(fused: FusedHit, request: HybridRequest) -> object:
     fusion = request.fusion
     found = fused.text
     if fusion.is_linear:
@@ -54,7 +54,7 @@ def _text_part(fused: Fused, request: HybridRequest) -> object:
     return [line, [[b"Text scorer: " + scorer, [*below, found.explanation]]]]
 
 
-def _vector_part(fused: Fused, request: HybridRequest) -> object:
+def _vector_part(fused: FusedHit, request: HybridRequest) -> object:
     fusion = request.fusion
     found = fused.vector
     line = b"vector branch (KNN)"

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from miniredis.config.config import Config
-from miniredis.modules.search.base.options import SCORERS
 from miniredis.modules.search.execution.fusion import Fusion
-from miniredis.modules.search.ft.aggregate_request import AggregateRequest, WantedGroup, parse_next
-from miniredis.modules.search.index.definition import Words
+from miniredis.modules.search.execution.options import SCORERS
+from miniredis.modules.search.ft.aggregate_request import AggregateRequest, GroupClause, parse_next
+from miniredis.modules.search.index.definition import ArgumentReader
 from miniredis.resp.errors import ReplyError
 from miniredis.resp.numbers import INT64_MAX
 
@@ -49,7 +49,7 @@ class HybridRequest(AggregateRequest):
 def parse_hybrid(argv: list[bytes], config: Config) -> HybridRequest:
     """Parse the arguments after the index name.  Raises an error reply."""
     request = HybridRequest(config)
-    words = Words(argv, 2)
+    words = ArgumentReader(argv, 2)
     if words.peek().isdigit() and int(words.next()) != 2:
         raise ReplyError(b"FT.HYBRID currently supports only two subqueries")
     if not words.take(b"SEARCH"):
@@ -79,18 +79,18 @@ def parse_hybrid(argv: list[bytes], config: Config) -> HybridRequest:
             _parse_format(words)
         else:
             parse_next(request, words)
-    if request.explains_scores and any(isinstance(step, WantedGroup) for step in request.steps):
+    if request.explains_scores and any(isinstance(step, GroupClause) for step in request.steps):
         raise ReplyError(b"EXPLAINSCORE is not supported with GROUPBY")
     return request
 
 
-def _parse_format(words: Words) -> None:
+def _parse_format(words: ArgumentReader) -> None:
     name = words.argument(b"FORMAT")
     if name.upper() != b"STRING":
         raise ReplyError(b"FORMAT " + name + b" is not supported")
 
 
-def _parse_vector(request: HybridRequest, words: Words) -> None:
+def _parse_vector(request: HybridRequest, words: ArgumentReader) -> None:
     name = words.argument(b"VSIM")
     if not name.startswith(b"@"):
         raise ReplyError(b"Missing @ prefix for vector field name")
@@ -113,7 +113,7 @@ def _parse_vector(request: HybridRequest, words: Words) -> None:
             return
 
 
-def _parse_pairs(request: HybridRequest, words: Words, of: bytes, known: tuple[bytes, ...]) -> None:
+def _parse_pairs(request: HybridRequest, words: ArgumentReader, of: bytes, known: tuple[bytes, ...]) -> None:
     """Parse a count and that many words: names and values in turn."""
     given = words.several(of)
     if len(given) % 2:
@@ -159,7 +159,7 @@ def _set(request: HybridRequest, name: bytes, value: bytes) -> None:
             fusion.vector_share = share
 
 
-def _parse_combination(request: HybridRequest, words: Words) -> None:
+def _parse_combination(request: HybridRequest, words: ArgumentReader) -> None:
     """`<RRF | LINEAR> count name value ...`"""
     method = words.argument(b"COMBINE").upper()
     if method not in (b"RRF", b"LINEAR"):

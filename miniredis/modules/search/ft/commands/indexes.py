@@ -30,13 +30,13 @@ from miniredis.modules.search.ft.commands.suggestion_commands import SuggestionV
 from miniredis.modules.search.ft.commands.word_commands import words
 from miniredis.modules.search.ft.coordinator.broadcast import of_all_shards, on_all_primaries
 from miniredis.modules.search.ft.coordinator.info_merging import merged_info
-from miniredis.modules.search.ft.coordinator.joining import watch_joining_nodes
+from miniredis.modules.search.ft.coordinator.new_nodes import watch_new_nodes
 from miniredis.modules.search.ft.coordinator.shards import shards_of
 from miniredis.modules.search.ft.formatting import short_text
 from miniredis.modules.search.ft.index_access import catalog_of, demand_access, find_alias, find_index, readable_index
-from miniredis.modules.search.ft.opening import after_changes
+from miniredis.modules.search.ft.query_parsing import after_changes
 from miniredis.modules.search.ft.rdb import SavedDictionaries, SavedIndexes
-from miniredis.modules.search.index.definition import Words, add_new_field, parse_definition, parse_field
+from miniredis.modules.search.index.definition import ArgumentReader, add_new_field, parse_definition, parse_field
 from miniredis.modules.search.index.libraries import missing_libraries
 from miniredis.resp.errors import ReplyError, error, wrong_number_of_arguments
 from miniredis.resp.replies import OK, SetReply
@@ -125,7 +125,7 @@ def ft_create_if_new(ctx: Context, argv: list[bytes]) -> object:
 def _alter(ctx: Context, argv: list[bytes], if_new: bool) -> object:
     catalog = catalog_of(ctx)
     entry = readable_index(ctx, argv, b"Unknown index name")
-    words = Words(argv, 2)
+    words = ArgumentReader(argv, 2)
     skips_scan = words.take(b"SKIPINITIALSCAN")
     if not words.take(b"SCHEMA"):
         raise ReplyError(b"ALTER must be followed by SCHEMA")
@@ -407,7 +407,7 @@ def _start(server: ModuleServer) -> None:
         _watch(server, entry)
 
     catalog.watch = watch
-    catalog.on_stop = watch_joining_nodes(catalog)
+    catalog.on_stop = watch_new_nodes(catalog)
     server.state = catalog
     for aux in (SavedIndexes(catalog), SavedDictionaries(catalog)):
         server.engine.keyspace.values.register_aux(aux)

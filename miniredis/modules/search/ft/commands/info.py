@@ -8,7 +8,7 @@ from miniredis.modules.search.base.schema import KIND_NAMES, TAG, TEXT, VAMANA, 
 from miniredis.modules.search.ft.catalog import Entry
 from miniredis.modules.search.ft.formatting import format_score, short_text
 from miniredis.modules.search.ft.result_cursors import ResultCursors
-from miniredis.modules.search.index.sizes import IndexSizes
+from miniredis.modules.search.index.memory import IndexSizes
 from miniredis.resp.replies import Double, MapReply, Status
 
 MEGABYTE: Final = 1048576.0

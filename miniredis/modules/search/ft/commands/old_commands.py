@@ -9,7 +9,7 @@ from miniredis.modules.api import call_commands, demand_read_access
 from miniredis.modules.search.expr.document_filter import DocumentFilter
 from miniredis.modules.search.ft.coordinator.broadcast import of_all_shards
 from miniredis.modules.search.ft.index_access import readable_index
-from miniredis.modules.search.index.definition import LANGUAGES, Words
+from miniredis.modules.search.index.definition import LANGUAGES, ArgumentReader
 from miniredis.resp.errors import ReplyError, wrong_number_of_arguments
 from miniredis.resp.replies import OK, Status
 
@@ -42,7 +42,7 @@ def _add(ctx: Context, argv: list[bytes]) -> object:
         raise ReplyError(b"Could not parse document score") from None
     if not 0 <= score <= 1:
         raise ReplyError(b"Score must be between 0 and 1")
-    words = Words(argv, 4)
+    words = ArgumentReader(argv, 4)
     replaces = keeps = False
     extra: list[bytes] = [] if score == 1 else [b"__score", argv[3]]
     while not words.take(b"FIELDS"):

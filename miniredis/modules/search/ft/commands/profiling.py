@@ -14,7 +14,7 @@ from miniredis.modules.search.execution.profile import ProfileNode
 from miniredis.modules.search.ft.aggregate_request import parse_aggregation
 from miniredis.modules.search.ft.aggregating import make_aggregation, open_pipeline
 from miniredis.modules.search.ft.commands.hybrid import Hybrid, merged_hybrid
-from miniredis.modules.search.ft.commands.hybrid_branches import OwnBranches
+from miniredis.modules.search.ft.commands.hybrid_branches import LocalBranches
 from miniredis.modules.search.ft.commands.hybrid_request import parse_hybrid
 from miniredis.modules.search.ft.coordinator.aggregate_merging import merged_aggregation
 from miniredis.modules.search.ft.coordinator.broadcast import parsed
@@ -22,7 +22,7 @@ from miniredis.modules.search.ft.coordinator.search_merging import merged_search
 from miniredis.modules.search.ft.coordinator.shards import ANSWER_S, READ, Shard, demand_waiting, shards_of
 from miniredis.modules.search.ft.formatting import format_score, short_text
 from miniredis.modules.search.ft.index_access import catalog_of, readable_index
-from miniredis.modules.search.ft.opening import opened
+from miniredis.modules.search.ft.query_parsing import open_query
 from miniredis.modules.search.ft.request import demand_expandable, parse_request
 from miniredis.modules.search.ft.scheduler import SlicedQuery, reply_in_slices
 from miniredis.modules.search.ft.searching import Search
@@ -137,7 +137,7 @@ class ProfiledMatches(ProfiledQuery):
 
     def reply(self) -> object:
         reply = self.query.reply()
-        rows = self.rows(self.profiles[0], self.query.steps())
+        rows = self.rows(self.profiles[0], self.query.profile_counts())
         if self.resp == 2:
             return [reply, [[Status(name), *values] for name, values in rows]]
         assert isinstance(reply, MapReply)
@@ -148,7 +148,7 @@ class ProfiledHybrid(ProfiledQuery):
     """The profile of FT.HYBRID: both searches, and the steps after the merge."""
 
     def __init__(
-        self, query: SlicedQuery, branches: OwnBranches, resp: int, times: ProfileTimes, is_limited: bool
+        self, query: SlicedQuery, branches: LocalBranches, resp: int, times: ProfileTimes, is_limited: bool
     ) -> None:
         super().__init__(query, [branches.text_matches, branches.vector_matches], resp, times, is_limited)
         self._branches = branches
@@ -165,7 +165,7 @@ class ProfiledHybrid(ProfiledQuery):
                 *(Status(b"VSIM"), _as_map(self.rows(self.profiles[1], vectors))),
             ]
         )
-        after = _as_map(self.rows(None, self.query.steps()))
+        after = _as_map(self.rows(None, self.query.profile_counts()))
         profile = MapReply([Status(b"Shards"), [halves], Status(b"Coordinator"), after])
         if self.resp == 2:
             return [*reply.flat, profile]
@@ -292,7 +292,7 @@ def _profiled(ctx: Context, command: list[bytes], is_limited: bool) -> object:
         hybrid_request.has_cursor = False
 
         def open_hybrid() -> SlicedQuery:
-            branches = OwnBranches(entry, hybrid_request)
+            branches = LocalBranches(entry, hybrid_request)
             own = ctx.resp
             ctx.resp = resp
             try:
@@ -301,7 +301,7 @@ def _profiled(ctx: Context, command: list[bytes], is_limited: bool) -> object:
                 ctx.resp = own
             return ProfiledHybrid(hybrid, branches, resp, times, is_limited)
 
-        query = opened(entry, hybrid_request, hybrid_request.texts(), open_hybrid)
+        query = open_query(entry, hybrid_request, hybrid_request.texts(), open_hybrid)
         return reply_in_slices(catalog.engine, query, hybrid_request.timeout_ms, ctx)
     if command[0] == b"FT.SEARCH":
         request = parse_request(command, config)
@@ -311,7 +311,7 @@ def _profiled(ctx: Context, command: list[bytes], is_limited: bool) -> object:
             search = Search(catalog, entry, request, command[2], resp)
             return ProfiledMatches(search, [search.matches], resp, times, is_limited)
 
-        query = opened(entry, request, [command[2]], open_search)
+        query = open_query(entry, request, [command[2]], open_search)
         return reply_in_slices(catalog.engine, query, request.timeout_ms, ctx)
     rows_request = parse_aggregation(command, config)
     demand_expandable(rows_request, entry.definition, resp)
@@ -323,4 +323,4 @@ def _profiled(ctx: Context, command: list[bytes], is_limited: bool) -> object:
             make_aggregation(pipeline, columns, rows_request, resp), [matches], resp, times, is_limited
         )
 
-    return reply_in_slices(catalog.engine, opened(entry, rows_request, [command[2]], open_rows), 0, ctx)
+    return reply_in_slices(catalog.engine, open_query(entry, rows_request, [command[2]], open_rows), 0, ctx)

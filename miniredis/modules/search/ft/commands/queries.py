@@ -12,7 +12,7 @@ from miniredis.modules.search.ft.coordinator.search_merging import merged_search
 from miniredis.modules.search.ft.coordinator.shards import demand_waiting, shards_of
 from miniredis.modules.search.ft.formatting import short_text
 from miniredis.modules.search.ft.index_access import catalog_of, readable_index
-from miniredis.modules.search.ft.opening import TreeBuilding, after_changes
+from miniredis.modules.search.ft.query_parsing import TreeBuilding, after_changes
 from miniredis.modules.search.ft.request import parse_request
 from miniredis.modules.search.ft.scheduler import SlicedQuery, reply_in_slices
 from miniredis.modules.search.ft.searching import search_reply

@@ -11,13 +11,13 @@ from miniredis.commands.context import Context
 from miniredis.commands.declaration import WRITE, Command, CommandCode, CommandGroup
 from miniredis.dispatch.acl.acl_users import KeyPattern
 from miniredis.dispatch.contexts import engine_of, session_of
-from miniredis.modules.search.ft.commands.hybrid import hybrid_part
-from miniredis.modules.search.ft.coordinator.aggregate_merging import aggregate_part
-from miniredis.modules.search.ft.coordinator.search_merging import search_part
+from miniredis.modules.search.ft.commands.hybrid import shard_hybrid
+from miniredis.modules.search.ft.coordinator.aggregate_merging import shard_aggregation
+from miniredis.modules.search.ft.coordinator.search_merging import shard_search
 from miniredis.modules.search.ft.coordinator.shards import CHANGE, NO_DEFINITIONS, PATTERNS, READ
 from miniredis.modules.search.ft.index_access import catalog_of
 from miniredis.modules.search.ft.scheduler import in_pieces
-from miniredis.modules.search.index.definition import Words
+from miniredis.modules.search.index.definition import ArgumentReader
 from miniredis.resp.drawn import PIECE_ITEMS
 from miniredis.resp.encoder import encode_reply
 from miniredis.resp.errors import ReplyError, error, syntax_error, wrong_number_of_arguments
@@ -27,17 +27,17 @@ for_nodes = CommandGroup("module")
 
 #: Commands that reply to nodes in another form than to clients.
 PARTS: Final[dict[bytes, Callable[[Context, list[bytes]], object]]] = {
-    b"ft.search": search_part,
-    b"ft.aggregate": aggregate_part,
-    b"ft.cursor|read": aggregate_part,
-    b"ft.cursor|del": aggregate_part,
-    b"ft.hybrid": hybrid_part,
+    b"ft.search": shard_search,
+    b"ft.aggregate": shard_aggregation,
+    b"ft.cursor|read": shard_aggregation,
+    b"ft.cursor|del": shard_aggregation,
+    b"ft.hybrid": shard_hybrid,
 }
 
 
 def _split_rights(argv: list[bytes]) -> tuple[list[KeyPattern] | None, list[bytes]]:
     """The key patterns of the other node's client, or None if they are not limited; and the requested command."""
-    words = Words(argv, 1)
+    words = ArgumentReader(argv, 1)
     if not words.take(PATTERNS):
         return None, argv[1:]
     pairs = words.several(PATTERNS)

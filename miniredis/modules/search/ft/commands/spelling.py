@@ -16,7 +16,7 @@ from miniredis.modules.search.ft.formatting import format_score
 from miniredis.modules.search.ft.index_access import catalog_of, readable_index
 from miniredis.modules.search.ft.request import parse_request
 from miniredis.modules.search.ft.scheduler import SlicedQuery, reply_in_slices
-from miniredis.modules.search.index.definition import Words
+from miniredis.modules.search.index.definition import ArgumentReader
 from miniredis.modules.search.index.fuzzy import FuzzySearch
 from miniredis.modules.search.query.parser import QueryParser
 from miniredis.resp.encoder import encode_reply
@@ -45,7 +45,7 @@ def _parse_correction(ctx: Context, argv: list[bytes]) -> tuple[_Correction, lis
     """Parse the options; returns them, and the command without them."""
     found = _Correction()
     left = argv[:3]
-    reader = Words(argv, 3)
+    reader = ArgumentReader(argv, 3)
     while reader.left():
         if reader.take(b"DISTANCE"):
             text = reader.next() if reader.left() else b""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
-from miniredis.modules.search.analysis.tokenizer import small_letters
+from miniredis.modules.search.analysis.tokenizer import lower_case
 from miniredis.modules.search.base.object_sizes import DICTIONARY_BYTES, words_bytes
 from miniredis.modules.search.ft.coordinator.broadcast import on_all_primaries
 from miniredis.modules.search.ft.index_access import catalog_of, readable_index
@@ -29,7 +29,7 @@ def ft_synupdate(ctx: Context, argv: list[bytes]) -> object:
     entry = readable_index(ctx, argv, b"Unknown index name")
     skips_scan = argv[3].upper() == b"SKIPINITIALSCAN"
     entry.finish()
-    entry.definition.add_synonyms(argv[2], [small_letters(term) for term in argv[4 if skips_scan else 3 :]])
+    entry.definition.add_synonyms(argv[2], [lower_case(term) for term in argv[4 if skips_scan else 3 :]])
     catalog.altered(entry, not skips_scan)
     ctx.dirty(1)
     return OK

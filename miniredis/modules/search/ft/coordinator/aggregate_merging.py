@@ -1,4 +1,9 @@
-"""FT.AGGREGATE in a cluster: each shard runs the first steps, and the node that the client asked runs the others."""
+"""FT.AGGREGATE in a cluster: each shard runs the first steps, and the node that the client asked runs the others.
+
+Both sides build the whole plan from the same request, so that their columns have the same places.  Steps before the
+first one that needs the rows of all shards run on the shards only.  That step runs on both sides: partly on each shard,
+and once to merge the results.
+"""
 
 from __future__ import annotations
 
@@ -6,30 +11,32 @@ from typing import Final
 
 from miniredis.commands.context import Context
 from miniredis.modules.search.aggregation.pipeline import MatchedRows, Pipeline
-from miniredis.modules.search.aggregation.sent_values import sent_rows
-from miniredis.modules.search.base.columns import Row
+from miniredis.modules.search.aggregation.steps import Group, Limit, Nearest, Sort, Step
+from miniredis.modules.search.aggregation.wire_values import rows_to_wire
+from miniredis.modules.search.base.columns import Columns, Row
+from miniredis.modules.search.ft.aggregate_plan import Plan
 from miniredis.modules.search.ft.aggregate_request import AggregateRequest, parse_aggregation
-from miniredis.modules.search.ft.aggregating import CursorPart, make_aggregation, open_plan
+from miniredis.modules.search.ft.aggregating import CursorRead, make_aggregation, open_plan
 from miniredis.modules.search.ft.catalog import Entry
-from miniredis.modules.search.ft.coordinator.aggregate_division import Division
-from miniredis.modules.search.ft.coordinator.gathering import PART_ROWS, GatheredRows, Gathering, Reader
 from miniredis.modules.search.ft.coordinator.search_merging import Answers, patience_s, shared_options
+from miniredis.modules.search.ft.coordinator.shard_rows import PART_ROWS, ClusterReader, ShardReader, ShardRows
 from miniredis.modules.search.ft.coordinator.shards import Shard
 from miniredis.modules.search.ft.index_access import catalog_of, cursor_number, readable_cursor, readable_index
-from miniredis.modules.search.ft.opening import opened
+from miniredis.modules.search.ft.query_parsing import open_query
 from miniredis.modules.search.ft.request import demand_expandable
 from miniredis.modules.search.ft.result_cursors import OpenCursor
+from miniredis.modules.search.ft.row_loading import Load
 from miniredis.modules.search.ft.scheduler import SlicedQuery, reply_in_slices
 
 #: The merging node normally deletes these cursors.  The limit is long: a client may read other shards' rows first.
 PART_IDLE_MS: Final = 3_600_000
 
 
-class RowsPart(CursorPart):
+class ShardAggregation(CursorRead):
     """Some rows of this shard, for the node that merges them."""
 
     def _take(self, rows: list[Row]) -> None:
-        self.rows += sent_rows(rows)
+        self.rows += rows_to_wire(rows)
 
     def is_long(self) -> bool:
         return False  # the caller decides how to encode it
@@ -41,7 +48,7 @@ class RowsPart(CursorPart):
         return [names, self.rows, pipeline.total, failure, len(self.warnings) > 0, self._keep_or_free()]
 
 
-def aggregate_part(ctx: Context, argv: list[bytes]) -> object:
+def shard_aggregation(ctx: Context, argv: list[bytes]) -> object:
     """Run FT.AGGREGATE or FT.CURSOR for another node."""
     catalog = catalog_of(ctx)
     resp = ctx.resp
@@ -51,20 +58,22 @@ def aggregate_part(ctx: Context, argv: list[bytes]) -> object:
         if argv[1].upper() == b"DEL":
             return catalog.cursors.drop(number)
         known = catalog.cursors.take(number)
-        return reply_in_slices(catalog.engine, RowsPart(catalog.cursors, known, PART_ROWS, resp), known.timeout_ms, ctx)
+        return reply_in_slices(
+            catalog.engine, ShardAggregation(catalog.cursors, known, PART_ROWS, resp), known.timeout_ms, ctx
+        )
     entry = readable_index(ctx, argv)
     request = parse_aggregation(argv, ctx.server.config)
     entry.dialects |= 1 << request.dialect
 
     def open_() -> SlicedQuery:
         plan, matches, nearest = open_plan(catalog, entry, request, argv[2], ctx.server.random)
-        division = Division(plan, nearest)
+        division = PlanSplit(plan, nearest)
         pipeline = Pipeline(MatchedRows(matches, plan.columns), division.steps_of_shard())
         cursor = OpenCursor(pipeline, division.columns, entry.definition, request)
         cursor.idle_ms = PART_IDLE_MS
-        return RowsPart(catalog.cursors, cursor, PART_ROWS, resp)
+        return ShardAggregation(catalog.cursors, cursor, PART_ROWS, resp)
 
-    return reply_in_slices(catalog.engine, opened(entry, request, [argv[2]], open_), request.timeout_ms, ctx)
+    return reply_in_slices(catalog.engine, open_query(entry, request, [argv[2]], open_), request.timeout_ms, ctx)
 
 
 def merged_aggregation(ctx: Context, shards: list[Shard], argv: list[bytes]) -> SlicedQuery:
@@ -72,7 +81,7 @@ def merged_aggregation(ctx: Context, shards: list[Shard], argv: list[bytes]) -> 
     entry = readable_index(ctx, argv)
     request = parse_aggregation(argv, ctx.server.config)
     demand_expandable(request, entry.definition, ctx.resp)
-    return opened(entry, request, [argv[2]], lambda: _open_merging(ctx, shards, argv, entry, request))
+    return open_query(entry, request, [argv[2]], lambda: _open_merging(ctx, shards, argv, entry, request))
 
 
 def _open_merging(
@@ -82,18 +91,63 @@ def _open_merging(
     plan, _, nearest = open_plan(catalog, entry, request, argv[2], ctx.server.random)
     if request.has_cursor:
         catalog.cursors.demand_room(entry.definition)
-    division = Division(plan, nearest)
-    source = GatheredRows(division.columns, division.counts_rows())
+    division = PlanSplit(plan, nearest)
+    source = ShardRows(division.columns, division.counts_rows())
     steps = division.steps_of_merging()
     words = [*argv, *shared_options(request)]
     patience = patience_s(request.timeout_ms)
-    readers = [Reader(shard, words, aggregate_part, ctx, patience) for shard in shards]
+    readers = [ShardReader(shard, words, shard_aggregation, ctx, patience) for shard in shards]
     keeps_rows = any(step.keeps_rows for step in steps)
-    gathering = Gathering(readers, source, Answers(request), keeps_rows)
+    remote_rows = ClusterReader(readers, source, Answers(request), keeps_rows)
     pipeline = Pipeline(source, steps)
     if request.has_cursor:
         cursor = OpenCursor(pipeline, plan.last_columns, entry.definition, request)
-        cursor.gathering = gathering
+        cursor.remote_rows = remote_rows
         cursor.timeout_ms = 0  # each shard checks its own timeout
-        return CursorPart(catalog.cursors, cursor, request.cursor_rows, ctx.resp)
-    return make_aggregation(pipeline, plan.last_columns, request, ctx.resp, gathering)
+        return CursorRead(catalog.cursors, cursor, request.cursor_rows, ctx.resp)
+    return make_aggregation(pipeline, plan.last_columns, request, ctx.resp, remote_rows)
+
+
+class PlanSplit:
+    """`nearest`: how many documents a KNN query wants from all shards together; -1 for other queries."""
+
+    def __init__(self, plan: Plan, nearest: int) -> None:
+        steps = list(plan.steps)
+        if nearest >= 0:
+            # Column 0 is the distance that the query itself measures.
+            steps.insert(0, Nearest(plan.columns, 0, nearest))
+        at = 0
+        while at < len(steps) and not isinstance(steps[at], (Group, Sort, Limit)):
+            at += 1
+        self._before = steps[:at]
+        self._shared = steps[at] if at < len(steps) else None
+        self._after = steps[at + 1 :]
+        #: The columns of the rows that a shard sends.
+        self.columns: Columns = self._shared.columns if isinstance(self._shared, Group) else plan.columns
+
+    def _loads(self) -> list[Step]:
+        """LOAD steps after the shared step: only shards can read documents, and may do so earlier."""
+        if self._shared is None or isinstance(self._shared, Group):
+            return []
+        found: list[Step] = []
+        for step in self._after:
+            if isinstance(step, Group):
+                break
+            if isinstance(step, Load):
+                found.append(step)
+        return found
+
+    def steps_of_shard(self) -> list[Step]:
+        part = [] if self._shared is None or isinstance(self._shared, Nearest) else [self._shared.part()]
+        return [*self._before, *part, *self._loads()]
+
+    def steps_of_merging(self) -> list[Step]:
+        if self._shared is None:
+            return []
+        self._shared.merge_parts()
+        loads = self._loads()
+        return [self._shared, *[step for step in self._after if step not in loads]]
+
+    def counts_rows(self) -> bool:
+        """Whether the total is the number of received rows, not the sum of the shards' totals."""
+        return self._shared is None or (isinstance(self._shared, Limit) and not self._shared.counts_only)

@@ -13,15 +13,15 @@ from twisted.python.failure import Failure
 
 from miniredis.commands.context import Context
 from miniredis.modules.search.base.ast import VectorQuery
-from miniredis.modules.search.base.options import SCORERS
 from miniredis.modules.search.base.sorted_runs import SortedRuns, skip_some
+from miniredis.modules.search.execution.options import SCORERS
 from miniredis.modules.search.execution.top_k import place_of
 from miniredis.modules.search.ft.coordinator.shards import READ, NoAnswer, Shard
 from miniredis.modules.search.ft.index_access import catalog_of, readable_index
-from miniredis.modules.search.ft.opening import opened, query_tree
+from miniredis.modules.search.ft.query_parsing import open_query, query_tree
 from miniredis.modules.search.ft.request import SearchRequest, demand_expandable, parse_request
 from miniredis.modules.search.ft.scheduler import SlicedQuery, reply_in_slices
-from miniredis.modules.search.ft.search_replies import SearchReply, ShownHit, hit_of
+from miniredis.modules.search.ft.search_replies import ReplyHit, SearchReply, hit_from_wire
 from miniredis.modules.search.ft.searching import Search
 from miniredis.resp.errors import ReplyError
 from miniredis.resp.replies import Status
@@ -31,20 +31,20 @@ MERGED_AT_ONCE: Final = 64
 #: How much longer than the timeout to wait: a shard then still sends what it has found.
 LATE_S: Final = 0.5
 #: How long to wait for a shard if the query has no timeout.
-LONGEST_S: Final = 3600.0
+MAX_WAIT_S: Final = 3600.0
 SCORER_NAMES: Final = {number: name for name, number in SCORERS.items()}
 
 LATE: Final = b"Timeout limit was reached"
 MISSING: Final = b"A shard does not answer"
 
 
-class SearchPart(Search):
+class ShardSearch(Search):
     """The results of this shard, for the node that merges them."""
 
     ranks_by_name = True
 
-    def _show(self, hit: ShownHit) -> None:
-        self._parts.append(hit.part())
+    def _show(self, hit: ReplyHit) -> None:
+        self._parts.append(hit.to_wire())
 
     def __init__(self, *arguments: Any) -> None:
         self._parts: list[object] = []
@@ -57,14 +57,14 @@ class SearchPart(Search):
         return [self._total, self._parts, len(self._warnings) > 0]
 
 
-def search_part(ctx: Context, argv: list[bytes]) -> object:
+def shard_search(ctx: Context, argv: list[bytes]) -> object:
     """Run FT.SEARCH for another node."""
     catalog = catalog_of(ctx)
     entry = readable_index(ctx, argv)
     request = parse_request(argv, ctx.server.config, True)
     entry.dialects |= 1 << request.dialect
     resp = ctx.resp
-    query = opened(entry, request, [argv[2]], lambda: SearchPart(catalog, entry, request, argv[2], resp))
+    query = open_query(entry, request, [argv[2]], lambda: ShardSearch(catalog, entry, request, argv[2], resp))
     return reply_in_slices(catalog.engine, query, request.timeout_ms, ctx)
 
 
@@ -76,7 +76,7 @@ def shared_options(request: SearchRequest) -> list[bytes]:
 
 def patience_s(timeout_ms: int) -> float:
     """How long to wait for a shard, in seconds."""
-    return timeout_ms / 1000 + LATE_S if 0 < timeout_ms < LONGEST_S * 1000 else LONGEST_S
+    return timeout_ms / 1000 + LATE_S if 0 < timeout_ms < MAX_WAIT_S * 1000 else MAX_WAIT_S
 
 
 class Answers:
@@ -128,7 +128,7 @@ class MergedSearch(SlicedQuery):
         self._reply = SearchReply(request, ctx.resp)
         self._answers = Answers(request)
         self._results: list[tuple[bool, object]] = []
-        self._hits: Iterator[ShownHit] | None = None
+        self._hits: Iterator[ReplyHit] | None = None
         #: The sorts that the hits of a KNN query have yet to pass: by distance, then as the request says.
         self._sorts: list[SortedRuns] = []
         self._to_skip = request.offset
@@ -138,7 +138,7 @@ class MergedSearch(SlicedQuery):
             wanted = nearest
         words = [*argv, b"LIMIT", b"0", b"%d" % wanted, *shared_options(request)]
         patience = patience_s(request.timeout_ms)
-        asked = [shard.ask([READ, *words], lambda: search_part(ctx, words), patience) for shard in shards]
+        asked = [shard.ask([READ, *words], lambda: shard_search(ctx, words), patience) for shard in shards]
         self.pending = Deferred()
         DeferredList(asked, consumeErrors=True).addCallback(self._answered, self.pending)
 
@@ -162,14 +162,14 @@ class MergedSearch(SlicedQuery):
             self._reply.add(hit)
         return len(several) == MERGED_AT_ONCE
 
-    def _sort_some(self, hits: Iterator[ShownHit]) -> None:
+    def _sort_some(self, hits: Iterator[ReplyHit]) -> None:
         several = list(islice(hits, MERGED_AT_ONCE))
         for hit in several:
             self._sorts[0].add(hit)
         if not several:
             self._hits = self._sorts.pop(0).drain()
 
-    def _merge(self) -> Iterator[ShownHit]:
+    def _merge(self) -> Iterator[ReplyHit]:
         answers = self._answers
         replies = [reply for _, result in self._results if (reply := answers.take(result)) is not None]
         answers.demand_some()
@@ -183,7 +183,7 @@ class MergedSearch(SlicedQuery):
         wanted = request.offset + request.count
         place = partial(_place, request)
         is_reversed = request.sort_by != b"" and request.descends
-        of_shards = [map(hit_of, parts) for parts in lists]
+        of_shards = [map(hit_from_wire, parts) for parts in lists]
         if self._nearest < 0:
             # The list of each shard is sorted already.
             return islice(heapq.merge(*of_shards, key=place, reverse=is_reversed), wanted)
@@ -202,7 +202,7 @@ class MergedSearch(SlicedQuery):
         return self._reply.whole(self._total, self._answers.warnings())
 
 
-def _place(request: SearchRequest, hit: ShownHit) -> Any:
+def _place(request: SearchRequest, hit: ReplyHit) -> Any:
     """The sort key.  Scores descend and their ties ascend; with SORTBY, both have the same direction."""
     return place_of(hit.rank, request.descends, hit.key) if request.sort_by else (-hit.score, hit.key)
 
@@ -217,4 +217,4 @@ def merged_search(ctx: Context, shards: list[Shard], argv: list[bytes]) -> Slice
         tree = query_tree(argv[2], entry.definition, entry.index.stopwords, request)
         return MergedSearch(ctx, shards, request, argv, tree.count if isinstance(tree, VectorQuery) else -1)
 
-    return opened(entry, request, [argv[2]], open_)
+    return open_query(entry, request, [argv[2]], open_)

@@ -7,13 +7,13 @@ from random import Random
 
 import pytest
 
-from miniredis.modules.search.base.marking import mark_in_python
+from miniredis.modules.search.base.doc_sets import mark_in_python
 from native_build import build_native
 
 
 @pytest.fixture(scope="module")
 def native(tmp_path_factory):
-    return build_native("marking", tmp_path_factory.mktemp("native"))
+    return build_native("doc_sets", tmp_path_factory.mktemp("native"))
 
 
 @pytest.mark.parametrize("new_marks", [lambda: bytearray(100), lambda: array("I", [0] * 100)], ids=["bytes", "words"])

@@ -1,4 +1,4 @@
-/* Marks documents in a bitmap, in C.  mark_in_python in miniredis/modules/search/base/marking.py does the same,
+/* Marks documents in a bitmap, in C.  mark_in_python in miniredis/modules/search/base/doc_sets.py does the same,
  * documents it, and is used if this file was not compiled.  The tests compare both.
  */
 
@@ -76,12 +76,12 @@ static PyMethodDef methods[] = {
 };
 
 static struct PyModuleDef module = {
-    PyModuleDef_HEAD_INIT, "_marking", "Marks documents in C; see miniredis/modules/search/base/marking.py.",
+    PyModuleDef_HEAD_INIT, "_doc_sets", "Marks documents in C; see miniredis/modules/search/base/doc_sets.py.",
     -1, methods, NULL, NULL, NULL, NULL,
 };
 
 PyMODINIT_FUNC
-PyInit__marking(void)
+PyInit__doc_sets(void)
 {
     return PyModule_Create(&module);
 }

@@ -5,131 +5,23 @@ The algorithm is exactly that of native/vectors/vector_links.h: the same vectors
 
 from __future__ import annotations
 
-from array import array
-from collections.abc import Callable
-from heapq import heappush, heapreplace
-from operator import mul
+from heapq import heappop, heappush
 from typing import Final
 
-from miniredis.datatypes.vectors.graph_search import (
+from miniredis.datatypes.vectors.flat_index import (
     MAX_LABELS,
-    Filter,
-    GraphSearchInPython,
-    Near,
-    Node,
+    FlatIndexInPython,
+    GraphNode,
+    LabelFilter,
+    Neighbour,
     nearest_first,
 )
-from miniredis.datatypes.vectors.vector_numbers import Measure, Point, rounded
+from miniredis.datatypes.vectors.vector_numbers import Point, VectorSpace
 
 HIGHEST_LEVEL: Final = 16
 #: At most this many neighbours of a node are compared with each other.
 MANY: Final = 64
 WORD: Final = (1 << 64) - 1
-
-
-class FlatIndexInPython:
-    """An index without a graph: a search measures the distance to every vector."""
-
-    def __init__(self, dimension: int, metric: bytes, storage: bytes) -> None:
-        self._measure: Measure = Measure(dimension, metric, storage)
-        self._nodes: dict[int, Node] = {}
-
-    def __len__(self) -> int:
-        return len(self._nodes)
-
-    def add(self, label: int, vector: bytes, effort: int = 0) -> None:
-        if not 0 <= label < MAX_LABELS:
-            raise ValueError("a label must be from 0 to 2147483646")
-        self._nodes[label] = Node(self._measure.read(vector), [])
-
-    def remove(self, label: int) -> bool:
-        return self._nodes.pop(label, None) is not None
-
-    def search(
-        self,
-        query: bytes,
-        count: int,
-        ef: int,
-        allowed: bytearray | None,
-        known: bytearray | None = None,
-        ask: Callable[[int], bool] | None = None,
-        effort: int = 0,
-    ) -> list[Near]:
-        point = self._measure.read(query)
-        if count < 1 or not self._nodes:
-            return []
-        chosen = None if allowed is None else Filter(allowed, known, ask, effort)
-        return self._search(point, count, ef, chosen)[:count]
-
-    def _search(self, point: Point, count: int, ef: int, chosen: Filter | None) -> list[Near]:
-        return self._scan(point, count, chosen)
-
-    def _scan(self, point: Point, width: int, chosen: Filter | None) -> list[Near]:
-        found: list[Near] = []
-        for label, node in self._nodes.items():
-            if chosen is not None and chosen.known is None and not chosen.accepts(label):
-                continue
-            near = (-self._measure.between(point, node.point), -label)
-            if len(found) >= width and near < found[0]:
-                continue
-            if chosen is not None and chosen.known is not None and not chosen.accepts(label):
-                continue
-            if len(found) < width:
-                heappush(found, near)
-            else:
-                heapreplace(found, near)
-        return nearest_first(found)
-
-    def within(self, query: bytes, radius: float, epsilon: float, allowed: bytearray | None) -> list[Near]:
-        """Measure every vector, even if there is a graph, so that none is missed."""
-        point = self._measure.read(query)
-        chosen = None if allowed is None else Filter(allowed, None, None, 0)
-        return [near for near in self._scan(point, max(len(self._nodes), 1), chosen) if near[0] <= radius]
-
-    def scan(
-        self, query: bytes, count: int, radius: float, allowed: bytearray | None, first: int, end: int
-    ) -> list[Near]:
-        if count < 0 or first < 0 or end < first:
-            raise ValueError("no such part of an index: `count` or `first` is negative, or `end` is below `first`")
-        point = self._measure.read(query)
-        chosen = None if allowed is None else Filter(allowed, None, None, 0)
-        found: list[Near] = []
-        for label in range(first, min(end, self.end())):
-            node = self._nodes.get(label)
-            if node is not None and (chosen is None or chosen.accepts(label)):
-                distance = self._measure.between(point, node.point)
-                if distance <= radius:
-                    found.append((distance, label))
-        found.sort()
-        return found[:count] if count else found
-
-    def end(self) -> int:
-        return max(self._nodes, default=-1) + 1
-
-    def vector(self, label: int) -> bytes | None:
-        node = self._nodes.get(label)
-        return None if node is None else self._measure.write(node.point)
-
-    def stored(self, label: int) -> tuple[bytes, float, float] | None:
-        node = self._nodes.get(label)
-        return None if node is None else (node.point.raw, node.point.norm, node.point.range)
-
-    def links(self, label: int) -> list[list[int]]:
-        node = self._nodes.get(label)
-        return [] if node is None else [list(links) for links in node.levels]
-
-    def distance(self, one: int, other: int) -> float:
-        return self._measure.between(self._nodes[one].point, self._nodes[other].point)
-
-    def load(self, nodes: list[tuple[bytes, float, float, list[list[int]]]]) -> None:
-        raise ValueError("the vectors or their links are corrupt")
-
-    def highest_level(self) -> int:
-        return max([len(node.levels) for node in self._nodes.values()], default=1) - 1
-
-    def memory(self) -> int:
-        """An estimate: a list holds a float and a reference for each number."""
-        return len(self._nodes) * (500 + 32 * self._measure.dimension)
 
 
 class VectorIndexInPython(FlatIndexInPython):
@@ -150,10 +42,10 @@ class VectorIndexInPython(FlatIndexInPython):
     def add(self, label: int, vector: bytes, effort: int = 0) -> None:
         if not 0 <= label < MAX_LABELS:
             raise ValueError("a label must be from 0 to 2147483646")
-        point = self._measure.read(vector)
+        point = self._space.read(vector)
         self.remove(label)
         level = self._draw_level()
-        self._nodes[label] = Node(point, [[] for _ in range(level + 1)])
+        self._nodes[label] = GraphNode(point, [[] for _ in range(level + 1)])
         if self._entry >= 0:
             self._link_node(label, effort or self._effort)
         if self._entry < 0 or level >= len(self._nodes[self._entry].levels):
@@ -179,9 +71,11 @@ class VectorIndexInPython(FlatIndexInPython):
     def load(self, nodes: list[tuple[bytes, float, float, list[list[int]]]]) -> None:
         most = 3 * self._m
         for label, (raw, norm, range_, levels) in enumerate(nodes):
-            if len(raw) != self._measure.stored_bytes or not 1 <= len(levels) <= HIGHEST_LEVEL + 1:
+            if len(raw) != self._space.stored_bytes or not 1 <= len(levels) <= HIGHEST_LEVEL + 1:
                 raise ValueError("the vectors or their links are corrupt")
-            self._nodes[label] = Node(Point(raw, norm, range_, self._measure.kind), [sorted(each) for each in levels])
+            self._nodes[label] = GraphNode(
+                Point(raw, norm, range_, self._space.kind), [sorted(each) for each in levels]
+            )
             if self._entry < 0 or len(levels) > len(self._nodes[self._entry].levels):
                 self._entry = label
         both_ways = {
@@ -236,7 +130,7 @@ class VectorIndexInPython(FlatIndexInPython):
             level -= 1
         self._hidden = -1
 
-    def _choose_links(self, label: int, found: list[Near], level: int) -> None:
+    def _choose_links(self, label: int, found: list[Neighbour], level: int) -> None:
         """Link a node to near nodes in different directions, then, if it has few links, to any other near ones."""
         links = self._nodes[label].levels[level]
         most = self._m if level else 2 * self._m
@@ -254,7 +148,7 @@ class VectorIndexInPython(FlatIndexInPython):
                 links.append(near)
                 back.append(label)
 
-    def _are_copies(self, one: Near, other: Near) -> bool:
+    def _are_copies(self, one: Neighbour, other: Neighbour) -> bool:
         """Whether two nodes with their distances from a third one have the same vector.
 
         Their own distance does not tell: it is not 0 for inner products, nor for cosines after rounding.
@@ -269,18 +163,18 @@ class VectorIndexInPython(FlatIndexInPython):
         """
         point = self._nodes[far].point
         for other in others:
-            to_other = self._measure.between(point, self._nodes[other].point)
+            to_other = self._space.between(point, self._nodes[other].point)
             if to_other < distance or to_other == 0:
                 break
         else:
             return False
         return True
 
-    def _make_place(self, owner: int, fresh: Near, level: int, is_needed: bool) -> bool:
+    def _make_place(self, owner: int, fresh: Neighbour, level: int, is_needed: bool) -> bool:
         """Remove a link of a full node to make room for one to `fresh`; True if that is possible."""
         point = self._nodes[owner].point
         links = self._nodes[owner].levels[level]
-        near = [(self._measure.between(point, self._nodes[label].point), label) for label in links]
+        near = [(self._space.between(point, self._nodes[label].point), label) for label in links]
         near.append(fresh)
         near.sort()
         for at in range(len(near) - 1, 0, -1):
@@ -292,7 +186,7 @@ class VectorIndexInPython(FlatIndexInPython):
                 by = other[1]
                 to_other = 0.0
                 if not self._are_copies(near[at], other):
-                    to_other = self._measure.between(self._nodes[far].point, self._nodes[by].point)
+                    to_other = self._space.between(self._nodes[far].point, self._nodes[by].point)
                 if to_other >= distance and to_other > 0:
                     continue
                 if far == fresh[1]:
@@ -330,7 +224,7 @@ class VectorIndexInPython(FlatIndexInPython):
                 if labels[other] in node.levels[level]:
                     groups[group_of(groups, one)] = group_of(groups, other)
                 else:
-                    distance = self._measure.between(node.point, self._nodes[labels[other]].point)
+                    distance = self._space.between(node.point, self._nodes[labels[other]].point)
                     pairs.append((distance, one * count + other))
         pairs.sort()
         most = self._m if level else 2 * self._m
@@ -355,7 +249,7 @@ class VectorIndexInPython(FlatIndexInPython):
 
     # -- searching
 
-    def _search(self, point: Point, count: int, ef: int, chosen: Filter | None) -> list[Near]:
+    def _search(self, point: Point, count: int, ef: int, chosen: LabelFilter | None) -> list[Neighbour]:
         width = min(max(count, ef), len(self._nodes))
         if ef < 0:
             return self._scan(point, count, chosen)
@@ -368,14 +262,14 @@ class VectorIndexInPython(FlatIndexInPython):
                 return self._scan(point, count, chosen)
         return self._search_level(point, self._enter(point, self._entry, 0), width, 0, chosen)
 
-    def _enter(self, point: Point, entry: int, level: int) -> Near:
+    def _enter(self, point: Point, entry: int, level: int) -> Neighbour:
         """The node nearest to `point` that a search through the levels above `level` finds."""
-        near = (self._measure.between(point, self._nodes[entry].point), entry)
+        near = (self._space.between(point, self._nodes[entry].point), entry)
         for above in range(len(self._nodes[entry].levels) - 1, level, -1):
             while True:
                 best = near
                 for label in self._nodes[near[1]].levels[above]:
-                    each = (self._measure.between(point, self._nodes[label].point), label)
+                    each = (self._space.between(point, self._nodes[label].point), label)
                     if each[0] < best[0] and label != self._hidden:
                         best = each
                 if best[1] == near[1]:
@@ -383,9 +277,11 @@ class VectorIndexInPython(FlatIndexInPython):
                 near = best
         return near
 
-    def _search_level(self, point: Point, start: Near, width: int, level: int, chosen: Filter | None) -> list[Near]:
+    def _search_level(
+        self, point: Point, start: Neighbour, width: int, level: int, chosen: LabelFilter | None
+    ) -> list[Neighbour]:
         """The `width` nearest nodes of a level, nearest first."""
-        search = GraphSearchInPython(self._nodes, self._measure, point, width, level, chosen)
+        search = GraphSearchInPython(self._nodes, self._space, point, width, level, chosen)
         search.begin(start, self._hidden)
         search.step(MAX_LABELS)
         return search.found(0)
@@ -393,14 +289,85 @@ class VectorIndexInPython(FlatIndexInPython):
     def begin(
         self, query: bytes, width: int, radius: float, epsilon: float, allowed: bytearray | None
     ) -> GraphSearchInPython:
-        point = self._measure.read(query)
-        chosen = None if allowed is None else Filter(allowed, None, None, 0)
-        search = GraphSearchInPython(self._nodes, self._measure, point, width, 0, chosen)
+        point = self._space.read(query)
+        chosen = None if allowed is None else LabelFilter(allowed, None, None, 0)
+        search = GraphSearchInPython(self._nodes, self._space, point, width, 0, chosen)
         if width and self._nodes:
             search.begin(self._enter(point, self._entry, 0), self._hidden)
         elif not width:
             search.take(self.within(query, radius, epsilon, allowed))
         return search
+
+
+class GraphSearchInPython:
+    """A search for the `width` nearest nodes of a level."""
+
+    def __init__(
+        self,
+        nodes: dict[int, GraphNode],
+        space: VectorSpace,
+        point: Point,
+        width: int,
+        level: int,
+        chosen: LabelFilter | None,
+    ) -> None:
+        self._nodes = nodes
+        self._space: VectorSpace = space
+        self._point = point
+        self._width: int = width
+        self._level: int = level
+        self._chosen = chosen
+        self._visited: set[int] = set()
+        self._open: list[Neighbour] = []
+        self._found: list[Neighbour] = []
+
+    def begin(self, start: Neighbour, hidden: int) -> None:
+        """Set the node where the search begins, and one that it ignores."""
+        self._visited = {start[1], hidden}
+        self._open = [start]
+        if self._chosen is None or self._chosen.accepts(start[1]):
+            self._found.append((-start[0], -start[1]))
+
+    def take(self, found: list[Neighbour]) -> None:
+        """Set the result of a search that needs no steps."""
+        self._found = [(-distance, -label) for distance, label in found]
+
+    def step(self, nodes: int) -> bool:
+        open_ = self._open
+        found = self._found
+        chosen = self._chosen
+        looked_at = 1
+        while open_:
+            near = open_[0]
+            if looked_at > nodes:
+                return True
+            if len(found) >= self._width and (-near[0], -near[1]) < found[0]:
+                break
+            if chosen is not None and 0 < chosen.effort <= looked_at:
+                break
+            looked_at += 1
+            heappop(open_)
+            node = self._nodes.get(near[1])
+            if node is None:
+                continue  # removed since the last step
+            for label in node.levels[self._level]:
+                if label in self._visited:
+                    continue
+                self._visited.add(label)
+                distance = self._space.between(self._point, self._nodes[label].point)
+                # An equal distance is no progress: the search would walk through all copies of a vector.
+                if len(found) >= self._width and -distance <= found[0][0]:
+                    continue
+                heappush(open_, (distance, label))
+                if chosen is None or chosen.accepts(label):
+                    heappush(found, (-distance, -label))
+                    if len(found) > self._width:
+                        heappop(found)
+        return False
+
+    def found(self, count: int) -> list[Neighbour]:
+        near = [each for each in nearest_first(self._found) if each[1] in self._nodes]
+        return near[:count] if count else near
 
 
 def group_of(groups: list[int], place: int) -> int:
@@ -415,18 +382,3 @@ def drop_link(links: list[int], label: int) -> None:
     if label in links:
         links[links.index(label)] = links[-1]
         links.pop()
-
-
-def project_in_python(matrix: bytes, vector: bytes) -> bytes:
-    if not vector or len(vector) % 4 or len(matrix) % len(vector):
-        raise ValueError("the length of the vector is not that of a row of the matrix")
-    weights = array("f", matrix)
-    numbers = array("f", vector)
-    width = len(numbers)
-    projected: list[float] = []
-    for row in range(0, len(weights), width):
-        total = 0.0
-        for product in array("f", list(map(mul, weights[row : row + width], numbers))):
-            total = rounded(total + product)
-        projected.append(total)
-    return array("f", projected).tobytes()

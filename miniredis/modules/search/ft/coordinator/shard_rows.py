@@ -9,19 +9,19 @@ from twisted.internet.defer import Deferred
 
 from miniredis.commands.context import Context
 from miniredis.modules.search.aggregation.pipeline import RowSource
-from miniredis.modules.search.aggregation.sent_values import received_rows
+from miniredis.modules.search.aggregation.wire_values import rows_from_wire
 from miniredis.modules.search.base.columns import Columns, Row
 from miniredis.modules.search.ft.coordinator.search_merging import Answers
 from miniredis.modules.search.ft.coordinator.shards import READ, Here, NoAnswer, Shard
+from miniredis.modules.search.ft.display_values import with_display
 from miniredis.modules.search.ft.result_cursors import RemoteRows
-from miniredis.modules.search.ft.shown_values import shown_as
 from miniredis.resp.errors import ReplyError
 
 #: The number of rows in one part.
 PART_ROWS: Final = 1000
 
 
-class GatheredRows(RowSource):
+class ShardRows(RowSource):
     """Rows received from shards.  `counts_rows`: the total is their number, else the sum of the shards' totals."""
 
     def __init__(self, columns: Columns, counts_rows: bool) -> None:
@@ -38,7 +38,7 @@ class GatheredRows(RowSource):
         return found
 
 
-class Reader:
+class ShardReader:
     """Reads the rows of one shard.  `here` runs a request on this node."""
 
     def __init__(self, shard: Shard, words: list[bytes], here: Any, ctx: Context, patience_s: float) -> None:
@@ -98,10 +98,10 @@ class Reader:
             self._ask(words).addErrback(lambda failure: failure.trap(NoAnswer) and None)
 
 
-class Gathering(RemoteRows):
+class ClusterReader(RemoteRows):
     """Reads the rows of all shards for one aggregation."""
 
-    def __init__(self, readers: list[Reader], source: GatheredRows, answers: Answers, keeps_rows: bool) -> None:
+    def __init__(self, readers: list[ShardReader], source: ShardRows, answers: Answers, keeps_rows: bool) -> None:
         self._readers = readers
         self._source = source
         self._answers = answers
@@ -119,7 +119,7 @@ class Gathering(RemoteRows):
                     self._answers.demand_some()
         return None
 
-    def _take(self, reader: Reader, result: object) -> bool:
+    def _take(self, reader: ShardReader, result: object) -> bool:
         """Process a reply of a shard; returns whether the shard has more rows."""
         reply = self._answers.take(result)
         if reply is None:
@@ -127,7 +127,7 @@ class Gathering(RemoteRows):
         names, rows, total, failure, was_cut, cursor = reply
         if was_cut:
             self._answers.miss(True)
-        self._source.waiting.extend(placed_rows(self._source.columns, names, received_rows(rows, shown_as)))
+        self._source.waiting.extend(placed_rows(self._source.columns, names, rows_from_wire(rows, with_display)))
         if not self._source.counts_rows:
             self._source.counted += total
         if failure is not None:

@@ -21,7 +21,7 @@ from miniredis.modules.search.ft.coordinator.shards import ANSWER_S, READ, ask_w
 REQUESTS_A_SECOND: Final = 10
 
 
-def watch_joining_nodes(catalog: Catalog) -> Callable[[], None]:
+def watch_new_nodes(catalog: Catalog) -> Callable[[], None]:
     """Begin to watch for new nodes, if this server is in a cluster; returns a function that ends it."""
     cluster = catalog.engine.parts.find(Cluster)
     if cluster is None:

@@ -20,4 +20,4 @@ def mark_in_python(marks: bytearray | array[int], numbers: Numbers, value: int) 
 
 
 #: `mark_in_python`, or the same in C, which is 30 times as fast.
-mark: Final[Callable[[bytearray | array[int], Numbers, int], None]] = from_native("marking", "mark", mark_in_python)
+mark: Final[Callable[[bytearray | array[int], Numbers, int], None]] = from_native("doc_sets", "mark", mark_in_python)

@@ -9,10 +9,10 @@ from miniredis.modules.search.base.values import NULL, Null, Record
 from miniredis.resp.replies import MapReply
 
 #: Joins a value and the form in which replies show it.
-ShownAs = Callable[[object, bytes], object]
+WithDisplay = Callable[[object, bytes], object]
 
 
-def sent(value: object) -> object:
+def to_wire(value: object) -> object:
     """Convert a value to types of RESP3.
 
     `NULL` becomes True, and the text that `distinct_mark` returns for NaN becomes NaN.  Documents become None: only
@@ -21,15 +21,15 @@ def sent(value: object) -> object:
     kind = type(value)
     if value is None or kind is bytes or kind is float or kind is int or kind is bool:
         return value
-    shown = getattr(value, "shown", None)
-    if shown is not None:
-        return [False, _without_form(value), shown]
+    display = getattr(value, "display", None)
+    if display is not None:
+        return [False, _without_form(value), display]
     if isinstance(value, (list, tuple)):
-        return [sent(part) for part in value]
+        return [to_wire(part) for part in value]
     if isinstance(value, Null):
         return True
     if isinstance(value, Record):
-        return MapReply([sent(part) for part in value.flat])
+        return MapReply([to_wire(part) for part in value.flat])
     return float("nan") if isinstance(value, str) else None
 
 
@@ -39,27 +39,27 @@ def _without_form(value: object) -> object:
     return memoryview(value).tobytes() if isinstance(value, bytes) else None
 
 
-def received(value: object, shown_as: ShownAs | None = None) -> object:
-    """Convert a value back; without `shown_as` its form in replies is dropped."""
+def from_wire(value: object, with_display: WithDisplay | None = None) -> object:
+    """Convert a value back; without `with_display` its form in replies is dropped."""
     if isinstance(value, list):
         if len(value) == 3 and value[0] is False:
-            return value[1] if shown_as is None else shown_as(value[1], value[2])
-        return [received(part, shown_as) for part in value]
+            return value[1] if with_display is None else with_display(value[1], value[2])
+        return [from_wire(part, with_display) for part in value]
     if isinstance(value, bool):
         return NULL
     if isinstance(value, MapReply):
-        return Record([received(part, shown_as) for part in value.flat])
+        return Record([from_wire(part, with_display) for part in value.flat])
     return value
 
 
-def sent_rows(rows: list[Row]) -> list[object]:
+def rows_to_wire(rows: list[Row]) -> list[object]:
     """Convert rows for a reply."""
-    return [[sent(value) for value in row] for row in rows]
+    return [[to_wire(value) for value in row] for row in rows]
 
 
-def received_rows(rows: list[object], shown_as: ShownAs | None = None) -> list[Row]:
+def rows_from_wire(rows: list[object], with_display: WithDisplay | None = None) -> list[Row]:
     found: list[Row] = []
     for row in rows:
         assert isinstance(row, list)
-        found.append([received(value, shown_as) for value in row])
+        found.append([from_wire(value, with_display) for value in row])
     return found

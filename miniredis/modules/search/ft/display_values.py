@@ -13,23 +13,23 @@ from miniredis.modules.search.base.values import Null
 MAX_EXACT: Final = 2.0**53
 
 
-class ShownText(bytes):
-    """A text; replies contain `shown` instead."""
+class DisplayText(bytes):
+    """A text; replies contain `display` instead."""
 
-    shown: bytes
-
-
-class ShownNumber(float):
-    """A number; replies contain `shown` instead."""
-
-    shown: bytes
+    display: bytes
 
 
-class LongInteger(ShownNumber):
+class DisplayNumber(float):
+    """A number; replies contain `display` instead."""
+
+    display: bytes
+
+
+class LongInteger(DisplayNumber):
     """A number with more digits than a float holds, such as a 64-bit ID.  Groups tell it from its neighbours."""
 
     def __eq__(self, other: object) -> bool:
-        return isinstance(other, LongInteger) and self.shown == other.shown
+        return isinstance(other, LongInteger) and self.display == other.display
 
     def __ne__(self, other: object) -> bool:
         return not self == other
@@ -38,14 +38,14 @@ class LongInteger(ShownNumber):
         return float.__hash__(self)
 
 
-def shown_as(value: object, shown: bytes) -> object:
-    """A text, a number or null that replies show as `shown`."""
-    found: ShownText | ShownNumber
+def with_display(value: object, display: bytes) -> object:
+    """A text, a number or null that replies show as `display`."""
+    found: DisplayText | DisplayNumber
     if isinstance(value, bytes):
-        found = ShownText(value)
+        found = DisplayText(value)
     elif isinstance(value, float):
-        found = LongInteger(value) if abs(value) >= MAX_EXACT else ShownNumber(value)
+        found = LongInteger(value) if abs(value) >= MAX_EXACT else DisplayNumber(value)
     else:
-        return Null(shown)
-    found.shown = shown
+        return Null(display)
+    found.display = display
     return found

@@ -10,7 +10,7 @@
 #include <Python.h>
 #include <stdint.h>
 
-/* Scorers, as in miniredis/modules/search/base/options.py; any other number: the weight is the score. */
+/* Scorers, as in miniredis/modules/search/execution/options.py; any other number: the weight is the score. */
 enum { TFIDF = 0, TFIDF_DOCNORM = 1, BM25_STANDARD = 3 };
 
 /* How a child joins its parent; a positive number is the child's place in an intersection, from 1. */
@@ -531,13 +531,13 @@ static PyMethodDef methods[] = {
 };
 
 static struct PyModuleDef module = {
-    PyModuleDef_HEAD_INIT, "_batches",
+    PyModuleDef_HEAD_INIT, "_block_scoring",
     "Matches of a page in C; see miniredis/modules/search/execution/block_scoring.py.",
     -1, methods, NULL, NULL, NULL, NULL,
 };
 
 PyMODINIT_FUNC
-PyInit__batches(void)
+PyInit__block_scoring(void)
 {
     return PyModule_Create(&module);
 }

@@ -19,7 +19,7 @@ from miniredis.modules.search.query.parser import QueryParser
 #: Texts up to this number of bytes are parsed at once: that takes less than a millisecond.
 SHORT_TEXT: Final = 1000
 #: The trees of texts up to this number of bytes are kept for equal queries.
-LONGEST_KEPT: Final = 200
+MAX_CACHED_TEXT: Final = 200
 NO_STOPWORDS: Final[frozenset[bytes]] = frozenset()
 
 
@@ -76,9 +76,9 @@ def query_tree(text: bytes, definition: Definition, stopwords: frozenset[bytes],
         return known
     query = (text, request.dialect, request.is_verbatim, request.keeps_stopwords, request.language)
     # Parameters are part of the tree, and conditions change it.
-    is_plain = len(text) <= LONGEST_KEPT and not request.parameters and not request.conditions
+    is_plain = len(text) <= MAX_CACHED_TEXT and not request.parameters and not request.conditions
     if is_plain:
-        known = definition.known_tree(query)
+        known = definition.cached_tree(query)
         if known is not None:
             return known
     building = TreeBuilding(text, definition, stopwords, request)
@@ -86,11 +86,11 @@ def query_tree(text: bytes, definition: Definition, stopwords: frozenset[bytes],
         pass
     tree = building.tree()
     if is_plain:
-        definition.keep_tree(query, tree)
+        definition.cache_tree(query, tree)
     return tree
 
 
-class Opening(SlicedQuery):
+class PendingQuery(SlicedQuery):
     """Parses the texts of a query, then opens and runs it."""
 
     def __init__(self, entry: Entry, request: SearchRequest, texts: list[bytes], open_: Callable[[], SlicedQuery]):
@@ -140,11 +140,13 @@ class Opening(SlicedQuery):
         return self._query is not None and self._query.is_long()
 
 
-def opened(entry: Entry, request: SearchRequest, texts: list[bytes], open_: Callable[[], SlicedQuery]) -> SlicedQuery:
+def open_query(
+    entry: Entry, request: SearchRequest, texts: list[bytes], open_: Callable[[], SlicedQuery]
+) -> SlicedQuery:
     """Open a query: at once, or in the first steps if a text is long or the index is incomplete."""
     if max(map(len, texts)) <= SHORT_TEXT and not entry.is_incomplete():
         return open_()
-    return Opening(entry, request, texts, open_)
+    return PendingQuery(entry, request, texts, open_)
 
 
 class _Delayed(SlicedQuery):

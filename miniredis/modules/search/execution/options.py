@@ -41,5 +41,5 @@ class Options:
         #: Times each part of the query, for FT.PROFILE.
         self.clock_ns: Callable[[], int] | None = None
         #: The highest number of terms that an affix, a pattern or a fuzzy word expands to, and the shortest affix.
-        self.most_expansions: int = 200
-        self.least_affix: int = 2
+        self.max_expansions: int = 200
+        self.min_affix: int = 2
