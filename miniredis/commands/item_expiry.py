@@ -26,6 +26,8 @@ from miniredis.commands.key_specs import READ_KEY, UPDATE_KEY
 from miniredis.datatypes.expiring_sets import ExpiringSet
 from miniredis.datatypes.field_expiry import NO_EXPIRY
 from miniredis.datatypes.sets import SetValue
+from miniredis.datatypes.sorted_sets.expiring_sorted_sets import ExpiringSortedSet
+from miniredis.datatypes.sorted_sets.sorted_sets import SortedSet
 from miniredis.datatypes.value import Collection
 from miniredis.keyspace.database import EXPIRE_DELETE
 from miniredis.keyspace.field_expiry import ItemKind
@@ -44,11 +46,15 @@ def is_past(ctx: Context, when_ms: int) -> bool:
 
 
 def _with_room_for_expiries(ctx: Context, value: Collection) -> Collection:
-    """The value itself, or a new object with its members: sets have no attribute for expiries, to save memory."""
+    """The value itself, or a new object with its members: to save memory, only subclasses store expiries."""
     if isinstance(value, SetValue) and not isinstance(value, ExpiringSet):
         members = ExpiringSet(ctx.keyspace.limits)
         members.take_from(value)
         return members
+    if isinstance(value, SortedSet) and not isinstance(value, ExpiringSortedSet):
+        scored = ExpiringSortedSet(ctx.keyspace.limits)
+        scored.take_from(value)
+        return scored
     return value
 
 

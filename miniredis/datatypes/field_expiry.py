@@ -1,4 +1,4 @@
-"""Expiry times of the fields of one hash, or of the members of one set; created for the first expiry.
+"""Expiry times of the fields of one hash, or of the members of one set or sorted set; created for the first expiry.
 
 Times are absolute Unix milliseconds.  A dict maps fields to times, and a heap finds the next one that is due.  Outdated
 entries of the heap are dropped when they reach the top, and `set` rebuilds a heap in which most entries are outdated.
@@ -75,13 +75,16 @@ class FieldExpiry:
             due.append(field)
         return due
 
-    def hide_due(self, now_ms: int) -> None:
-        """Hide the fields that are due: keep them and their times, but reply as if they were deleted."""
+    def hide_due(self, now_ms: int) -> list[bytes]:
+        """Hide the fields that are due, and return them: keep their times, but reply as if they were deleted."""
+        due: list[bytes] = []
         while True:
             at_ms = self.next_ms()
             if at_ms == NO_EXPIRY or at_ms > now_ms:
-                break
-            self.hidden[heappop(self._heap)[1]] = None
+                return due
+            field = heappop(self._heap)[1]
+            self.hidden[field] = None
+            due.append(field)
 
     def show_hidden(self) -> None:
         """Undo `hide_due`."""

@@ -42,7 +42,7 @@ class Value:
         return []
 
     def has_expiries(self) -> bool:
-        """Whether any field of a hash or member of a set has an expiry, even one that has passed."""
+        """Whether any item of a `Collection` has an expiry, even one that has passed."""
         return False
 
     def changes_on_read(self) -> bool:
@@ -105,7 +105,7 @@ class Collection(Value):
         return self.size()
 
     def set_expiry(self, item: bytes, at_ms: int) -> None:
-        """Set the expiry of an existing item.  Only hashes, `ExpiringSet` and its like can store one."""
+        """Set the expiry of an existing item.  Sets and sorted sets must be converted to their subclass first."""
         raise AssertionError("this collection cannot store expiries")
 
     def expiry_of(self, item: bytes) -> int:

@@ -1,7 +1,8 @@
 """The payloads of DUMP, RESTORE and MIGRATE, and of FUNCTION DUMP.
 
 They contain a type code and a value, or functions as in an RDB file, then the RDB version (2 bytes) and the CRC64 of
-everything before it, both little-endian.
+everything before it, both little-endian.  The extension of a value follows it directly: Redis and Valkey do not read on
+after the value.
 """
 
 from __future__ import annotations
@@ -68,9 +69,11 @@ def dump_value(registry: ValueRegistry, value: object, compress: bool = True, ve
         code = codec.code_for(value)
         sink.write_byte(code)
         _save(codec, value, sink)
+        sink.write_bytes(codec.extension(value))
         return _seal(sink, rdb_version_of(code))
     sink.write_byte(registry.code_in(value, version))
     codec.save_in(value, version, sink)
+    sink.write_bytes(codec.extension(value))
     return _seal(sink, version)
 
 
@@ -83,7 +86,7 @@ def restore_value(registry: ValueRegistry, payload: bytes, version: int) -> obje
     if loader.is_empty():
         raise FormatError("an empty value")
     if not source.at_end():
-        raise FormatError("bytes after the value")
+        return registry.extended(loader.value, source.rest())
     return loader.value
 
 

@@ -49,6 +49,8 @@ SLOT_INFO: Final = 9  # slots: [slot, keys, expiring keys]
 SLOT_IMPORT: Final = 10  # name, slots: [first, last, first, last, ...]
 END: Final = 11
 
+#: The name of an aux field with the extension of the next value (`ValueCodec.extension`); other servers ignore it.
+EXTENSION: Final = b"miniredis-extension"
 TYPE_STRING: Final = 0
 MAGIC_SIZE: Final = 9
 FIRST_CHECKSUM_VERSION: Final = 5
@@ -95,6 +97,7 @@ class RdbReader:
         #: Whether the key is marked as never evicted (BLESS).
         self.is_kept: bool = False
         self._has_metadata: bool = False
+        self._extension: bytes = b""
         self.slots: list[int] = []
         self.skipped_empty: int = 0
         #: Nothing was read since the last key: the expiry, idle time and frequency are still those of that key.
@@ -167,6 +170,7 @@ class RdbReader:
                 self.idle_s = -1
                 self.frequency = -1
                 self.is_kept = False
+                self._extension = b""
                 self._fresh = False
             start = source.position
             code = source.read_byte()
@@ -205,6 +209,11 @@ class RdbReader:
             self._fresh = True
             return UNDER_WAY
         self.value = loader.value
+        if self._extension:
+            try:
+                self.value = self._registry.extended(self.value, self._extension)
+            except FormatError as problem:
+                raise self._error_in_key(str(problem)) from None
         self._fresh = True
         return KEY
 
@@ -259,6 +268,9 @@ class RdbReader:
         if code == OPCODE_AUX:
             self.name = source.read_string()
             self.text = source.read_string()
+            if self.name == EXTENSION:
+                self._extension = self.text
+                return UNDER_WAY
             if self.name == b"redis-ver":
                 self._server_version = self.text
             return AUX
@@ -394,6 +406,9 @@ class RdbWriter:
         """Write everything before the value of a key; pass the encoded value to `records`."""
         sink = self._sink
         code = self._registry.code_in(value, self._version)
+        extension = self._registry.codec(value).extension(value)
+        if extension:
+            self.aux(EXTENSION, extension)
         if expiry_ms >= 0:
             sink.write_byte(OPCODE_EXPIRY_MS)
             sink.write_milliseconds(expiry_ms)

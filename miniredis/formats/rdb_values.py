@@ -8,6 +8,7 @@ from miniredis.datatypes.hashes import HashValue
 from miniredis.datatypes.limits import EncodingLimits
 from miniredis.datatypes.lists.lists import ListValue
 from miniredis.datatypes.sets import SetValue
+from miniredis.datatypes.sorted_sets.expiring_sorted_sets import ExpiringSortedSet
 from miniredis.datatypes.sorted_sets.sorted_sets import SortedSet
 from miniredis.datatypes.streams.streams import StreamValue
 from miniredis.formats.codecs.array_codec import ArrayCodec
@@ -27,7 +28,7 @@ def build_registry(limits: EncodingLimits) -> ValueRegistry:
     registry.register(StringCodec(), [bytes, bytearray])
     registry.register(ListCodec(limits), [ListValue])
     registry.register(SetCodec(limits), [SetValue, ExpiringSet])
-    registry.register(SortedSetCodec(limits), [SortedSet])
+    registry.register(SortedSetCodec(limits), [SortedSet, ExpiringSortedSet])
     registry.register(HashCodec(limits), [HashValue])
     registry.register(StreamCodec(limits), [StreamValue])
     registry.register(ArrayCodec(), [ArrayValue])

@@ -195,6 +195,14 @@ class ValueCodec:
         else:
             self.save(value, sink)
 
+    def extension(self, value: object) -> bytes:
+        """What the formats of Redis cannot hold of `value`, or b"".  It is stored where other servers skip it."""
+        return b""
+
+    def extended(self, value: object, extension: bytes) -> object:
+        """The loaded `value` together with its extension.  Raises FormatError if that is corrupt."""
+        raise FormatError("bytes after the value")
+
     def module_name(self) -> bytes:
         """The module that another server needs for this type, or empty."""
         return b""
@@ -316,6 +324,10 @@ class ValueRegistry:
 
     def codec(self, value: object) -> ValueCodec:
         return self._by_class[type(value)]
+
+    def extended(self, value: object, extension: bytes) -> object:
+        """See `ValueCodec.extended`; also for a value of a module that was skipped."""
+        return self._by_class.get(type(value), ValueCodec()).extended(value, extension)
 
     def loader(self, code: int, version: int) -> ValueLoader:
         """Create a loader for this type code.  Raises FormatError if the type is unknown."""

@@ -12,6 +12,7 @@ from miniredis.datatypes.expiring_sets import ExpiringSet
 from miniredis.datatypes.layouts import learn_layouts
 from miniredis.datatypes.limits import EncodingLimits
 from miniredis.datatypes.shards import value_records
+from miniredis.datatypes.sorted_sets.sorted_sets import SortedSet
 from miniredis.datatypes.streams.streams import StreamValue
 from miniredis.formats import rdb_file
 from miniredis.formats.codecs.set_codec import TYPE_EXPIRY
@@ -40,11 +41,12 @@ def snapshot_version(keyspace: Keyspace) -> int:
     """The lowest RDB version for expiring fields and members.  Checks every key that has them."""
     needed = RDB_VERSION
     for database in keyspace.databases:
-        if database.volatile_keys.size() > 0:
-            needed = max(needed, FIELD_EXPIRY_RDB_VERSION)
-            for key, _ in database.volatile_keys.items():
-                if isinstance(database.table.peek(key), ExpiringSet):
-                    return rdb_version_of(TYPE_EXPIRY)
+        for key, _ in database.volatile_keys.items():
+            value = database.table.peek(key)
+            if isinstance(value, ExpiringSet):
+                return rdb_version_of(TYPE_EXPIRY)
+            if not isinstance(value, SortedSet):  # every version holds the extension of a sorted set
+                needed = FIELD_EXPIRY_RDB_VERSION
     return needed
 
 

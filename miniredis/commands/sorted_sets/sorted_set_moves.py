@@ -11,6 +11,8 @@ from miniredis.commands.arguments import parse_timeout
 from miniredis.commands.context import NOT_READY, Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.commands.key_specs import TAKE_KEY
+from miniredis.commands.lookup import settled
+from miniredis.commands.sorted_sets.sorted_set_expiry import SORTED_SET_EXPIRY
 from miniredis.commands.sorted_sets.sorted_set_ranges import ScoreRange
 from miniredis.commands.sorted_sets.sorted_sets import members_removed, write_sorted_set
 from miniredis.datatypes.sorted_sets.sorted_sets import SortedSet
@@ -27,7 +29,7 @@ MOVE_KEYS: Final = TAKE_KEY + "; index:2>range:last0/step1/limit0[RW+update]"
 def move_members(
     ctx: Context, source: bytes, giving: SortedSet, destination: bytes, members: list[bytes]
 ) -> list[list[object]]:
-    """Move members of `giving`, at least one; returns them with their scores."""
+    """Move members of `giving`, at least one, with their expiry; returns them with their scores."""
     taking = write_sorted_set(ctx, destination)
     is_new = taking is None
     if taking is None:
@@ -35,11 +37,13 @@ def move_members(
     moved: list[list[object]] = []
     removed = [b"ZREM", source]
     added = [b"ZADD", destination]
+    expiries = [giving.expiry_of(member) for member in members] if giving.has_expiries() else []
     for member in members:
         score = giving.score(member)
         assert score is not None
         giving.remove(member)
         taking.put(member, score)
+        taking.persist(member)
         moved.append([member, score])
         removed.append(member)
         added.append(format_double(score))
@@ -52,6 +56,8 @@ def move_members(
     members_removed(ctx, source, giving, len(moved), b"zrem")
     ctx.replay_as(removed)
     ctx.replay_as(added)
+    for at, at_ms in enumerate(expiries):
+        SORTED_SET_EXPIRY.change(ctx, destination, members[at], at_ms)
     return moved
 
 
@@ -74,7 +80,7 @@ class EndMove:
 
     def serve(self, ctx: Context, key: bytes) -> object:
         """Serve a blocked client; NOT_READY while the key has no sorted set."""
-        value = ctx.db.peek(key)
+        value = settled(ctx, key, ctx.db.peek(key))
         return self.take(ctx, key, value) if isinstance(value, SortedSet) else NOT_READY
 
 

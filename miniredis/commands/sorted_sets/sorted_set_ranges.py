@@ -12,6 +12,7 @@ from miniredis.commands.arguments import parse_int
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.commands.key_specs import DELETE_KEY, READ_KEY
+from miniredis.commands.sorted_sets.sorted_set_expiry import SORTED_SET_EXPIRY
 from miniredis.commands.sorted_sets.sorted_sets import (
     members_removed,
     read_sorted_set,
@@ -20,6 +21,7 @@ from miniredis.commands.sorted_sets.sorted_sets import (
     write_sorted_set,
 )
 from miniredis.datatypes.sorted_sets.sorted_sets import SortedSet
+from miniredis.formats.member_expiry import parse_expiry_command
 from miniredis.keyspace.effects import NOTIFY_GENERIC, NOTIFY_ZSET
 from miniredis.resp.errors import error, syntax_error
 from miniredis.resp.numbers import parse_double, round_double
@@ -411,6 +413,10 @@ def zremrangebyscore(ctx: Context, argv: list[bytes]) -> object:
     syntax="key min max",
 )
 def zremrangebylex(ctx: Context, argv: list[bytes]) -> object:
+    expiry = parse_expiry_command(argv)
+    if expiry is not None:
+        SORTED_SET_EXPIRY.change(ctx, argv[1], expiry[0], expiry[1])
+        return 0
     bounds = LexRange(argv[2], argv[3])
     value = write_sorted_set(ctx, argv[1])
     if value is None:

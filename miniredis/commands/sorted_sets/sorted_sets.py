@@ -16,6 +16,7 @@ from miniredis.commands.random_replies import drawn_items, drawn_pairs, is_endle
 from miniredis.commands.scanning import ScanOptions, parse_cursor, scan_reply
 from miniredis.datatypes.sorted_sets.sorted_sets import ADDED, CHANGED, SortedSet
 from miniredis.keyspace.effects import NOTIFY_ZSET
+from miniredis.keyspace.field_expiry import settle_fields
 from miniredis.resp.errors import error, out_of_range, syntax_error, wrong_number_of_arguments, wrong_type
 from miniredis.resp.numbers import format_double, parse_double
 from miniredis.resp.replies import NULL_ARRAY
@@ -29,17 +30,25 @@ RANDOM_PAIRS_MAX: Final = INT64_MAX // 2
 def read_sorted_set(ctx: Context, key: bytes) -> SortedSet | None:
     """The sorted set at `key` for a command that only reads; counts a hit or a miss."""
     value = ctx.db.lookup(key)
-    if value is None or isinstance(value, SortedSet):
-        return value
-    raise wrong_type()
+    if value is None:
+        return None
+    if not isinstance(value, SortedSet):
+        raise wrong_type()
+    return None if value.has_expiries() and not settle_fields(ctx.db, key, value) else value
 
 
 def write_sorted_set(ctx: Context, key: bytes) -> SortedSet | None:
     """The sorted set at `key` for a command that changes it."""
     value = ctx.db.lookup_write(key)
-    if value is None or isinstance(value, SortedSet):
-        return value
-    raise wrong_type()
+    if value is None:
+        return None
+    if not isinstance(value, SortedSet):
+        raise wrong_type()
+    if value.has_expiries() and not settle_fields(ctx.db, key, value):
+        # A replica may still store the set with expired, hidden members: a new set must not inherit them.
+        ctx.db.remove(key)
+        return None
+    return value
 
 
 def not_a_number() -> Exception:
@@ -122,10 +131,12 @@ def zadd(ctx: Context, argv: list[bytes]) -> object:
     return add_pairs(ctx, argv, options)
 
 
-def _add_one(ctx: Context, key: bytes, score: float, member: bytes) -> int:
+def _add_one(ctx: Context, key: bytes, score: float, member: bytes) -> object:
     """ZADD of one pair without options."""
     value = ctx.db.lookup_write(key)
     if isinstance(value, SortedSet):
+        if value.has_expiries():
+            return add_scored(ctx, key, [score], [member], AddOptions())
         done = value.put(member, score)
     elif value is None:
         created = SortedSet(ctx.keyspace.limits)
@@ -155,7 +166,7 @@ def add_pairs(ctx: Context, argv: list[bytes], options: AddOptions) -> object:
 
 
 def add_scored(ctx: Context, key: bytes, scores: list[float], members: list[bytes], options: AddOptions) -> object:
-    """Add members with these scores; returns the reply of ZADD."""
+    """Add members with these scores; returns the reply of ZADD.  A member loses its expiry, except by an increment."""
     value = write_sorted_set(ctx, key)
     if value is None:
         if options.only_known:
@@ -163,6 +174,8 @@ def add_scored(ctx: Context, key: bytes, scores: list[float], members: list[byte
         value = SortedSet(ctx.keyspace.limits)
     added = 0
     changed = 0
+    persisted = 0
+    persists = value.has_expiries() and not options.increment
     result: object = None
     for index, member in enumerate(members):
         score = scores[index]
@@ -184,11 +197,13 @@ def add_scored(ctx: Context, key: bytes, scores: list[float], members: list[byte
             added += 1
         elif done == CHANGED:
             changed += 1
-    if added or changed:
+        if persists and value.persist(member):
+            persisted += 1
+    if added or changed or persisted:
         if added == value.size():
             ctx.db.put(key, value)
         ctx.changed(NOTIFY_ZSET, b"zincr" if options.increment else b"zadd", key)
-        ctx.dirty(added + changed - 1)
+        ctx.dirty(max(added + changed, persisted) - 1)
     if options.increment:
         return result
     return added + changed if options.count_changed else added

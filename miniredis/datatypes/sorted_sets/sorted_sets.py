@@ -23,7 +23,7 @@ from miniredis.datatypes.limits import EncodingLimits
 from miniredis.datatypes.sorted_sets.packed_scores import PACKED_ENTRIES, PACKED_MEMBER, PackedScores
 from miniredis.datatypes.sorted_sets.score_index import ScoreIndex
 from miniredis.datatypes.table import Table
-from miniredis.datatypes.value import Value
+from miniredis.datatypes.value import Collection
 
 SAME: Final = 0
 ADDED: Final = 1
@@ -35,7 +35,7 @@ PACKED_OVERHEAD: Final = 48 + 40 + 33 + 64  # bytes for the objects of an empty 
 
 
 @mypyc_attr(acyclic=True)
-class SortedSet(Value):
+class SortedSet(Collection):
     """A sorted set; `limits` decides between the encodings "listpack" and "skiplist"."""
 
     def __init__(self, limits: EncodingLimits) -> None:
@@ -65,6 +65,9 @@ class SortedSet(Value):
                 return None
             return packed.score_at(rank)
         return cast("float | None", self._scores().get(member))
+
+    def contains(self, member: bytes) -> bool:
+        return self.score(member) is not None
 
     def find(self, members: list[bytes]) -> list[object]:
         """The scores of these members, None for missing ones; faster than `score` for each."""

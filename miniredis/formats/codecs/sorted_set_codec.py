@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 from miniredis.datatypes.limits import EncodingLimits
+from miniredis.datatypes.sorted_sets.expiring_sorted_sets import ExpiringSortedSet
 from miniredis.datatypes.sorted_sets.score_index import BLOCK_FILL
 from miniredis.datatypes.sorted_sets.sorted_sets import ADDED, SortedSet
 from miniredis.formats.compact.listpack import ListpackReader, encode
@@ -12,6 +13,7 @@ from miniredis.formats.compact.packed import PackedReader
 from miniredis.formats.compact.ziplist import ZiplistReader
 from miniredis.formats.digest import DIGEST_SIZE, digest_mix, digest_xor
 from miniredis.formats.errors import FormatError
+from miniredis.formats.member_expiry import decode_expiries, encode_expiries, expiry_command
 from miniredis.formats.rdb_primitives import RdbSink, RdbSource, parse_score
 from miniredis.formats.registry import (
     ITEMS_PER_COMMAND,
@@ -49,6 +51,7 @@ class SortedSetCodec(ValueCodec):
 
     def save(self, value: object, sink: RdbSink) -> None:
         assert isinstance(value, SortedSet)
+        value.show_hidden()  # a replica saves what its primary has not deleted yet
         size = value.size()
         if value.encoding() == b"listpack":
             sink.write_string(encode(_texts(value, 0, size)))
@@ -62,6 +65,20 @@ class SortedSetCodec(ValueCodec):
                 score = scores[index]
                 assert isinstance(score, float)
                 sink.write_double(score)
+
+    def extension(self, value: object) -> bytes:
+        assert isinstance(value, SortedSet)
+        return encode_expiries(value.expiries()) if value.has_expiries() else b""
+
+    def extended(self, value: object, extension: bytes) -> object:
+        assert isinstance(value, SortedSet)
+        expiring = ExpiringSortedSet(self._limits)
+        expiring.take_from(value)
+        for member, at_ms in decode_expiries(extension).items():
+            if at_ms < 0 or not expiring.contains(member):
+                raise FormatError("an impossible expiry of a member")
+            expiring.set_expiry(member, at_ms)
+        return expiring
 
     def load(self, code: int, version: int) -> ValueLoader:
         if code in (TYPE_TEXT_SCORES, TYPE_BINARY_SCORES):
@@ -83,6 +100,7 @@ class SortedSetCodec(ValueCodec):
 
     def replay(self, key: bytes, value: object, sink: CommandSink) -> None:
         assert isinstance(value, SortedSet)
+        value.show_hidden()
         size = value.size()
         for start in range(0, size, ITEMS_PER_COMMAND):
             texts = _texts(value, start, min(start + ITEMS_PER_COMMAND, size))
@@ -91,6 +109,8 @@ class SortedSetCodec(ValueCodec):
                 command.append(texts[index + 1])
                 command.append(texts[index])
             sink.command(command)
+        for member, at_ms in value.expiries().items():
+            sink.command(expiry_command(key, member, at_ms))
 
     def free_effort(self, value: object) -> int:
         assert isinstance(value, SortedSet)

@@ -1,0 +1,217 @@
+"""Expiry of the members of sorted sets."""
+
+from __future__ import annotations
+
+from random import Random
+
+import pytest
+
+from miniredis.formats.crc64 import crc64
+from miniredis.formats.errors import FormatError
+from miniredis.formats.member_expiry import encode_expiries
+from miniredis.formats.rdb_file import EXTENSION, RdbWriter
+from miniredis.formats.registry import CommandSink
+from miniredis.keyspace.database import EXPIRE_HIDE, EXPIRE_IGNORE
+from miniredis.keyspace.snapshot import LOADED, SnapshotLoader, SnapshotWriter
+
+from commands.conftest import CommandClient, CommandServer, ServerClock
+from commands.witness import Witness
+
+LATER = 4_102_444_800_000
+
+
+class Running(CommandSink):
+    def __init__(self, client):
+        self.client = client
+
+    def command(self, arguments):
+        self.client(*arguments)
+
+
+def integers(*numbers):
+    return b"*%d\r\n" % len(numbers) + b"".join(b":%d\r\n" % number for number in numbers)
+
+
+def members(client, command="ZRANGE z 0 -1"):
+    return b" ".join(client.run(command).split(b"\r\n")[2::2]).decode()
+
+
+def payload_of(client, key=b"z"):
+    return client(b"DUMP", key).split(b"\r\n", 1)[1][:-2]
+
+
+def value_of(server, key=b"z"):
+    return server.engine.keyspace.databases[0].table.get(key)
+
+
+def load(server, data):
+    loader = SnapshotLoader(server.engine.keyspace, drop_expired=False, verify=True, total_size=len(data))
+    loader.reader.feed(data)
+    loader.reader.finish()
+    while loader.run() != LOADED:
+        pass
+
+
+def test_members_expire_and_leave_the_ranks(client: CommandClient, clock: ServerClock, witness: Witness) -> None:
+    assert client.run("ZEXPIRE none 20 MEMBERS 1 a") == integers(-2)
+    client.run("ZADD z 1 a 2 b 3 c")
+    assert client.run("ZEXPIRE z 10 MEMBERS 3 a b x") == integers(1, 1, -2)
+    assert client.run("ZEXPIRE z 20 NX MEMBERS 1 b") == integers(0)
+    assert client.run("ZPEXPIRE z 20000 GT MEMBERS 1 b") == integers(1)
+    assert client.run("ZTTL z MEMBERS 4 a b c x") == integers(10, 20, -1, -2)
+    assert client.run("ZPTTL z MEMBERS 1 a") == integers(10_000)
+    assert client.run("ZPEXPIRETIME z MEMBERS 1 a") == integers(clock.now_ms + 10_000)
+    witness.commands()
+    assert witness.events() == ["zadd z", "zexpire z", "zexpire z"]
+    clock.advance(10)
+    assert client.run("ZRANK z c") == b":1\r\n"
+    assert witness.replayed() == ["ZREM z a"]
+    assert witness.events() == ["zexpired z"]
+    assert client.run("ZPERSIST z MEMBERS 3 a b c") == integers(-2, 1, -1)
+    assert client.run("ZEXPIREAT z 1 MEMBERS 2 b c") == integers(2, 2)
+    assert witness.events() == ["zpersist z", "zrem z", "del z"]
+    assert witness.replayed() == ["ZREMRANGEBYLEX z [ZPEXPIREAT -1 b -", "ZREM z b c"]
+
+
+@pytest.mark.parametrize(
+    ("command", "reply"),
+    [
+        ("ZCARD z", b":0\r\n"),
+        ("ZADD z 1 a", b":1\r\n"),
+        ("ZINCRBY z 2 a", b"$1\r\n2\r\n"),
+        ("ZPOPMIN z", b"*0\r\n"),
+        ("ZUNIONSTORE d 1 z", b":0\r\n"),
+        ("SORT z ALPHA", b"*0\r\n"),
+        ("GEOPOS z a", b"*1\r\n*-1\r\n"),
+        ("BZPOPMIN z 0", b""),
+    ],
+)
+def test_a_set_whose_members_have_all_expired_is_missing(client, clock, command, reply) -> None:
+    client.run("ZADD z 1 a")
+    client.run("ZEXPIRE z 1 MEMBERS 1 a")
+    clock.advance(2)
+    assert client.run(command) == reply
+
+
+def test_active_expiry_deletes_expired_members(server, client, clock, witness) -> None:
+    client.run("ZADD z 1 a 2 b")
+    client.run("ZEXPIRE z 10 MEMBERS 1 a")
+    client.run("RENAME z y")
+    witness.commands()
+    clock.advance(11)
+    client.run("PING")  # the server reads the clock once in a turn
+    server.engine.active_expiry.run(lambda: True)
+    server.engine.deliver_background(client.session)
+    assert witness.replayed() == ["ZREM y a"]
+
+
+@pytest.mark.parametrize(
+    ("command", "keeps"),
+    [
+        ("ZADD z 1 a", False),
+        ("ZADD z XX 5 a 6 b", False),
+        ("ZADD z NX 5 a", True),
+        ("ZADD z GT 0 a", True),
+        ("ZADD z INCR 1 a", True),
+        ("ZINCRBY z 1 a", True),
+        ("ZUNIONSTORE z 1 z", False),
+        ("COPY z y", True),
+    ],
+)
+def test_a_new_score_removes_the_expiry_and_an_increment_keeps_it(client, command, keeps) -> None:
+    client.run("ZADD z 1 a 2 b")
+    client.run(f"ZPEXPIREAT z {LATER} MEMBERS 1 a")
+    client.run(command)
+    assert client.run("ZPEXPIRETIME z MEMBERS 1 a") == integers(LATER if keeps else -1)
+
+
+def test_a_moved_member_keeps_its_expiry(client) -> None:
+    client.run("ZADD z 1 a 2 b")
+    client.run("ZADD y 5 b")
+    client.run(f"ZPEXPIREAT z {LATER} MEMBERS 1 a")
+    client.run(f"ZPEXPIREAT y {LATER} MEMBERS 1 b")
+    client.run("ZMOVEMEMBER z y MEMBERS 2 a b")
+    assert client.run("ZPEXPIRETIME y MEMBERS 2 a b") == integers(LATER, -1)
+
+
+def test_a_replica_hides_expired_members_until_its_primary_decides(server, client, clock) -> None:
+    client.run("ZADD z 1 a 2 b 3 c")
+    client.run("ZEXPIRE z 10 MEMBERS 2 a c")
+    server.engine.keyspace.set_expire_policy(EXPIRE_HIDE)
+    clock.advance(11)
+    assert members(client) == "b"
+    assert client.run("ZRANK z b") == b":0\r\n"
+    assert value_of(server).copy().stored_size() == 3
+    value_of(server)._check()
+    assert client.run("ZADD z 4 c") == b":1\r\n"  # a replica may be writable
+    server.engine.keyspace.set_expire_policy(EXPIRE_IGNORE)
+    assert members(client) == "a b c"
+    server.engine.keyspace.set_expire_policy(EXPIRE_HIDE)
+    client.run("ZREM z b c")
+    client.run("ZADD z 1 a")
+    client.run("ZEXPIRE z 1 MEMBERS 1 a")
+    clock.advance(2)
+    client.run("ZADD z 9 new")
+    assert value_of(server).expiries() == {}
+
+
+@pytest.mark.parametrize("size", [6, 300])
+def test_a_replica_a_snapshot_and_a_payload_have_the_same_expiries(server, client, clock, witness, size) -> None:
+    random = Random(size)
+    replica = CommandServer()
+    replica.engine.keyspace.set_expire_policy(EXPIRE_IGNORE)
+    stream = replica.client()
+    commands = [
+        "ZADD {k} {n} {m}", "ZADD {k} {n} {m} {n} other", "ZINCRBY {k} 1 {m}", "ZREM {k} {m}", "ZPOPMIN {k}",
+        "ZPOPMAX {k}", "ZREMRANGEBYRANK {k} 1 1", "ZPEXPIRE {k} {n}0 MEMBERS 1 {m}", "ZPEXPIRE {k} {n}0 MEMBERS 1 {m}",
+        "ZPEXPIRE {k} {n} LT MEMBERS 2 {m} other", "ZPERSIST {k} MEMBERS 1 {m}", "ZMOVEMEMBER z y MEMBERS 1 {m}",
+    ]  # fmt: skip
+    for key in "zy":
+        client.run(f"ZADD {key} " + " ".join(f"{number} m{number}" for number in range(size)))
+    for _ in range(400):
+        words = {"k": random.choice("zy"), "n": random.randrange(1, 40), "m": f"m{random.randrange(size)}"}
+        assert not client.run(random.choice(commands).format(**words)).startswith(b"-")
+        clock.advance(0.002)
+    for key in "zy":
+        client.run(f"ZADD {key} 1 last")
+        client.run(f"ZPEXPIREAT {key} {LATER} MEMBERS 1 last")
+    for argv in witness.commands():
+        stream(*argv)
+
+    writer = SnapshotWriter(server.engine.keyspace)
+    writer.begin([], [])
+    assert writer.version == 10
+    loaded, restored, rewritten = CommandServer(), CommandServer(), CommandServer()
+    load(loaded, b"".join(iter(writer.step, b"")))
+    for key in (b"z", b"y"):
+        assert restored.client()(b"RESTORE", key, b"0", payload_of(client, key)) == b"+OK\r\n"
+        value = value_of(server, key)
+        value._check()
+        server.engine.keyspace.values.codec(value).replay(key, value, Running(rewritten.client()))
+        for other in (value_of(each, key) for each in (replica, loaded, restored, rewritten)):
+            assert other.pairs(0, other.size()) == value.pairs(0, value.size())
+            assert other.expiries() == value.expiries()
+
+
+@pytest.mark.parametrize("bound", [b"[ZPEXPIREAT 5", b"[ZPEXPIREAT x a", b"[ZPEXPIREAT -2 a", b"[ZPEXPIREAT 5 none"])
+def test_other_empty_ranges_change_nothing(client, witness, bound) -> None:
+    client.run("ZADD z 1 a")
+    witness.commands()
+    assert client(b"ZREMRANGEBYLEX", b"z", bound, b"-") == b":0\r\n"
+    assert witness.commands() == []
+
+
+@pytest.mark.parametrize(
+    "extension",
+    [encode_expiries({b"none": 5}), encode_expiries({b"a": -5}), encode_expiries({b"a": 5}) + b"x", b"\x02\x01a"],
+)
+def test_corrupt_expiries_are_refused(server, client, extension) -> None:
+    client.run("ZADD z 1 a")
+    body = payload_of(client)[:-10] + extension + b"\x0a\x00"
+    assert client(b"RESTORE", b"y", b"0", body + crc64(body).to_bytes(8, "little")) == b"-ERR Bad data format\r\n"
+    writer = RdbWriter(server.engine.keyspace.values)
+    writer.database(0, 1, 0)
+    writer.aux(EXTENSION, extension)
+    writer.entry(b"y", value_of(server))
+    with pytest.raises(FormatError, match="in key 'y'"):
+        load(server, writer.finish())

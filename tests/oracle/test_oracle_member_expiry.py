@@ -1,0 +1,60 @@
+"""Real servers have no expiry for members of sorted sets: they must take our data with it, and skip the expiry."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from miniredis.keyspace.snapshot import SnapshotWriter
+
+from commands.conftest import CommandServer
+from commands.witness import Witness
+from oracle.comparison import Peer
+
+MEMBERS = b"*2\r\n$1\r\na\r\n$1\r\nb\r\n"
+
+
+@pytest.fixture(params=["oracle", "valkey_oracle", "redis8_oracle"])
+def real(request: pytest.FixtureRequest):
+    peer: Peer = request.getfixturevalue(request.param)
+    connection = peer.theirs.connect()
+    connection(b"FLUSHALL")
+    yield connection
+    connection(b"FLUSHALL")
+    connection.close()
+
+
+def fill(server: CommandServer):
+    client = server.client()
+    for command in ("ZADD z 1 a 2 b", "ZEXPIRE z 100 MEMBERS 2 a b", "ZPERSIST z MEMBERS 1 a"):
+        client.run(command)
+    return client
+
+
+def test_a_real_server_runs_the_replicated_commands_in_a_transaction(real) -> None:
+    server = CommandServer()
+    witness = Witness(server)
+    fill(server)
+    real(b"MULTI")
+    for argv in witness.commands():
+        real(*argv)
+    assert real(b"EXEC") == b"*4\r\n:2\r\n:0\r\n:0\r\n:0\r\n"
+    assert real(b"ZRANGE", b"z", b"0", b"-1") == MEMBERS
+
+
+def test_a_real_server_restores_the_payload(real) -> None:
+    payload = fill(CommandServer())(b"DUMP", b"z").split(b"\r\n", 1)[1][:-2]
+    assert real(b"RESTORE", b"z", b"0", payload) == b"+OK\r\n"
+    assert real(b"ZRANGE", b"z", b"0", b"-1") == MEMBERS
+
+
+def test_a_real_server_loads_the_snapshot(real) -> None:
+    server = CommandServer()
+    fill(server)
+    writer = SnapshotWriter(server.engine.keyspace)
+    writer.begin([], [])
+    folder, name = (real(b"CONFIG", b"GET", each).split(b"\r\n")[-2].decode() for each in (b"dir", b"dbfilename"))
+    Path(folder, name).write_bytes(b"".join(iter(writer.step, b"")))
+    assert real(b"DEBUG", b"RELOAD", b"NOSAVE") == b"+OK\r\n"
+    assert real(b"ZRANGE", b"z", b"0", b"-1") == MEMBERS
