@@ -113,7 +113,7 @@ int bless|set bless|clear arcount ardel ardelrange arinsert arlen armset arring 
  zinterstore zlexcount zrangestore zrem zremrangebylex zremrangebyrank zremrangebyscore zunionstore xgroup|destroy
 ints bitrangeintarray sexpire sexpireat sexpiretime spersist spexpire spexpireat spexpiretime spttl sttl
  lpos(count) hexpire hexpireat hexpiretime hpersist hpexpire hpexpireat hpexpiretime hpttl httl script|exists
- smismember waitaof
+ smismember waitaof zexpire zexpireat zexpiretime zpersist zpexpire zpexpireat zpexpiretime zpttl zttl
 ints? bitfield bitfield_ro
 int? arnext lpos zrank zrevrank memory|usage object|freq object|idletime object|refcount
 texts-or-none blmovem lpop(count) rpop(count) blpop brpop
@@ -128,7 +128,7 @@ texts lmovem acl|cat acl|help acl|list acl|users client|help cluster|getkeysinsl
  script|help slowlog|help xgroup|help xinfo|help zdiff zinter zrange zrangebylex zrangebyscore zrevrange
  zrevrangebylex zrevrangebyscore zunion
 texts? argetrange arlastitems armget geohash hgetdel hgetex hmget mget sort sort_ro
-list argrep arscan increx
+list argrep arscan increx rm
  cluster|slot-stats cluster|slots command command|getkeysandflags command|info commandlog|get georadius
  georadius_ro georadiusbymember georadiusbymember_ro latency|history latency|latest role slowlog|get
 status xcfgset xidmprecord trimslots hotkeys|start hotkeys|reset backup|start backup|seal backup|abort backup|cleanup

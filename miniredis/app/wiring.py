@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
+from miniredis.dispatch.clients.event_stream import EventStream
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_LOG_REQUESTS
 from miniredis.dispatch.stats.command_log import LARGE_REPLY, LARGE_REQUEST, SLOW
@@ -38,6 +39,16 @@ def follow_config(engine: Engine) -> None:
         engine.memory_limit.note_modifications(policy.endswith(b"-lrm"))
 
     def apply_notifications() -> None:
+        engine.event_stream = None
+        if classes := config.int("stream-keyspace-events"):
+            engine.event_stream = EventStream(
+                engine,
+                classes,
+                key=config.text("stream-keyspace-events-key"),
+                pattern=config.text("stream-keyspace-events-match"),
+                max_length=config.int("stream-keyspace-events-maxlen"),
+                maxmemory=config.bytes_of("maxmemory", engine.platform.total_memory_bytes),
+            )
         engine.notify_classes(config.int("notify-keyspace-events"))
 
     def apply_log_limits() -> None:
@@ -86,7 +97,8 @@ def follow_config(engine: Engine) -> None:
 
     config.follow(["rdb-version-check"], apply_version_check)
     config.follow(["import-mode"], lambda: engine.keyspace.set_imports(config.flag("import-mode")))
-    config.follow(["notify-keyspace-events"], apply_notifications)
+    event_stream = [f"stream-keyspace-events{ending}" for ending in ("", "-key", "-match", "-maxlen")]
+    config.follow(["notify-keyspace-events", *event_stream, "maxmemory"], apply_notifications)
 
     def apply_client_limits() -> None:
         limits = engine.client_limits

@@ -72,6 +72,10 @@ class Server:
         """Whether the client may read keys that its command does not name, such as those of SORT's patterns."""
         return True
 
+    def may_write_key(self, ctx: Context, argv: list[bytes], key: bytes) -> bool:
+        """Whether the client may change a key that its command does not name, such as one that RM finds."""
+        return True
+
     def flushed_all(self, ctx: Context) -> None:
         """FLUSHALL has emptied all databases: the files must not bring the keys back."""
 

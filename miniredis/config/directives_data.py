@@ -126,6 +126,18 @@ VALUES: Final = Group(
             "Which keyspace events are published: K and E for channels, S, T, I and V for hash fields, A"
             " or letters for event classes.",
         ),
+        Directive(
+            "stream-keyspace-events",
+            Events(),
+            '""',
+            "Which classes of keyspace events are appended to a stream, where they wait for their readers.",
+            "own",
+        ),
+        Directive("stream-keyspace-events-key", Text(), "__events__", "The key of that stream.", "own"),
+        Directive("stream-keyspace-events-match", Text(), "*", "Only events of keys with this pattern.", "own"),
+        Directive(
+            "stream-keyspace-events-maxlen", Integer(1, LONG_MAX), "100000", "Most entries of that stream.", "own"
+        ),
     ],
 )
 

@@ -18,6 +18,7 @@ from miniredis.commands.context import NOT_READY, Context, RetryAfter, Serve
 from miniredis.commands.declaration import FAST, Command
 from miniredis.config.config import Config
 from miniredis.dispatch.clients.blocking import Waiter
+from miniredis.dispatch.clients.event_stream import EventStream
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.failed_writes import after_defect
 from miniredis.dispatch.freeing import Freeing
@@ -48,6 +49,7 @@ class Delivery(ServerState):
         self.command_log = CommandLog()
         self.latency = LatencyMonitor()
         self.freeing = Freeing(time)
+        self.event_stream: EventStream | None = None
         self._nesting: int = 0  # depth of commands within commands: EXEC, scripts, modules
         #: The sinks that receive a script's commands, as redis.set_repl chose them: FOR_ bits.
         self.audience: int = FOR_ALL
@@ -119,21 +121,10 @@ class Delivery(ServerState):
             if is_dirty:
                 only_sink.append(session.context.db.index, argv, session.decoder.raw())
             return
-        if effects.replaying:
-            if effects.removals:
-                for removal in effects.removals:
-                    self._log(removal.db_index, removal.argv, None, FOR_ALL)
-            replay = effects.replay
-            if replay is not None:
-                if effects.replay_is_message:
-                    effects.replay_is_message = False
-                    for message in replay:
-                        self._log(session.context.db.index, message, None, self.audience & FOR_REPLICAS)
-                else:
-                    self._log_several(session.context.db.index, replay)
-            elif is_dirty:
-                raw = session.decoder.raw() if self._nesting == 0 else None
-                self._log(session.context.db.index, argv, raw, self.audience)
+        if self.event_stream is not None and effects.events and not (self.is_replica or session.is_replaying):
+            self._log_with_entries(session, argv, is_dirty, self.event_stream.append(effects.events))
+        elif effects.replaying:
+            self._log_effects(session, argv, is_dirty)
         if effects.concerns_follower and self.follower is not None:
             self.follower.on_effects(effects, session.id)
         if effects.records_all and (effects.events or effects.flushed or effects.swapped):
@@ -153,6 +144,37 @@ class Delivery(ServerState):
         effects.clear()
         if self._nesting == 0 and self.waiting.has_ready():
             self._serve_waiting()
+
+    def _log_effects(self, session: Session, argv: list[bytes], is_dirty: bool) -> None:
+        """Log what has expired or was evicted, then the command or what it wants replayed."""
+        effects = self.effects
+        if effects.removals:
+            for removal in effects.removals:
+                self._log(removal.db_index, removal.argv, None, FOR_ALL)
+        replay = effects.replay
+        if replay is not None:
+            if effects.replay_is_message:
+                effects.replay_is_message = False
+                for message in replay:
+                    self._log(session.context.db.index, message, None, self.audience & FOR_REPLICAS)
+            else:
+                self._log_several(session.context.db.index, replay)
+        elif is_dirty:
+            raw = session.decoder.raw() if self._nesting == 0 else None
+            self._log(session.context.db.index, argv, raw, self.audience)
+
+    def _log_with_entries(self, session: Session, argv: list[bytes], is_dirty: bool, entries: list[Replay]) -> None:
+        """Log the effects and their entries in the stream of events as one transaction."""
+        if not self.effects.replaying:
+            return
+        has_own_block = bool(entries) and self._block is None
+        if has_own_block:
+            self._block = []
+        self._log_effects(session, argv, is_dirty)
+        for entry in entries:
+            self._log(entry.db_index, entry.argv, None, FOR_ALL)
+        if has_own_block:
+            self._log_block()
 
     def _log(self, db_index: int, argv: list[bytes], raw: bytes | None, audience: int) -> None:
         if self._block is not None:
@@ -225,12 +247,14 @@ class Delivery(ServerState):
         self._nesting -= 1
         if self._nesting == 0:
             self._block_wall_us = 0
-            self._close_block()
+            self._log_block()
+            if self.waiting.has_ready():
+                self._serve_waiting()
         # Log the commands of the block, not the command that ran them (EXEC, EVAL).  This must come last, because
         # serving blocked clients clears the effects.
         self.effects.replay_nothing()
 
-    def _close_block(self) -> None:
+    def _log_block(self) -> None:
         block = self._block
         self._block = None
         if block:
@@ -240,8 +264,6 @@ class Delivery(ServerState):
                     sink.append(own[0].db_index, own[0].argv, own[0].raw)
                 elif own:
                     sink.append_block(own)
-        if self.waiting.has_ready():
-            self._serve_waiting()
 
     # -- blocked clients
 

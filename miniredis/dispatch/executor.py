@@ -17,6 +17,7 @@ from twisted.internet.defer import Deferred
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import Command
 from miniredis.commands.help import help_reply
+from miniredis.commands.key_specs import WRITE as WRITE_ACCESS
 from miniredis.config.config import Config
 from miniredis.dispatch.acl.acl import AccessControl
 from miniredis.dispatch.admission import admit, admit_queued
@@ -190,12 +191,19 @@ class Engine(Replying):
             return True
         return session.user.reads_all_keys(command, argv, ctx.db.index, len(self.keyspace.databases))
 
+    def may_write_key(self, ctx: Context, argv: list[bytes], key: bytes) -> bool:
+        session = ctx.client
+        assert isinstance(session, Session)
+        return self.acl.allows_keys(session, argv, [key], WRITE_ACCESS)
+
     def notify_classes(self, classes: int) -> None:
-        """Publish keyspace events of these NOTIFY_ classes from now on; 0 turns them off."""
+        """Publish keyspace events of these NOTIFY_ classes from now on, none for 0; `event_stream` may have changed."""
         self.notifications.classes = classes
         self.effects.names_fields = classes & NOTIFY_FIELDS != 0
+        self.effects.keeps_removed = self.event_stream is not None
+        wanted = classes | (0 if self.event_stream is None else self.event_stream.classes)
         for database in self.keyspace.databases:
-            database.notifies_overwriting = classes & (NOTIFY_OVERWRITTEN | NOTIFY_TYPE_CHANGED) != 0
+            database.notifies_overwriting = wanted & (NOTIFY_OVERWRITTEN | NOTIFY_TYPE_CHANGED) != 0
         if classes and self.notifications not in self.event_sinks:
             self.event_sinks.append(self.notifications)
         elif not classes and self.notifications in self.event_sinks:

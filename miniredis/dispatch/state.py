@@ -16,6 +16,7 @@ from miniredis.dispatch.clients.client_memory import ClientMemory
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.clients.watching import WatchedKeys
 from miniredis.dispatch.function_libraries import FunctionLibraries
+from miniredis.dispatch.gates import GATE_CLUSTER
 from miniredis.dispatch.log_buffer import LogBuffer
 from miniredis.dispatch.parts import Parts
 from miniredis.dispatch.port import Log, Platform, ShutdownRequest, TimeSource
@@ -27,7 +28,8 @@ from miniredis.keyspace.expiry import ActiveExpiry
 from miniredis.keyspace.key_prefixes import KeyPrefixes
 from miniredis.keyspace.keyspace import Keyspace
 from miniredis.keyspace.memory_estimate import MemoryEstimate
-from miniredis.keyspace.slots import SLOTS
+from miniredis.keyspace.slots import OURS, SLOTS
+from miniredis.resp.bytework import mark_of_key
 from miniredis.resp.replies import MapReply
 
 
@@ -392,9 +394,14 @@ class ServerState(Server):
 
     def refresh_listening(self) -> None:
         """Collect effects only while they are needed; call this when sinks, blocked clients or watched keys change."""
-        records_all = len(self.event_sinks) > 0 or not self.waiting.is_empty() or not self.watching.is_empty()
+        records_all = len(self.event_sinks) > 0 or self.effects.keeps_removed
+        records_all = records_all or not self.waiting.is_empty() or not self.watching.is_empty()
         self.effects.choose_records(records_all, len(self.log_sinks) > 0)
         self.only_sink = self.log_sinks[0] if len(self.log_sinks) == 1 and not records_all else None
+
+    def owns_slot_of(self, key: bytes) -> bool:
+        """Whether this server may write the key: always, except on a node of a cluster that does not serve its slot."""
+        return not self.gates & GATE_CLUSTER or mark_of_key(self.served_slots, key) == OURS
 
     def set_follower(self, follower: EventSink | None, keys: KeyPrefixes | None) -> None:
         """Report flushes, swaps and changes of documents at these keys of database 0; None for both ends that.

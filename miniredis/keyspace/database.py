@@ -14,6 +14,7 @@ from miniredis.datatypes.table import Table
 from miniredis.datatypes.value import Value
 from miniredis.keyspace.clock import KeyspaceClock, MemoryCount, Statistics
 from miniredis.keyspace.effects import (
+    NOTIFY_EVICTED,
     NOTIFY_EXPIRED,
     NOTIFY_KEY_MISS,
     NOTIFY_NEW,
@@ -288,9 +289,21 @@ class Database:
 
     def expire_now(self, key: bytes) -> None:
         """Delete an expired key and report it."""
-        self.remove(key)
         self.statistics.expired += 1
-        self.effects.note_removal(self.index, NOTIFY_EXPIRED, b"expired", key, b"DEL")
+        self._drop(key, NOTIFY_EXPIRED, b"expired")
+
+    def evict(self, key: bytes) -> None:
+        """Delete a key to free memory, and report it."""
+        self.statistics.evicted += 1
+        self._drop(key, NOTIFY_EVICTED, b"evicted")
+
+    def _drop(self, key: bytes, kind: int, event: bytes) -> None:
+        effects = self.effects
+        value = self.table.peek(key) if effects.keeps_removed else None
+        self.remove(key)
+        effects.note_removal(self.index, kind, event, key, b"DEL")
+        if value is not None and isinstance(value, (bytes, bytearray)):
+            effects.keep_removed([bytes(value)])
 
     def _has_expired(self, words: list[bytes], first: int) -> bool:
         """Whether the expiry of any of the keys words[first:] has passed."""

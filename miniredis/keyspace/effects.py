@@ -45,7 +45,7 @@ GROUP_DESTROYED: Final = b"xgroup-destroy"
 class Event:
     """A keyspace event; `modified` says whether the key changed."""
 
-    __slots__ = ("db_index", "fields", "key", "kind", "modified", "name")
+    __slots__ = ("db_index", "fields", "key", "kind", "modified", "name", "removed")
 
     def __init__(self, db_index: int, kind: int, name: bytes, key: bytes, modified: bool) -> None:
         self.db_index = db_index
@@ -55,6 +55,8 @@ class Event:
         self.modified = modified
         #: The fields of the hash that changed; recorded only while `names_fields`.
         self.fields: list[bytes] | None = None
+        #: The value of an expired or evicted string, or the expired items of a collection; see `keeps_removed`.
+        self.removed: list[bytes] | None = None
 
 
 class Removal:
@@ -94,6 +96,8 @@ class Effects:
         self.replaying = False
         #: Whether the changed fields of hashes are recorded; implies `records_all`.
         self.names_fields = False
+        #: Whether events of expiry and eviction get what was removed; implies `records_all`.
+        self.keeps_removed = False
         #: `records_all`, `replaying` or `concerns_follower`: the engine must deliver the effects.
         self.active = False
         self.events: list[Event] = []
@@ -144,6 +148,10 @@ class Effects:
     def name_fields(self, fields: list[bytes]) -> None:
         """Add the changed fields to the last event; call only while `names_fields`."""
         self.events[-1].fields = fields
+
+    def keep_removed(self, removed: list[bytes]) -> None:
+        """Add what was removed to the last event; call only while `keeps_removed`."""
+        self.events[-1].removed = removed
 
     def notify(self, db_index: int, kind: int, name: bytes, key: bytes) -> None:
         """Record an event for a key that did not change."""

@@ -10,7 +10,6 @@ from typing import Final
 
 from miniredis.datatypes.table import Table
 from miniredis.keyspace.database import Database
-from miniredis.keyspace.effects import NOTIFY_EVICTED
 from miniredis.keyspace.keyspace import Keyspace
 
 POOL: Final = 16
@@ -49,10 +48,7 @@ class Eviction:
         chosen: Candidate | None = self._random_key() if self.policy.endswith(b"-random") else self._best_key()
         if chosen is None:
             return False
-        database = self.keyspace.databases[chosen.db_index]
-        database.remove(chosen.key)
-        self.keyspace.statistics.evicted += 1
-        self.keyspace.effects.note_removal(database.index, NOTIFY_EVICTED, b"evicted", chosen.key, b"DEL")
+        self.keyspace.databases[chosen.db_index].evict(chosen.key)
         return True
 
     def _random_key(self) -> Candidate | None:

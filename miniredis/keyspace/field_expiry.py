@@ -66,6 +66,8 @@ def delete_due_fields(database: Database, key: bytes, value: Value, limit: int) 
         effects.changed_event(database.index, NOTIFY_EXPIRED | kind.event_class, kind.letter + b"expired", key)
         if effects.names_fields and kind.is_field:
             effects.name_fields(due)
+        if effects.keeps_removed:
+            effects.keep_removed(due)
     if value.size() == 0:
         database.remove(key)
         if effects.listening:

@@ -1,6 +1,7 @@
 """Servers and Python names that each page needs, and the blocks that are not run, with the reason."""
 
 BESIDE = {
+    "extensions.rst": ["miniredis-server --port 6379 --save ''"],
     "twisted.rst": ["miniredis-server --port 6379 --save ''", "miniredis-cluster 3 --port 7000"],
 }
 PREPARATIONS = {

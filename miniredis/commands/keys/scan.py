@@ -1,14 +1,20 @@
-"""Commands that read the names of keys: SCAN, KEYS, RANDOMKEY."""
+"""Commands that go through the names of keys: SCAN, RM, KEYS, RANDOMKEY."""
 
 from __future__ import annotations
+
+from typing import Final
 
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.commands.lookup import type_name
 from miniredis.commands.scanning import ScanOptions, parse_cursor, scan_reply
+from miniredis.keyspace.effects import NOTIFY_GENERIC
 from miniredis.resp.glob import Glob
 
 group = CommandGroup("generic")
+
+#: RM looks at no more than about this many keys for each one that it is to delete.
+MAX_VISITS_PER_DELETION: Final = 100
 
 
 @group.command(
@@ -34,6 +40,37 @@ def scan(ctx: Context, argv: list[bytes]) -> object:
         if value is not None and (options.type_name is None or type_name(value).lower() == options.type_name):
             found.append(key)
     return scan_reply(cursor, found)
+
+
+@group.command(
+    "RM",
+    flags="write",
+    since="8.10.0",
+    complexity="O(1) for each call, O(N) for a whole round, where N is the number of keys.",
+    summary="Iterates over the keys of the database and deletes those that match.",
+    syntax="cursor [MATCH pattern] [TYPE type] [COUNT count]",
+    acl="dangerous",
+    tips="nondeterministic_output request_policy:special response_policy:special",
+)
+def rm(ctx: Context, argv: list[bytes]) -> object:
+    cursor = parse_cursor(argv[1])
+    options = ScanOptions(argv, 2, b"TYPE")
+    db = ctx.db
+    deleted = 0
+    for _ in range(MAX_VISITS_PER_DELETION):
+        cursor, keys = db.table.scan(cursor, options.count)
+        for key in options.matching(keys):
+            value = db.peek(key)
+            if value is None or (options.type_name is not None and type_name(value).lower() != options.type_name):
+                continue
+            if ctx.server.may_write_key(ctx, argv, key):
+                db.remove(key)
+                ctx.changed(NOTIFY_GENERIC, b"del", key)
+                ctx.replay_as([b"DEL", key])  # one for each key: in a cluster they are in different slots
+                deleted += 1
+        if cursor == 0 or deleted >= options.count:
+            break
+    return [b"%d" % cursor, deleted]
 
 
 @group.command(

@@ -1,0 +1,92 @@
+"""Appends keyspace events to a capped stream (stream-keyspace-events), where they wait for their readers.
+
+The entries are changes of the command that caused the events: `Delivery` logs both in one transaction.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from miniredis.datatypes.streams.stream_ids import MAX_ID, format_id
+from miniredis.datatypes.streams.streams import StreamValue
+from miniredis.dispatch.sinks import Replay
+from miniredis.dispatch.state import ServerState
+from miniredis.keyspace.database import Database
+from miniredis.keyspace.effects import NOTIFY_KEY_MISS, NOTIFY_STREAM, Event
+from miniredis.resp.glob import Glob
+
+#: The stream takes at most this part of maxmemory: otherwise evicting a key, whose value it keeps, would free nothing.
+MEMORY_DIVISOR: Final = 10
+
+
+def entries_of(event: Event) -> list[list[bytes]]:
+    """The fields and values of each entry for an event."""
+    head = [b"event", event.name, b"key", event.key]
+    removed = event.removed
+    if removed is None:
+        return [head]
+    name = b"value" if event.name in (b"expired", b"evicted") else b"field" if event.name == b"hexpired" else b"member"
+    return [[*head, name, each] for each in removed]
+
+
+class EventStream:
+    def __init__(
+        self, state: ServerState, classes: int, key: bytes, pattern: bytes, max_length: int, maxmemory: int
+    ) -> None:
+        self._state = state
+        #: A read must not become a write: it may run while writes are paused.
+        self.classes = classes & ~NOTIFY_KEY_MISS
+        self._key = key
+        self._pattern = Glob(pattern)
+        self._max_length = max_length
+        self._max_bytes = maxmemory // MEMORY_DIVISOR
+        self._has_warned = False
+
+    def append(self, events: list[Event]) -> list[Replay]:
+        """Append the chosen events, add an event for each stream that changed, and return the commands to log."""
+        commands: list[Replay] = []
+        for event in events:
+            if event.kind & self.classes and event.key != self._key and self._pattern.matches(event.key):
+                database = self._state.keyspace.databases[event.db_index]
+                for entry in entries_of(event):
+                    self._add(database, entry, commands)
+        for db_index in dict.fromkeys([command.db_index for command in commands]):
+            self._state.effects.changed_event(db_index, NOTIFY_STREAM, b"xadd", self._key)
+        self._state.effects.dirty += len(commands)
+        return commands
+
+    def _add(self, database: Database, entry: list[bytes], commands: list[Replay]) -> None:
+        stream = self._stream_in(database)
+        if stream is None:
+            return
+        entry_id = stream.next_id(database.clock.now_ms)
+        stream.add(entry_id, entry)
+        stream.trim_to_length(self._max_length, approximate=False, limit=0)
+        while 0 < self._max_bytes < stream.memory() and stream.size() > 1:
+            stream.trim_to_length(stream.size() * 7 // 8, approximate=False, limit=0)
+        if database.memory.active:
+            database.recount(stream)
+        argv = [b"XADD", self._key, b"MAXLEN", b"%d" % stream.size(), format_id(entry_id), *entry]
+        commands.append(Replay(database.index, argv, None))
+
+    def _stream_in(self, database: Database) -> StreamValue | None:
+        """The stream, which is created if need be; None, with one warning, while this server cannot write it."""
+        key = self._key
+        if not self._state.owns_slot_of(key):
+            self._warn("is in a slot that this node does not serve")
+            return None
+        stream = database.table.get(key)
+        if stream is None:
+            stream = StreamValue(self._state.keyspace.limits)
+            database.put(key, stream)
+        if not isinstance(stream, StreamValue) or stream.last_id == MAX_ID:
+            self._warn("is not a stream that can take entries")
+            return None
+        self._has_warned = False
+        database.kept.set(key, value=True)
+        return stream
+
+    def _warn(self, reason: str) -> None:
+        if not self._has_warned:
+            self._has_warned = True
+            self._state.log("warning", f"Keyspace events are dropped: stream-keyspace-events-key {reason}.")
