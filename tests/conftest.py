@@ -50,7 +50,8 @@ def pytest_sessionstart() -> None:
     package = find_spec("miniredis")
     if package is not None:
         for module in walk_packages(package.submodule_search_locations, "miniredis."):
-            if not module.name.startswith("miniredis.operating_system.win"):  # they load only on Windows
+            # These load only on Windows, and only with Celery.
+            if not module.name.startswith(("miniredis.operating_system.win", "miniredis.embedded.celery_classes")):
                 import_module(module.name)
 
 

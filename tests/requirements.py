@@ -20,7 +20,8 @@ def requirements(extras: list[str], lowest: bool = False) -> list[str]:
     needed = _lines(config["options"]["install_requires"])
     others = [line for extra in extras for line in _lines(config["options.extras_require"][extra])]
     if lowest:
-        needed = [line.replace(">=", "==") for line in needed]
+        # The tests need a newer redis-py than the package; tests/system runs the older ones.
+        needed = [line if _name(line) in map(_name, others) else line.replace(">=", "==") for line in needed]
         others = [line for line in others if not line.startswith("mypy")]  # mypy needs a newer mypy_extensions
     return needed + others
 

@@ -23,6 +23,7 @@ PACKAGE = ROOT / "miniredis"
 #: A package imports only from those before it.
 ORDER = (
     "operating_system",
+    "embedded",
     "native",
     "resp",
     "config",
@@ -192,6 +193,8 @@ def test_packages_import_only_from_packages_before_them() -> None:
             target = imported_package(item)
             if not target or target == source.package:
                 continue
+            if source.name == "miniredis" and target == "embedded" and (item.deferred or item.typing):
+                continue  # miniredis.open
             if not source.package:
                 wrong.append(f"{source.at(item.line)}: the top of the package imports {target}")
             elif source.package == "client" and target != "resp":

@@ -32,8 +32,9 @@ NEVER_IMPORTED = {
 #: Libraries that are used only if they are installed.
 OPTIONAL = {
     "pytest": "it loads our plugin, never the other way round",
-    "redis": "clients of a test server: whoever asks for one has it",
-    "valkey": "likewise, for FakeValkey",
+    "celery": "only Celery itself imports the module that extends it",
+    "kombu": "likewise",
+    "valkey": "for FakeValkey: whoever asks for it has the library",
 }
 
 

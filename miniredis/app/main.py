@@ -11,27 +11,33 @@ import gc
 import os
 import signal
 import sys
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
+from importlib import import_module
 from types import FrameType
 from typing import TYPE_CHECKING, Any
 
 from miniredis import operating_system
+from miniredis.app.programs.subcommands import SUBCOMMANDS
 
 if TYPE_CHECKING:
+    from miniredis.app.process import ServerProcess
     from miniredis.app.programs.options import Start
 
 
 def main(words: Sequence[str] | None = None) -> None:
-    """Run `miniredis`, which starts a server with the arguments of miniredis-server.
+    """Run `miniredis`, which runs a subcommand, or else starts a server with the arguments of miniredis-server.
 
-    It has an entry point of its own so that it can have subcommands: miniredis-server must take any first word as the
-    name of a file, as redis-server does.
+    miniredis-server has no subcommands: it must take any first word as the name of a file, as redis-server does.
     """
+    given = sys.argv[1:] if words is None else words
+    if given and given[0] in SUBCOMMANDS:
+        open_standard_descriptors()
+        sys.exit(import_module(SUBCOMMANDS[given[0]].module).main(given[1:]))
     prepare_process()
     from miniredis.app.programs.options import start_or_exit
 
-    run(start_or_exit(sys.argv[1:] if words is None else words, "miniredis"))
+    run(start_or_exit(given, "miniredis"))
 
 
 def server(words: Sequence[str] | None = None) -> None:
@@ -96,8 +102,8 @@ def _interrupted(number: int, frame: FrameType | None) -> None:
     os._exit(128 + number)
 
 
-def run(start: Start) -> None:
-    """Run the server until it is stopped."""
+def run(start: Start, new_process: Callable[[Start, Any], ServerProcess] | None = None) -> None:
+    """Run the server until it is stopped; `new_process` creates another kind than the usual one."""
     if start.config.int("cluster-local"):
         run_cluster(start)
         return
@@ -112,7 +118,7 @@ def run(start: Start) -> None:
     from miniredis.app.process import ServerProcess, write_file
 
     end_substitutes()
-    process = ServerProcess(start, reactor)
+    process = (new_process or ServerProcess)(start, reactor)
     gc.freeze()  # examining these objects would take a tenth of the start
     observer: Any = process.log
     # Text that libraries print becomes log events, so that it cannot appear in the middle of a log line.

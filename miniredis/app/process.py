@@ -36,7 +36,8 @@ from miniredis.config.rewriter import rewrite
 from miniredis.dispatch.clients.pause import FOR_SHUTDOWN
 from miniredis.dispatch.gates import GATE_BUSY
 from miniredis.dispatch.port import ShutdownRequest
-from miniredis.operating_system import RELOAD_SIGNALS, REOPEN_SIGNALS, STOP_SIGNALS
+from miniredis.embedded.folder import Folder
+from miniredis.operating_system import RELOAD_SIGNALS, REOPEN_SIGNALS, STOP_SIGNALS, LockMode
 from miniredis.operating_system.allocator import Allocator, release_code_pages
 from miniredis.resp.errors import ReplyError, error
 
@@ -46,6 +47,9 @@ STOP_MS: Final = 1 << 40
 
 class ServerProcess(Service):
     """The service that both twistd and miniredis-server run."""
+
+    #: Servers may share a folder with each other, but not with that of `miniredis.open`.
+    folder_lock_mode = LockMode.SHARED
 
     def __init__(self, start: Start, reactor: Any) -> None:
         self.start = start
@@ -61,6 +65,7 @@ class ServerProcess(Service):
         self._could_not_stop = False
         #: The clients whose SHUTDOWN waits for replicas.
         self._waiting: list[Deferred[object]] = []
+        self._folder_lock: int | None = None
         self._choose_port()
         self.log = ServerLog(self.config, open_log_file(start.log_path), self._role)
         try:
@@ -215,6 +220,7 @@ class ServerProcess(Service):
         keeps_data = self.config.save_points() or self.config.flag("appendonly")
         if self.config.sentinel or not keeps_data:
             return
+        self._lock_folder()
         reason = why_not_writable(".")
         if reason:
             self.server.log(
@@ -222,6 +228,17 @@ class ServerProcess(Service):
                 f"The folder {os.getcwd()} cannot be written ({reason}): saving will fail, and writes will then be "
                 "refused. Choose another folder by --dir, or keep nothing on disk by --save '' --appendonly no.",
             )
+
+    def _lock_folder(self) -> None:
+        """Without the append-only file, whose lock would tell, each server would overwrite the other's data."""
+        try:
+            self._folder_lock = Folder(os.getcwd()).lock_data(self.folder_lock_mode)
+        except OSError:  # the folder cannot be locked
+            return
+        if self._folder_lock is None:
+            user = "miniredis.open()" if self.folder_lock_mode is LockMode.SHARED else "a miniredis-server"
+            self.server.log("warning", f"The folder {os.getcwd()} is in use by {user}. Stop that one first.")
+            raise SystemExit(1)
 
     def startService(self) -> None:
         self.running = 1
@@ -245,7 +262,11 @@ class ServerProcess(Service):
         self.running = 0
         self._stopping = True
         self.supervisor.stopping()
-        return self.server.stopService()
+        stopped = self.server.stopService()
+        if self._folder_lock is not None:
+            os.close(self._folder_lock)
+            self._folder_lock = None
+        return stopped
 
     # -- signals
 

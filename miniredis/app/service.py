@@ -295,6 +295,10 @@ class MiniRedisService(Service):
     def _hz_changed(self) -> None:
         self._loop.interval = 1 / self.config.int("hz")
 
+    def add_port(self, listen: Callable[[SessionFactory], object]) -> None:
+        """Accept clients on one more port: `listen` gets the factory of their sessions, and returns the port."""
+        self._ports.add(listen)
+
     def tcp_port(self) -> int:
         """The port in use; with port 0 the system has chosen it."""
         return int(self._ports.tcp[0].getHost().port) if self._ports.tcp else 0

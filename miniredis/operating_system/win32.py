@@ -29,6 +29,7 @@ INVALID_HANDLE: Final = HANDLE(-1).value
 
 GENERIC_READ: Final = 0x8000_0000
 GENERIC_WRITE: Final = 0x4000_0000
+FILE_SHARE_READ: Final = 1
 FILE_SHARE_READ_WRITE_DELETE: Final = 7
 CREATE_NEW, CREATE_ALWAYS, OPEN_EXISTING, OPEN_ALWAYS, TRUNCATE_EXISTING = range(1, 6)
 FILE_ATTRIBUTE_NORMAL: Final = 0x80
@@ -39,6 +40,11 @@ LOCKFILE_FAIL_IMMEDIATELY: Final = 1
 LOCKFILE_EXCLUSIVE_LOCK: Final = 2
 #: Nobody else can read or write a locked byte, so the lock is on one far beyond the end of the file.
 LOCKED_BYTE: Final = 0x7FFF_FFF0
+
+#: An access list in SDDL: full access for the owner, the system and administrators, for all that the folder contains.
+OWNER_ONLY: Final = "D:P(A;OICI;FA;;;OW)(A;OICI;FA;;;SY)(A;OICI;FA;;;BA)"
+SDDL_REVISION: Final = 1
+DACL_SECURITY_INFORMATION: Final = 4
 
 SYNCHRONIZE: Final = 0x0010_0000
 WAIT_TIMEOUT: Final = 0x102
@@ -192,6 +198,31 @@ def lock(descriptor: int, *, is_exclusive: bool, waits: bool) -> bool:
 def unlock(descriptor: int) -> None:
     """End the lock of this descriptor, if it has one."""
     _unlock_file(msvcrt.get_osfhandle(descriptor), 0, 1, 0, Overlapped(offset=LOCKED_BYTE))
+
+
+def open_denying(path: str, *, is_exclusive: bool) -> int | None:
+    """Open a file so that others cannot open it, or only for reading; None if they have it open in that way."""
+    access, share = (GENERIC_READ | GENERIC_WRITE, 0) if is_exclusive else (GENERIC_READ, FILE_SHARE_READ)
+    handle: int = _create_file(path, access, share, None, OPEN_ALWAYS, FILE_ATTRIBUTE_NORMAL, None)
+    if handle != INVALID_HANDLE:
+        return msvcrt.open_osfhandle(handle, os.O_NOINHERIT)
+    if ctypes.get_last_error() == ERROR_SHARING_VIOLATION:
+        return None
+    raise _last_error(path)
+
+
+def restrict_to_owner(path: str) -> None:
+    """Replace the access list of a folder by `OWNER_ONLY`."""
+    advapi32 = ctypes.WinDLL("advapi32", use_last_error=True)
+    descriptor = LPVOID()
+    convert = advapi32.ConvertStringSecurityDescriptorToSecurityDescriptorW
+    if not convert(OWNER_ONLY, SDDL_REVISION, byref(descriptor), None):
+        raise _last_error(path)
+    try:
+        if not advapi32.SetFileSecurityW(path, DACL_SECURITY_INFORMATION, descriptor):
+            raise _last_error(path)
+    finally:
+        _KERNEL32.LocalFree(descriptor)
 
 
 # -- processes

@@ -56,6 +56,8 @@ class AofLog(LogBuffer):
         self.delayed_syncs: int = 0
         #: False until the first base is written: a start would not load this file, even if it is synced.
         self.has_base: bool = True
+        #: Whether a write that is not in the file gets its reply, as in Redis; if not, its client is disconnected.
+        self.answers_unwritten: bool = True
         self._crc: int = 0
         self._uncovered: int = 0
         self._checksum_bytes: int = 0  # approximate bytes of checksums in the file
@@ -153,7 +155,9 @@ class AofLog(LogBuffer):
         if self.config.text("appendfsync") == b"always":
             self._settle_always()
             return
-        self._write()
+        if not self._write() and not self.answers_unwritten:
+            for port in list(self.held):
+                port.close(abort=True)
         # Without `always`, replies are sent even after a failed write, as in Redis; the data is kept and written again.
         self.release(self.appended)
 

@@ -50,6 +50,8 @@ class Persistence(Rewriting):
         self._start_files: StartFiles = StartFiles(engine, disk, self.files, self.snapshots)
         self.loading: Loading | None = None
         self.on_fatal: Callable[[str], None] = _ignore
+        #: For `AofLog.answers_unwritten`.
+        self.answers_unwritten: bool = True
         self._loaded: Loading | None = None
         self._is_reloading: bool = False
         #: The value of `dir` at the start, and the directory that it meant.
@@ -186,6 +188,10 @@ class Persistence(Rewriting):
             return b"on " + state
         return (b"after " if files.is_known() else b"beside ") + state
 
+    def count_growth_from_base(self) -> None:
+        """Count the loaded commands as growth: a log to which each of many starts adds a little is rewritten, too."""
+        self.size_after_rewrite = self._base_size()
+
     def _base_size(self) -> int:
         base = self.files.manifest.base
         if base is None:
@@ -202,6 +208,7 @@ class Persistence(Rewriting):
         log.on_fatal = self._fatal
         log.spares_disk = self._spares_disk
         log.unix_s = self.now_s
+        log.answers_unwritten = self.answers_unwritten
         return log
 
     def _use_log(self, log: AofLog) -> None:

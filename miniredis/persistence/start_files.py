@@ -9,7 +9,7 @@ An RDB file contains the state of the log when it was written, in its field `log
 STATE changes with every byte of the log.  If there are both a log and an RDB file at the start, the server loads:
 
     appendonly yes   the log, or the RDB file if it was written after the log; it then becomes the log's base
-    appendonly no    the RDB file
+    appendonly no    the RDB file; in a folder of `miniredis.open` the log, if it was on and has grown since
 
 If there is only one of them, it is loaded, whatever `appendonly` says.  However, without an RDB file, a server that is
 configured to store nothing (no save points, no log) starts empty.  With `preload-file`, only that file is loaded.
@@ -23,6 +23,7 @@ import os
 from typing import Final
 
 from miniredis.dispatch.executor import Engine
+from miniredis.embedded.folder import PRIVATE_FOLDER
 from miniredis.formats import rdb_file
 from miniredis.formats.errors import FormatError
 from miniredis.formats.manifest import parse_manifest
@@ -62,16 +63,19 @@ class StartFiles:
         if not has_snapshot and not wants_log and not self.engine.config.save_points():
             self._compare_with_log((b"", b""))
             return []
-        if has_snapshot and not wants_log:
+        if has_snapshot and not wants_log and not self._is_behind_embedded_log(path):
             self._compare_with_log(self._log_state(path))
             return [self._snapshot(path, becomes_base=False)]
         files = self.log_files.open()
-        if not has_snapshot:
+        if has_snapshot and not wants_log:
+            self.snapshots.note_known(path)
+        if not has_snapshot or not wants_log:
             if files:
                 if not files[0].is_shared:  # otherwise it will soon have more than we load
                     self.log_files.note_known()
                 if not wants_log:
-                    self.engine.log("notice", f"There is no {path}: the append only file is loaded")
+                    reason = f"{path} is older" if has_snapshot else f"There is no {path}"
+                    self.engine.log("notice", f"{reason}: the append only file is loaded")
             return files
         if not files:
             self.engine.log("notice", f"{path} becomes the base of the new append only file")
@@ -90,6 +94,13 @@ class StartFiles:
                 f"{path} is not loaded, since the append only file is. The next snapshot will not overwrite it",
             )
         return files
+
+    def _is_behind_embedded_log(self, path: str) -> bool:
+        """Whether the folder is one of `miniredis.open`, and its log has grown since this RDB file was written."""
+        if not self.disk.exists(os.path.join(os.path.dirname(path), PRIVATE_FOLDER)) or not self.disk.is_file(path):
+            return False
+        kind, state = self._log_state(path)
+        return kind == b"on" and self.log_files.state() not in (b"", state)
 
     def _preloaded(self, kind: str, path: str) -> list[LoadedFile]:
         """The files of preload-file, which are never written to.  Raises LoadError if it is invalid."""

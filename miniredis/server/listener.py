@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import errno
+import os
 import socket
 from typing import Any
 
@@ -141,3 +142,20 @@ class SessionPort:
 
     def logPrefix(self) -> str:
         return "sessions"
+
+
+class UnixSessionPort(SessionPort):
+    """The same for a Unix socket, which it gets by `adopt`."""
+
+    def _take(self, accepted: socket.socket, address: Any) -> None:
+        accepted.setblocking(False)  # noqa: FBT003
+        try:
+            refusal = self.factory.admit("")
+            if refusal:
+                self._refuse(accepted, refusal)
+                return
+            name = os.fsencode(accepted.getsockname()) + b":0"
+        except OSError:  # the peer has already disconnected
+            accepted.close()
+            return
+        add_client(self.reader.hub, accepted, name, name).is_unix = True

@@ -65,7 +65,8 @@ class SessionConnection(HubConnection):
             self.hub.put_off(self)
 
     def gather_packets(self) -> None:
-        self.sock.setsockopt(IPPROTO_TCP, TCP_NODELAY, 0)
+        if not self.is_unix:
+            self.sock.setsockopt(IPPROTO_TCP, TCP_NODELAY, 0)
 
     def unsent_bytes(self) -> int:
         return self.unsent_size

@@ -139,6 +139,18 @@ class MovableClock:
         self._moved_by_ns += round(seconds * 1e9)
         self._reactor.callFromThread(self._arm)
 
+    def freeze(self) -> None:
+        """Stop the time where it stands."""
+        if self._frozen_at_ns < 0:
+            self._frozen_at_ns = real_time.clock.monotonic_ns()
+
+    def resume(self) -> None:
+        """Let a frozen time run again from where it stands."""
+        if self._frozen_at_ns >= 0:
+            self._moved_by_ns -= real_time.clock.monotonic_ns() - self._frozen_at_ns
+            self._frozen_at_ns = -1
+            self._arm()
+
     def set_wall(self, unix_seconds: float) -> None:
         """Set the wall clock; timers are not affected."""
         self._wall_offset_ns = round(unix_seconds * 1e9) - self.monotonic_ns()

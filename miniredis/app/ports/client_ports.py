@@ -41,6 +41,8 @@ class ClientPorts:
         self.log = log
         self.tcp: list[Any] = []
         self.unix: list[Any] = []
+        #: Ports that no directive describes.
+        self._added: list[Any] = []
         self._sessions = sessions
         self._busy = busy
         self._is_running = is_running
@@ -60,12 +62,18 @@ class ClientPorts:
                 self._listen_unix()
         self._begin_tls(inherited)
 
+    def add(self, listen: Callable[[SessionFactory], object]) -> None:
+        """Serve one more port, which `listen` opens; CONFIG SET does not change it."""
+        self._added.append(listen(self._sessions))
+        self._busy.ports.append(self._added[-1])
+
     def close(self) -> None:
         """Close the TCP ports and the Unix socket."""
-        for port in (*self.tcp, *self.unix):
+        for port in (*self.tcp, *self.unix, *self._added):
             port.stopListening()
         self.tcp = []
         self.unix = []
+        self._added = []
 
     def _adopt(self, inherited: Inherited) -> None:
         """Listen on the sockets that systemd passed to this process, instead of opening new ones."""

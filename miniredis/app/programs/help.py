@@ -6,6 +6,7 @@ import sys
 from typing import Final
 
 from miniredis import REDIS_VERSION, __version__
+from miniredis.app.programs import subcommands
 from miniredis.config.arguments import directive_help, help_text
 from miniredis.config.config import Config
 from miniredis.config.directives import all_directives, by_name
@@ -83,6 +84,9 @@ def help_for(command: str) -> str:
         return CLUSTER_USAGE
     if command == "miniredis-sentinel":
         return sentinel_help()
+    if command == "miniredis":
+        forms, _, directives = help_text(command).partition("\n\n")
+        return f"{forms}\n\n{subcommands.usage()}\n{directives}"
     return help_text(command)
 
 

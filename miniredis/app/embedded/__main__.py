@@ -1,0 +1,52 @@
+"""`python -m miniredis.app.embedded FOLDER`, which `embedded/launch.py` runs with the server's lock as standard input.
+
+If the start fails, the cause is written to standard error.
+"""
+
+from __future__ import annotations
+
+import os
+import sys
+
+from miniredis import operating_system
+from miniredis.app.main import prepare_process, run
+from miniredis.embedded import channel
+from miniredis.embedded.errors import cause_of
+from miniredis.embedded.folder import Folder
+from miniredis.operating_system import sharing
+
+
+def main() -> None:
+    sharing.become_orphan()
+    os.dup(0)  # holds the lock until the process ends; a snapshot's child closes all descriptors but 0 to 2
+    report = os.dup(2)
+    null = operating_system.open_file(os.devnull, os.O_RDWR)
+    os.dup2(null, 0)
+    os.umask(0o077)
+    prepare_process()
+    folder = Folder(sys.argv[1])
+    launch = channel.decode(channel.Launch, os.environ.pop(channel.LAUNCH_VARIABLE))
+    from miniredis.app.embedded.settings import Settings, Unusable
+    from miniredis.app.programs.options import Start
+    from miniredis.app.reactor import import_reactor
+
+    try:
+        os.chdir(folder.path)
+        settings = Settings(folder, launch)
+    except Unusable as problem:
+        sys.exit(str(problem))
+    except OSError as problem:
+        sys.exit(cause_of(problem))
+    import_reactor(with_tls=bool(settings.config.words("listen-endpoint")))
+    from miniredis.app.embedded.process import EmbeddedProcess
+
+    def new_process(start: Start, reactor: object) -> EmbeddedProcess:
+        process = EmbeddedProcess(start, reactor, settings, launch, report)
+        os.dup2(null, 2)
+        return process
+
+    run(Start(settings.config, "", folder=folder.path), new_process)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,86 @@
+"""Answers the processes that open the database; `embedded/channel.py` has the messages.
+
+Each connection has a thread, so that a process without keywords gets in while a script keeps the server busy: it may
+want to send SCRIPT KILL.
+"""
+
+from __future__ import annotations
+
+import socket
+import threading
+from collections.abc import Callable
+from contextlib import suppress
+from hmac import compare_digest
+from typing import Any, Final
+
+from twisted.internet.threads import blockingCallFromThread
+
+from miniredis import real_time
+from miniredis.app.embedded.settings import Settings, Unusable
+from miniredis.embedded import channel
+from miniredis.embedded.channel import Greeting, Welcome, is_readable
+from miniredis.embedded.keywords import Directives
+
+#: How long a connection to the loopback port may take to show the secret.
+GREETING_TIMEOUT_S: Final = 30
+PAUSE_WITHOUT_DESCRIPTORS_S: Final = 0.1
+
+
+class Members:
+    """`port` is the loopback port for clients, or 0.  `on_leave` is called in the reactor when a process has left."""
+
+    def __init__(self, settings: Settings, port: int, reactor: Any, on_leave: Callable[[], None]) -> None:
+        self._settings = settings
+        self._port = port
+        self._reactor = reactor
+        self._on_leave = on_leave
+        #: The keywords of the processes that gave some; used in the reactor's thread only.
+        self._keywords: dict[socket.socket, Directives] = {}
+
+    def start(self, listening: socket.socket) -> None:
+        listening.settimeout(None)
+        threading.Thread(target=self._accept, args=[listening], name="members", daemon=True).start()
+
+    def _accept(self, listening: socket.socket) -> None:
+        while True:
+            try:
+                connection, _ = listening.accept()
+                threading.Thread(target=self._serve, args=[connection], name="member", daemon=True).start()
+            except (OSError, RuntimeError):  # no descriptor or thread is left; the process tries again
+                real_time.clock.sleep(PAUSE_WITHOUT_DESCRIPTORS_S)
+
+    def _serve(self, connection: socket.socket) -> None:
+        with connection, suppress(OSError):
+            connection.settimeout(GREETING_TIMEOUT_S)
+            greeting = channel.receive(connection, Greeting)
+            if not compare_digest(ascii(greeting.secret), ascii(self._settings.secret)):
+                return
+            connection.settimeout(None)
+            refusal = ""
+            if greeting.directives:
+                refusal = blockingCallFromThread(self._reactor, self._admit, connection, greeting)
+            channel.send(connection, Welcome(refusal, self._settings.config.string("requirepass"), self._port))
+            connection.recv(1)
+        self._reactor.callFromThread(self._leave, connection)
+
+    def _admit(self, connection: socket.socket, greeting: Greeting) -> str:
+        """Apply the keywords; return the reason if they are refused."""
+        try:
+            self._settings.add(greeting.directives, self._present_keywords())
+        except Unusable as problem:
+            return "" if greeting.is_returning else str(problem)
+        self._keywords[connection] = greeting.directives
+        return ""
+
+    def _present_keywords(self) -> list[Directives]:
+        """A process may close the database and open it again before the thread of its first connection has run."""
+        return [keywords for connection, keywords in self._keywords.items() if not _has_ended(connection)]
+
+    def _leave(self, connection: socket.socket) -> None:
+        self._keywords.pop(connection, None)
+        self._on_leave()
+
+
+def _has_ended(connection: socket.socket) -> bool:
+    """Nothing is sent after the greeting, so a readable connection has ended."""
+    return is_readable([connection], 0)

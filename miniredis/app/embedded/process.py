@@ -1,0 +1,174 @@
+"""The process of an embedded server: it listens privately, reports its start, and stops after its last user."""
+
+from __future__ import annotations
+
+import os
+import socket
+from contextlib import suppress
+from random import SystemRandom
+from typing import Any, Final, cast
+
+from twisted.internet.defer import Deferred
+from twisted.internet.error import CannotListenError
+from twisted.logger import ILogObserver, LogEvent, globalLogPublisher
+
+from miniredis.app.embedded.members import Members
+from miniredis.app.embedded.settings import Settings
+from miniredis.app.platform import build_warning
+from miniredis.app.process import ServerProcess
+from miniredis.app.programs.options import Start
+from miniredis.embedded.channel import LOOPBACK, READY, Launch
+from miniredis.embedded.errors import cause_of
+from miniredis.embedded.folder import LOG_FILE
+from miniredis.operating_system import LockMode, replace_file
+from miniredis.server.listener import UnixSessionPort
+from miniredis.server.protocol import SessionFactory
+
+#: Below the ports that systems give to outgoing connections, so that a port is still free after a restart.
+LOOPBACK_PORTS: Final = range(20_000, 32_768)
+PORT_ATTEMPTS: Final = 100
+#: A larger log file is renamed at the start, and replaces the one before it.
+MAX_LOG_BYTES: Final = 1 << 20
+
+
+class EmbeddedProcess(ServerProcess):
+    """`report` is the descriptor on which the process that started this one waits."""
+
+    folder_lock_mode = LockMode.EXCLUSIVE
+
+    def __init__(self, start: Start, reactor: Any, settings: Settings, launch: Launch, report: int) -> None:
+        with suppress(OSError):
+            if os.path.getsize(LOG_FILE) > MAX_LOG_BYTES:
+                replace_file(LOG_FILE, LOG_FILE + ".1")
+        super().__init__(start, reactor)
+        self._settings = settings
+        self._folder = settings.folder
+        self._sockets = [socket.socket(fileno=descriptor) for descriptor in launch.sockets]
+        self._report = report
+        #: The warnings since the start, which tell why it failed.
+        self._warnings: list[str] = []
+        self._port = 0
+        self._is_unused = False
+        #: The file of the users' lock, to notice if the folder is replaced.
+        self._users_file = os.stat(self._folder.file("users.lock"))
+        self._observer = cast(ILogObserver, self._note_warning)
+        globalLogPublisher.addObserver(self._observer)
+        self.server.on_ready.insert(0, self._ready)
+        self.server.upkeep.rounds.append(self._stop_if_unused)
+        self.server.persistence.persistence.answers_unwritten = False
+
+    # -- start
+
+    def privilegedStartService(self) -> None:
+        try:
+            super().privilegedStartService()
+        except SystemExit:
+            self._die("")
+
+    def startService(self) -> None:
+        try:
+            super().startService()
+        except SystemExit:
+            self._die("")
+
+    def _note_warning(self, event: LogEvent) -> None:
+        if event.get("redis_level") == "warning" and event["text"] != build_warning():
+            self._warnings.append(event["text"])
+
+    def _ready(self) -> None:
+        """Clients are accepted only now: they wait for the data instead of getting LOADING errors."""
+        try:
+            if self._sockets:
+                self.server.add_port(self._adopt_unix)
+                control = self._sockets[1]
+            else:
+                self.server.add_port(self._listen_loopback)
+                control = socket.create_server((LOOPBACK, 0))
+                self._folder.write("control.port", str(control.getsockname()[1]))
+        except OSError as problem:
+            self._die(cause_of(problem))
+            return
+        self._settings.keep()
+        self.server.persistence.persistence.count_growth_from_base()
+        Members(self._settings, self._port, self.reactor, self._stop_if_unused).start(control)
+        self._end_report(READY + b"\n")
+
+    def _adopt_unix(self, sessions: SessionFactory) -> object:
+        listening = self._sockets[0]
+        if sessions.hub is None:
+            listening.setblocking(False)  # noqa: FBT003
+            return self.reactor.adoptStreamPort(listening.fileno(), listening.family, sessions)
+        port = UnixSessionPort(sessions.hub, sessions, 0, "", 0)
+        port.adopt(listening)
+        return port
+
+    def _listen_loopback(self, sessions: SessionFactory) -> object:
+        """Listen on the same port as the servers before, if it is free: it is part of the URL."""
+        known = self._folder.read("redis.port")
+        numbers = SystemRandom().sample(LOOPBACK_PORTS, PORT_ATTEMPTS)
+        for number in [int(known), *numbers] if known.isdecimal() else numbers:
+            with suppress(CannotListenError):
+                port = self.reactor.listenTCP(number, sessions, self.config.int("tcp-backlog"), LOOPBACK)
+                self._port = number
+                if str(number) != known:
+                    self._folder.write("redis.port", str(number))
+                return port
+        raise OSError(f"no loopback port is free among {PORT_ATTEMPTS} that were tried")
+
+    def _end_report(self, text: bytes) -> None:
+        if self._report >= 0:
+            globalLogPublisher.removeObserver(self._observer)
+            with suppress(OSError):  # the reader was killed
+                os.write(self._report, text)
+            os.close(self._report)
+            self._report = -1
+
+    # -- stop
+
+    def _die(self, reason: str, status: int = 1) -> None:
+        causes = self._warnings if any(reason in each for each in self._warnings) else [*self._warnings, reason]
+        self._end_report("\n".join(causes).encode("utf-8", "backslashreplace"))
+        super()._die(reason, status)
+
+    def stopService(self) -> Deferred[None]:
+        stopped = super().stopService()
+        if not self.server.persistence.is_stopped:
+            self._die("")  # it could not save, and has logged why; its thread would keep the process alive
+        return stopped
+
+    def _restart(self, save: bool, delay_ms: int) -> bool:
+        """DEBUG RESTART: the users start the next server."""
+        if save and not self.server.prepare_stop(None):
+            return False
+        self._die("", 0)
+        return True
+
+    def _stop_if_unused(self) -> None:
+        """The lock is kept to the end, so a process that opens the database now waits for the next server."""
+        if self._stopping:
+            return
+        if not self._is_unused:
+            self._is_unused = self._lock_out_users()
+        # Short programs would never get a rewrite done otherwise.
+        if self._is_unused and not self.server.persistence.persistence.is_rewriting():
+            self._stopping = True
+            self.server.log("notice", "No process has the database open any more.")
+            self.reactor.callLater(0, self.reactor.stop)
+
+    def _lock_out_users(self) -> bool:
+        try:
+            if not os.path.samestat(self._users_file, os.stat(self._folder.file("users.lock"))):
+                raise FileNotFoundError
+            if self._folder.lock_users(LockMode.EXCLUSIVE) is None:
+                return False
+        except (FileNotFoundError, NotADirectoryError):
+            # Its path may belong to another database by now, so nothing more is written.
+            self._die("", 0)
+        except OSError:  # no descriptor is free
+            return False
+        with suppress(OSError):
+            for name in ("redis.sock", "control.sock", "control.port"):
+                self._folder.remove(name)
+            self._folder.forget_keywords()
+            self._folder.remove_link()
+        return True

@@ -1,0 +1,113 @@
+"""The configuration of an embedded server: its defaults, and the keywords of all processes that have it open.
+
+A keyword takes effect when it is first given, as by CONFIG SET, and stays until the last process has left.  It is
+refused if a process that is still there gave another value, since that process may rely on it.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterable
+from contextlib import suppress
+from typing import Final
+
+from miniredis.app.programs.help import hint_for
+from miniredis.config.config import Config, SetFailed
+from miniredis.config.reader import ConfigError, Line, printable
+from miniredis.embedded.channel import LOOPBACK, Launch
+from miniredis.embedded.folder import LOG_FILE, Folder
+from miniredis.embedded.keywords import Directives
+
+#: Where these differ from a server's defaults.
+DEFAULTS: Final[Directives] = {
+    "appendonly": [["yes"]],
+    "port": [["0"]],
+    "bind": [[LOOPBACK]],
+    "logfile": [[LOG_FILE]],
+    # Each start reads the log, so it is kept short.
+    "auto-aof-rewrite-min-size": [["8mb"]],
+}
+SECRET_BYTES: Final = 24
+
+
+class Unusable(Exception):
+    """Keywords cannot be used; the text says why."""
+
+
+class Settings:
+    """Raises `Unusable` and `OSError`."""
+
+    def __init__(self, folder: Folder, launch: Launch) -> None:
+        self.folder = folder
+        #: The keywords in effect.
+        self.keywords: Directives = {**launch.directives, **folder.kept_keywords()}
+        #: The password of the loopback ports; empty with Unix sockets.
+        self.secret = "" if launch.sockets else self._secret()
+        directives = {**DEFAULTS, **self.keywords}
+        if self.secret and directives.get("requirepass", [[""]]) == [[""]]:
+            directives["requirepass"] = [[self.secret]]
+        self.config = _configuration(directives)
+        self.config.assign("dir", os.fsencode(folder.path))
+
+    def _secret(self) -> str:
+        if len(self.folder.read("secret")) != 2 * SECRET_BYTES:
+            self.folder.write("secret", os.urandom(SECRET_BYTES).hex())
+        return self.folder.read("secret")
+
+    def add(self, wanted: Directives, others: Iterable[Directives]) -> None:
+        """Apply all keywords of one more process, or none.  Raises `Unusable`."""
+        for other in others:
+            for name in wanted.keys() & other.keys():
+                if _value(name, wanted) != _value(name, other):
+                    raise Unusable(f"it is already open with another value of {name}{_shown(name, other)}")
+        changes = [(name.encode(), _text(wanted[name])) for name in wanted if not self._is_in_effect(name, wanted)]
+        try:
+            self.config.set_many(changes, local=True)
+        except SetFailed as problem:
+            names = ", ".join(name.decode() for name, _ in changes)
+            raise Unusable(f"it is already open, and {names} cannot be set now: {problem}") from problem
+        self.keywords.update(wanted)
+        self.keep()
+
+    def _is_in_effect(self, name: str, wanted: Directives) -> bool:
+        if self.secret and (name, wanted[name]) == ("requirepass", [[""]]):
+            return True  # a loopback port always has a password
+        if name in self.keywords:
+            return _value(name, wanted) == _value(name, self.keywords)
+        value = _value(name, wanted)
+        return self.config.find(name) is not None and value == self.config.value(name)
+
+    def keep(self) -> None:
+        """Store the keywords for the next server.  If that fails, each process gives its own again when it returns."""
+        with suppress(OSError):
+            self.folder.keep_keywords(self.keywords)
+
+
+def _configuration(directives: Directives) -> Config:
+    lines = []
+    for name, given in directives.items():
+        for words in given:
+            encoded = [word.encode("utf-8", "surrogateescape") for word in words]
+            lines.append(Line("", 0, b" ".join([name.encode(), *encoded]), name, encoded))
+    config = Config()
+    try:
+        config.load(lines)
+    except ConfigError as problem:
+        raise Unusable(f"{printable(problem.line)}: {hint_for(problem) or problem}") from problem
+    return config
+
+
+def _value(name: str, directives: Directives) -> object:
+    """A value that is equal for all spellings, such as 1kb and 1024; the text if the directive is a module's."""
+    config = _configuration({name: directives[name]})
+    return config.value(name) if config.find(name) is not None else _text(directives[name])
+
+
+def _text(lines: list[list[str]]) -> bytes:
+    return " ".join(word for words in lines for word in words).encode("utf-8", "surrogateescape")
+
+
+def _shown(name: str, directives: Directives) -> str:
+    """The value for an error message, unless it may contain a password."""
+    is_secret = any(part in name for part in ("pass", "auth", "secret", "user", "token"))
+    return "" if is_secret else f": {printable(_text(directives[name]))}"

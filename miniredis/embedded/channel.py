@@ -1,0 +1,91 @@
+"""The messages between a process that opens a database and its server: lines of JSON.
+
+The process sends a `Greeting` and gets a `Welcome` once the data is loaded.  Nothing follows: the connection stays open
+so that each side notices the end of the other.  It is not a client's connection, so `CLIENT KILL`, `maxclients` and
+users do not affect it.
+"""
+
+from __future__ import annotations
+
+import json
+import selectors
+import socket
+from dataclasses import asdict, dataclass, field
+from typing import Final, TypeVar
+
+from miniredis import operating_system
+from miniredis.embedded.keywords import Directives
+
+LOOPBACK: Final = "127.0.0.1"
+MAX_MESSAGE_BYTES: Final = 1 << 20
+#: The variable of the server's environment that has its `Launch`; unlike arguments, others cannot read it.
+LAUNCH_VARIABLE: Final = "MINIREDIS_LAUNCH"
+#: The last line that a server writes to its standard error if it has started.
+READY: Final = b"ready"
+
+
+@dataclass(frozen=True)
+class Launch:
+    """What a new server gets from the process that starts it."""
+
+    directives: Directives
+    #: The descriptors of the listening Unix sockets, for clients and for this channel; empty to use loopback ports.
+    sockets: list[int]
+
+
+@dataclass(frozen=True)
+class Greeting:
+    directives: Directives = field(default_factory=dict)
+    #: Needed on a loopback port.
+    secret: str = ""
+    #: Whether the process had the database open before this server started; then it is never refused.
+    is_returning: bool = False
+
+
+@dataclass(frozen=True)
+class Welcome:
+    #: Why the keywords cannot be used; empty if the process is accepted.
+    refusal: str = ""
+    password: str = ""
+    #: The loopback port for clients; 0 with a Unix socket.
+    port: int = 0
+
+
+Message = TypeVar("Message", Launch, Greeting, Welcome)
+
+
+def encode(message: Launch | Greeting | Welcome) -> str:
+    return json.dumps(asdict(message))
+
+
+def decode(kind: type[Message], text: str | bytes) -> Message:
+    """Fields of later versions are ignored.  Raises ValueError."""
+    fields = json.loads(text)
+    if not isinstance(fields, dict):
+        raise ValueError("a message is an object")
+    return kind(**{name: value for name, value in fields.items() if name in kind.__dataclass_fields__})
+
+
+def send(connection: socket.socket, message: Greeting | Welcome) -> None:
+    connection.sendall(encode(message).encode() + b"\n")
+
+
+def receive(connection: socket.socket, kind: type[Message]) -> Message:
+    """Wait for a message.  Raises `OSError` if the connection ends or carries something else."""
+    with connection.makefile("rb") as file:
+        line = file.readline(MAX_MESSAGE_BYTES)
+    try:
+        return decode(kind, line)
+    except (ValueError, RecursionError) as problem:
+        raise ConnectionResetError("the connection ended without a message") from problem
+
+
+def is_readable(sockets: list[socket.socket], timeout_s: float) -> bool:
+    """Wait until one of the sockets has data or has ended; False if the time has passed."""
+    try:
+        with operating_system.new_selector() as selector:
+            for each in sockets:
+                selector.register(each, selectors.EVENT_READ)
+            return bool(selector.select(timeout_s))
+    except (OSError, ValueError):  # a socket was closed
+        return True

@@ -1,0 +1,90 @@
+"""Clients of redis-py for an open database.
+
+redis-py has one policy for two kinds of retries: of a connection that was refused, and of a command whose reply was
+lost.  The second kind can apply a write twice.  So these clients have no retries, and their pools wait for a restarting
+server themselves, before the command is sent.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from typing import Any, Final
+
+import redis
+import redis.asyncio
+
+from miniredis import real_time
+from miniredis.embedded.channel import LOOPBACK
+from miniredis.embedded.membership import Membership
+
+PAUSE_S: Final = 0.01
+#: How often a connection is tried while no reason for the missing server is known: for at least half a minute.
+MAX_ATTEMPTS: Final = 3000
+
+
+class Pool(redis.ConnectionPool):
+    membership: Membership
+
+    def get_connection(self, *args: Any, **kwargs: Any) -> Any:
+        failures = 0
+        while True:
+            try:
+                return super().get_connection(*args, **kwargs)  # type: ignore[no-untyped-call]
+            except redis.ConnectionError as problem:
+                failures += 1
+                _raise_if_lasting(self.membership, problem, failures)
+            real_time.clock.sleep(PAUSE_S)
+
+
+class AsyncPool(redis.asyncio.ConnectionPool):
+    membership: Membership
+
+    async def get_connection(self, *args: Any, **kwargs: Any) -> Any:
+        failures = 0
+        while True:
+            try:
+                return await super().get_connection(*args, **kwargs)
+            except redis.ConnectionError as problem:
+                failures += 1
+                _raise_if_lasting(self.membership, problem, failures)
+            await asyncio.sleep(PAUSE_S)
+
+
+def new_client(membership: Membership, options: dict[str, Any]) -> redis.Redis:
+    kind = redis.UnixDomainSocketConnection if membership.socket_path else redis.Connection
+    pool = Pool(**{"connection_class": kind, **_settings(membership), **options})
+    pool.membership = membership
+    client = redis.Redis(connection_pool=pool)
+    client.auto_close_connection_pool = True
+    return client
+
+
+def new_async_client(membership: Membership, options: dict[str, Any]) -> redis.asyncio.Redis:
+    kind = redis.asyncio.UnixDomainSocketConnection if membership.socket_path else redis.asyncio.Connection
+    pool = AsyncPool(**{"connection_class": kind, **_settings(membership), **options})
+    pool.membership = membership
+    client = redis.asyncio.Redis(connection_pool=pool)
+    client.auto_close_connection_pool = True
+    return client
+
+
+def _settings(membership: Membership) -> dict[str, Any]:
+    # No timeout: the system reports the end of a local server, and a timeout would cut long blocking commands short.
+    settings: dict[str, Any] = {"socket_timeout": None}
+    if membership.welcome.password:
+        settings["password"] = membership.welcome.password.encode("utf-8", "surrogateescape")
+    if membership.socket_path:
+        return {**settings, "path": membership.socket_path}
+    return {**settings, "host": LOOPBACK, "port": membership.welcome.port}
+
+
+def _raise_if_lasting(membership: Membership, problem: redis.ConnectionError, failures: int) -> None:
+    """Return only if the server is missing and another is expected."""
+    if not membership.is_open:
+        raise redis.ConnectionError(f"the database {membership.folder.path} is closed") from problem
+    # The other errors are refusals of a running server or of the pool: a wrong password, too many connections.
+    is_missing = isinstance(problem.__context__, OSError) or str(problem).startswith("Connection closed by server")
+    if not is_missing or failures == MAX_ATTEMPTS:
+        raise problem
+    if membership.failure is not None:
+        raise redis.ConnectionError(str(membership.failure)) from problem

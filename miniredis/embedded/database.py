@@ -1,0 +1,130 @@
+"""`open` and the `Database` that it returns."""
+
+from __future__ import annotations
+
+import os
+import sys
+from contextlib import suppress
+from importlib import import_module
+from types import TracebackType
+from typing import TYPE_CHECKING, Any
+from urllib.parse import quote
+from weakref import WeakSet
+
+from miniredis.embedded.channel import LOOPBACK
+from miniredis.embedded.errors import OpenError, cause_of
+from miniredis.embedded.folder import Folder
+from miniredis.embedded.keywords import directives_of
+from miniredis.embedded.membership import Membership
+
+if TYPE_CHECKING:
+    import redis
+    import redis.asyncio
+
+
+def open(path: str | os.PathLike[str], /, **directives: object) -> Database:
+    """Open the database in the folder `path`, which is made if it is missing, and wait until its data is loaded.
+
+    Any number of processes of one user may open the same path.  A write that was answered survives the kill of any
+    process.  `directives` are those of redis.conf, with underscores: `appendfsync="always"`, `port=6379`.  A list has
+    the words of a directive, a list of lists several lines.
+
+    Raises `OpenError` with the cause, also if another process has the database open with another value of a keyword.
+    """
+    membership = Membership(folder_at(path), directives_of(directives))
+    # This import takes half as long as the start of a server, and the first client needs it.
+    membership.join(meanwhile=_import_redis)
+    return Database(membership)
+
+
+def folder_at(path: str | os.PathLike[str]) -> Folder:
+    """Raises `OpenError`."""
+    given = os.fsdecode(path)
+    if not given:
+        raise OpenError("''", "the path is empty")
+    try:
+        return Folder(os.path.realpath(given))
+    except OSError as problem:  # the current folder was deleted
+        raise OpenError(given, cause_of(problem)) from problem
+
+
+def _import_redis() -> None:
+    with suppress(ImportError):
+        import_module("redis")
+
+
+class Database:
+    """An open database.  It stays open until `close` or the end of the process; threads and forked children can use it.
+
+    `open` creates it.
+    """
+
+    def __init__(self, membership: Membership) -> None:
+        self._membership = membership
+        self._pools: WeakSet[redis.ConnectionPool] = WeakSet()
+
+    @property
+    def path(self) -> str:
+        """The absolute path of the folder."""
+        return self._membership.folder.path
+
+    @property
+    def url(self) -> str:
+        """The address for libraries that take a URL: `unix://...`, on Windows `redis://...` with a password.
+
+        It stays valid as long as any process has the database open, also if the server is killed.
+        """
+        membership = self._open_membership()
+        password = quote(membership.welcome.password, safe="", errors="surrogateescape")
+        login = f":{password}@" if password else ""
+        if not membership.socket_path:
+            return f"redis://{login}{LOOPBACK}:{membership.welcome.port}/0"
+        if "celery" in sys.modules:
+            from miniredis.embedded.celery_scheme import register_scheme
+
+            register_scheme()
+        return f"unix://{login}{membership.socket_path}"
+
+    def client(self, **options: Any) -> redis.Redis:
+        """A client of redis-py; `options` are those of its `ConnectionPool`, such as `db` or `decode_responses`.
+
+        It waits for a server that restarts, but never sends a command twice: after a `ConnectionError` the command has
+        run once or not at all.  `close` closes its connections.
+        """
+        from miniredis.embedded.clients import new_client
+
+        client = new_client(self._open_membership(), options)
+        self._pools.add(client.connection_pool)
+        return client
+
+    def async_client(self, **options: Any) -> redis.asyncio.Redis:
+        """As `client`, for asyncio.  The caller closes it, in the event loop that used it."""
+        from miniredis.embedded.clients import new_async_client
+
+        return new_async_client(self._open_membership(), options)
+
+    def close(self) -> None:
+        """End this use of the database.  The last one returns when the data is saved and the server has ended."""
+        for pool in list(self._pools):
+            pool.disconnect()
+        self._membership.leave()
+
+    def _open_membership(self) -> Membership:
+        if not self._membership.is_open:
+            raise ValueError(f"the database {self.path} is closed")
+        return self._membership
+
+    def __enter__(self) -> Database:
+        return self
+
+    def __exit__(
+        self, kind: type[BaseException] | None, problem: BaseException | None, traceback: TracebackType | None
+    ) -> None:
+        self.close()
+
+    def __reduce__(self) -> tuple[object, ...]:
+        """Another process that receives this object, as an argument of multiprocessing, opens the same path."""
+        return open, (self.path,)
+
+    def __repr__(self) -> str:
+        return f"<miniredis.Database {self.path!r}{'' if self._membership.is_open else ', closed'}>"

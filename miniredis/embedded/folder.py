@@ -1,0 +1,136 @@
+"""The subfolder `.miniredis` of a database, through which its processes find each other.  Only its owner can enter it.
+
+    users.lock      shared by all processes that have the database open; the server stops when it can lock it alone
+    server.lock     held by the server; the process that gets it starts a server, and passes the lock on
+    keywords.json   the directives in use, for the next server if this one is killed
+    redis.sock      the socket for clients
+    control.sock    the socket for `channel.py`
+
+Without Unix sockets, `redis.port` and `control.port` have the numbers of two loopback ports, and `secret` their
+password.  The system ends a lock with its process, so files that a killed process left mean nothing.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+from contextlib import suppress
+from typing import Final
+
+from miniredis import operating_system
+from miniredis.embedded.keywords import Directives
+from miniredis.operating_system import LockMode, sharing
+
+PRIVATE_FOLDER: Final = ".miniredis"
+LOG_FILE: Final = "miniredis.log"
+#: Paths that every library takes from a URL unchanged, and that leave room for a name in the 104 bytes of a socket's
+#: address on macOS.
+PLAIN_PATH: Final = re.compile(r"[\w./-]{1,90}", re.ASCII)
+
+
+class Folder:
+    """The folder of a database; `path` is absolute and has no symbolic links.  Methods raise `OSError`."""
+
+    def __init__(self, path: str) -> None:
+        self.path = path
+        self.private = os.path.join(path, PRIVATE_FOLDER)
+
+    def create(self) -> None:
+        """Make what is missing.  A folder that exists keeps its permissions."""
+        if not os.path.isdir(self.path):
+            os.makedirs(os.path.dirname(self.path), exist_ok=True)
+            sharing.make_private_folder(self.path)
+        sharing.make_private_folder(self.private)
+
+    def file(self, name: str) -> str:
+        return os.path.join(self.private, name)
+
+    # -- locks
+
+    def lock_users(self, mode: LockMode) -> int | None:
+        """The descriptor that holds the lock; None if others prevent it."""
+        return sharing.lock_file(self.file("users.lock"), mode)
+
+    def lock_server(self) -> int | None:
+        """The descriptor that holds the lock; None if a server runs or starts."""
+        return sharing.lock_file(self.file("server.lock"), LockMode.EXCLUSIVE)
+
+    def lock_data(self, mode: LockMode) -> int | None:
+        """The lock that keeps ordinary servers, which share it, and an embedded one out of each other's folder."""
+        return sharing.lock_folder(self.path, self.file("folder.lock"), mode)
+
+    def has_server(self) -> bool:
+        return not _was_free(self.lock_server())
+
+    def has_users(self) -> bool:
+        """Whether a process has the database open.  An exclusive lock is that of a server that stops."""
+        return not _was_free(self.lock_users(LockMode.EXCLUSIVE)) and _was_free(self.lock_users(LockMode.SHARED))
+
+    def is_users_lock(self, descriptor: int) -> bool:
+        """False if the folder was deleted, moved or replaced since it was locked, or the descriptor was closed."""
+        try:
+            return os.path.samestat(os.fstat(descriptor), os.stat(self.file("users.lock")))
+        except OSError:
+            return False
+
+    # -- small files
+
+    def read(self, name: str) -> str:
+        """The text of a file; empty if it is missing."""
+        try:
+            with open(self.file(name), encoding="ascii", errors="replace") as file:
+                return file.read()
+        except FileNotFoundError:
+            return ""
+
+    def write(self, name: str, text: str) -> None:
+        """Replace a file at once.  Only the holder of the server's lock writes."""
+        temporary = self.file(name + ".tmp")
+        with open(temporary, "w", encoding="ascii") as file:
+            file.write(text)
+        operating_system.replace_file(temporary, self.file(name))
+
+    def remove(self, name: str) -> None:
+        with suppress(FileNotFoundError):
+            operating_system.remove_file(self.file(name))
+
+    def kept_keywords(self) -> Directives:
+        """The directives of the previous server, if it ended while the database was open."""
+        kept: Directives = json.loads(self.read("keywords.json") or "{}")
+        return kept
+
+    def keep_keywords(self, directives: Directives) -> None:
+        self.write("keywords.json", json.dumps(directives))
+
+    def forget_keywords(self) -> None:
+        self.remove("keywords.json")
+
+    # -- the path of sockets
+
+    def socket_path(self, name: str) -> str:
+        """A path for a Unix socket in the private folder; through a symbolic link if its own is long or unusual."""
+        if PLAIN_PATH.fullmatch(self.private):
+            return self.file(name)
+        link = self._link()
+        sharing.make_private_folder(os.path.dirname(link))
+        with suppress(FileExistsError):
+            os.symlink(self.private, link)
+        os.utime(link, follow_symlinks=False)  # systems delete temporary files that look unused
+        return os.path.join(link, name)
+
+    def remove_link(self) -> None:
+        if not PLAIN_PATH.fullmatch(self.private):
+            os.unlink(self._link())
+
+    def _link(self) -> str:
+        from hashlib import blake2b  # seldom needed
+
+        return os.path.join(sharing.folder_for_links(), blake2b(os.fsencode(self.path), digest_size=12).hexdigest())
+
+
+def _was_free(lock: int | None) -> bool:
+    """Whether the lock was granted; it is released again."""
+    if lock is not None:
+        os.close(lock)
+    return lock is not None

@@ -1,0 +1,53 @@
+"""Turns the keywords of `open` into lines of redis.conf, which the server checks."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Mapping
+from typing import Final, TypeAlias
+
+#: For each directive its lines, and for each line its words.  Bytes that are not UTF-8 are surrogates.
+Directives: TypeAlias = dict[str, list[list[str]]]
+
+#: Directives that contradict `open`, with the reason.
+REFUSED: Final = {
+    "dir": "the path is the folder",
+    "daemonize": "the server runs in the background as long as the database is open",
+    "cluster-local": "miniredis-cluster starts local clusters",
+}
+
+
+def directives_of(keywords: Mapping[str, object]) -> Directives:
+    """Keywords that are None are left out.  Raises TypeError for one that cannot be a directive."""
+    directives: Directives = {}
+    for keyword, value in keywords.items():
+        name = keyword.replace("_", "-").lower()
+        if value is None:
+            continue
+        if name in REFUSED:
+            raise TypeError(f"open() does not take {keyword}: {REFUSED[name]}")
+        has_lines = isinstance(value, list | tuple) and value and all(isinstance(each, list | tuple) for each in value)
+        directives[name] = [_words(keyword, line) for line in (_items(value) if has_lines else [value])]
+    return directives
+
+
+def _items(value: object) -> list[object]:
+    return list(value) if isinstance(value, list | tuple) else [value]
+
+
+def _words(keyword: str, line: object) -> list[str]:
+    return [_word(keyword, each) for each in _items(line)] or [""]
+
+
+def _word(keyword: str, value: object) -> str:
+    if isinstance(value, bool):
+        return "yes" if value else "no"
+    if isinstance(value, bytes):
+        return value.decode("utf-8", "surrogateescape")
+    if isinstance(value, os.PathLike):
+        return os.path.abspath(os.fsdecode(value))  # the server's current folder is not the application's
+    if isinstance(value, str):
+        return value
+    if isinstance(value, int | float):
+        return str(value)
+    raise TypeError(f"{keyword} must be text, a number, a bool, a path or a list of these, not {type(value).__name__}")

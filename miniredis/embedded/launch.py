@@ -1,0 +1,91 @@
+"""Starts the server of a folder.
+
+The starting process binds the Unix sockets itself and passes them on.  So a client that connects while the server
+starts, or loads its data, is not refused: it waits in the socket's backlog.
+"""
+
+from __future__ import annotations
+
+import os
+import socket
+import sys
+import threading
+from contextlib import ExitStack
+from typing import BinaryIO, Final
+
+from miniredis import operating_system
+from miniredis.embedded import channel
+from miniredis.embedded.errors import OpenError
+from miniredis.embedded.folder import Folder
+from miniredis.embedded.keywords import Directives
+from miniredis.operating_system import Feature, sharing
+
+SERVER_MODULE: Final = "miniredis.app.embedded"
+#: Variables that are meant for the application's interpreter alone.
+NOT_INHERITED: Final = ("PYTHONINSPECT", "PYTHONWARNINGS", "PYTHONDEVMODE", "PYTHONTRACEMALLOC", "PYTHONVERBOSE")
+#: The folder that has the package, even if the application changes its current folder or `sys.path` later.
+ROOT: Final = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+
+#: Held while this process has descriptors that only the server may keep.  A fork waits for it: a child that inherited
+#: the server's lock would prevent all later starts.
+no_fork: Final = threading.RLock()
+
+
+def launch(folder: Folder, directives: Directives) -> BinaryIO | None:
+    """Start a server and return the pipe for `await_start`; None if there is a server.  Raises `OSError`."""
+    with no_fork, ExitStack() as passed:
+        lock = folder.lock_server()
+        if lock is None:
+            return None
+        passed.callback(os.close, lock)
+        sockets = []
+        if operating_system.has(Feature.UNIX_SOCKETS):
+            sockets = [passed.enter_context(_listen(folder, name)).fileno() for name in ("redis.sock", "control.sock")]
+        else:
+            folder.remove("control.port")
+        arguments = [_interpreter(folder), "-P", "-m", SERVER_MODULE, folder.path]
+        return sharing.start_orphan(arguments, _environment(channel.Launch(directives, sockets)), lock, sockets)
+
+
+def await_start(folder: Folder, report: BinaryIO) -> None:
+    """Wait until the server is ready, or was killed.  Raises `OpenError` if it reports a failure."""
+    lines = []
+    with report:
+        for line in report:
+            if line.rstrip() == channel.READY:
+                return
+            lines.append(line)
+    cause = b"".join(lines).decode("utf-8", "replace").strip()
+    if cause:
+        raise OpenError(folder.path, cause)
+
+
+def _listen(folder: Folder, name: str) -> socket.socket:
+    folder.remove(name)
+    listening = socket.socket(operating_system.unix_family())
+    try:
+        listening.bind(folder.socket_path(name))
+        listening.listen(socket.SOMAXCONN)
+    except OSError as problem:
+        listening.close()
+        raise OSError(problem.errno, problem.strerror, problem.filename or folder.file(name)) from None
+    return listening
+
+
+def _interpreter(folder: Folder) -> str:
+    """The program of this Python; under uWSGI or mod_wsgi, `sys.executable` may be the web server."""
+    version = f"python{sys.version_info.major}.{sys.version_info.minor}"
+    places = [sys.executable or "", os.path.join(sys.exec_prefix, "bin", version)]
+    for place in [*places, os.path.join(sys.exec_prefix, "python.exe")]:
+        if "python" in os.path.basename(place).lower() and os.path.isfile(place):
+            return place
+    raise OpenError(folder.path, f"its server needs a Python interpreter, and there is none in {sys.exec_prefix}")
+
+
+def _environment(launched: channel.Launch) -> dict[str, str]:
+    environment = {name: value for name, value in os.environ.items() if name not in NOT_INHERITED}
+    # The server must find this copy of miniredis, and the application's modules for `loadmodule`.
+    places = [os.path.abspath(place) for place in sys.path if isinstance(place, str)]
+    environment["PYTHONPATH"] = os.pathsep.join([*places, ROOT])
+    environment[channel.LAUNCH_VARIABLE] = channel.encode(launched)
+    return environment

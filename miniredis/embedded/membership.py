@@ -1,0 +1,239 @@
+"""One use of a database by this process: it keeps the server running, and starts another if that one ends.
+
+All processes are equal.  Each holds the users' lock, and has a thread that sleeps on a connection to the server.  When
+the connection ends, each tries to get the server's lock: one starts a server, and all connect to it.
+
+A forked child shares the lock and the connection, which end when the last process has closed them.  Threads do not
+survive a fork, so the child starts its own.
+"""
+
+from __future__ import annotations
+
+import os
+import socket
+import threading
+from collections.abc import Callable
+from contextlib import suppress
+from typing import Final
+
+from miniredis import operating_system, real_time
+from miniredis.embedded import channel
+from miniredis.embedded.channel import Greeting, Welcome, is_readable
+from miniredis.embedded.errors import OpenError, cause_of
+from miniredis.embedded.folder import LOG_FILE, Folder
+from miniredis.embedded.keywords import Directives
+from miniredis.embedded.launch import await_start, launch, no_fork
+from miniredis.operating_system import Feature, LockMode, sharing
+
+#: The pause before a lock or a connection is tried again.
+RETRY_S: Final = 0.005
+#: How often to try to connect to a server that holds its lock: for at least half a minute.
+MAX_CONNECTS: Final = 6000
+#: How many servers in a row may end without a word, as a killed one does, before a start counts as failed.
+MAX_SILENT_STARTS: Final = 5
+#: The pauses after restarts that failed; the last one repeats.
+BACKOFF_S: Final = (0.1, 0.5, 1.0, 2.0, 5.0)
+#: How often the link to the sockets is renewed.
+RENEW_LINK_S: Final = 3600
+
+
+class Membership:
+    """Call `join`, and later `leave`."""
+
+    def __init__(self, folder: Folder, directives: Directives) -> None:
+        self.folder = folder
+        self._directives = directives
+        #: The answer of the latest server.
+        self.welcome = Welcome()
+        #: The path of the Unix socket for clients; empty if they use a loopback port.
+        self.socket_path = ""
+        #: Why there is no server at present; None if there is one, or one starts.
+        self.failure: OpenError | None = None
+        self.is_open = False
+        self._lock = -1
+        self._connection: socket.socket | None = None
+        self._thread: threading.Thread | None = None
+        #: A pair of sockets: a byte from the first to the second ends the thread.
+        self._alarm: tuple[socket.socket, ...] = ()
+
+    def join(self, meanwhile: Callable[[], object] | None = None) -> None:
+        """Wait until a server answers; `meanwhile` is called if one has to start.  Raises `OpenError`."""
+        try:
+            self.folder.create()
+            self._lock_users()
+            if operating_system.has(Feature.UNIX_SOCKETS):
+                self.socket_path = self.folder.socket_path("redis.sock")
+            self._connect(meanwhile)
+            with no_fork:
+                self.is_open = True
+                _memberships.add(self)
+                self._start_thread()
+        except BaseException as problem:
+            self.is_open = False
+            _memberships.discard(self)
+            self._release()
+            if isinstance(problem, OSError):
+                raise OpenError(self.folder.path, cause_of(problem)) from problem
+            raise
+
+    def leave(self) -> None:
+        """If no other process has the database open, wait until its server has saved the data and ended."""
+        with no_fork:
+            if not self.is_open:
+                return
+            self.is_open = False
+        with suppress(OSError):
+            self._alarm[0].send(b"x")
+        if self._thread is not None and self._thread is not threading.current_thread():
+            self._thread.join()
+        self._release()
+        with suppress(OSError):  # the folder was deleted
+            while self._is_stopping():
+                real_time.clock.sleep(RETRY_S)
+
+    def connect_client(self) -> socket.socket:
+        """A new connection for commands.  Raises `OSError`."""
+        for _ in range(MAX_CONNECTS):
+            with suppress(ConnectionError, FileNotFoundError):
+                return _connected(self.socket_path or (channel.LOOPBACK, self.welcome.port))
+            if self.failure is not None:
+                break
+            real_time.clock.sleep(RETRY_S)
+        raise ConnectionRefusedError(str(self.failure or "the server cannot be reached"))
+
+    def _is_stopping(self) -> bool:
+        with no_fork:  # the tests hold locks for a moment
+            return self.folder.has_server() and not self.folder.has_users()
+
+    def _release(self) -> None:
+        with no_fork:
+            _memberships.discard(self)
+            # The lock first: the server tries it when the connection ends.
+            if self._lock >= 0:
+                os.close(self._lock)
+                self._lock = -1
+            self._disconnect()
+            self._close_alarm()
+
+    def _lock_users(self) -> None:
+        """Waits while a server stops."""
+        while self._lock < 0:
+            with no_fork:
+                alone = self.folder.lock_users(LockMode.EXCLUSIVE)
+                if alone is not None:
+                    try:
+                        self.folder.forget_keywords()  # those of processes that were killed with their server
+                    finally:
+                        os.close(alone)
+                lock = self.folder.lock_users(LockMode.SHARED)
+            if lock is None:
+                real_time.clock.sleep(RETRY_S)
+            else:
+                self._lock = lock
+
+    # -- the connection to the server
+
+    def _connect(self, meanwhile: Callable[[], object] | None = None) -> None:
+        """Connect to the server, or to a new one.  Raises `OpenError` and `OSError`."""
+        starts = 0
+        for _ in range(MAX_CONNECTS):
+            report = launch(self.folder, self._directives)
+            if report is not None:
+                starts += 1
+                with report:
+                    if meanwhile is not None:
+                        meanwhile()
+                    await_start(self.folder, report)
+            try:
+                self._greet()
+                return
+            except (ConnectionError, FileNotFoundError):
+                if starts == MAX_SILENT_STARTS:
+                    raise OpenError(self.folder.path, f"its server ends at the start; see {LOG_FILE}") from None
+                real_time.clock.sleep(RETRY_S)
+        raise OpenError(self.folder.path, f"its server runs, but cannot be reached through {self.folder.private}")
+
+    def _greet(self) -> None:
+        if self.socket_path:
+            connection, secret = _connected(self.folder.socket_path("control.sock")), ""
+        elif port := self.folder.read("control.port"):
+            secret = self.folder.read("secret")
+            connection = _connected((channel.LOOPBACK, int(port)))
+        else:
+            raise ConnectionRefusedError("the server does not listen yet")
+        try:
+            channel.send(connection, Greeting(self._directives, secret, is_returning=self.is_open))
+            welcome = channel.receive(connection, Welcome)
+            if welcome.refusal:
+                raise OpenError(self.folder.path, welcome.refusal)
+        except BaseException:
+            connection.close()
+            raise
+        self.welcome, self._connection = welcome, connection
+
+    def _disconnect(self) -> None:
+        connection, self._connection = self._connection, None
+        if connection is not None:
+            connection.close()
+
+    # -- the thread
+
+    def _start_thread(self) -> None:
+        self._close_alarm()
+        self._alarm = socket.socketpair()
+        self._thread = threading.Thread(target=self._watch, args=[self._alarm[1]], name="miniredis", daemon=True)
+        self._thread.start()
+
+    def _close_alarm(self) -> None:
+        for end in self._alarm:
+            end.close()
+        self._alarm = ()
+
+    def _watch(self, alarm: socket.socket) -> None:
+        failures = 0
+        while True:
+            if self._connection is not None:
+                ended = is_readable([alarm, self._connection], RENEW_LINK_S)
+            else:
+                ended = is_readable([alarm], BACKOFF_S[min(failures, len(BACKOFF_S)) - 1] if failures else 0)
+            if not self.is_open or alarm not in self._alarm:  # gevent's threads do survive a fork
+                return
+            if not self.folder.is_users_lock(self._lock):
+                self.failure = OpenError(self.folder.path, "it was deleted or moved while it was open")
+                return
+            try:
+                if self._connection is None or ended:
+                    self._disconnect()
+                    self._connect()
+                    self.failure, failures = None, 0
+                elif self.socket_path:
+                    self.folder.socket_path("redis.sock")
+            except OpenError as problem:
+                self.failure, failures = problem, failures + 1
+            except OSError as problem:
+                self.failure, failures = OpenError(self.folder.path, cause_of(problem)), failures + 1
+
+
+def _connected(address: str | tuple[str, int]) -> socket.socket:
+    connection = socket.socket(operating_system.unix_family() if isinstance(address, str) else socket.AF_INET)
+    try:
+        connection.settimeout(None)  # whatever the application has made the default
+        connection.connect(address)
+    except BaseException:
+        connection.close()
+        raise
+    return connection
+
+
+def _after_fork() -> None:
+    no_fork.release()
+    for membership in list(_memberships):
+        if membership.is_open:
+            membership._start_thread()
+        else:
+            membership._release()  # another thread of the parent was closing it
+
+
+#: Also keeps them open when the application has dropped its `Database` and uses only a client or the URL.
+_memberships: Final[set[Membership]] = set()
+sharing.around_fork(no_fork.acquire, no_fork.release, _after_fork)

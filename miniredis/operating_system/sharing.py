@@ -1,0 +1,128 @@
+"""What processes need to share a folder: locks that a child can inherit, private folders, a process in the background.
+
+Unlike those of `locks`, these locks are the open file itself.  On Windows they are share modes, because a lock of
+LockFileEx cannot be passed to another process.
+"""
+
+from __future__ import annotations
+
+import errno
+import os
+import stat
+import sys
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
+from typing import BinaryIO
+
+from miniredis.operating_system.locks import LockMode, try_lock
+
+if sys.platform == "win32":
+    from miniredis.operating_system import win32
+else:
+    import fcntl
+
+
+def lock_file(path: str, mode: LockMode) -> int | None:
+    """Lock a file, which is made if it is missing; None if others prevent that.  Does not wait.  Raises `OSError`.
+
+    The lock ends when the returned descriptor and all its copies are closed, also those in other processes.
+    """
+    if sys.platform == "win32":
+        return win32.open_denying(path, is_exclusive=mode is LockMode.EXCLUSIVE)
+    else:
+        return _locked(os.open(path, os.O_RDWR | os.O_CREAT, 0o600), mode)
+
+
+def lock_folder(path: str, substitute: str, mode: LockMode) -> int | None:
+    """As `lock_file`, for a folder.  Windows cannot lock a folder that is in use, and locks the file `substitute`."""
+    if sys.platform == "win32":
+        return lock_file(substitute, mode)
+    else:
+        return _locked(os.open(path, os.O_RDONLY), mode)
+
+
+if sys.platform != "win32":
+
+    def _locked(descriptor: int, mode: LockMode) -> int | None:
+        try:
+            # Not one of 0 to 2, which a daemon may have closed and will replace.
+            return fcntl.fcntl(descriptor, fcntl.F_DUPFD_CLOEXEC, 3) if try_lock(descriptor, mode) else None
+        finally:
+            os.close(descriptor)
+
+
+def make_private_folder(path: str) -> None:
+    """Make a folder that only this user and administrators can enter, or make an existing one so.  Raises `OSError`."""
+    with suppress(FileExistsError):
+        os.mkdir(path, 0o700)
+    status = os.lstat(path)
+    if not stat.S_ISDIR(status.st_mode):
+        raise NotADirectoryError(errno.ENOTDIR, os.strerror(errno.ENOTDIR), path)
+    if sys.platform == "win32":
+        win32.restrict_to_owner(path)
+    elif status.st_uid != os.geteuid():
+        raise PermissionError(errno.EACCES, f"The folder belongs to another user (ID {status.st_uid})", path)
+    elif status.st_mode & 0o777 != 0o700:
+        os.chmod(path, 0o700)
+
+
+def folder_for_links() -> str:
+    """A short path for this user's links to Unix sockets.  TMPDIR can be long, and differ between processes."""
+    if sys.platform == "win32":
+        raise OSError(errno.EAFNOSUPPORT, "Python has no Unix sockets on Windows")
+    else:
+        return f"/tmp/miniredis-{os.geteuid()}"
+
+
+def around_fork(before: Callable[[], object], in_parent: Callable[[], object], in_child: Callable[[], object]) -> None:
+    """Call these at each fork of this process."""
+    if sys.platform != "win32":
+        os.register_at_fork(before=before, after_in_parent=in_parent, after_in_child=in_child)
+
+
+def start_orphan(
+    arguments: Sequence[str], environment: Mapping[str, str], standard_input: int, passed: Sequence[int]
+) -> BinaryIO:
+    """Start a program that calls `become_orphan` first, and return a pipe from its standard error.  Raises `OSError`.
+
+    It gets no signals from this process's terminal, and is not its child: `os.wait` does not see it, and it leaves no
+    zombie.  `passed` are further descriptors for it; Windows cannot pass any.
+    """
+    import subprocess  # imported here: a server does not need it
+
+    def start(flags: int) -> subprocess.Popen[bytes]:
+        return subprocess.Popen(
+            arguments,
+            stdin=standard_input,
+            stdout=subprocess.DEVNULL,
+            stderr=writing,
+            pass_fds=passed,
+            env=environment,
+            cwd=sys.base_prefix,  # the application's own folder may be deleted or unmounted later
+            start_new_session=True,
+            creationflags=flags,
+        )
+
+    reading, writing = os.pipe()
+    try:
+        if sys.platform == "win32":
+            flags = subprocess.CREATE_NO_WINDOW | subprocess.CREATE_NEW_PROCESS_GROUP
+            try:
+                process = start(flags | subprocess.CREATE_BREAKAWAY_FROM_JOB)
+            except PermissionError:  # the job of this process lets nobody leave
+                process = start(flags)
+            process.returncode = 0  # nobody has to wait for a process here; Popen would warn that it still runs
+        else:
+            start(0).wait()
+    except BaseException:
+        os.close(reading)
+        raise
+    finally:
+        os.close(writing)
+    return open(reading, "rb")
+
+
+def become_orphan() -> None:
+    """Continue in a process that is no child of the caller of `start_orphan`."""
+    if sys.platform != "win32" and os.fork() != 0:
+        os._exit(0)

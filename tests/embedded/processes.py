@@ -1,0 +1,61 @@
+"""What the tests of `miniredis.open` do with real processes."""
+
+from __future__ import annotations
+
+import os
+import signal
+import subprocess
+import sys
+import time
+from collections.abc import Callable
+from pathlib import Path
+
+import miniredis
+from miniredis.embedded.folder import Folder
+
+#: The folder with the package under test.
+LIBRARY = str(Path(miniredis.__file__).parent.parent)
+ENVIRONMENT = {**os.environ, "PYTHONPATH": LIBRARY}
+
+
+def eventually(condition: Callable[[], object]) -> None:
+    for _ in range(6000):
+        if condition():
+            return
+        time.sleep(0.01)
+    raise AssertionError("it did not happen")
+
+
+def server_pid(db: miniredis.Database) -> int:
+    with db.client() as client:
+        return int(client.info("server")["process_id"])
+
+
+def has_ended(pid: int) -> bool:
+    """An orphan may stay a zombie for a while."""
+    state = subprocess.run(["ps", "-o", "stat=", "-p", str(pid)], capture_output=True, text=True).stdout
+    return not state.strip() or (state.strip().startswith("Z") and "l" not in state)
+
+
+def kill_server(db: miniredis.Database) -> int:
+    pid = server_pid(db)
+    os.kill(pid, signal.SIGKILL)
+    eventually(lambda: has_ended(pid))
+    return pid
+
+
+def is_served(path: Path) -> bool:
+    return Folder(str(path)).has_server()
+
+
+def start_program(text: str, *arguments: object) -> subprocess.Popen[str]:
+    """A Python program with pipes for its input and output."""
+    command = [sys.executable, "-P", "-c", text, *map(str, arguments)]
+    return subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, env=ENVIRONMENT)
+
+
+def output_of(text: str, *arguments: object) -> str:
+    with start_program(text, *arguments) as program:
+        output, _ = program.communicate(timeout=100)
+    assert program.returncode == 0, output
+    return output
