@@ -29,7 +29,7 @@ class Pool(redis.ConnectionPool):
         failures = 0
         while True:
             try:
-                return super().get_connection(*args, **kwargs)  # type: ignore[no-untyped-call]
+                return super().get_connection(*args, **kwargs)
             except redis.ConnectionError as problem:
                 failures += 1
                 _raise_if_lasting(self.membership, problem, failures)
@@ -43,7 +43,7 @@ class AsyncPool(redis.asyncio.ConnectionPool):
         failures = 0
         while True:
             try:
-                return await super().get_connection(*args, **kwargs)
+                return await super().get_connection(*args, **kwargs)  # type: ignore[no-untyped-call]
             except redis.ConnectionError as problem:
                 failures += 1
                 _raise_if_lasting(self.membership, problem, failures)
