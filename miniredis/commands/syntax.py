@@ -10,6 +10,7 @@ alternatives.  [x ...] means that the arguments before it may be repeated (with 
 
 from __future__ import annotations
 
+from dataclasses import dataclass, field
 from typing import Final
 
 KEYS: Final = ("key", "newkey", "destination", "source", "sourcekey", "destkey", "key1", "key2", "dst", "src")
@@ -25,19 +26,19 @@ DOUBLES: Final = ("score", "longitude", "latitude", "radius", "width", "height")
 UNIX_TIMES: Final = ("unix-time-seconds", "unix-time-milliseconds", "timestamp")
 
 
+@dataclass(eq=False)
 class Argument:
     """One argument: a value, a token, or a group of `parts`, of which a request has all or one (kind "oneof")."""
 
-    def __init__(self, name: str, kind: str) -> None:
-        self.name = name
-        self.kind = kind
-        self.token = ""
-        self.optional = False
-        self.multiple = False
-        self.repeats_token = False
-        #: For a key: the index of its key specification.
-        self.key_spec = 0
-        self.parts: list[Argument] = []
+    name: str
+    kind: str
+    token: str = ""
+    optional: bool = False
+    multiple: bool = False
+    repeats_token: bool = False
+    #: For a key: the index of its key specification.
+    key_spec: int = 0
+    parts: list[Argument] = field(default_factory=list)
 
 
 def kind_of(name: str) -> str:

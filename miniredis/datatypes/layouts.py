@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from array import array
 from collections.abc import Callable
+from dataclasses import dataclass
 from typing import Final
 
 from miniredis.datatypes.field_expiry import FieldExpiry
@@ -62,9 +63,9 @@ def teach_layouts(learn: Learn) -> None:
     )
 
 
+@dataclass(eq=False)
 class _Learned:
-    def __init__(self) -> None:
-        self.is_done = False
+    is_done: bool = False
 
 
 _learned = _Learned()

@@ -6,6 +6,7 @@ The server implements them with sockets and the reactor, tests with lists and a 
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import dataclass
 from typing import Protocol
 
 from mypy_extensions import mypyc_attr
@@ -80,16 +81,16 @@ def _no_cpu() -> tuple[float, float, float, float]:
     return 0.0, 0.0, 0.0, 0.0
 
 
+@dataclass(eq=False)
 class ShutdownRequest:
     """The options of a shutdown.
 
     `save`: None means as configured; `now`: do not wait for replicas; `force`: ignore errors.
     """
 
-    def __init__(self, save: bool | None, now: bool, force: bool) -> None:
-        self.save = save
-        self.now = now
-        self.force = force
+    save: bool | None
+    now: bool
+    force: bool
 
 
 #: A function that logs a line with a level: "debug", "verbose", "notice" or "warning".

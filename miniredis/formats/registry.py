@@ -8,6 +8,7 @@ A `ValueCodec` saves and loads values (DUMP, RDB, full sync, MIGRATE), computes 
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import dataclass
 from typing import Final
 
 from mypy_extensions import mypyc_attr
@@ -353,11 +354,11 @@ class ValueRegistry:
         return digest if expiry_ms < 0 else digest_xor(digest, EXPIRY_MARK)
 
 
+@dataclass(eq=False)
 class SkippedValue:
     """Replaces a value whose module is unknown."""
 
-    def __init__(self, type_name: str) -> None:
-        self.type_name: str = type_name
+    type_name: str
 
 
 class _SkippingLoader(ValueLoader):

@@ -12,6 +12,7 @@ import re
 import shutil
 from collections.abc import Sequence
 from contextlib import suppress
+from dataclasses import dataclass
 
 from miniredis.formats import aof
 from miniredis.formats.aof import AofReader
@@ -38,18 +39,18 @@ mended. Name the manifest (appendonlydir/appendonly.aof.manifest) to check all f
 NOTHING_LEFT = "If only a checksum is wrong, a server with aof-checksum no loads the commands as they are."
 
 
+@dataclass(eq=False)
 class AofReport:
     """The contents of a file of commands.  `problem` is empty if it is valid."""
 
-    def __init__(self, path: str, size: int) -> None:
-        self.path = path
-        self.size = size
-        self.good_up_to = 0  # the end of the last record that can be kept
-        self.verified_up_to = 0  # the end of the last checksum that matches
-        self.problem = ""
-        self.is_only_torn = False
-        self.stamp_offset = -1  # the start of the commands written after the given time
-        self.commands = 0
+    path: str
+    size: int
+    good_up_to: int = 0  # the end of the last record that can be kept
+    verified_up_to: int = 0  # the end of the last checksum that matches
+    problem: str = ""
+    is_only_torn: bool = False
+    stamp_offset: int = -1  # the start of the commands written after the given time
+    commands: int = 0
 
 
 def check_aof(path: str, until_s: int = -1, disk: Disk | None = None) -> AofReport:

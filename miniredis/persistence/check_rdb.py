@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field
 from typing import NoReturn
 
 from miniredis import __version__, operating_system
@@ -28,17 +29,17 @@ for a file that can be loaded.
 Say = Callable[[str], None]
 
 
+@dataclass(eq=False)
 class RdbReport:
     """The contents of an RDB file."""
 
-    def __init__(self) -> None:
-        self.version = 0
-        self.keys = 0
-        self.expiring = 0
-        self.functions = 0
-        self.aux: dict[str, str] = {}
-        self.by_type: dict[str, int] = {}
-        self.size = 0
+    version: int = 0
+    keys: int = 0
+    expiring: int = 0
+    functions: int = 0
+    aux: dict[str, str] = field(default_factory=dict)
+    by_type: dict[str, int] = field(default_factory=dict)
+    size: int = 0
 
 
 def check_rdb(path: str, disk: Disk | None = None) -> RdbReport:

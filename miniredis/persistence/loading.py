@@ -7,6 +7,7 @@ file is repaired, by truncating it after the last complete record.
 from __future__ import annotations
 
 from contextlib import suppress
+from dataclasses import dataclass
 from typing import Final
 
 from miniredis.dispatch.executor import Engine
@@ -29,24 +30,24 @@ class LoadError(Exception):
     """The data cannot be loaded; the message is written to the log."""
 
 
+@dataclass(eq=False)
 class LoadedFile:
     """One file to load, and the results."""
 
-    def __init__(self, path: str, name: str, is_log: bool, may_be_torn: bool) -> None:
-        self.path: str = path
-        self.name: str = name
-        self.is_log: bool = is_log
-        self.may_be_torn: bool = may_be_torn
-        #: Another server is writing it: an incomplete end is a write in progress, and must stay.
-        self.is_shared: bool = False
-        self.size: int = 0
-        #: Path for a copy that is written while the file is read; it is synced after the whole file was valid.
-        self.copy_path: str = ""
-        #: The identity of the file that was read; None before.
-        self.identity: tuple[int, int, int, int] | None = None
-        #: The number of bytes at the end without a checksum, and their CRC64; -1 if it must be computed.
-        self.uncovered: int = 0
-        self.uncovered_crc: int = 0
+    path: str
+    name: str
+    is_log: bool
+    may_be_torn: bool
+    #: Another server is writing it: an incomplete end is a write in progress, and must stay.
+    is_shared: bool = False
+    size: int = 0
+    #: Path for a copy that is written while the file is read; it is synced after the whole file was valid.
+    copy_path: str = ""
+    #: The identity of the file that was read; None before.
+    identity: tuple[int, int, int, int] | None = None
+    #: The number of bytes at the end without a checksum, and their CRC64; -1 if it must be computed.
+    uncovered: int = 0
+    uncovered_crc: int = 0
 
 
 class Loading:

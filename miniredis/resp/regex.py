@@ -13,6 +13,7 @@ sets are numbered and their successors cached, so that a DFA is built on demand.
 from __future__ import annotations
 
 import re
+from dataclasses import dataclass, field
 from typing import Final
 
 #: The maximum number of states of a pattern: `a{100}` has a hundred copies of the states of `a`.
@@ -95,16 +96,16 @@ class BadPattern(Exception):
     """A pattern is invalid; the text is TRE's."""
 
 
+@dataclass(eq=False)
 class _Node:
     """A part of a pattern; `kind` says which fields are used."""
 
-    def __init__(self, kind: int) -> None:
-        self.kind = kind
-        self.accepted: frozenset[int] = frozenset()
-        self.check: int = 0
-        self.parts: list[_Node] = []
-        self.least: int = 0
-        self.most: int = 0  # -1: no limit
+    kind: int
+    accepted: frozenset[int] = field(default_factory=frozenset)
+    check: int = 0
+    parts: list[_Node] = field(default_factory=list)
+    least: int = 0
+    most: int = 0  # -1: no limit
 
 
 # Kinds of nodes.

@@ -23,6 +23,7 @@ from miniredis import operating_system
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.port import Port
+from miniredis.private_names import unsent_bytes
 from miniredis.server.hub import HubReader
 from miniredis.server.interfaces import IDirectSessions
 
@@ -216,10 +217,7 @@ class SessionProtocol(Protocol):
             self.out.abortConnection()
 
     def unsent_bytes(self) -> int:
-        # Twisted keeps unsent data in a buffer, and later pieces in a list.
-        transport = self.transport
-        buffered = len(getattr(transport, "dataBuffer", b"")) - getattr(transport, "offset", 0)
-        return buffered + getattr(transport, "_tempDataLen", 0)
+        return unsent_bytes(self.transport)
 
 
 def _admit_all(host: str) -> bytes:

@@ -14,9 +14,9 @@ from dataclasses import dataclass
 from typing import Any, Final
 
 from OpenSSL import SSL
-from OpenSSL._util import lib as openssl
 
 from miniredis.config.config import Config
+from miniredis.private_names import use_tls_groups
 from miniredis.server.tls_files import use_authorities, use_chain, use_key
 from miniredis.server.tls_identity import Identity
 
@@ -111,21 +111,11 @@ def _build(config: Config, prefix: str) -> Any:
             _try(name, value.decode("utf-8", "replace"), use, value)
     groups = config.text("tls-groups")
     if groups:
-        _try("tls-groups", groups.decode("utf-8", "replace"), _use_groups, context, groups)
+        _try("tls-groups", groups.decode("utf-8", "replace"), use_tls_groups, context, groups)
     parameters = config.string("tls-dh-params-file")
     if parameters:
         _try("tls-dh-params-file", parameters, context.load_tmp_dh, os.fsencode(parameters))
     return context
-
-
-def _use_groups(context: Any, groups: bytes) -> None:
-    # pyOpenSSL has no method for this.
-    use = getattr(openssl, "SSL_CTX_set1_curves_list", None)
-    if use is None:
-        raise ValueError("the installed version of cryptography cannot set groups")
-    if use(context._context, groups) != 1:
-        openssl.ERR_clear_error()
-        raise ValueError("OpenSSL does not know one of these groups")
 
 
 def _options(config: Config) -> int:

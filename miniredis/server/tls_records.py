@@ -8,10 +8,10 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import partial
-from importlib import import_module
 from typing import Any, Final
 
 from miniredis.native import native_module
+from miniredis.private_names import tls_addresses
 
 #: ReadRecord returns b"" if there is no record; WriteRecord returns whether the whole record was written.
 ReadRecord = Callable[[], bytes]
@@ -26,19 +26,8 @@ def direct_calls(connection: Any, native: Any = _NATIVE) -> tuple[ReadRecord, Wr
 
     None if pyOpenSSL or cryptography does not have the expected internals.
     """
-    if native is None:
-        return None
-    try:
-        openssl = import_module("cryptography.hazmat.bindings._rust")._openssl
-        addresses = [
-            int(openssl.ffi.cast("uintptr_t", pointer))
-            for pointer in (
-                openssl.ffi.addressof(openssl.lib, "SSL_read"),
-                openssl.ffi.addressof(openssl.lib, "SSL_write"),
-                connection._ssl,
-            )
-        ]
-    except (ImportError, AttributeError, TypeError):
+    addresses = None if native is None else tls_addresses(connection)
+    if addresses is None:
         return None
     read, write, ssl = addresses
     return partial(native.read_record, read, ssl), partial(native.write_record, write, ssl)

@@ -7,6 +7,7 @@ As in Redis, the subcommands are not separate commands in the command table; oth
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import dataclass
 from typing import Final
 
 from miniredis.commands.arguments import parse_int
@@ -44,17 +45,15 @@ from miniredis.server_commands.debug_structures import (
 group = CommandGroup("server")
 
 
+@dataclass(eq=False)
 class DebugSubcommand:
     """`words` and `meaning` appear in DEBUG HELP; `code` is called if argv has from `least` to `most` items."""
 
-    def __init__(
-        self, words: str, meaning: str, least: int, most: int, code: Callable[[Context, list[bytes]], object]
-    ) -> None:
-        self.words = words
-        self.meaning = meaning
-        self.least = least
-        self.most = most
-        self.code = code
+    words: str
+    meaning: str
+    least: int
+    most: int
+    code: Callable[[Context, list[bytes]], object]
 
 
 SUBCOMMANDS: Final[dict[bytes, DebugSubcommand]] = {}

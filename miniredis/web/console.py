@@ -33,6 +33,7 @@ from twisted.web.websocket import WebSocketResource
 
 from miniredis import __version__
 from miniredis.dispatch.executor import Engine
+from miniredis.private_names import has_disconnected
 from miniredis.server.protocol import SessionFactory
 from miniredis.web.assets import Assets
 from miniredis.web.conversation import Conversation
@@ -434,7 +435,7 @@ def redirect_home(request: Request) -> bytes:
 
 def finish(request: HTTPRequest, body: bytes) -> None:
     """Finish a delayed request, unless the browser has disconnected."""
-    if not request._disconnected:
+    if not has_disconnected(request):
         if request.method != b"HEAD":
             request.write(body)
         request.finish()

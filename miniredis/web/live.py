@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import dataclass
 from typing import Any, Final
 
 from twisted.internet.task import LoopingCall
@@ -20,13 +21,13 @@ Sample = dict[str, object]
 Watcher = Callable[[Sample], None]
 
 
+@dataclass(eq=False)
 class CommandMark:
     """The counters of a command at the last sample."""
 
-    def __init__(self, calls: int, nanoseconds: int, latencies: list[int]) -> None:
-        self.calls = calls
-        self.nanoseconds = nanoseconds
-        self.latencies = latencies
+    calls: int
+    nanoseconds: int
+    latencies: list[int]
 
 
 class LiveFigures:

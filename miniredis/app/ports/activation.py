@@ -14,9 +14,10 @@ from __future__ import annotations
 
 import os
 import socket
-import sys
 from collections.abc import Mapping, Sequence
-from typing import Any, Final
+from typing import Final
+
+from miniredis.private_names import descriptors_taken_by_twisted
 
 HTTP_NAMES: Final = ("web", "metrics")
 #: SD_LISTEN_FDS_START of systemd.
@@ -45,9 +46,7 @@ def handed_over() -> list[int]:
         for name in ("LISTEN_PID", "LISTEN_FDS"):
             os.environ.pop(name, None)
         return found
-    endpoints: Any = sys.modules.get("twisted.internet.endpoints")
-    known: list[int] = endpoints._SystemdParser._sddaemon.inheritedDescriptors() if endpoints is not None else []
-    return known or descriptors_in(first_environment())
+    return descriptors_taken_by_twisted() or descriptors_in(first_environment())
 
 
 def descriptors_in(environment: Mapping[str, str]) -> list[int]:

@@ -21,6 +21,7 @@ from miniredis.cluster.bus.seal import NONCE_BYTES, NotAuthentic, Seal
 from miniredis.cluster.protocol.messages import Message, Publish
 from miniredis.cluster.protocol.node import ClusterNode, Link
 from miniredis.cluster.protocol.participant import Participant
+from miniredis.private_names import unsent_bytes
 from miniredis.server.outgoing import OutgoingProtocol, Wrap, without_tls
 
 #: The default limit for frames that wait for a slow peer; the configuration can change it.
@@ -176,10 +177,7 @@ class BusLink(Link):
             self.protocol.drop()
 
     def unsent_bytes(self) -> int:
-        transport = self.protocol.transport if self.protocol is not None else None
-        buffered = len(getattr(transport, "dataBuffer", b"")) - getattr(transport, "offset", 0)
-        unsent: int = buffered + getattr(transport, "_tempDataLen", 0)
-        return unsent
+        return 0 if self.protocol is None else unsent_bytes(self.protocol.transport)
 
 
 class Answering(Factory):

@@ -7,6 +7,7 @@ wait as well.
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import dataclass
 from typing import Final
 
 from twisted.internet.defer import Deferred
@@ -27,12 +28,12 @@ FOR_SHUTDOWN: Final = "shutdown_in_progress"
 FOR_SLOT_MIGRATION: Final = "slot_migration_in_progress"
 
 
+@dataclass(eq=False)
 class PauseRequest:
     """The pause for one reason."""
 
-    def __init__(self, until_ns: int, writes_only: bool) -> None:
-        self.until_ns: int = until_ns
-        self.writes_only: bool = writes_only
+    until_ns: int
+    writes_only: bool
 
 
 class Pause(Rule):

@@ -6,6 +6,7 @@ shift and one addition.  Above, each power of two has 16 buckets.
 
 from __future__ import annotations
 
+from dataclasses import dataclass, field
 from typing import Final
 
 FINE_BUCKETS: Final = 64
@@ -81,12 +82,12 @@ def _shown_us(limit_ns: int) -> int:
     return min(limit_ns + limit_ns // 128 - 1, LONGEST_NS) // 1000
 
 
+@dataclass(eq=False)
 class LatencyEvent:
     """Slow events of one kind: (Unix second, the longest time in that second in ms), and the longest time of all."""
 
-    def __init__(self) -> None:
-        self.samples: list[tuple[int, int]] = []
-        self.worst_ms: int = 0
+    samples: list[tuple[int, int]] = field(default_factory=list)
+    worst_ms: int = 0
 
 
 class LatencyMonitor:

@@ -8,6 +8,7 @@ counts bits from the lowest of a byte, Redis from the highest.
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from struct import error as StructError
 from struct import unpack_from
 from typing import Final
@@ -35,14 +36,14 @@ RUNS: Final = 2
 _REVERSED: Final = bytes([int(f"{byte:08b}"[::-1], 2) for byte in range(256)])
 
 
+@dataclass(eq=False)
 class Container:
     """One container: its data starts at `place` in the input, and sets bits of the string from `first_byte` on."""
 
-    def __init__(self, first_byte: int, kind: int, count: int, place: int) -> None:
-        self.first_byte = first_byte
-        self.kind = kind
-        self.count = count
-        self.place = place
+    first_byte: int
+    kind: int
+    count: int
+    place: int
 
 
 def find_containers(blob: bytes) -> list[Container]:

@@ -17,6 +17,7 @@ from miniredis.app.upkeep import Upkeep
 from miniredis.config.config import Config
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.port import Port
+from miniredis.private_names import is_held_by_this_thread
 from miniredis.testing.in_memory.memory_expiry import Expiry
 from miniredis.testing.in_memory.plain_engine import build_plain_engine
 from miniredis.testing.memory import MemoryClient, MemoryServer
@@ -155,7 +156,7 @@ class MemoryStage(Stage):
 
     def disconnect(self, client: MemoryClient) -> None:
         """Close a connection.  The garbage collector calls this too, possibly while a command runs."""
-        if self.lock._is_owned():  # type: ignore[attr-defined]  # as threading.Condition asks
+        if is_held_by_this_thread(self.lock):
             self._abandoned.append(client)
             return
         with self.lock:

@@ -15,6 +15,7 @@ from contextlib import suppress
 from functools import partial
 from typing import Any, Final
 
+from miniredis.private_names import is_loop_idle
 from miniredis.testing.fakes.fake_stage import TICK_S, FakeStage
 from miniredis.testing.in_memory.memory_socket import CLOSED, HOST
 from miniredis.testing.in_memory.memory_stage import MemoryStage
@@ -121,7 +122,7 @@ class MemoryStreams:
         stage = self._stage
         due_s = stage.server.clock.wait_s() if self.client.session.waiting is not None else None
         if isinstance(stage, FakeStage):
-            if due_s is None or not (_is_loop_idle(loop, due_s) and stage.may_skip(due_s)):
+            if due_s is None or not (is_loop_idle(loop, due_s) and stage.may_skip(due_s)):
                 return loop.call_later(TICK_S if due_s is None else min(due_s, TICK_S), _finish, woken)
             stage.skip(due_s, is_ready)
             _finish(woken)
@@ -236,19 +237,3 @@ def _wake(woken: asyncio.Future[None]) -> None:
     """Finish the future from any thread."""
     with suppress(RuntimeError):  # its loop is closed
         woken.get_loop().call_soon_threadsafe(_finish, woken)
-
-
-def _is_loop_idle(loop: Any, seconds: float) -> bool:
-    """Whether the loop runs for the present task alone, and has no callback, timer or socket that could act meanwhile.
-
-    asyncio has no public way to ask that.  A loop without these attributes, such as uvloop, is never idle.
-    """
-    try:
-        task: Any = asyncio.current_task()
-        # A task in the background must go on waiting, even while it is the only one.
-        is_main = any(callback.__name__ == "_run_until_complete_cb" for callback, _ in task._callbacks or ())
-        has_timer = any(not each.cancelled() and each.when() <= loop.time() + seconds for each in loop._scheduled)
-        has_socket = len(loop._selector.get_map()) > 1  # the loop has one of its own
-        return is_main and len(asyncio.all_tasks(loop)) == 1 and not (loop._ready or has_timer or has_socket)
-    except AttributeError:
-        return False

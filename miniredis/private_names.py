@@ -1,0 +1,74 @@
+"""Every use of a private name of Twisted, pyOpenSSL, cryptography or Python's standard library.
+
+These libraries have no public way to do what the functions here do.  A new version may remove such a name without
+notice, and tests/test_private_names.py then fails.  native/common/private_names.h is the same for CPython's C API.
+"""
+
+from __future__ import annotations
+
+import sys
+from importlib import import_module
+from typing import Any
+
+
+def unsent_bytes(transport: object) -> int:
+    """What a transport of Twisted has buffered: in one string, and later pieces in a list.  0 for other transports."""
+    buffered: int = len(getattr(transport, "dataBuffer", b"")) - getattr(transport, "offset", 0)
+    later: int = getattr(transport, "_tempDataLen", 0)
+    return buffered + later
+
+
+def has_disconnected(request: Any) -> bool:
+    """Whether the client of a request of twisted.web is gone."""
+    return bool(request._disconnected)
+
+
+def descriptors_taken_by_twisted() -> list[int]:
+    """The descriptors from systemd.  Importing Twisted's endpoints removes their variables from the environment."""
+    endpoints: Any = sys.modules.get("twisted.internet.endpoints")
+    return [] if endpoints is None else list(endpoints._SystemdParser._sddaemon.inheritedDescriptors())
+
+
+def use_tls_groups(context: Any, groups: bytes) -> None:
+    """Set the groups for the key exchange of a pyOpenSSL context.  Raises ValueError if that fails."""
+    openssl = import_module("OpenSSL._util").lib
+    use = getattr(openssl, "SSL_CTX_set1_curves_list", None)
+    if use is None:
+        raise ValueError("the installed version of cryptography cannot set groups")
+    if use(context._context, groups) != 1:
+        openssl.ERR_clear_error()
+        raise ValueError("OpenSSL does not know one of these groups")
+
+
+def tls_addresses(connection: Any) -> tuple[int, int, int] | None:
+    """The addresses of SSL_read, SSL_write and the SSL of a pyOpenSSL connection; None if they are not found."""
+    try:
+        openssl = import_module("cryptography.hazmat.bindings._rust")._openssl
+        functions = [openssl.ffi.addressof(openssl.lib, name) for name in ("SSL_read", "SSL_write")]
+        read, write, ssl = (int(openssl.ffi.cast("uintptr_t", each)) for each in (*functions, connection._ssl))
+    except (ImportError, AttributeError, TypeError):
+        return None
+    return read, write, ssl
+
+
+def is_held_by_this_thread(lock: Any) -> bool:
+    """Ask an RLock as threading.Condition does."""
+    return bool(lock._is_owned())
+
+
+def is_loop_idle(loop: Any, seconds: float) -> bool:
+    """Whether an asyncio loop runs for the present task alone, with no callback, timer or socket to act meanwhile.
+
+    A loop without these attributes, such as uvloop, is never idle.
+    """
+    import asyncio  # here, because the server does not need it
+
+    try:
+        task: Any = asyncio.current_task()
+        # A task in the background must go on waiting, even while it is the only one.
+        is_main = any(callback.__name__ == "_run_until_complete_cb" for callback, _ in task._callbacks or ())
+        has_timer = any(not each.cancelled() and each.when() <= loop.time() + seconds for each in loop._scheduled)
+        has_socket = len(loop._selector.get_map()) > 1  # the loop has one of its own
+        return is_main and len(asyncio.all_tasks(loop)) == 1 and not (loop._ready or has_timer or has_socket)
+    except AttributeError:
+        return False

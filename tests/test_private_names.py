@@ -1,0 +1,87 @@
+"""The private names of other libraries that miniredis uses still exist, and mean what they did."""
+
+from __future__ import annotations
+
+import ast
+import asyncio
+import re
+import threading
+from pathlib import Path
+
+import pytest
+from OpenSSL import SSL
+from twisted.internet import endpoints
+from twisted.internet.abstract import FileDescriptor
+from twisted.internet.error import ConnectionDone
+from twisted.internet.testing import MemoryReactor
+from twisted.python.failure import Failure
+from twisted.web.server import Request
+from twisted.web.test.requesthelper import DummyChannel
+
+from miniredis import private_names
+
+PACKAGE = Path(private_names.__file__).parent
+LIBRARIES = ("twisted", "OpenSSL", "cryptography", "asyncio", "threading")
+
+
+def test_unsent_bytes_count_both_buffers_of_a_transport():
+    transport = FileDescriptor(MemoryReactor())
+    transport.connected = True
+    transport.writeSomeData = lambda data: 2
+    transport.write(b"12345")
+    transport.doWrite()
+    transport.write(b"6789")
+    assert private_names.unsent_bytes(transport) == 7
+    assert private_names.unsent_bytes(None) == 0
+
+
+def test_a_request_knows_that_its_client_is_gone():
+    request = Request(DummyChannel())
+    assert not private_names.has_disconnected(request)
+    request.connectionLost(Failure(ConnectionDone()))
+    assert private_names.has_disconnected(request)
+
+
+def test_the_descriptors_are_those_of_twisteds_endpoints(monkeypatch):
+    monkeypatch.setattr(type(endpoints._SystemdParser._sddaemon), "inheritedDescriptors", lambda self: [3, 4])
+    assert private_names.descriptors_taken_by_twisted() == [3, 4]
+
+
+def test_groups_reach_openssl():
+    context = SSL.Context(SSL.TLS_METHOD)
+    private_names.use_tls_groups(context, b"X25519:P-256")
+    with pytest.raises(ValueError, match="does not know"):
+        private_names.use_tls_groups(context, b"no-such-group")
+
+
+def test_the_addresses_of_openssl_are_found():
+    addresses = private_names.tls_addresses(SSL.Connection(SSL.Context(SSL.TLS_METHOD)))
+    assert len(set(addresses) - {0}) == 3
+
+
+def test_a_lock_knows_its_thread():
+    lock = threading.RLock()
+    assert not private_names.is_held_by_this_thread(lock)
+    with lock:
+        assert private_names.is_held_by_this_thread(lock)
+
+
+def test_a_loop_is_idle_until_it_has_a_timer():
+    async def ask():
+        loop = asyncio.get_running_loop()
+        loop.call_later(100, print)
+        return private_names.is_loop_idle(loop, 1), private_names.is_loop_idle(loop, 200)
+
+    assert asyncio.run(ask()) == (True, False)
+
+
+def test_no_other_module_imports_a_private_name():
+    found = [
+        f"{path.relative_to(PACKAGE)}: {node.module}"
+        for path in PACKAGE.rglob("*.py")
+        if re.search(f"from ({'|'.join(LIBRARIES)})", text := path.read_text("utf-8"))
+        for node in ast.parse(text).body
+        if isinstance(node, ast.ImportFrom) and node.module and node.module.startswith(LIBRARIES)
+        if "._" in node.module or any(alias.name.startswith("_") for alias in node.names)
+    ]
+    assert found == []
