@@ -177,7 +177,7 @@ def imported_package(item: Import) -> str | None:
     if full[0] != "miniredis":
         return None
     if len(full) > 1:
-        return full[1]
+        return "" if full[1] == "private_names" else full[1]  # it imports nothing of ours, and is for all
     return item.name if item.name in ORDER else ""
 
 

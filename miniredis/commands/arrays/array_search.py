@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from enum import Enum, auto
 from typing import TYPE_CHECKING, Final
 
 from miniredis.commands.arrays.arrays import parse_index, parse_limit, read_array
@@ -23,23 +24,29 @@ MAX_PREDICATES: Final = 250
 MAX_REGEX_BYTES: Final = 2048
 SUM_DIGITS: Final = 17
 
-_EXACT: Final = 0
-_CONTAINS: Final = 1
-_GLOB: Final = 2
-_REGEX: Final = 3
-_PREDICATES: Final = {b"EXACT": _EXACT, b"MATCH": _CONTAINS, b"GLOB": _GLOB, b"RE": _REGEX}
+
+class _Match(Enum):
+    """How a predicate of ARGREP compares."""
+
+    EXACT = auto()
+    CONTAINS = auto()
+    GLOB = auto()
+    REGEX = auto()
+
+
+_PREDICATES: Final = {b"EXACT": _Match.EXACT, b"MATCH": _Match.CONTAINS, b"GLOB": _Match.GLOB, b"RE": _Match.REGEX}
 
 
 class _Predicate:
     """One condition on an element."""
 
-    def __init__(self, kind: int, pattern: bytes, nocase: bool) -> None:
+    def __init__(self, kind: _Match, pattern: bytes, nocase: bool) -> None:
         self._kind = kind
         self._nocase = nocase
         self._pattern = pattern.lower() if nocase else pattern
-        self._glob: Glob | None = Glob(pattern, nocase) if kind == _GLOB else None
+        self._glob: Glob | None = Glob(pattern, nocase) if kind == _Match.GLOB else None
         self._regex: Regex | None = None
-        if kind == _REGEX:
+        if kind == _Match.REGEX:
             if not pattern:
                 raise error(b"regular expression is empty")
             try:
@@ -57,7 +64,7 @@ class _Predicate:
             return self._regex.search(element)
         if self._nocase:
             element = element.lower()
-        return element == self._pattern if self._kind == _EXACT else self._pattern in element
+        return element == self._pattern if self._kind == _Match.EXACT else self._pattern in element
 
 
 class _Search:
@@ -68,7 +75,7 @@ class _Search:
         self.with_values: bool = False
         self.all_hold: bool = False
         nocase = False
-        asked: list[tuple[int, bytes]] = []
+        asked: list[tuple[_Match, bytes]] = []
         at = 0
         while at < len(words):
             word = words[at].upper()

@@ -6,6 +6,7 @@ sum.  A sum or product that is not a number counts as 0.
 
 from __future__ import annotations
 
+from enum import Enum, auto
 from itertools import chain
 from typing import Final
 
@@ -23,15 +24,25 @@ from miniredis.resp.numbers import parse_double
 
 group = CommandGroup("sorted_set")
 
-UNION: Final = 0
-INTERSECTION: Final = 1
-DIFFERENCE: Final = 2
 
-SUM: Final = 0
-MIN: Final = 1
-MAX: Final = 2
-COUNT: Final = 3  # adds the weights of the inputs that contain a member, and ignores scores
-AGGREGATES: Final = {b"sum": SUM, b"min": MIN, b"max": MAX, b"count": COUNT}
+class Operation(Enum):
+    """Which members the result has."""
+
+    UNION = auto()
+    INTERSECTION = auto()
+    DIFFERENCE = auto()
+
+
+class Aggregate(Enum):
+    """How the scores of a member are combined."""
+
+    SUM = auto()
+    MIN = auto()
+    MAX = auto()
+    COUNT = auto()  # adds the weights of the inputs that contain a member, and ignores scores
+
+
+AGGREGATES: Final = {b"sum": Aggregate.SUM, b"min": Aggregate.MIN, b"max": Aggregate.MAX, b"count": Aggregate.COUNT}
 
 READ_NUMBERED: Final = "index:1>keynum:idx0/first1/step1[RO+access]"
 STORE_NUMBERED: Final = "index:1>range:last0/step1/limit0[OW+update]; index:2>keynum:idx0/first1/step1[RO+access]"
@@ -85,11 +96,11 @@ class Input:
         return score if score == score else 0.0
 
 
-def aggregated(old: float, new: float, aggregate: int) -> float:
+def aggregated(old: float, new: float, aggregate: Aggregate) -> float:
     """Combine two scores of one member."""
-    if aggregate == MIN:
+    if aggregate == Aggregate.MIN:
         return new if new < old else old
-    if aggregate == MAX:
+    if aggregate == Aggregate.MAX:
         return new if new > old else old
     total = old + new
     return total if total == total else 0.0
@@ -99,7 +110,7 @@ def by_size(inputs: list[Input]) -> list[Input]:
     return sorted(inputs, key=Input.size)
 
 
-def union(inputs: list[Input], aggregate: int) -> dict[bytes, float]:
+def union(inputs: list[Input], aggregate: Aggregate) -> dict[bytes, float]:
     found: dict[bytes, float] = {}
     for each in by_size(inputs):
         scores = each.scores()
@@ -113,7 +124,7 @@ def union(inputs: list[Input], aggregate: int) -> dict[bytes, float]:
     return found
 
 
-def intersection(inputs: list[Input], aggregate: int) -> dict[bytes, float]:
+def intersection(inputs: list[Input], aggregate: Aggregate) -> dict[bytes, float]:
     first, *others = by_size(inputs)
     members = first.members()
     totals = first.scores()
@@ -151,10 +162,12 @@ def difference(inputs: list[Input]) -> dict[bytes, float]:
 class Combination:
     """The arguments from numkeys on."""
 
-    def __init__(self, ctx: Context, argv: list[bytes], at: int, kind: int, storing: bool, counting: bool) -> None:
+    def __init__(
+        self, ctx: Context, argv: list[bytes], at: int, kind: Operation, storing: bool, counting: bool
+    ) -> None:
         """Keys are looked up and their types checked before options are parsed, as in Redis."""
         self.kind = kind
-        self.aggregate = SUM
+        self.aggregate = Aggregate.SUM
         self.with_scores = False
         self.limit = 0
         numkeys = parse_int(argv[at])
@@ -180,21 +193,21 @@ class Combination:
         count = len(argv)
         while at < count:
             word = argv[at].lower()
-            if word == b"weights" and self.kind != DIFFERENCE and at + len(self.inputs) < count:
+            if word == b"weights" and self.kind != Operation.DIFFERENCE and at + len(self.inputs) < count:
                 for each in self.inputs:
                     at += 1
                     weight = parse_double(argv[at])
                     if weight is None:
                         raise error(b"weight value is not a float")
                     each.weight = weight
-            elif word == b"aggregate" and self.kind != DIFFERENCE and at + 1 < count:
+            elif word == b"aggregate" and self.kind != Operation.DIFFERENCE and at + 1 < count:
                 at += 1
                 aggregate = AGGREGATES.get(argv[at].lower())
                 if aggregate is None:
                     raise syntax_error()
-                self.aggregate = SUM if aggregate == COUNT else aggregate
+                self.aggregate = Aggregate.SUM if aggregate == Aggregate.COUNT else aggregate
                 for each in self.inputs:
-                    each.only_counts = aggregate == COUNT
+                    each.only_counts = aggregate == Aggregate.COUNT
             elif word == b"withscores" and not storing:
                 self.with_scores = True
             else:
@@ -202,9 +215,9 @@ class Combination:
             at += 1
 
     def result(self) -> dict[bytes, float]:
-        if self.kind == UNION:
+        if self.kind == Operation.UNION:
             return union(self.inputs, self.aggregate)
-        if self.kind == INTERSECTION:
+        if self.kind == Operation.INTERSECTION:
             return intersection(self.inputs, self.aggregate)
         return difference(self.inputs)
 
@@ -215,7 +228,7 @@ def sorted_result(found: dict[bytes, float]) -> tuple[list[bytes], list[object]]
     return sort_pairs(list(found), scores)
 
 
-def combined_reply(ctx: Context, argv: list[bytes], kind: int) -> object:
+def combined_reply(ctx: Context, argv: list[bytes], kind: Operation) -> object:
     """The reply of ZUNION, ZINTER and ZDIFF."""
     combination = Combination(ctx, argv, 1, kind, storing=False, counting=False)
     members, scores = sorted_result(combination.result())
@@ -224,7 +237,7 @@ def combined_reply(ctx: Context, argv: list[bytes], kind: int) -> object:
     return scored_reply(ctx, list(chain.from_iterable(zip(members, scores, strict=True))))
 
 
-def combined_store(ctx: Context, argv: list[bytes], kind: int, event: bytes) -> object:
+def combined_store(ctx: Context, argv: list[bytes], kind: Operation, event: bytes) -> object:
     """Run ZUNIONSTORE, ZINTERSTORE or ZDIFFSTORE."""
     combination = Combination(ctx, argv, 2, kind, storing=True, counting=False)
     limits = ctx.keyspace.limits
@@ -250,7 +263,7 @@ def combined_store(ctx: Context, argv: list[bytes], kind: int, event: bytes) -> 
     syntax="numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX | COUNT>] [WITHSCORES]",
 )
 def zunion(ctx: Context, argv: list[bytes]) -> object:
-    return combined_reply(ctx, argv, UNION)
+    return combined_reply(ctx, argv, Operation.UNION)
 
 
 @group.command(
@@ -263,7 +276,7 @@ def zunion(ctx: Context, argv: list[bytes]) -> object:
     syntax="destination numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX | COUNT>]",
 )
 def zunionstore(ctx: Context, argv: list[bytes]) -> object:
-    return combined_store(ctx, argv, UNION, b"zunionstore")
+    return combined_store(ctx, argv, Operation.UNION, b"zunionstore")
 
 
 @group.command(
@@ -276,7 +289,7 @@ def zunionstore(ctx: Context, argv: list[bytes]) -> object:
     syntax="numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX | COUNT>] [WITHSCORES]",
 )
 def zinter(ctx: Context, argv: list[bytes]) -> object:
-    return combined_reply(ctx, argv, INTERSECTION)
+    return combined_reply(ctx, argv, Operation.INTERSECTION)
 
 
 @group.command(
@@ -289,7 +302,7 @@ def zinter(ctx: Context, argv: list[bytes]) -> object:
     syntax="destination numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX | COUNT>]",
 )
 def zinterstore(ctx: Context, argv: list[bytes]) -> object:
-    return combined_store(ctx, argv, INTERSECTION, b"zinterstore")
+    return combined_store(ctx, argv, Operation.INTERSECTION, b"zinterstore")
 
 
 @group.command(
@@ -302,7 +315,7 @@ def zinterstore(ctx: Context, argv: list[bytes]) -> object:
     syntax="numkeys key [key ...] [LIMIT limit]",
 )
 def zintercard(ctx: Context, argv: list[bytes]) -> object:
-    combination = Combination(ctx, argv, 1, INTERSECTION, storing=False, counting=True)
+    combination = Combination(ctx, argv, 1, Operation.INTERSECTION, storing=False, counting=True)
     first, *others = by_size(combination.inputs)
     count = 0
     for member in first.members():
@@ -326,7 +339,7 @@ def zintercard(ctx: Context, argv: list[bytes]) -> object:
     syntax="numkeys key [key ...] [WITHSCORES]",
 )
 def zdiff(ctx: Context, argv: list[bytes]) -> object:
-    return combined_reply(ctx, argv, DIFFERENCE)
+    return combined_reply(ctx, argv, Operation.DIFFERENCE)
 
 
 @group.command(
@@ -339,4 +352,4 @@ def zdiff(ctx: Context, argv: list[bytes]) -> object:
     syntax="destination numkeys key [key ...]",
 )
 def zdiffstore(ctx: Context, argv: list[bytes]) -> object:
-    return combined_store(ctx, argv, DIFFERENCE, b"zdiffstore")
+    return combined_store(ctx, argv, Operation.DIFFERENCE, b"zdiffstore")

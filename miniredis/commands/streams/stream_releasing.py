@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Final
+from enum import Enum, auto
 
 from miniredis.commands.arguments import INT32_MAX, parse_int
 from miniredis.commands.context import Context
@@ -15,10 +15,13 @@ from miniredis.resp.numbers import parse_int64
 
 group = CommandGroup("stream")
 
-# What the consumer reports about the delivery.
-SILENT: Final = 0  # it does not count as a delivery
-FAIL: Final = 1  # it counts
-FATAL: Final = 2  # no consumer can process the entry: the count becomes the maximum
+
+class ReleaseMode(Enum):
+    """What XNACK does with an entry's number of deliveries."""
+
+    SILENT = auto()  # it does not count as a delivery
+    FAIL = auto()  # it counts
+    FATAL = auto()  # no consumer can process the entry: the count becomes the maximum
 
 
 class Release:
@@ -27,11 +30,11 @@ class Release:
     def __init__(self, argv: list[bytes]) -> None:
         word = argv[3].lower()
         if word == b"silent":
-            self.mode: int = SILENT
+            self.mode = ReleaseMode.SILENT
         elif word == b"fail":
-            self.mode = FAIL
+            self.mode = ReleaseMode.FAIL
         elif word == b"fatal":
-            self.mode = FATAL
+            self.mode = ReleaseMode.FATAL
         else:
             raise error(b"mode must be SILENT, FAIL, or FATAL")
         self.force: bool = False
@@ -67,9 +70,9 @@ class Release:
         """The delivery count after the release; `deliveries` is the count before it."""
         if self.deliveries >= 0:
             return self.deliveries
-        if self.mode == FATAL:
+        if self.mode == ReleaseMode.FATAL:
             return MAX_DELIVERIES
-        return max(deliveries - 1, 0) if self.mode == SILENT else deliveries
+        return max(deliveries - 1, 0) if self.mode == ReleaseMode.SILENT else deliveries
 
 
 @group.command(

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from enum import Enum, auto
 from typing import Final
 
 from miniredis.commands.arguments import parse_int
@@ -10,26 +11,24 @@ from miniredis.commands.declaration import CommandGroup
 from miniredis.commands.key_specs import READ_KEY
 from miniredis.commands.lookup import edit_string, read_string, write_string
 from miniredis.commands.strings.bitmaps import bad_offset, check_bit_offset
-from miniredis.datatypes.strings.bitmaps import (
-    OVERFLOW_FAIL,
-    OVERFLOW_SATURATE,
-    OVERFLOW_WRAP,
-    fit_field,
-    get_field,
-    set_field,
-)
+from miniredis.datatypes.strings.bitmaps import Overflow, fit_field, get_field, set_field
 from miniredis.keyspace.effects import NOTIFY_STRING
 from miniredis.resp.errors import error, syntax_error
 from miniredis.resp.numbers import INT64_MAX, parse_int64
 
 group = CommandGroup("bitmap")
 
-_GET: Final = 0
-_SET: Final = 1
-_INCRBY: Final = 2
 
-_OPERATIONS: Final[dict[bytes, int]] = {b"GET": _GET, b"SET": _SET, b"INCRBY": _INCRBY}
-_OVERFLOWS: Final[dict[bytes, int]] = {b"WRAP": OVERFLOW_WRAP, b"SAT": OVERFLOW_SATURATE, b"FAIL": OVERFLOW_FAIL}
+class _Verb(Enum):
+    """The subcommands of BITFIELD."""
+
+    GET = auto()
+    SET = auto()
+    INCRBY = auto()
+
+
+_OPERATIONS: Final = {b"GET": _Verb.GET, b"SET": _Verb.SET, b"INCRBY": _Verb.INCRBY}
+_OVERFLOWS: Final = {b"WRAP": Overflow.WRAP, b"SAT": Overflow.SATURATE, b"FAIL": Overflow.FAIL}
 
 
 class _FieldOperation:
@@ -37,7 +36,7 @@ class _FieldOperation:
 
     __slots__ = ("kind", "number", "offset", "overflow", "signed", "width")
 
-    def __init__(self, kind: int, width: int, signed: bool, offset: int, number: int, overflow: int) -> None:
+    def __init__(self, kind: _Verb, width: int, signed: bool, offset: int, number: int, overflow: Overflow) -> None:
         self.kind = kind
         self.width = width
         self.signed = signed
@@ -71,26 +70,26 @@ def _parse_offset(ctx: Context, argument: bytes, width: int) -> int:
 
 def _parse_operations(ctx: Context, argv: list[bytes]) -> list[_FieldOperation]:
     operations: list[_FieldOperation] = []
-    overflow = OVERFLOW_WRAP
+    overflow = Overflow.WRAP
     at = 2
     while at < len(argv):
         word = argv[at].upper()
         left = len(argv) - at - 1
         if word == b"OVERFLOW" and left >= 1:
-            found = _OVERFLOWS.get(argv[at + 1].upper(), -1)
-            if found < 0:
+            found = _OVERFLOWS.get(argv[at + 1].upper())
+            if found is None:
                 raise error(b"Invalid OVERFLOW type specified")
             overflow = found
             at += 2
             continue
-        kind = _OPERATIONS.get(word, -1)
-        if kind < 0 or left < (2 if kind == _GET else 3):
+        kind = _OPERATIONS.get(word)
+        if kind is None or left < (2 if kind == _Verb.GET else 3):
             raise syntax_error()
         width = _parse_type(argv[at + 1])
         offset = _parse_offset(ctx, argv[at + 2], abs(width))
-        number = parse_int(argv[at + 3]) if kind != _GET else 0
+        number = parse_int(argv[at + 3]) if kind != _Verb.GET else 0
         operations.append(_FieldOperation(kind, abs(width), width < 0, offset, number, overflow))
-        at += 3 if kind == _GET else 4
+        at += 3 if kind == _Verb.GET else 4
     return operations
 
 
@@ -101,7 +100,7 @@ def _read(value: bytes | bytearray, operation: _FieldOperation) -> int:
 def _write(value: bytearray, operation: _FieldOperation, replies: list[object]) -> bool:
     """Run a SET or INCRBY and add its reply; return whether the value changed."""
     old = _read(value, operation)
-    if operation.kind == _INCRBY:
+    if operation.kind == _Verb.INCRBY:
         wanted = old + operation.number
     elif operation.signed or operation.number >= 0:
         wanted = operation.number
@@ -109,7 +108,12 @@ def _write(value: bytearray, operation: _FieldOperation, replies: list[object]) 
         # The same result as C's conversion to an unsigned integer.
         wanted = operation.number + (1 << 64)
     new = fit_field(wanted, operation.width, operation.signed, operation.overflow)
-    if operation.kind == _SET and operation.signed and operation.overflow == OVERFLOW_SATURATE and operation.width < 64:
+    if (
+        operation.kind == _Verb.SET
+        and operation.signed
+        and operation.overflow == Overflow.SATURATE
+        and operation.width < 64
+    ):
         greatest = (1 << (operation.width - 1)) - 1
         if greatest - wanted > INT64_MAX:
             new = greatest  # as in Redis, whose comparison overflows for the lowest numbers
@@ -117,7 +121,7 @@ def _write(value: bytearray, operation: _FieldOperation, replies: list[object]) 
         replies.append(None)
         return False
     set_field(value, operation.offset, operation.width, new)
-    replies.append(new if operation.kind == _INCRBY else old)
+    replies.append(new if operation.kind == _Verb.INCRBY else old)
     return old != new
 
 
@@ -136,7 +140,7 @@ def bitfield(ctx: Context, argv: list[bytes]) -> object:
     key = argv[1]
     end = 0
     for operation in operations:
-        if operation.kind != _GET:
+        if operation.kind != _Verb.GET:
             end = max(end, operation.offset + operation.width)
     if end == 0:
         value = read_string(ctx, key) or b""
@@ -148,7 +152,7 @@ def bitfield(ctx: Context, argv: list[bytes]) -> object:
     replies: list[object] = []
     changes = 0
     for operation in operations:
-        if operation.kind == _GET:
+        if operation.kind == _Verb.GET:
             replies.append(_read(edited, operation))
         elif _write(edited, operation, replies) or (grows and replies[-1] is not None):
             changes += 1
@@ -174,7 +178,7 @@ def bitfield(ctx: Context, argv: list[bytes]) -> object:
 def bitfield_ro(ctx: Context, argv: list[bytes]) -> object:
     operations = _parse_operations(ctx, argv)
     for operation in operations:
-        if operation.kind != _GET:
+        if operation.kind != _Verb.GET:
             raise error(b"BITFIELD_RO only supports the GET subcommand")
     value = read_string(ctx, argv[1]) or b""
     return [_read(value, operation) for operation in operations]

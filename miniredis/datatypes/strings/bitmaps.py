@@ -6,6 +6,7 @@ ends.  Bits beyond the end read as zero.  native/datatypes/bits.c has faster ver
 """
 
 from collections.abc import Callable
+from enum import Enum, auto
 from typing import Final
 
 from miniredis.native import from_native
@@ -15,9 +16,13 @@ _SLICE: Final = 32768
 
 _INVERTED: Final = bytes(255 - byte for byte in range(256))
 
-OVERFLOW_WRAP: Final = 0
-OVERFLOW_SATURATE: Final = 1
-OVERFLOW_FAIL: Final = 2
+
+class Overflow(Enum):
+    """What BITFIELD does with a number that does not fit its field."""
+
+    WRAP = auto()
+    SATURATE = auto()
+    FAIL = auto()
 
 
 def count_ones_in_python(value: bytes | bytearray, start: int, end: int) -> int:
@@ -198,7 +203,7 @@ def set_field(value: bytearray, offset: int, width: int, number: int) -> None:
     value[start:end] = new.to_bytes(end - start, "big")
 
 
-def fit_field(number: int, width: int, signed: bool, overflow: int) -> int | None:
+def fit_field(number: int, width: int, signed: bool, overflow: Overflow) -> int | None:
     """Fit `number` into a field of `width` bits by an OVERFLOW rule; None if it does not fit and the rule is FAIL."""
     if signed:
         least = -(1 << (width - 1))
@@ -208,8 +213,8 @@ def fit_field(number: int, width: int, signed: bool, overflow: int) -> int | Non
         greatest = (1 << width) - 1
     if least <= number <= greatest:
         return number
-    if overflow == OVERFLOW_FAIL:
+    if overflow == Overflow.FAIL:
         return None
-    if overflow == OVERFLOW_SATURATE:
+    if overflow == Overflow.SATURATE:
         return greatest if number > greatest else least
     return ((number - least) & ((1 << width) - 1)) + least

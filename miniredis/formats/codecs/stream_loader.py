@@ -10,6 +10,7 @@ PRODUCERS --> PRODUCER --> MESSAGE... --> COUNTERS.
 
 from __future__ import annotations
 
+from enum import Enum, auto
 from typing import Final
 
 from miniredis.datatypes.limits import EncodingLimits
@@ -36,21 +37,25 @@ ID_SIZE: Final = 16
 ENTRY_HEAD: Final = 3  # flags, milliseconds, sequence
 DELETED: Final = 1
 
-START: Final = 0
-NODE: Final = 1
-HEAD: Final = 2
-GROUP: Final = 3
-PENDING: Final = 4
-CONSUMERS: Final = 5
-CONSUMER: Final = 6
-OWNED: Final = 7
-RELEASED: Final = 8
-RELEASED_ENTRY: Final = 9
-PRODUCERS: Final = 10
-PRODUCER: Final = 11
-MESSAGE: Final = 12
-COUNTERS: Final = 13
-DONE: Final = 14
+
+class Step(Enum):
+    """What the loader reads next."""
+
+    START = auto()
+    NODE = auto()
+    HEAD = auto()
+    GROUP = auto()
+    PENDING = auto()
+    CONSUMERS = auto()
+    CONSUMER = auto()
+    OWNED = auto()
+    RELEASED = auto()
+    RELEASED_ENTRY = auto()
+    PRODUCERS = auto()
+    PRODUCER = auto()
+    MESSAGE = auto()
+    COUNTERS = auto()
+    DONE = auto()
 
 
 class StreamLoader(ValueLoader):
@@ -59,7 +64,7 @@ class StreamLoader(ValueLoader):
         self._stream: StreamValue = StreamValue(limits)
         self.value = self._stream
         self._code: int = code
-        self._state: int = START
+        self._state: Step = Step.START
         self._nodes_left: int = 0
         self._last_id: int = -1
         self._groups_left: int = 0
@@ -76,7 +81,7 @@ class StreamLoader(ValueLoader):
         self._messages_left: int = 0
 
     def advance(self, source: RdbSource, budget: int) -> bool:
-        while self._state != DONE:
+        while self._state != Step.DONE:
             if budget <= 0:
                 return False
             position = source.position
@@ -90,28 +95,28 @@ class StreamLoader(ValueLoader):
     def _step(self, source: RdbSource) -> int:
         """Read one item and return its cost.  The state changes only after all reads of the item have succeeded."""
         state = self._state
-        if state == START:
+        if state == Step.START:
             self._nodes_left = source.read_length()
-            self._state = NODE if self._nodes_left > 0 else HEAD
-        elif state == NODE:
+            self._state = Step.NODE if self._nodes_left > 0 else Step.HEAD
+        elif state == Step.NODE:
             return self._read_node(source)
-        elif state == HEAD:
+        elif state == Step.HEAD:
             self._read_head(source)
-        elif state == GROUP:
+        elif state == Step.GROUP:
             self._read_group(source)
-        elif state == PENDING:
+        elif state == Step.PENDING:
             self._read_pending(source)
-        elif state == CONSUMERS:
+        elif state == Step.CONSUMERS:
             self._consumers_left = source.read_length()
             self._next_consumer()
-        elif state == CONSUMER:
+        elif state == Step.CONSUMER:
             self._read_consumer(source)
-        elif state == OWNED:
+        elif state == Step.OWNED:
             self._read_owned(source)
-        elif state == RELEASED:
+        elif state == Step.RELEASED:
             self._released_left = source.read_length()
             self._next_released()
-        elif state == RELEASED_ENTRY:
+        elif state == Step.RELEASED_ENTRY:
             self._read_released(source)
         else:
             self._read_producers(source, state)
@@ -146,7 +151,7 @@ class StreamLoader(ValueLoader):
     def _end_node(self) -> None:
         self._nodes_left -= 1
         if self._nodes_left == 0:
-            self._state = HEAD
+            self._state = Step.HEAD
 
     def _read_head(self, source: RdbSource) -> None:
         length = source.read_length()
@@ -173,9 +178,9 @@ class StreamLoader(ValueLoader):
         if self._pending:
             raise FormatError("a pending entry belongs to no consumer")
         if self._groups_left > 0:
-            self._state = GROUP
+            self._state = Step.GROUP
         else:
-            self._state = PRODUCERS if self._code >= TYPE_LISTPACKS_4 else DONE
+            self._state = Step.PRODUCERS if self._code >= TYPE_LISTPACKS_4 else Step.DONE
         self._groups_left -= 1
 
     def _read_group(self, source: RdbSource) -> None:
@@ -191,7 +196,7 @@ class StreamLoader(ValueLoader):
         self._group = Group(last_id, read)
         self._stream.groups[name] = self._group
         self._pending_left = pending
-        self._state = PENDING if pending > 0 else CONSUMERS
+        self._state = Step.PENDING if pending > 0 else Step.CONSUMERS
 
     def _read_pending(self, source: RdbSource) -> None:
         entry_id = int.from_bytes(source.read_bytes(ID_SIZE), "big")
@@ -202,20 +207,20 @@ class StreamLoader(ValueLoader):
         self._pending[entry_id] = (delivered_ms, deliveries)
         self._pending_left -= 1
         if self._pending_left == 0:
-            self._state = CONSUMERS
+            self._state = Step.CONSUMERS
 
     def _next_consumer(self) -> None:
         if self._consumers_left > 0:
             self._consumers_left -= 1
-            self._state = CONSUMER
+            self._state = Step.CONSUMER
         elif self._code >= TYPE_LISTPACKS_5:
-            self._state = RELEASED
+            self._state = Step.RELEASED
         else:
             self._next_group()
 
     def _next_released(self) -> None:
         if self._released_left > 0:
-            self._state = RELEASED_ENTRY
+            self._state = Step.RELEASED_ENTRY
         else:
             self._next_group()
         self._released_left -= 1
@@ -239,7 +244,7 @@ class StreamLoader(ValueLoader):
         self._consumer.active_ms = active_ms
         self._owned_left = owned
         if owned > 0:
-            self._state = OWNED
+            self._state = Step.OWNED
         else:
             self._next_consumer()
 
@@ -253,10 +258,10 @@ class StreamLoader(ValueLoader):
         if self._owned_left == 0:
             self._next_consumer()
 
-    def _read_producers(self, source: RdbSource, state: int) -> None:
+    def _read_producers(self, source: RdbSource, state: Step) -> None:
         """Read one item of the part after the last group."""
         producers = self._producers
-        if state == PRODUCERS:
+        if state == Step.PRODUCERS:
             seconds = source.read_length()
             most = source.read_length()
             self._producers_left = source.read_length()
@@ -266,16 +271,16 @@ class StreamLoader(ValueLoader):
             producers.seconds = _count(seconds)
             producers.most = _count(most)
             self._next_producer()
-        elif state == PRODUCER:
+        elif state == Step.PRODUCER:
             name = source.read_string()
             self._messages_left = source.read_length()
             self._producer = name
             if self._messages_left > 0:
                 self._stream.producers = producers
-                self._state = MESSAGE
+                self._state = Step.MESSAGE
             else:
                 self._next_producer()
-        elif state == MESSAGE:
+        elif state == Step.MESSAGE:
             message = source.read_string()
             producers.load(self._producer, message, _read_id(source))
             self._messages_left -= 1
@@ -287,10 +292,10 @@ class StreamLoader(ValueLoader):
             producers.added = added
             if added > 0 or producers.duplicates > 0:
                 self._stream.producers = producers
-            self._state = DONE
+            self._state = Step.DONE
 
     def _next_producer(self) -> None:
-        self._state = PRODUCER if self._producers_left > 0 else COUNTERS
+        self._state = Step.PRODUCER if self._producers_left > 0 else Step.COUNTERS
         self._producers_left -= 1
 
 

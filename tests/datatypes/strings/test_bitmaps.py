@@ -5,9 +5,7 @@ from hypothesis import strategies as st
 
 from budget import examples
 from miniredis.datatypes.strings.bitmaps import (
-    OVERFLOW_FAIL,
-    OVERFLOW_SATURATE,
-    OVERFLOW_WRAP,
+    Overflow,
     bits_and,
     bits_not,
     bits_or,
@@ -111,12 +109,12 @@ def test_fit_field_wraps_saturates_or_fails(number: int, width: int, signed: boo
     least = -(1 << (width - 1)) if signed else 0
     greatest = least + (1 << width) - 1
     fits = least <= number <= greatest
-    wrapped = fit_field(number, width, signed, OVERFLOW_WRAP)
+    wrapped = fit_field(number, width, signed, Overflow.WRAP)
     assert wrapped is not None
     assert least <= wrapped <= greatest
     assert (wrapped - number) % (1 << width) == 0
-    assert fit_field(number, width, signed, OVERFLOW_SATURATE) == min(max(number, least), greatest)
-    assert fit_field(number, width, signed, OVERFLOW_FAIL) == (number if fits else None)
+    assert fit_field(number, width, signed, Overflow.SATURATE) == min(max(number, least), greatest)
+    assert fit_field(number, width, signed, Overflow.FAIL) == (number if fits else None)
 
 
 def test_an_empty_range_has_no_bits() -> None:
