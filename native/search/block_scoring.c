@@ -3,16 +3,17 @@
  * miniredis/modules/search/execution/iterators.py find the same matches with the same scores one by one, and are used
  * if this file was not compiled.  The tests compare both.
  *
- * Scores must be equal to the last digit, so each formula has the order of operations of the cursor's method.
+ * The formulas are those of TfIdf and Bm25 (Robertson and Zaragoza, 2009) in
+ * miniredis/modules/search/execution/scoring.py, which gives their sources and departures.  Scores must be equal to the
+ * last digit, so each formula has the same order of operations as there.
  */
 
 #define PY_SSIZE_T_CLEAN
 #include <Python.h>
 #include <stdint.h>
 
-/* Scorers, as in miniredis/modules/search/execution/options.py; any other number: the weight is the score. */
-enum { TFIDF = 0, TFIDF_DOCNORM = 1, BM25_STANDARD = 3 };
-
+/* `Formula` in block_scoring.py. */
+enum { CONSTANT = 0, TFIDF = 1, BM25_STANDARD = 2 };
 /* How a child joins its parent; a positive number is the child's place in an intersection, from 1. */
 enum { FIRST = -1, EACH = 0 };
 
@@ -100,24 +101,25 @@ number_at(const uint8_t *detail, Py_ssize_t size, Py_ssize_t *at)
 }
 
 typedef struct {
-    int scorer;
+    int formula;
     double weight;
-    double rarity;
+    double idf;
     const double *lengths;
     double average;
     /* None, or a list for the details of each match. */
     PyObject *notes;
 } Weighing;
 
+/* Similarity.word in scoring.py. */
 static inline double
-score_of(const Weighing *weighing, double frequency, Py_ssize_t place)
+word_score(const Weighing *weighing, double frequency, Py_ssize_t place)
 {
-    if (weighing->scorer == BM25_STANDARD) {
+    if (weighing->formula == BM25_STANDARD) {
         const double lengths = 1.0 - B + B * weighing->lengths[place] / weighing->average;
-        return weighing->weight * weighing->rarity * frequency * (K1 + 1.0) / (frequency + K1 * lengths);
+        return weighing->weight * weighing->idf * frequency * (K1 + 1.0) / (frequency + K1 * lengths);
     }
-    if (weighing->scorer == TFIDF || weighing->scorer == TFIDF_DOCNORM)
-        return weighing->weight * frequency * weighing->rarity;
+    if (weighing->formula == TFIDF)
+        return weighing->weight * frequency * weighing->idf;
     return weighing->weight;
 }
 
@@ -145,7 +147,7 @@ take(Found *found, int64_t place, PyObject *details, Py_ssize_t at, uint64_t mas
     if (!join(marks + place, way))
         return 1;
     if (found->has_scores)
-        ((double *)found->scores.buf)[place] += score_of(weighing, frequency, place);
+        ((double *)found->scores.buf)[place] += word_score(weighing, frequency, place);
     if (weighing->notes != Py_None) {
         Py_INCREF(detail);
         if (PyList_SetItem(weighing->notes, place, detail) < 0)
@@ -154,7 +156,7 @@ take(Found *found, int64_t place, PyObject *details, Py_ssize_t at, uint64_t mas
     return 1;
 }
 
-/* add_postings(marks, scores, start, numbers, details, at, mask, way, (scorer, weight, rarity, average), lengths, notes)
+/* add_postings(marks, scores, start, numbers, details, at, mask, way, (formula, weight, idf, average), lengths, notes)
  */
 static PyObject *
 add_postings(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
@@ -171,7 +173,7 @@ add_postings(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
         return NULL;
     }
     weighing.notes = args[10];
-    if (!PyArg_ParseTuple(args[8], "iddd", &weighing.scorer, &weighing.weight, &weighing.rarity, &weighing.average))
+    if (!PyArg_ParseTuple(args[8], "iddd", &weighing.formula, &weighing.weight, &weighing.idf, &weighing.average))
         return NULL;
     start = PyLong_AsLongLong(args[2]);
     at = PyLong_AsSsize_t(args[5]);
@@ -286,11 +288,11 @@ typedef struct {
     Py_ssize_t count;
 } Placed;
 
-/* Whether words occur in order with at most `slop` other words in between; see in_order_within.  Drops the
+/* Whether words occur in order with at most `slop` other words in between, as in combined_iterators.py.  Drops the
  * positions that it has passed, since later occurrences of the first word cannot use them.
  */
 static int
-is_in_order(Placed *words, Py_ssize_t count, int64_t slop)
+in_order_within(Placed *words, Py_ssize_t count, int64_t slop)
 {
     Py_ssize_t first, word;
     for (first = 0; first < words[0].count; first++) {
@@ -368,7 +370,7 @@ keep_phrases(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
             free_room += placed[with_places].count;
             with_places += placed[with_places].count > 0;
         }
-        if (with_places > 1 && !is_in_order(placed, with_places, slop))
+        if (with_places > 1 && !in_order_within(placed, with_places, slop))
             ((uint8_t *)found.marks.buf)[place] = 0;
     }
     if (failed && !PyErr_Occurred())
@@ -411,7 +413,7 @@ append_number(PyObject *numbers, int64_t number)
     return result;
 }
 
-/* select(marks, mark, scores, weight, start, at, end, alive, worths, norms, too_low, limit, most, numbers)
+/* select_best(marks, mark, scores, weight, start, at, end, alive, document_scores, norms, too_low, limit, most, numbers)
  *
  * Stops after `limit` matches, or `most` numbers; returns the place at which it stopped and the number of matches.
  */
@@ -419,7 +421,7 @@ static PyObject *
 select_best(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
 {
     Found found;
-    Py_buffer alive, worths, norms;
+    Py_buffer alive, document_scores, norms;
     int64_t start;
     Py_ssize_t at, end, limit, most;
     Py_ssize_t count = 0;
@@ -427,7 +429,7 @@ select_best(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
     long mark;
     int has_norms, failed = 0;
     if (nargs != 14 || !PyList_CheckExact(args[13])) {
-        PyErr_SetString(PyExc_TypeError, "select() takes 14 arguments, the last one a list");
+        PyErr_SetString(PyExc_TypeError, "select_best() takes 14 arguments, the last one a list");
         return NULL;
     }
     mark = PyLong_AsLong(args[1]);
@@ -443,12 +445,13 @@ select_best(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
     has_norms = args[9] != Py_None;
     if (PyObject_GetBuffer(args[7], &alive, PyBUF_SIMPLE) < 0)
         goto no_alive;
-    if (PyObject_GetBuffer(args[8], &worths, PyBUF_SIMPLE) < 0)
-        goto no_worths;
+    if (PyObject_GetBuffer(args[8], &document_scores, PyBUF_SIMPLE) < 0)
+        goto no_document_scores;
     if (has_norms && PyObject_GetBuffer(args[9], &norms, PyBUF_SIMPLE) < 0)
         goto no_norms;
     if (start < 0 || at < 0 || end > found.marks.len || alive.len < start + end ||
-        worths.len < end * (Py_ssize_t)sizeof(double) || (has_norms && norms.len < end * (Py_ssize_t)sizeof(double))) {
+        document_scores.len < end * (Py_ssize_t)sizeof(double) ||
+        (has_norms && norms.len < end * (Py_ssize_t)sizeof(double))) {
         PyErr_SetString(PyExc_ValueError, "the end of the page is out of range");
         failed = 1;
     }
@@ -459,11 +462,11 @@ select_best(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
             continue;
         count++;
         if (found.has_scores) {
-            const double worth = ((const double *)worths.buf)[at];
-            double score = worth * (weight * ((const double *)found.scores.buf)[at]);
+            const double document_score = ((const double *)document_scores.buf)[at];
+            double score = document_score * (weight * ((const double *)found.scores.buf)[at]);
             if (has_norms) {
                 const double norm = ((const double *)norms.buf)[at];
-                score = worth == 0.0 || norm == 0.0 ? 0.0 : score / norm;
+                score = document_score == 0.0 || norm == 0.0 ? 0.0 : score / norm;
             }
             if (score <= too_low)
                 continue;
@@ -473,13 +476,13 @@ select_best(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
     }
     if (has_norms)
         PyBuffer_Release(&norms);
-    PyBuffer_Release(&worths);
+    PyBuffer_Release(&document_scores);
     PyBuffer_Release(&alive);
     close_found(&found);
     return failed ? NULL : Py_BuildValue("(nn)", at, count);
 no_norms:
-    PyBuffer_Release(&worths);
-no_worths:
+    PyBuffer_Release(&document_scores);
+no_document_scores:
     PyBuffer_Release(&alive);
 no_alive:
     close_found(&found);
@@ -525,7 +528,7 @@ static PyMethodDef methods[] = {
     FAST("add_marked", add_marked),
     FAST("keep_phrases", keep_phrases),
     FAST("clear", clear),
-    FAST("select", select_best),
+    FAST("select_best", select_best),
     FAST("prefetch", prefetch),
     {NULL, NULL, 0, NULL},
 };

@@ -5,13 +5,15 @@ in native/search/block_scoring.c go through the postings of each word in a simpl
 return the few documents that can be in the top k; the iterator then moves only to those.
 
 Each part of a query marks its matches in an array with a byte for each document of the page, and adds its scores in
-another one.  In an intersection a mark counts the children that match so far.
+another one.  In an intersection a mark counts the children that match so far.  Without a `Similarity` there are no
+scores.
 """
 
 from __future__ import annotations
 
 from array import array
 from collections.abc import Callable
+from enum import IntEnum
 from typing import Any, Final, TypeAlias
 
 from miniredis.modules.search.base.ast import ALL_FIELDS
@@ -21,21 +23,24 @@ from miniredis.modules.search.execution.iterators import (
     DocIterator,
     ListIterator,
     MatchAllIterator,
-    Measure,
     NotIterator,
     OptionalIterator,
     TermIterator,
 )
-from miniredis.modules.search.execution.options import BM25_STANDARD, TFIDF, TFIDF_DOCNORM
+from miniredis.modules.search.execution.scoring import Bm25, Scorer, Similarity, TfIdf
 from miniredis.modules.search.index.doc_table import EMPTY, PAGE, DocTable, PageStats
 from miniredis.modules.search.index.postings import PostingList
 from miniredis.native import from_native, native_module
 
-#: Instead of a scorer: no scores are needed, or each match scores the weight.
-UNSCORED: Final = -1
-CONSTANT: Final = -2
-#: The scorers that native/search/block_scoring.c knows.
-KNOWN_SCORERS: Final = (UNSCORED, TFIDF, TFIDF_DOCNORM, BM25_STANDARD)
+
+class Formula(IntEnum):
+    """The formulas of scoring.py that `word_score` in C repeats, by their numbers there."""
+
+    #: Each match scores the weight.
+    CONSTANT = 0
+    TFIDF = 1
+    BM25_STANDARD = 2
+
 
 # How a child joins its parent.  Place 1 and up: it is this child of an intersection.
 FIRST: Final = -1  # only the first child that matches scores
@@ -53,7 +58,7 @@ Scores: TypeAlias = "array[float] | None"
 _ONES: Final = array("d", [1.0]) * PAGE
 
 
-class Functions:
+class NativeFunctions:
     """The functions of native/search/block_scoring.c."""
 
     def __init__(self) -> None:
@@ -63,7 +68,7 @@ class Functions:
         self.add_marked: Callable[..., None] = from_native("block_scoring", "add_marked", _missing)
         self.keep_phrases: Callable[..., None] = from_native("block_scoring", "keep_phrases", _missing)
         self.clear: Callable[..., None] = from_native("block_scoring", "clear", _missing)
-        self.select: Callable[..., tuple[int, int]] = from_native("block_scoring", "select", _missing)
+        self.select_best: Callable[..., tuple[int, int]] = from_native("block_scoring", "select_best", _missing)
         self.prefetch: Callable[..., None] = from_native("block_scoring", "prefetch", _missing)
 
 
@@ -71,7 +76,7 @@ def _missing(*_: object) -> Any:
     raise NotImplementedError
 
 
-native: Final = Functions()
+native: Final = NativeFunctions()
 
 
 class Page:
@@ -80,6 +85,14 @@ class Page:
     def __init__(self, start: int, stats: PageStats) -> None:
         self.start = start
         self.stats = stats
+
+
+def _weighing(similarity: Similarity | None, weight: float, idf: float) -> tuple[Formula, float, float, float]:
+    """What `add_postings` needs to score a word: the formula, the weight, the IDF and the average length."""
+    if similarity is None:
+        return Formula.CONSTANT, weight, 1.0, 1.0
+    formula = Formula.BM25_STANDARD if isinstance(similarity, Bm25) else Formula.TFIDF
+    return formula, weight, idf, similarity.average_length
 
 
 class BlockScorer:
@@ -92,19 +105,14 @@ class BlockScorer:
 class TermScorer(BlockScorer):
     """The documents with a word."""
 
-    def __init__(self, iterator: TermIterator, scorer: int, average: float) -> None:
+    def __init__(self, iterator: TermIterator, similarity: Similarity | None) -> None:
         self._lists: list[PostingList] = iterator.lists()
         self._list: int = 0
         self._at: int = 0
         #: No posting that is still to be read has a lower document number.
         self._next: int = 0
         self._mask: int = 0 if iterator.mask == ALL_FIELDS else iterator.mask
-        self._weighing = (
-            scorer,
-            iterator.weight,
-            iterator.bm25_idf if scorer == BM25_STANDARD else iterator.idf,
-            average,
-        )
+        self._weighing = _weighing(similarity, iterator.weight, 1.0 if similarity is None else iterator.idf(similarity))
         #: In a phrase: the details of the match for each document of the page, with its positions.
         self.notes: list[bytes | None] | None = None
 
@@ -132,7 +140,7 @@ class ConstantScorer(BlockScorer):
         self._marks = iterator.marks
         self._at: int = 0
         self._score = score
-        self._weighing = (CONSTANT, score, 1.0, 1.0)
+        self._weighing = _weighing(None, score, 1.0)
 
     def add(self, page: Page, marks: bytearray, scores: Scores, way: int) -> None:
         start = page.start
@@ -149,8 +157,8 @@ class ConstantScorer(BlockScorer):
 class MatchAllScorer(BlockScorer):
     """All documents."""
 
-    def __init__(self, scorer: int, weight: float, average: float) -> None:
-        self._weighing = (scorer, weight, 1.0, average)
+    def __init__(self, similarity: Similarity | None, weight: float) -> None:
+        self._weighing = _weighing(similarity, weight, 1.0)
 
     def add(self, page: Page, marks: bytearray, scores: Scores, way: int) -> None:
         lengths = page.stats.lengths
@@ -212,39 +220,36 @@ class NotScorer(BlockScorer):
         native.add_marked(marks, scores, self._child.marks, 1, None, 0.0, way, True)
 
 
-def block_scorer_of(iterator: DocIterator, scorer: int, measure: Measure) -> BlockScorer | None:
+def block_scorer_of(iterator: DocIterator, similarity: Similarity | None) -> BlockScorer | None:
     """The scorer that matches the same documents as an iterator; None if this kind of iterator has none."""
-    average = measure.average_length
     if isinstance(iterator, TermIterator):
         is_fit = iterator.mask == ALL_FIELDS or iterator.mask >> MAX_FIELDS == 0
-        return TermScorer(iterator, scorer, average) if is_fit else None
+        return TermScorer(iterator, similarity) if is_fit else None
     if isinstance(iterator, (UnionIterator, IntersectionIterator)):
-        return _combined_scorer(iterator, scorer, measure)
+        return _combined_scorer(iterator, similarity)
     if isinstance(iterator, ListIterator):
-        if scorer == UNSCORED:
+        if similarity is None:
             return ConstantScorer(iterator, 0.0)
         if isinstance(iterator, TermSetIterator):
-            words = _block_scorers_of([*iterator.words], scorer, measure) if len(iterator.words) <= MAX_WORDS else None
+            words = _block_scorers_of([*iterator.words], similarity) if len(iterator.words) <= MAX_WORDS else None
             return None if words is None else CombinedScorer(words, iterator.weight, FIRST, True)
-        return ConstantScorer(
-            iterator, iterator.bm25_standard(measure) if scorer == BM25_STANDARD else iterator.tfidf()
-        )
+        return ConstantScorer(iterator, iterator.score(similarity))
     if isinstance(iterator, MatchAllIterator):
-        return MatchAllScorer(scorer if scorer == BM25_STANDARD else CONSTANT, iterator.weight, average)
+        return MatchAllScorer(similarity, iterator.weight)
     if isinstance(iterator, NotIterator):
-        child = block_scorer_of(iterator.child, UNSCORED, measure)
+        child = block_scorer_of(iterator.child, None)
         return None if child is None else NotScorer(child)
     if isinstance(iterator, OptionalIterator):
-        child = block_scorer_of(iterator.child, scorer, measure)
-        every = MatchAllScorer(CONSTANT, 0.0, average)
-        return None if child is None else CombinedScorer([every, child], 1.0, EACH, scorer != UNSCORED)
+        child = block_scorer_of(iterator.child, similarity)
+        every = MatchAllScorer(None, 0.0)
+        return None if child is None else CombinedScorer([every, child], 1.0, EACH, similarity is not None)
     return BlockScorer() if type(iterator) is DocIterator else None
 
 
-def _block_scorers_of(iterators: list[DocIterator], scorer: int, measure: Measure) -> list[BlockScorer] | None:
+def _block_scorers_of(iterators: list[DocIterator], similarity: Similarity | None) -> list[BlockScorer] | None:
     parts: list[BlockScorer] = []
     for iterator in iterators:
-        part = block_scorer_of(iterator, scorer, measure)
+        part = block_scorer_of(iterator, similarity)
         if part is None:
             return None
         parts.append(part)
@@ -252,7 +257,7 @@ def _block_scorers_of(iterators: list[DocIterator], scorer: int, measure: Measur
 
 
 def _combined_scorer(
-    iterator: UnionIterator | IntersectionIterator, scorer: int, measure: Measure
+    iterator: UnionIterator | IntersectionIterator, similarity: Similarity | None
 ) -> CombinedScorer | None:
     way = EACH
     if isinstance(iterator, IntersectionIterator):
@@ -261,7 +266,7 @@ def _combined_scorer(
             return None
     elif iterator.first_only:
         way = FIRST
-    parts = _block_scorers_of(iterator.children, scorer, measure)
+    parts = _block_scorers_of(iterator.children, similarity)
     if parts is None:
         return None
     if isinstance(iterator, IntersectionIterator) and iterator.slop >= 0:
@@ -269,16 +274,18 @@ def _combined_scorer(
         # Only the iterator compares the positions of unions, and of words in any order.
         if not iterator.in_order or len(words) < len(parts):
             return None
-        return PhraseScorer(words, iterator.weight, iterator.slop, scorer != UNSCORED)
-    return CombinedScorer(parts, iterator.weight, way, scorer != UNSCORED)
+        return PhraseScorer(words, iterator.weight, iterator.slop, similarity is not None)
+    return CombinedScorer(parts, iterator.weight, way, similarity is not None)
 
 
 class BlockMatches:
     """The matches of a query, page by page."""
 
-    def __init__(self, root: BlockScorer, scorer: int, documents: DocTable) -> None:
-        self._root = root if isinstance(root, CombinedScorer) else CombinedScorer([root], 1.0, EACH, scorer != UNSCORED)
-        self._scorer = scorer
+    def __init__(self, root: BlockScorer, similarity: Similarity | None, documents: DocTable) -> None:
+        self._root = (
+            root if isinstance(root, CombinedScorer) else CombinedScorer([root], 1.0, EACH, similarity is not None)
+        )
+        self._scorer = None if similarity is None else similarity.scorer
         self._documents = documents
         self._last = documents.last_number
         self._page: Page | None = None
@@ -294,9 +301,9 @@ class BlockMatches:
         number = self._skip_empty(number)
         stats = self._open_page(number).stats
         norms: Scores = None
-        if self._scorer == TFIDF:
+        if self._scorer is Scorer.TFIDF:
             norms = stats.max_frequencies
-        elif self._scorer == TFIDF_DOCNORM:
+        elif self._scorer is Scorer.TFIDF_DOCNORM:
             norms = stats.lengths
         return self._select(number, self._root.scores, self._root.weight, stats.scores, norms, too_low, limit, most)
 
@@ -339,7 +346,7 @@ class BlockMatches:
         number: int,
         scores: Scores,
         weight: float,
-        worths: Scores,
+        document_scores: Scores,
         norms: Scores,
         too_low: float,
         limit: int,
@@ -351,8 +358,8 @@ class BlockMatches:
         start = number - number % PAGE
         at = number - start
         end = min(PAGE, self._last + 1 - start)
-        at, self.count = native.select(
-            marks, mark, scores, weight, start, at, end, alive, worths, norms, too_low, limit, most, found
+        at, self.count = native.select_best(
+            marks, mark, scores, weight, start, at, end, alive, document_scores, norms, too_low, limit, most, found
         )
         self.next_number = start + at
         return found
@@ -371,9 +378,9 @@ def prefetch_matches(iterator: DocIterator, documents: DocTable) -> None:
                 native.prefetch(documents.pages(), PAGE, each.numbers)
 
 
-def block_matches_of(iterator: DocIterator, scorer: int, measure: Measure, documents: DocTable) -> BlockMatches | None:
+def block_matches_of(iterator: DocIterator, similarity: Similarity | None, documents: DocTable) -> BlockMatches | None:
     """The matches of an iterator that has not moved yet; None if they can only be found one by one."""
-    if not native.is_built or scorer not in KNOWN_SCORERS:
+    if not native.is_built or not (similarity is None or isinstance(similarity, (Bm25, TfIdf))):
         return None
-    root = block_scorer_of(iterator, scorer, measure)
-    return None if root is None else BlockMatches(root, scorer, documents)
+    root = block_scorer_of(iterator, similarity)
+    return None if root is None else BlockMatches(root, similarity, documents)

@@ -15,10 +15,10 @@ from miniredis.modules.search.execution.iterators import (
     DocIterator,
     GeoIterator,
     ListIterator,
-    Measure,
     OptionalIterator,
     TermIterator,
 )
+from miniredis.modules.search.execution.scoring import Similarity
 from miniredis.modules.search.index.postings import PostingList
 
 #: The lists of document numbers that are marked in one step.
@@ -40,22 +40,10 @@ class CombinedIterator(DocIterator):
         """The children that match the current document."""
         return self.children
 
-    def tfidf(self) -> float:
+    def score(self, similarity: Similarity) -> float:
         total = 0.0
         for child in self.matching():
-            total += child.tfidf()
-        return self.weight * total
-
-    def bm25(self, measure: Measure) -> float:
-        total = 0.0
-        for child in self.matching():
-            total += child.bm25(measure)
-        return self.weight * total
-
-    def bm25_standard(self, measure: Measure) -> float:
-        total = 0.0
-        for child in self.matching():
-            total += child.bm25_standard(measure)
+            total += child.score(similarity)
         return self.weight * total
 
     def is_placed(self) -> bool:
@@ -72,7 +60,7 @@ class CombinedIterator(DocIterator):
         found.sort()
         return found
 
-    def spread(self) -> int:
+    def word_distance(self) -> int:
         children = self.matching()
         if len(children) <= 1:
             return 1
@@ -158,11 +146,13 @@ class UnionIterator(CombinedIterator):
             self._matching_at = current
         return self._matching
 
-    def disjunction(self) -> float:
-        most = 0.0
+    def score(self, similarity: Similarity) -> float:
+        if not similarity.union_takes_max:
+            return super().score(similarity)
+        best = 0.0
         for child in self.matching():
-            most = max(most, child.disjunction())
-        return self.weight * most
+            best = max(best, child.score(similarity))
+        return self.weight * best
 
 
 class HeapUnionIterator(UnionIterator):
@@ -277,17 +267,8 @@ class TermSetIterator(ListIterator):
             word.seek(self.current)
         return word
 
-    def tfidf(self) -> float:
-        return self.weight * self.word().tfidf()
-
-    def bm25(self, measure: Measure) -> float:
-        return self.weight * self.word().bm25(measure)
-
-    def bm25_standard(self, measure: Measure) -> float:
-        return self.weight * self.word().bm25_standard(measure)
-
-    def disjunction(self) -> float:
-        return self.weight * self.word().disjunction()
+    def score(self, similarity: Similarity) -> float:
+        return self.weight * self.word().score(similarity)
 
     def is_placed(self) -> bool:
         return True
@@ -346,12 +327,6 @@ class IntersectionIterator(CombinedIterator):
     def estimate(self) -> int:
         return min([child.estimate() for child in self.children])
 
-    def disjunction(self) -> float:
-        total = 0.0
-        for child in self.children:
-            total += child.disjunction()
-        return self.weight * total
-
 
 def in_order_within(placed: list[list[int]], slop: int) -> bool:
     """Whether the words occur in order with at most `slop` other words in between.
@@ -407,7 +382,7 @@ def all_matched_terms(iterator: DocIterator) -> dict[bytes, float]:
 
 def _gather(iterator: DocIterator, found: dict[bytes, float]) -> None:
     if isinstance(iterator, TermIterator):
-        found[iterator.term] = iterator.idf
+        found[iterator.term] = iterator.snippet_weight()
     elif isinstance(iterator, TermSetIterator):
         _gather(iterator.word(), found)
     elif isinstance(iterator, OptionalIterator):

@@ -1,7 +1,7 @@
 """Iterators: each iterates over the documents that match a part of a query, by ascending document number.
 
 `seek` moves to the first match from a number on; `current` is that match.  There an iterator also returns its part of
-the score for each scorer, and the positions of its words.  Deleted documents may still be returned: the caller skips
+the score (see scoring.py), and the positions of its words.  Deleted documents may still be returned: the caller skips
 them.
 
 An iterator that passes many documents without finding a match stops when the `Budget` is used up.  `seek` then returns
@@ -10,14 +10,13 @@ a number before which nothing matches, and `current` differs from it; the caller
 
 from __future__ import annotations
 
-import math
 from bisect import bisect_left
-from struct import Struct
 from typing import Final
 
 from mypy_extensions import i64
 
 from miniredis.modules.search.base.ast import ALL_FIELDS
+from miniredis.modules.search.execution.scoring import Scorable, Similarity, rounded_idf
 from miniredis.modules.search.index.postings import (
     PostingList,
     PostingReader,
@@ -32,24 +31,6 @@ PAST_END: Final = 1 << 60
 #: The documents that iterators pass over in one step of a query.
 WORK_AT_ONCE: Final = 2000
 
-# BM25 constants: b of the older scorer, and b of BM25STD.
-OLD_B: Final = 0.5
-B: Final = 0.75
-#: 1.2 in single precision, as RediSearch has it, so that scores agree to the last digit.
-K1: Final = 1.2000000476837158
-
-
-_SINGLE: Final = Struct("f")
-
-
-def single(number: float) -> float:
-    """Round a number to single precision."""
-    try:
-        rounded: float = _SINGLE.unpack(_SINGLE.pack(number))[0]
-    except OverflowError:
-        return math.copysign(math.inf, number)
-    return rounded
-
 
 class Budget:
     """The number of documents that all iterators of a query may still pass over in this step."""
@@ -58,15 +39,7 @@ class Budget:
         self.left: i64 = WORK_AT_ONCE
 
 
-class Measure:
-    """The values that BM25 needs besides the match: the length of the document and the average length."""
-
-    def __init__(self, average_length: float) -> None:
-        self.average_length = average_length
-        self.length: int = 0
-
-
-class DocIterator:
+class DocIterator(Scorable):
     """Base of all iterators; this one matches nothing."""
 
     def __init__(self, weight: float) -> None:
@@ -84,19 +57,8 @@ class DocIterator:
 
     # -- at a match
 
-    def tfidf(self) -> float:
-        """The weighted frequency of the term, times its inverse document frequency."""
-        return self.weight
-
-    def bm25(self, measure: Measure) -> float:
-        return self.weight / (1.0 + K1 * (1.0 - OLD_B + OLD_B * measure.average_length))
-
-    def bm25_standard(self, measure: Measure) -> float:
-        return 0.0
-
-    def disjunction(self) -> float:
-        """The score for DISMAX: weighted frequencies, of which a union counts the highest."""
-        return self.weight
+    def score(self, similarity: Similarity) -> float:
+        return similarity.condition(self.weight)
 
     def is_placed(self) -> bool:
         """Whether the match counts for distances between words; unions count even if they have no positions."""
@@ -109,10 +71,6 @@ class DocIterator:
     def lone_position(self) -> int:
         """The position of the match's only word; 0: see `positions`; -1: it does not count for distances."""
         return 0 if self.is_placed() else -1
-
-    def spread(self) -> int:
-        """The distance between the matching words; some scorers divide by it."""
-        return 1
 
 
 class TermIterator(DocIterator):
@@ -128,11 +86,9 @@ class TermIterator(DocIterator):
         self._reader = PostingReader(postings)
         self.mask = mask
         self._count = postings.living
-        count = max(postings.living, 1)
-        #: Inverse document frequency for TFIDF and BM25: a binary logarithm, rounded down.
-        self.idf: float = float(math.frexp(1.0 + (documents + 1) / count)[1] - 1)
-        rarity = single((max(documents, count) - count + 0.5) / (count + 0.5))
-        self.bm25_idf: float = math.log(single(1.0 + rarity))
+        self._documents = documents
+        #: Computed for the first score, since many queries need none; -1 until then.
+        self._idf: float = -1.0
 
     def seek(self, target: int) -> int:
         found = self._reader.seek(target)
@@ -155,25 +111,22 @@ class TermIterator(DocIterator):
         """How often the document has the word, weighted by field."""
         return frequency_of(self._reader.detail())
 
+    def idf(self, similarity: Similarity) -> float:
+        """The word's inverse document frequency; a query has only one similarity."""
+        if self._idf < 0.0:
+            self._idf = similarity.idf(self._documents, max(self._count, 1))
+        return self._idf
+
+    def snippet_weight(self) -> float:
+        """What the word counts when SUMMARIZE chooses fragments: the IDF of TF-IDF, whatever the scorer."""
+        return rounded_idf(self._documents, max(self._count, 1))
+
     def lists(self) -> list[PostingList]:
         """All matches in lists; does not move the iterator."""
         return self._postings.lists(self.mask)
 
-    def tfidf(self) -> float:
-        return self.weight * frequency_of(self._reader.detail()) * self.idf
-
-    def bm25(self, measure: Measure) -> float:
-        frequency = float(frequency_of(self._reader.detail()))
-        lengths = 1.0 - OLD_B + OLD_B * measure.average_length
-        return self.weight * self.idf * frequency / (frequency + K1 * lengths)
-
-    def bm25_standard(self, measure: Measure) -> float:
-        frequency = float(frequency_of(self._reader.detail()))
-        lengths = 1.0 - B + B * measure.length / measure.average_length
-        return self.weight * self.bm25_idf * frequency * (K1 + 1.0) / (frequency + K1 * lengths)
-
-    def disjunction(self) -> float:
-        return self.weight * frequency_of(self._reader.detail())
+    def score(self, similarity: Similarity) -> float:
+        return similarity.word(self.weight, self.idf(similarity), float(frequency_of(self._reader.detail())))
 
     def is_placed(self) -> bool:
         return len(self._reader.detail()) > 2
@@ -235,13 +188,7 @@ class GeoIterator(ListIterator):
 class UnscoredIterator(ListIterator):
     """Documents found by a vector range, a shape or INKEYS: they add no score."""
 
-    def tfidf(self) -> float:
-        return 0.0
-
-    def bm25(self, measure: Measure) -> float:
-        return 0.0
-
-    def disjunction(self) -> float:
+    def score(self, similarity: Similarity) -> float:
         return 0.0
 
 
@@ -259,8 +206,8 @@ class MatchAllIterator(DocIterator):
     def estimate(self) -> int:
         return self._last
 
-    def bm25_standard(self, measure: Measure) -> float:
-        return self.weight * (K1 + 1.0) / (1.0 + K1 * (1.0 - B + B * measure.length / measure.average_length))
+    def score(self, similarity: Similarity) -> float:
+        return similarity.word(self.weight, 1.0, 1.0)
 
 
 class NotIterator(DocIterator):
@@ -297,13 +244,7 @@ class NotIterator(DocIterator):
     def estimate(self) -> int:
         return self._last
 
-    def tfidf(self) -> float:
-        return 0.0
-
-    def bm25(self, measure: Measure) -> float:
-        return 0.0
-
-    def disjunction(self) -> float:
+    def score(self, similarity: Similarity) -> float:
         return 0.0
 
 
@@ -334,17 +275,8 @@ class OptionalIterator(DocIterator):
         """Whether the child matches the current document."""
         return self.child.current == self.current
 
-    def tfidf(self) -> float:
-        return self.child.tfidf() if self.matches() else 0.0
-
-    def bm25(self, measure: Measure) -> float:
-        return self.child.bm25(measure) if self.matches() else 0.0
-
-    def bm25_standard(self, measure: Measure) -> float:
-        return self.child.bm25_standard(measure) if self.matches() else 0.0
-
-    def disjunction(self) -> float:
-        return self.child.disjunction() if self.matches() else 0.0
+    def score(self, similarity: Similarity) -> float:
+        return self.child.score(similarity) if self.matches() else 0.0
 
     def is_placed(self) -> bool:
         return self.matches() and self.child.is_placed()
@@ -352,5 +284,5 @@ class OptionalIterator(DocIterator):
     def positions(self) -> list[int]:
         return self.child.positions()
 
-    def spread(self) -> int:
-        return self.child.spread() if self.matches() else 1
+    def word_distance(self) -> int:
+        return self.child.word_distance() if self.matches() else 1

@@ -20,22 +20,15 @@ from miniredis.modules.search.base.ast import Node, VectorQuery, special_nodes
 from miniredis.modules.search.base.schema import VECTOR
 from miniredis.modules.search.base.sorted_runs import SortedRuns
 from miniredis.modules.search.base.split_dict import SplitDict
-from miniredis.modules.search.execution.block_scoring import UNSCORED, BlockMatches, block_matches_of, prefetch_matches
+from miniredis.modules.search.execution.block_scoring import BlockMatches, block_matches_of, prefetch_matches
 from miniredis.modules.search.execution.combined_iterators import IntersectionIterator, all_matched_terms
 from miniredis.modules.search.execution.document_searches import searches_of
-from miniredis.modules.search.execution.iterators import WORK_AT_ONCE, DocIterator, MatchAllIterator, Measure
-from miniredis.modules.search.execution.options import (
-    BM25,
-    BM25_STANDARD,
-    DISMAX,
-    DOCSCORE,
-    TFIDF,
-    TFIDF_DOCNORM,
-    Options,
-)
+from miniredis.modules.search.execution.iterators import WORK_AT_ONCE, DocIterator, MatchAllIterator
+from miniredis.modules.search.execution.options import Options
 from miniredis.modules.search.execution.planner import Planner, SubqueryPlanner
 from miniredis.modules.search.execution.profile import CountedPlanner, ProfileNode, describe
 from miniredis.modules.search.execution.score_explanation import ScoreTexts
+from miniredis.modules.search.execution.scoring import Similarity, similarity_for
 from miniredis.modules.search.execution.term_scans import scans_of
 from miniredis.modules.search.index.doc_table import Document
 from miniredis.modules.search.index.search_index import SearchIndex
@@ -62,8 +55,6 @@ class Matches:
     def __init__(self, index: SearchIndex, tree: Node, options: Options) -> None:
         self._documents = index.documents
         self._last = index.documents.last_number
-        self._scorer = options.scorer
-        self._payload = options.payload
         clock_ns = options.clock_ns
         self._planner = Planner(index, options)
         if clock_ns is not None:
@@ -71,7 +62,7 @@ class Matches:
         #: The filter of a KNN query.
         self._allowing: DocIterator | None = None
         average = index.documents.total_length / max(index.documents.size(), 1)
-        self._measure = Measure(average or 1.0)
+        self._similarity = similarity_for(options.scorer, average or 1.0, options.payload)
         self._tree = tree
         self._document: Document | None = None
         self._next_number: int = 1
@@ -236,7 +227,7 @@ class Matches:
 
     # -- many matches at once
 
-    def _open_blocks(self, scorer: int) -> BlockMatches | None:
+    def _open_blocks(self, similarity: Similarity | None) -> BlockMatches | None:
         """Finds the matches of a page at once; None if they can only be found one by one, or are few."""
         if not self._tried_blocks:
             self._tried_blocks = True
@@ -244,7 +235,7 @@ class Matches:
             rarest = RAREST_INTERSECTION if isinstance(self._iterator, IntersectionIterator) else RAREST_FOR_BLOCKS
             least = max(MIN_FOR_BLOCKS, self._last // rarest)
             if is_fit and self._iterator.estimate() >= least:
-                self._blocks = block_matches_of(self._iterator, scorer, self._measure, self._documents)
+                self._blocks = block_matches_of(self._iterator, similarity, self._documents)
             elif is_fit:
                 prefetch_matches(self._iterator, self._documents)
         return self._blocks
@@ -253,7 +244,7 @@ class Matches:
         """Whether `best_of_page` can be used."""
         while not self.is_ready:
             self.prepare()
-        return self._open_blocks(self._scorer) is not None
+        return self._open_blocks(self._similarity) is not None
 
     def pages_at_once(self) -> int:
         """How often to call `best_of_page` in one step."""
@@ -272,7 +263,7 @@ class Matches:
         """Whether `first_of_page` can be used for a SORTABLE field."""
         while not self.is_ready:
             self.prepare()
-        return sort_number in self._documents.numeric and self._open_blocks(UNSCORED) is not None
+        return sort_number in self._documents.numeric and self._open_blocks(None) is not None
 
     def first_of_page(
         self, sort_number: int, descends: bool, too_low: float | None, limit: int, most: int
@@ -304,7 +295,7 @@ class Matches:
                 self.is_over = True
             return every
         found: list[Document] = []
-        if self._open_blocks(UNSCORED) is not None:
+        if self._open_blocks(None) is not None:
             for _ in range(self.pages_at_once()):
                 if len(found) >= most or self.is_over:
                     break
@@ -379,29 +370,7 @@ class Matches:
         assert document is not None
         if self._nearest is not None:
             return self._scores.get(document.number) or 0.0
-        return self._score_at(document, self._iterator, too_low)
-
-    def _score_at(self, document: Document, iterator: DocIterator, too_low: float = -1.0) -> float:
-        scorer = self._scorer
-        if scorer <= TFIDF_DOCNORM:
-            if document.score == 0.0:
-                return 0.0
-            total = document.score * iterator.tfidf()
-            norm = document.max_frequency if scorer == TFIDF else document.length
-            if norm == 0:
-                return 0.0
-            # The distance between words only lowers the score: skip it for a score that is too low already.
-            return total / norm if total / norm <= too_low else total / norm / iterator.spread()
-        if scorer == BM25:
-            return document.score * iterator.bm25(self._measure) / iterator.spread()
-        if scorer == BM25_STANDARD:
-            self._measure.length = document.length
-            return document.score * iterator.bm25_standard(self._measure)
-        if scorer == DISMAX:
-            return iterator.disjunction()
-        if scorer == DOCSCORE:
-            return document.score
-        return hamming_score(document.payload, self._payload)
+        return self._similarity.document(document, self._iterator, too_low)
 
     def explanation(self, score: float) -> object:
         """The explanation of the score of the document that `next` returned: texts, each with its parts."""
@@ -409,7 +378,7 @@ class Matches:
         assert document is not None
         if self._nearest is not None:
             return b"The score is that of the text that the nearest documents had to match"
-        return ScoreTexts(self._scorer, self._measure).whole(self._iterator, document, score)
+        return ScoreTexts(self._similarity).whole(self._iterator, document, score)
 
     # -- nearest vectors
 
@@ -450,13 +419,5 @@ class Matches:
         for _, number in some:
             document = self._documents.get(number)
             if document is not None and self._is_at(self._scoring, number):
-                self._scores.put(number, self._score_at(document, self._scoring))
+                self._scores.put(number, self._similarity.document(document, self._scoring, -1.0))
         return len(some) == SCORED_AT_ONCE
-
-
-def hamming_score(payload: bytes | None, wanted: bytes) -> float:
-    """The similarity of two payloads: 1 / (differing bits + 1); 0 if their lengths differ."""
-    if not payload or len(payload) != len(wanted):
-        return 0.0
-    different = int.from_bytes(payload, "big") ^ int.from_bytes(wanted, "big")
-    return 1.0 / (different.bit_count() + 1)

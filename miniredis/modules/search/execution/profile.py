@@ -16,13 +16,13 @@ from miniredis.modules.search.execution.iterators import (
     DocIterator,
     GeoIterator,
     MatchAllIterator,
-    Measure,
     NotIterator,
     OptionalIterator,
     TermIterator,
 )
 from miniredis.modules.search.execution.options import Options
 from miniredis.modules.search.execution.planner import Planner
+from miniredis.modules.search.execution.scoring import Similarity
 from miniredis.modules.search.index.search_index import SearchIndex
 
 
@@ -51,17 +51,8 @@ class CountedIterator(DocIterator):
     def estimate(self) -> int:
         return self.child.estimate()
 
-    def tfidf(self) -> float:
-        return self.child.tfidf()
-
-    def bm25(self, measure: Measure) -> float:
-        return self.child.bm25(measure)
-
-    def bm25_standard(self, measure: Measure) -> float:
-        return self.child.bm25_standard(measure)
-
-    def disjunction(self) -> float:
-        return self.child.disjunction()
+    def score(self, similarity: Similarity) -> float:
+        return self.child.score(similarity)
 
     def is_placed(self) -> bool:
         child = self.child
@@ -73,8 +64,8 @@ class CountedIterator(DocIterator):
     def lone_position(self) -> int:
         return self.child.lone_position()
 
-    def spread(self) -> int:
-        return self.child.spread()
+    def word_distance(self) -> int:
+        return self.child.word_distance()
 
 
 class CountedPlanner(Planner):

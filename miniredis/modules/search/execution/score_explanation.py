@@ -1,4 +1,4 @@
-"""Explain scores as text, for EXPLAINSCORE."""
+"""Write the formulas of scoring.py as text, for EXPLAINSCORE."""
 
 from __future__ import annotations
 
@@ -6,11 +6,10 @@ from miniredis.modules.search.execution.combined_iterators import CombinedIterat
 from miniredis.modules.search.execution.iterators import (
     DocIterator,
     MatchAllIterator,
-    Measure,
     OptionalIterator,
     TermIterator,
 )
-from miniredis.modules.search.execution.options import BM25, BM25_STANDARD, DISMAX, DOCSCORE, TFIDF, TFIDF_DOCNORM
+from miniredis.modules.search.execution.scoring import Scorer, Similarity, TfIdf
 from miniredis.modules.search.index.doc_table import Document
 
 #: A text, or a list of a text and its parts.
@@ -20,34 +19,34 @@ Explanation = object
 class ScoreTexts:
     """Explains the score of an iterator's current match."""
 
-    def __init__(self, scorer: int, measure: Measure) -> None:
-        self._scorer = scorer
-        self._measure = measure
+    def __init__(self, similarity: Similarity) -> None:
+        self._similarity = similarity
+        self._scorer = similarity.scorer
 
     def whole(self, iterator: DocIterator, document: Document, score: float) -> Explanation:
         """Explain the score of a document."""
         scorer = self._scorer
-        if scorer == DOCSCORE:
+        if scorer is Scorer.DOCSCORE:
             return b"Document's score is %.2f" % document.score
-        if scorer in (TFIDF, TFIDF_DOCNORM):
-            norm = document.max_frequency if scorer == TFIDF else document.length
+        if isinstance(self._similarity, TfIdf):
+            norm = self._similarity.norm(document)
             text = b"Final TFIDF : words TFIDF %.2f * document score %.2f / norm %d / slop %d" % (
-                iterator.tfidf(),
+                iterator.score(self._similarity),
                 document.score,
                 norm,
-                iterator.spread(),
+                iterator.word_distance(),
             )
-        elif scorer == BM25:
+        elif scorer is Scorer.BM25:
             text = b"Final BM25 : words BM25 %.2f * document score %.2f / slop %d" % (
-                iterator.bm25(self._measure),
+                iterator.score(self._similarity),
                 document.score,
-                iterator.spread(),
+                iterator.word_distance(),
             )
-        elif scorer == BM25_STANDARD:
-            self._measure.length = document.length
-            words = iterator.bm25_standard(self._measure)
+        elif scorer is Scorer.BM25_STANDARD:
+            self._similarity.length = document.length
+            words = iterator.score(self._similarity)
             text = b"Final BM25 : words BM25 %.2f * document score %.2f" % (words, document.score)
-        elif scorer == DISMAX:
+        elif scorer is Scorer.DISMAX:
             return self.part(iterator)
         else:
             return (
@@ -66,13 +65,13 @@ class ScoreTexts:
         return self._word(iterator) if isinstance(iterator, TermIterator) else self._other(iterator)
 
     def _combined(self, iterator: DocIterator, children: list[DocIterator]) -> Explanation:
-        if self._scorer in (TFIDF, TFIDF_DOCNORM):
+        if isinstance(self._similarity, TfIdf):
             text = b"(Weight %.2f * total children TFIDF %.2f)" % (
                 iterator.weight,
-                sum([each.tfidf() for each in children]),
+                sum([each.score(self._similarity) for each in children]),
             )
-        elif self._scorer == DISMAX:
-            total = iterator.disjunction()
+        elif self._scorer is Scorer.DISMAX:
+            total = iterator.score(self._similarity)
             text = b"%.2f = Weight %.2f * children DISMAX %.2f" % (
                 total,
                 iterator.weight,
@@ -81,62 +80,58 @@ class ScoreTexts:
         else:
             text = b"(Weight %.2f * children BM25 %.2f)" % (
                 iterator.weight,
-                sum([self._bm25(each) for each in children]),
+                sum([each.score(self._similarity) for each in children]),
             )
         return [text, [self.part(each) for each in children]]
 
-    def _bm25(self, iterator: DocIterator) -> float:
-        return iterator.bm25(self._measure) if self._scorer == BM25 else iterator.bm25_standard(self._measure)
-
     def _word(self, iterator: TermIterator) -> bytes:
-        frequency, weight, measure = iterator.frequency(), iterator.weight, self._measure
-        if self._scorer in (TFIDF, TFIDF_DOCNORM):
-            values = (iterator.tfidf(), weight, frequency, iterator.idf)
+        frequency, weight, idf = iterator.frequency(), iterator.weight, iterator.idf(self._similarity)
+        if isinstance(self._similarity, TfIdf):
+            values = (iterator.score(self._similarity), weight, frequency, idf)
             return b"(TFIDF %.2f = Weight %.2f * TF %d * IDF %.2f)" % values
-        if self._scorer == DISMAX:
-            return b"DISMAX %.2f = Weight %.2f * Frequency %d" % (iterator.disjunction(), weight, frequency)
-        if self._scorer == BM25:
+        if self._scorer is Scorer.DISMAX:
+            return b"DISMAX %.2f = Weight %.2f * Frequency %d" % (iterator.score(self._similarity), weight, frequency)
+        if self._scorer is Scorer.BM25:
             return (
                 b"(%.2f = Weight %.2f * IDF %.2f * F %d / (F %d + k1 1.2 * (1 - b 0.5 + b 0.5 * Average Len %.2f)))"
-                % (iterator.bm25(measure), weight, iterator.idf, frequency, frequency, measure.average_length)
+                % (iterator.score(self._similarity), weight, idf, frequency, frequency, self._similarity.average_length)
             )
-        return self._standard(iterator, iterator.term, iterator.bm25_idf, frequency)
+        return self._standard(iterator, iterator.term, idf, frequency)
 
     def _standard(self, iterator: DocIterator, term: bytes, idf: float, frequency: int) -> bytes:
-        measure = self._measure
         return (
             b"%s: (%.2f = Weight %.2f * IDF %.2f * (F %.2f * (k1 1.2 + 1)) / (F %.2f + k1 1.2 * (1 - b 0.75 + b 0.75 * "
             b"Doc Len %d / Average Doc Len %.2f)))"
             % (
                 term,
-                iterator.bm25_standard(measure),
+                iterator.score(self._similarity),
                 iterator.weight,
                 idf,
                 frequency,
                 frequency,
-                measure.length,
-                measure.average_length,
+                self._similarity.length,
+                self._similarity.average_length,
             )
         )
 
     def _other(self, iterator: DocIterator) -> bytes:
         """Explain a part that is no word: it has the frequency 1 or 0."""
-        if isinstance(iterator, OptionalIterator) and self._scorer in (TFIDF, TFIDF_DOCNORM):
+        if isinstance(iterator, OptionalIterator) and isinstance(self._similarity, TfIdf):
             return b"(TFIDF 0.00 = Weight 0.00 * Frequency 1)"
-        if self._scorer in (TFIDF, TFIDF_DOCNORM):
-            score = iterator.tfidf()
+        if isinstance(self._similarity, TfIdf):
+            score = iterator.score(self._similarity)
             return b"(TFIDF %.2f = Weight %.2f * Frequency %d)" % (score, iterator.weight, 1 if score else 0)
-        if self._scorer == DISMAX:
-            score = iterator.disjunction()
+        if self._scorer is Scorer.DISMAX:
+            score = iterator.score(self._similarity)
             return b"DISMAX %.2f = Weight %.2f * Frequency %d" % (score, iterator.weight, 1 if score else 0)
-        if self._scorer == BM25:
-            score = iterator.bm25(self._measure)
+        if self._scorer is Scorer.BM25:
+            score = iterator.score(self._similarity)
             if not score:
                 return b"Frequency 0 -> value 0"
             return b"(%.2f = Weight %.2f * F 1 / (F 1 + k1 1.2 * (1 - b 0.5 + b 0.5 * Average Len %.2f)))" % (
                 score,
                 iterator.weight,
-                self._measure.average_length,
+                self._similarity.average_length,
             )
         if isinstance(iterator, MatchAllIterator):
             return self._standard(iterator, b"*", 1.0, 1)

@@ -10,7 +10,7 @@ from itertools import islice
 from typing import Final
 
 from miniredis.modules.search.base.object_sizes import STRING_BYTES, SUGGESTION_BYTES
-from miniredis.modules.search.execution.iterators import single
+from miniredis.modules.search.execution.scoring import single
 from miniredis.modules.search.index.term_dictionary import is_alike
 
 #: The score of a text that is equal to the prefix asked for.

@@ -10,7 +10,7 @@ from mypy_extensions import mypyc_attr
 from miniredis.config.config import Config
 from miniredis.modules.search.base.ast import Keys, Node, Range
 from miniredis.modules.search.base.schema import Definition
-from miniredis.modules.search.execution.options import SCORERS
+from miniredis.modules.search.execution.scoring import SCORERS
 from miniredis.modules.search.ft.highlight import Highlight
 from miniredis.modules.search.index.definition import LANGUAGES, ArgumentReader
 from miniredis.modules.search.query.attributes import UNITS, checked_circle

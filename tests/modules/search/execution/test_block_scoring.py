@@ -12,7 +12,8 @@ import pytest
 from miniredis.modules.search.analysis.tokenizer import STOPWORDS, stemmer_for
 from miniredis.modules.search.execution import block_scoring
 from miniredis.modules.search.execution.matches import Matches
-from miniredis.modules.search.execution.options import BM25_STANDARD, TFIDF, TFIDF_DOCNORM, Options
+from miniredis.modules.search.execution.options import Options
+from miniredis.modules.search.execution.scoring import Scorer
 from miniredis.modules.search.execution.top_k import TopK
 from miniredis.modules.search.index.definition import parse_definition
 from miniredis.modules.search.index.doc_table import PAGE
@@ -40,7 +41,7 @@ def native(tmp_path_factory: pytest.TempPathFactory) -> ModuleType:
 def in_c(native: ModuleType) -> Iterator[None]:
     """Use the C functions, also if the package was not compiled."""
     functions = block_scoring.native
-    names = ["add_postings", "add_marked", "keep_phrases", "clear", "select", "prefetch"]
+    names = ["add_postings", "add_marked", "keep_phrases", "clear", "select_best", "prefetch"]
     before = [(name, getattr(functions, name)) for name in ["is_built", *names]]
     functions.is_built = True
     for name in names:
@@ -74,7 +75,9 @@ def filled(random: Random) -> SearchIndex:
     return index
 
 
-def ranked(index: SearchIndex, query: bytes, scorer: int, wanted: int, by_name: bool) -> tuple[int, list[object], bool]:
+def ranked(
+    index: SearchIndex, query: bytes, scorer: Scorer, wanted: int, by_name: bool
+) -> tuple[int, list[object], bool]:
     """The number of matches, the best ones with their scores, and whether pages were used."""
     options = Options()
     options.scorer = scorer
@@ -88,9 +91,9 @@ def ranked(index: SearchIndex, query: bytes, scorer: int, wanted: int, by_name: 
     return total, [(hit.document.key, hit.score) for hit in ranking.in_order()], matches.scores_by_page()
 
 
-@pytest.mark.parametrize("scorer", [BM25_STANDARD, TFIDF, TFIDF_DOCNORM])
-def test_pages_have_the_matches_and_scores_of_iterators(scorer: int, in_c: None) -> None:
-    random = Random(scorer)
+@pytest.mark.parametrize("scorer", [Scorer.BM25_STANDARD, Scorer.TFIDF, Scorer.TFIDF_DOCNORM])
+def test_pages_have_the_matches_and_scores_of_iterators(scorer: Scorer, in_c: None) -> None:
+    random = Random(scorer.value)
     index = filled(random)
     queries = list(CONDITIONS)
     for _ in range(25):

@@ -9,7 +9,8 @@ import pytest
 from miniredis.modules.search.analysis.tokenizer import STOPWORDS
 from miniredis.modules.search.execution.iterators import WORK_AT_ONCE
 from miniredis.modules.search.execution.matches import Matches
-from miniredis.modules.search.execution.options import DOCSCORE, Options
+from miniredis.modules.search.execution.options import Options
+from miniredis.modules.search.execution.scoring import Scorer
 from miniredis.modules.search.index.definition import parse_definition
 from miniredis.modules.search.index.search_index import SearchIndex
 from miniredis.modules.search.query.parser import parse_query
@@ -128,6 +129,6 @@ def test_the_docscore_scorer_returns_the_score_of_the_document() -> None:
     index = SearchIndex(parse_definition(b"i", b"SCHEMA t TEXT".split()))
     index.put(b"a", [b"hello"], 0.25, b"english", None)
     options = Options()
-    options.scorer = DOCSCORE
+    options.scorer = Scorer.DOCSCORE
     matches = Matches(index, parse_query(b"hello", index.definition, STOPWORDS, 2, {}), options)
     assert matches.next() is not None and matches.score() == 0.25

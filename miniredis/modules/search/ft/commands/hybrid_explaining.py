@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from miniredis.modules.search.execution.fusion import BranchHit, FusedHit, Fusion
-from miniredis.modules.search.execution.options import SCORERS
 from miniredis.modules.search.ft.commands.hybrid_request import HybridRequest
 
 NO_MATCH = b"<no match>"
@@ -49,7 +48,7 @@ def _text_part(fused: FusedHit, request: HybridRequest) -> object:
         line = b"text rank = " + (NO_MATCH if found is None else b"%d" % fused.text_rank)
     if found is None:
         return line
-    scorer = next(name for name, number in SCORERS.items() if number == request.scorer)
+    scorer = request.scorer.value
     below: list[object] = [b"normalized text score = %.4f" % found.score] if fusion.is_linear else []
     return [line, [[b"Text scorer: " + scorer, [*below, found.explanation]]]]
 

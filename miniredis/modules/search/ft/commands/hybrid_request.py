@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from miniredis.config.config import Config
 from miniredis.modules.search.execution.fusion import Fusion
-from miniredis.modules.search.execution.options import SCORERS
+from miniredis.modules.search.execution.scoring import SCORERS
 from miniredis.modules.search.ft.aggregate_request import AggregateRequest, GroupClause, parse_next
 from miniredis.modules.search.index.definition import ArgumentReader
 from miniredis.resp.errors import ReplyError

@@ -14,7 +14,6 @@ from twisted.python.failure import Failure
 from miniredis.commands.context import Context
 from miniredis.modules.search.base.ast import VectorQuery
 from miniredis.modules.search.base.sorted_runs import SortedRuns, skip_some
-from miniredis.modules.search.execution.options import SCORERS
 from miniredis.modules.search.execution.top_k import place_of
 from miniredis.modules.search.ft.coordinator.shards import READ, NoAnswer, Shard
 from miniredis.modules.search.ft.index_access import catalog_of, readable_index
@@ -32,7 +31,6 @@ MERGED_AT_ONCE: Final = 64
 LATE_S: Final = 0.5
 #: How long to wait for a shard if the query has no timeout.
 MAX_WAIT_S: Final = 3600.0
-SCORER_NAMES: Final = {number: name for name, number in SCORERS.items()}
 
 LATE: Final = b"Timeout limit was reached"
 MISSING: Final = b"A shard does not answer"
@@ -70,7 +68,7 @@ def shard_search(ctx: Context, argv: list[bytes]) -> object:
 
 def shared_options(request: SearchRequest) -> list[bytes]:
     """Options that are sent along, so that the nodes' configurations do not matter."""
-    scorer = SCORER_NAMES[request.scorer]
+    scorer = request.scorer.value
     return [b"DIALECT", b"%d" % request.dialect, b"TIMEOUT", b"%d" % request.timeout_ms, b"SCORER", scorer]
 
 
