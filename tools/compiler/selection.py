@@ -25,7 +25,7 @@ COMPILED = """
     modules.search.ft.catalog modules.search.ft.commands.queries modules.search.ft.formatting
     modules.search.ft.index_access modules.search.ft.key_listener modules.search.ft.key_scan
     modules.search.ft.query_parsing modules.search.ft.request modules.search.ft.row_loading
-    modules.search.ft.row_writing modules.search.ft.scheduler
+    modules.search.ft.indexer modules.search.ft.row_writing modules.search.ft.scheduler
     modules.search.ft.search_replies modules.search.ft.searching modules.search.ft.sources
 """.split()  # noqa: SIM905
 #: Exceptions from COMPILED: they run at the start, for an administrator, for rare commands or for the files of other

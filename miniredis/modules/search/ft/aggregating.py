@@ -12,8 +12,9 @@ from miniredis.modules.search.base.columns import Columns, Row
 from miniredis.modules.search.execution.matches import Matches
 from miniredis.modules.search.ft.aggregate_plan import Plan
 from miniredis.modules.search.ft.aggregate_request import AggregateRequest, parse_aggregation
-from miniredis.modules.search.ft.catalog import Catalog, Entry
+from miniredis.modules.search.ft.catalog import Catalog
 from miniredis.modules.search.ft.index_access import readable_cursor
+from miniredis.modules.search.ft.indexer import Entry
 from miniredis.modules.search.ft.query_parsing import open_query, query_tree
 from miniredis.modules.search.ft.request import demand_expandable
 from miniredis.modules.search.ft.result_cursors import OpenCursor, RemoteRows, ResultCursors

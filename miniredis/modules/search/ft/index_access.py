@@ -14,7 +14,8 @@ from miniredis.dispatch.contexts import engine_of, session_of
 from miniredis.dispatch.gates import GATE_ACL
 from miniredis.modules.api import server_of
 from miniredis.modules.search.base.schema import Definition
-from miniredis.modules.search.ft.catalog import Catalog, Entry
+from miniredis.modules.search.ft.catalog import Catalog
+from miniredis.modules.search.ft.indexer import Entry
 from miniredis.resp.errors import ReplyError
 
 NOT_PERMITTED: Final = b"NOPERM User does not have the required permissions to query the index"

@@ -9,8 +9,8 @@ from miniredis.commands.context import Context
 from miniredis.modules.search.analysis.tokenizer import stemmer_for
 from miniredis.modules.search.base.ast import Intersection, MatchNone, Node, VectorQuery
 from miniredis.modules.search.base.schema import Definition
-from miniredis.modules.search.ft.catalog import Entry
 from miniredis.modules.search.ft.index_access import catalog_of
+from miniredis.modules.search.ft.indexer import Entry
 from miniredis.modules.search.ft.request import SearchRequest
 from miniredis.modules.search.ft.scheduler import SlicedQuery, reply_in_slices
 from miniredis.modules.search.query.expansion import Expansion

@@ -327,7 +327,7 @@ class SavedIndexes(ModuleAux):
     def prepare(self) -> bool:
         busy = [entry for entry in self._catalog.entries.values() if entry.is_scanning() or entry.is_behind()]
         if len({entry.scan for entry in busy if entry.is_scanning()}) > 1:
-            self._catalog.rebuild(
+            self._catalog.indexer.rebuild(
                 [entry for entry in busy if entry.is_scanning()]
             )  # each FT.CREATE of a log has begun a scan of its own
         elif busy:

@@ -16,7 +16,8 @@ from miniredis.modules.search.base.values import NULL, Null, number_text
 from miniredis.modules.search.execution.matches import Matches
 from miniredis.modules.search.execution.options import Options
 from miniredis.modules.search.execution.top_k import Hit, TopK
-from miniredis.modules.search.ft.catalog import Catalog, Entry
+from miniredis.modules.search.ft.catalog import Catalog
+from miniredis.modules.search.ft.indexer import Entry
 from miniredis.modules.search.ft.query_parsing import open_query, query_tree
 from miniredis.modules.search.ft.request import ReturnField, SearchRequest, demand_expandable, parse_request
 from miniredis.modules.search.ft.row_loading import KEY

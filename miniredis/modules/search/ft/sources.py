@@ -7,10 +7,12 @@ from array import array
 from typing import TYPE_CHECKING, Final
 
 from miniredis.datatypes.hashes import HashValue
+from miniredis.keyspace.database import Database
+from miniredis.keyspace.field_expiry import settle_fields
 from miniredis.modules.search.base.schema import GEO, NUMERIC, TAG, TEXT, VECTOR, Definition, Field
 from miniredis.modules.search.base.values import NULL, Null, number_text, parsed_number
 from miniredis.modules.search.ft.display_values import MAX_EXACT, with_display
-from miniredis.modules.search.index.search_index import CannotIndex, Value
+from miniredis.modules.search.index.field_values import CannotIndex, Value
 from miniredis.resp.errors import ReplyError
 
 if TYPE_CHECKING:
@@ -256,3 +258,31 @@ def packed_vector(data_type: bytes, numbers: list[float]) -> bytes:
         return struct.pack(f"<{len(numbers)}e", *numbers)
     singles = array("f", numbers).tobytes()
     return b"".join([singles[at + 2 : at + 4] for at in range(0, len(singles), 4)])
+
+
+def source_to_index(database: Database, definition: Definition, key: bytes) -> Source | None:
+    """The document at a key, without side effects: a listener must not delete expired data."""
+    value = database.table.peek(key)
+    if value is None or (database.expires.size() > 0 and database.is_expired(key)):
+        return None
+    if definition.on_json:
+        return _json_source(value, 1)
+    return Source(value, database.clock.now_ms) if isinstance(value, HashValue) else None
+
+
+def source_to_return(database: Database, definition: Definition, key: bytes, dialect: int) -> Source | None:
+    """The document at a key, for a reply; None if there is none of the index's type."""
+    value = database.peek(key)
+    if definition.on_json:
+        return _json_source(value, dialect)
+    if not isinstance(value, HashValue):
+        return None
+    if value.has_expiries() and not settle_fields(database, key, value):
+        return None
+    return Source(value)
+
+
+def _json_source(value: object, dialect: int) -> Source | None:
+    from miniredis.modules.json.text import JsonValue
+
+    return JsonSource(value.root, dialect) if isinstance(value, JsonValue) else None

@@ -10,7 +10,8 @@ from miniredis.modules.search.analysis.document_terms import BETWEEN_TEXTS, Docu
 from miniredis.modules.search.analysis.tokenizer import split_words, stemmer_for
 from miniredis.modules.search.base.schema import GEOSHAPE, TAG, VECTOR
 from miniredis.modules.search.index.doc_table import Document
-from miniredis.modules.search.index.search_index import CannotIndex, SearchIndex, Value, tags_of
+from miniredis.modules.search.index.field_values import CannotIndex, Value, prepare_values, tags_of
+from miniredis.modules.search.index.search_index import SearchIndex
 
 #: A document is long if its values have more bytes or items.
 LONG: Final = 20_000
@@ -65,7 +66,7 @@ def _put(
 ) -> Iterator[None]:
     """Do in steps what `SearchIndex.put` does."""
     try:
-        prepared = index.prepare(values)
+        prepared = prepare_values(index.definition, values)
     except CannotIndex as problem:
         index.remove(key)
         index.note_failure(problem, key)

@@ -1,22 +1,15 @@
-"""The in-memory index: stores the indexed values of documents, for queries.
-
-A value is None if the document lacks the field.  Otherwise it is the bytes of the field: `longitude,latitude` for GEO,
-well-known text for GEOSHAPE, the blob for VECTOR.  JSON documents have floats for NUMERIC, and lists of several values.
-"""
+"""The in-memory index of one definition: adds and removes documents in the structures of their fields."""
 
 from __future__ import annotations
 
-import math
 from typing import Any, Final
 
 from miniredis.datatypes.discarded import DISCARDED, LARGE
-from miniredis.datatypes.sorted_sets.geo import is_position, score_of
 from miniredis.modules.search.analysis.document_terms import BETWEEN_TEXTS, FIELD_PLACES, DocumentTerms
 from miniredis.modules.search.analysis.tokenizer import (
     STOPWORDS,
     Stemmer,
     folded,
-    lower_case,
     split_words,
     stemmer_for,
 )
@@ -34,16 +27,14 @@ from miniredis.modules.search.base.object_sizes import (
     TERM_BYTES,
 )
 from miniredis.modules.search.base.schema import GEO, GEOSHAPE, NUMERIC, TAG, TEXT, VECTOR, Definition, Field
-from miniredis.modules.search.base.values import parsed_position
 from miniredis.modules.search.index.doc_table import DocTable, Document, SortValue
+from miniredis.modules.search.index.field_values import CannotIndex, Value, prepare_values, tags_of
 from miniredis.modules.search.index.geoshape import NoShape, Shapes
 from miniredis.modules.search.index.numeric import MAX_PAIRS, NumericIndex
 from miniredis.modules.search.index.postings import BLOCK, MAX_SHARED_DETAIL, PostingCleaning, Postings, make_detail
 from miniredis.modules.search.index.shared_values import shared, shared_number, single_detail
 from miniredis.modules.search.index.terms import Terms
 from miniredis.modules.search.index.vector import VectorField
-
-Value = bytes | float | list[bytes] | list[float] | None
 
 #: The details of a tag's posting: no positions.
 TAG_DETAIL: Final = make_detail(1, 1, [])
@@ -55,15 +46,6 @@ MIN_GARBAGE: Final = 1000
 MIN_GARBAGE_BYTES: Final = 1 << 20
 #: The terms that one deletion removes at most; cleaning removes any others.
 MAX_DROPPED_TERMS: Final = 2000
-
-
-class CannotIndex(Exception):
-    """A document's value does not fit the type of its field."""
-
-    def __init__(self, field: Field, reason: bytes) -> None:
-        super().__init__(reason)
-        self.field = field
-        self.reason = reason
 
 
 class SearchIndex:
@@ -144,7 +126,7 @@ class SearchIndex:
         """
         definition = self.definition
         try:
-            prepared = self.prepare(values)
+            prepared = prepare_values(definition, values)
         except CannotIndex as problem:
             self.remove(key)
             self.note_failure(problem, key)
@@ -259,29 +241,6 @@ class SearchIndex:
         self.failures += 1
         self.last_failure = reason
         self.last_failure_key = key
-
-    def prepare(self, values: list[Value]) -> list[Value]:
-        """Convert the values to what is indexed.  Raises `CannotIndex`, before the index has changed."""
-        prepared: list[Value] = []
-        for field in self.definition.fields:
-            value = values[field.number]
-            if value is None or field.kind == TEXT or field.kind == TAG:
-                prepared.append(value)
-            elif field.kind == NUMERIC:
-                prepared.append(_number(field, value) if isinstance(value, bytes) else value)
-            elif field.kind == GEO:
-                prepared.append(_position(field, value))
-            elif field.vector is not None:
-                if isinstance(value, bytes) and len(value) != field.vector.vector_bytes():
-                    raise CannotIndex(
-                        field,
-                        b"Could not add vector with blob size %d (expected size %d)"
-                        % (len(value), field.vector.vector_bytes()),
-                    )
-                prepared.append(value)
-            else:
-                prepared.append(value)
-        return prepared
 
     def _sort_values(self, values: list[Value], prepared: list[Value]) -> tuple[SortValue, ...]:
         found: list[SortValue] = []
@@ -456,52 +415,3 @@ class Cleaning:
         """Delete the last cleaned term if no document has it."""
         if self._dictionaries and self._last is not None:
             self._dictionaries[-1].drop_if_empty(self._last)
-
-
-def tags_of(field: Field, value: Value, on_json: bool) -> list[bytes]:
-    """The tags of a value, without duplicates and surrounding blanks."""
-    texts: list[bytes] = value if isinstance(value, list) else [value]  # type: ignore[assignment, list-item]
-    found: dict[bytes, None] = {}
-    for text in texts:
-        # A JSON string is one tag, unless the schema sets a separator.
-        parts = [text] if on_json and not field.has_own_separator else text.split(field.separator)
-        for part in parts:
-            tag = part.strip()
-            if not field.case_sensitive:
-                tag = lower_case(tag)
-            if tag or field.index_empty:
-                found[tag] = None
-    return list(found)
-
-
-def _number(field: Field, text: bytes) -> float:
-    try:
-        if text.strip() != text or b"_" in text:
-            raise ValueError
-        number = float(text)
-        if math.isnan(number):
-            raise ValueError
-    except ValueError:
-        raise CannotIndex(field, b"Invalid numeric value: '" + text + b"'") from None
-    return number
-
-
-def _position(field: Field, value: Value) -> Value:
-    if isinstance(value, list):
-        scores: list[float] = []
-        for each in value:
-            assert isinstance(each, bytes)
-            scores.append(_one_position(field, each))
-        return scores
-    assert isinstance(value, bytes)
-    return _one_position(field, value)
-
-
-def _one_position(field: Field, text: bytes) -> float:
-    position = parsed_position(text)
-    if position is None:
-        raise CannotIndex(field, b"Invalid geo string")
-    longitude, latitude = position
-    if not is_position(longitude, latitude):
-        raise CannotIndex(field, b"Invalid geo coordinates: %f, %f" % (longitude, latitude))
-    return score_of(longitude, latitude)

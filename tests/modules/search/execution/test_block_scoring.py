@@ -17,8 +17,9 @@ from miniredis.modules.search.execution.scoring import Scorer
 from miniredis.modules.search.execution.top_k import TopK
 from miniredis.modules.search.index.definition import parse_definition
 from miniredis.modules.search.index.doc_table import PAGE
+from miniredis.modules.search.index.field_values import Value
 from miniredis.modules.search.index.postings import make_detail
-from miniredis.modules.search.index.search_index import SearchIndex, Value
+from miniredis.modules.search.index.search_index import SearchIndex
 from miniredis.modules.search.query.expansion import expanded
 from miniredis.modules.search.query.parser import parse_query
 from native_build import build_native

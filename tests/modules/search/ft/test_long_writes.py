@@ -6,7 +6,8 @@ import pytest
 
 from miniredis.modules.loading import LoadedModules
 from miniredis.modules.search.ft import scheduler
-from miniredis.modules.search.ft.catalog import Catalog, Entry
+from miniredis.modules.search.ft.catalog import Catalog
+from miniredis.modules.search.ft.indexer import Entry
 from modules.servers import call, serving
 
 TEXT = b" ".join([b"word%d" % number for number in range(3000)])
@@ -19,7 +20,7 @@ class Served:
     def __init__(self) -> None:
         self.server, self.client = serving()
         call(self.client, "FT.CREATE i PREFIX 1 d: SCHEMA t TEXT n NUMERIC")
-        self.catalog.slice_ns = -1
+        self.catalog.indexer.slice_ns = -1
 
     @property
     def catalog(self) -> Catalog:

@@ -49,7 +49,7 @@ def with_short_slices(client: MemoryClient) -> Catalog:
     """End each slice of indexing after one document, as with many documents; the clock of these servers stands."""
     call(client, "FT._LIST")
     catalog = catalog_of(client.session.context)
-    catalog.slice_ns = -1
+    catalog.indexer.slice_ns = -1
     return catalog
 
 

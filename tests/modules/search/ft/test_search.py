@@ -127,7 +127,7 @@ def test_swapdb_and_flushdb_update_indexes(client: MemoryClient) -> None:
 def test_existing_documents_are_indexed_in_slices() -> None:
     server, client = serving()
     call(client, "FT._LIST")
-    server.engine.parts.get(LoadedModules).servers[b"search"].state.slice_ns = -1
+    server.engine.parts.get(LoadedModules).servers[b"search"].state.indexer.slice_ns = -1
     for number in range(500):
         call(client, f"HSET d:{number} t hello")
     call(client, "FT.CREATE i SCHEMA t TEXT")
@@ -145,7 +145,7 @@ def test_existing_documents_are_indexed_in_slices() -> None:
 def test_indexing_pauses_between_slices_only_while_clients_run_commands(is_idle: bool) -> None:
     server, client = serving()
     call(client, "FT._LIST")
-    server.engine.parts.get(LoadedModules).servers[b"search"].state.slice_ns = -1
+    server.engine.parts.get(LoadedModules).servers[b"search"].state.indexer.slice_ns = -1
     for number in range(100):
         call(client, f"HSET d:{number} t hello")
     call(client, "FT.CREATE i SCHEMA t TEXT")

@@ -89,10 +89,10 @@ def test_a_write_concerns_only_the_indexes_with_a_prefix_of_its_key() -> None:
         call(client, f"FT.CREATE i{number} PREFIX 3 p{number}: p{number}:a p{number}: SCHEMA t TEXT")
     call(client, "FT.CREATE wide PREFIX 1 p1 SCHEMA t TEXT")
     catalog = catalog_of(client.session.context)
-    assert [entry.definition.name for entry in catalog.covering(b"p12:a")] == [b"wide", b"i12"]
+    assert [entry.definition.name for entry in catalog.indexer.covering(b"p12:a")] == [b"wide", b"i12"]
     call(client, "HSET p12:a t word")
     call(client, "RENAME p12:a p13:a")
     found = [lines(call(client, f"FT.SEARCH {name} word NOCONTENT")) for name in ("i12", "i13", "wide")]
     assert found == [[b":0"], [b":1", b"p13:a"], [b":1", b"p13:a"]]
     call(client, "FT.DROPINDEX wide")
-    assert [entry.definition.name for entry in catalog.covering(b"p12:a")] == [b"i12"]
+    assert [entry.definition.name for entry in catalog.indexer.covering(b"p12:a")] == [b"i12"]

@@ -9,8 +9,9 @@ import pytest
 from miniredis.modules.search.analysis.tokenizer import split_words
 from miniredis.modules.search.index import long_documents
 from miniredis.modules.search.index.definition import parse_definition
+from miniredis.modules.search.index.field_values import Value
 from miniredis.modules.search.index.long_documents import LongDocument, end_of_part, is_long
-from miniredis.modules.search.index.search_index import SearchIndex, Value
+from miniredis.modules.search.index.search_index import SearchIndex
 from miniredis.modules.search.index.terms import Terms
 
 SCHEMA = (

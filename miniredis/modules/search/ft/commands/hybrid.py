@@ -15,7 +15,7 @@ from miniredis.modules.search.execution.fusion import BranchHit, FusedHit
 from miniredis.modules.search.ft.aggregate_plan import SCORE, Plan
 from miniredis.modules.search.ft.aggregate_request import GroupClause, LoadClause
 from miniredis.modules.search.ft.aggregating import ALL, Aggregation
-from miniredis.modules.search.ft.catalog import Catalog, Entry
+from miniredis.modules.search.ft.catalog import Catalog
 from miniredis.modules.search.ft.commands.hybrid_branches import (
     MATCHES_AT_ONCE,
     Branches,
@@ -28,6 +28,7 @@ from miniredis.modules.search.ft.coordinator.search_merging import shared_option
 from miniredis.modules.search.ft.coordinator.shards import Shard, demand_waiting, shards_of
 from miniredis.modules.search.ft.formatting import format_score
 from miniredis.modules.search.ft.index_access import catalog_of, readable_index
+from miniredis.modules.search.ft.indexer import Entry
 from miniredis.modules.search.ft.query_parsing import open_query
 from miniredis.modules.search.ft.result_cursors import OpenCursor
 from miniredis.modules.search.ft.row_loading import KEY, Load

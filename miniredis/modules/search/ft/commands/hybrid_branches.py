@@ -16,12 +16,12 @@ from miniredis.modules.search.base.sorted_runs import sort_in_steps
 from miniredis.modules.search.execution.fusion import BranchHit, vector_score
 from miniredis.modules.search.execution.matches import Matches
 from miniredis.modules.search.execution.top_k import Hit, TopK
-from miniredis.modules.search.ft.catalog import Entry
 from miniredis.modules.search.ft.commands.hybrid_request import HybridRequest
 from miniredis.modules.search.ft.coordinator.search_merging import Answers, patience_s
 from miniredis.modules.search.ft.coordinator.shard_rows import placed_rows
 from miniredis.modules.search.ft.coordinator.shards import READ, Here, Shard
 from miniredis.modules.search.ft.display_values import with_display
+from miniredis.modules.search.ft.indexer import Entry
 from miniredis.modules.search.ft.query_parsing import query_tree
 from miniredis.modules.search.ft.searching import options_of
 from miniredis.modules.search.index.doc_table import Document

@@ -16,7 +16,7 @@ from miniredis.keyspace.effects import NOTIFY_GENERIC
 from miniredis.modules.api import Module, ModuleServer
 from miniredis.modules.builtin import VERSION
 from miniredis.modules.search.base.schema import Field
-from miniredis.modules.search.ft.catalog import Catalog, Entry
+from miniredis.modules.search.ft.catalog import Catalog
 from miniredis.modules.search.ft.commands.aggregate_commands import aggregations
 from miniredis.modules.search.ft.commands.hybrid import hybrids
 from miniredis.modules.search.ft.commands.info import info_reply
@@ -34,6 +34,7 @@ from miniredis.modules.search.ft.coordinator.new_nodes import watch_new_nodes
 from miniredis.modules.search.ft.coordinator.shards import shards_of
 from miniredis.modules.search.ft.formatting import short_text
 from miniredis.modules.search.ft.index_access import catalog_of, demand_access, find_alias, find_index, readable_index
+from miniredis.modules.search.ft.indexer import Entry
 from miniredis.modules.search.ft.query_parsing import after_changes
 from miniredis.modules.search.ft.rdb import SavedDictionaries, SavedIndexes
 from miniredis.modules.search.index.definition import ArgumentReader, add_new_field, parse_definition, parse_field
@@ -90,7 +91,7 @@ def _create(ctx: Context, argv: list[bytes]) -> object:
     _check_fields(ctx, definition.fields, definition.on_json)
     entry = catalog.add(definition)
     if not definition.skip_initial_scan:
-        catalog.fill(entry)
+        catalog.indexer.fill(entry)
     ctx.dirty(1)
     return OK
 

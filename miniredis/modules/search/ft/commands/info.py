@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import Final
 
 from miniredis.modules.search.base.schema import KIND_NAMES, TAG, TEXT, VAMANA, Definition, Field
-from miniredis.modules.search.ft.catalog import Entry
 from miniredis.modules.search.ft.formatting import format_score, short_text
+from miniredis.modules.search.ft.indexer import Entry
 from miniredis.modules.search.ft.result_cursors import ResultCursors
 from miniredis.modules.search.index.memory import IndexSizes
 from miniredis.resp.replies import Double, MapReply, Status

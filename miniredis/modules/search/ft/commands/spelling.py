@@ -10,10 +10,10 @@ from miniredis.commands.declaration import CommandGroup
 from miniredis.modules.search.aggregation.reducers import whole
 from miniredis.modules.search.base.ast import ALL_FIELDS, Node, Word
 from miniredis.modules.search.execution.suggestions import is_close
-from miniredis.modules.search.ft.catalog import Entry
 from miniredis.modules.search.ft.coordinator.broadcast import of_all_shards
 from miniredis.modules.search.ft.formatting import format_score
 from miniredis.modules.search.ft.index_access import catalog_of, readable_index
+from miniredis.modules.search.ft.indexer import Entry
 from miniredis.modules.search.ft.request import parse_request
 from miniredis.modules.search.ft.scheduler import SlicedQuery, reply_in_slices
 from miniredis.modules.search.index.definition import ArgumentReader

@@ -17,11 +17,11 @@ from miniredis.modules.search.base.columns import Columns, Row
 from miniredis.modules.search.ft.aggregate_plan import Plan
 from miniredis.modules.search.ft.aggregate_request import AggregateRequest, parse_aggregation
 from miniredis.modules.search.ft.aggregating import CursorRead, make_aggregation, open_plan
-from miniredis.modules.search.ft.catalog import Entry
 from miniredis.modules.search.ft.coordinator.search_merging import Answers, patience_s, shared_options
 from miniredis.modules.search.ft.coordinator.shard_rows import PART_ROWS, ClusterReader, ShardReader, ShardRows
 from miniredis.modules.search.ft.coordinator.shards import Shard
 from miniredis.modules.search.ft.index_access import catalog_of, cursor_number, readable_cursor, readable_index
+from miniredis.modules.search.ft.indexer import Entry
 from miniredis.modules.search.ft.query_parsing import open_query
 from miniredis.modules.search.ft.request import demand_expandable
 from miniredis.modules.search.ft.result_cursors import OpenCursor

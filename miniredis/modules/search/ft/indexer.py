@@ -1,0 +1,367 @@
+"""Keep the indexes up to date with the keys.
+
+A write is indexed before the next command runs.  Three kinds of work take longer and run in time slices between
+commands: indexing a long document, scanning the existing keys for a new index, and cleaning postings.
+"""
+
+from __future__ import annotations
+
+from collections import OrderedDict
+from typing import Final
+
+from miniredis.dispatch.executor import Engine
+from miniredis.keyspace.key_prefixes import KeyPrefixes
+from miniredis.modules.search.base.schema import NUMERIC, Definition
+from miniredis.modules.search.base.values import parsed_number
+from miniredis.modules.search.expr.document_filter import DocumentFilter
+from miniredis.modules.search.ft.key_scan import KeyScan
+from miniredis.modules.search.ft.sources import Source, source_to_index
+from miniredis.modules.search.index.definition import LANGUAGES
+from miniredis.modules.search.index.field_values import CannotIndex
+from miniredis.modules.search.index.long_documents import LongDocument, is_long
+from miniredis.modules.search.index.memory import MemoryTotal
+from miniredis.modules.search.index.search_index import Cleaning, SearchIndex
+from miniredis.modules.search.index.shared_values import trim_caches
+from miniredis.resp.errors import ReplyError
+
+#: The pause between two slices of filling or cleaning an index.
+PAUSE_SECONDS: Final = 0.002
+#: The same if no client has run a command since the last slice: only a turn of the reactor.
+IDLE_PAUSE_SECONDS: Final = 0.000_001
+POSTINGS_AT_ONCE: Final = 2000
+
+
+class Entry:
+    """An index with its state and statistics."""
+
+    def __init__(self, definition: Definition, indexer: Indexer) -> None:
+        self._indexer = indexer
+        #: The index as it is now; see `index`.
+        self.current_index = SearchIndex(definition)
+        #: A document that is being indexed in steps, and the keys that have changed since: they wait for it.
+        self.long_document: LongDocument | None = None
+        self.changed_keys: OrderedDict[bytes, None] = OrderedDict()
+        self.definition = definition
+        self.filter = DocumentFilter(definition.filter) if definition.filter else None
+        self.aliases: list[bytes] = []
+        #: How often commands have named the index, and when a TEMPORARY one was used last.
+        self.uses: int = 0
+        self.used_ns: int = 0
+        self.indexing_ns: int = 0
+        self.dialects: int = 0
+        #: The last scan over the existing keys.
+        self.scan: KeyScan | None = None
+        #: Queries wait for the scan: the index was complete before its documents were loaded, so clients rely on it.
+        self.awaits_scan = False
+        #: Removes the postings of deleted documents in slices.
+        self.cleaning: Cleaning | None = None
+        #: After an ALTER, documents up to this number must be indexed again.
+        self.stale_number: int = 0
+
+    @property
+    def index(self) -> SearchIndex:
+        """The index after all changes of its documents.
+
+        This may take long if it `is_incomplete`; call `catch_up` before, to let other clients run.
+        """
+        while self.is_incomplete():
+            self.catch_up()
+        return self.current_index
+
+    def finish(self) -> None:
+        """Index all changes of documents; also needed before the definition is changed."""
+        while self.is_behind():
+            self.catch_up()
+
+    def is_behind(self) -> bool:
+        """Whether some changes of documents are not in the index yet."""
+        return self.long_document is not None or len(self.changed_keys) > 0
+
+    def is_scanning(self) -> bool:
+        return self.scan is not None and not self.scan.is_done()
+
+    def is_incomplete(self) -> bool:
+        """Whether queries must wait.  An index that was dropped while they waited has no scan."""
+        return (self.awaits_scan and (self.scan is None or not self.scan.is_done())) or self.is_behind()
+
+    def catch_up(self) -> None:
+        """Index changes or existing keys for a slice of time.  Raises an error reply if the index was dropped."""
+        if self.is_behind():
+            self._indexer.catch_up(self)
+        elif self.scan is not None:
+            self._indexer.fill_slice(self, self.scan)
+        elif self.awaits_scan:
+            raise ReplyError(self.definition.name + b": no such index")
+
+    def forget_changes(self) -> None:
+        self.long_document = None
+        self.changed_keys.clear()
+
+    def share_indexed(self) -> float:
+        """The share of the existing keys that was scanned."""
+        return 1.0 if self.scan is None else self.scan.share()
+
+
+class Indexer:
+    """Indexes the keys of database 0 for all indexes of a catalog; `entries` is the catalog's own dictionary."""
+
+    def __init__(self, engine: Engine, entries: dict[bytes, Entry], memory: MemoryTotal) -> None:
+        self.engine = engine
+        self.entries = entries
+        self.memory = memory
+        #: The prefixes of all indexes.
+        self.prefixes = KeyPrefixes()
+        self._by_prefix: dict[bytes, list[Entry]] = {}
+        self._is_filling = False
+        #: The time that all requests had taken when the last slice was scheduled.
+        self._request_ns: int = -1
+        #: The longest time for one slice.
+        self.slice_ns: int = 1_500_000
+
+    def add_prefixes(self, entry: Entry) -> None:
+        for prefix in _shortest_prefixes(entry.definition):
+            self.prefixes.add(prefix)
+            self._by_prefix.setdefault(prefix, []).append(entry)
+
+    def remove_prefixes(self, entry: Entry) -> None:
+        for prefix in _shortest_prefixes(entry.definition):
+            self.prefixes.remove(prefix)
+            self._by_prefix[prefix].remove(entry)
+            if not self._by_prefix[prefix]:
+                del self._by_prefix[prefix]
+
+    def covering(self, key: bytes) -> list[Entry]:
+        """The indexes with a prefix of a key; do not change the list."""
+        prefixes = self.prefixes.matching(key)
+        if len(prefixes) == 1:
+            return self._by_prefix[prefixes[0]]
+        return [entry for prefix in prefixes for entry in self._by_prefix[prefix]]
+
+    def note_use(self, entry: Entry) -> None:
+        """Put off the deletion of a TEMPORARY index."""
+        if entry.definition.temporary_seconds:
+            entry.used_ns = self.engine.time.monotonic_ns()
+
+    # -- following writes
+
+    def key_changed(self, key: bytes) -> None:
+        for entry in self.covering(key):
+            if entry.is_behind():
+                self._index_later(entry, key)
+            else:
+                self._index_or_log(entry, key)
+            self.note_use(entry)
+
+    def key_renamed(self, old: bytes, new: bytes) -> None:
+        for entry in dict.fromkeys(self.covering(old) + self.covering(new)):
+            self.note_use(entry)
+            if entry.is_behind():
+                for key in (old, new):
+                    if entry.definition.covers(key):
+                        self._index_later(entry, key)
+                continue
+            index = entry.current_index
+            if old != new and index.documents.find(old) is not None and entry.definition.covers(new):
+                index.remove(new)
+                index.documents.rename(old, new)
+            else:
+                index.remove(old)
+                if entry.definition.covers(new):
+                    self._index_or_log(entry, new)
+            self._note_change(entry)
+
+    def _index_or_log(self, entry: Entry, key: bytes) -> None:
+        """Index a key; a long document only in part."""
+        self._begin_to_index(entry, key)
+        if entry.long_document is not None:
+            self.catch_up(entry)
+
+    def _begin_to_index(self, entry: Entry, key: bytes) -> None:
+        """Index a key.  Log any exception: the write has already happened, and its command must not fail."""
+        try:
+            entry.long_document = self._index_key(entry, key)
+        except Exception as defect:
+            self._drop_failed(entry, key, defect)
+        self._note_change(entry)
+
+    def _drop_failed(self, entry: Entry, key: bytes, defect: Exception) -> None:
+        entry.long_document = None
+        entry.current_index.remove(key)
+        entry.current_index.count_failure(b"Internal error; see the log", key)
+        self.engine.log_failure(f"a document could not be indexed: {key!r}", defect)
+
+    def _index_later(self, entry: Entry, key: bytes) -> None:
+        """Index a key after a long document, and go on with that one, so that the number of waiting keys is limited."""
+        entry.changed_keys[key] = None
+        entry.changed_keys.move_to_end(key)
+        self.catch_up(entry)
+
+    def catch_up(self, entry: Entry) -> None:
+        """Go on to index a long document, and then the keys that have changed since, for one slice."""
+        monotonic_ns = self.engine.time.monotonic_ns
+        end_ns = monotonic_ns() + self.slice_ns
+        while entry.is_behind():
+            document = entry.long_document
+            if document is None:
+                key, _ = entry.changed_keys.popitem(last=False)
+                self._begin_to_index(entry, key)
+            else:
+                try:
+                    if not document.step():
+                        entry.long_document = None
+                except Exception as defect:
+                    self._drop_failed(entry, document.key, defect)
+                self._note_change(entry)
+            if monotonic_ns() >= end_ns:
+                break
+        if entry.is_behind():
+            self._fill_later()
+
+    def _index_key(self, entry: Entry, key: bytes) -> LongDocument | None:
+        """Index a key.  Returns a long document instead of indexing it."""
+        definition = entry.definition
+        index = entry.current_index
+        source = source_to_index(self.engine.keyspace.databases[0], definition, key)
+        if source is None or (entry.filter is not None and not _passes_filter(entry.filter, definition, source, key)):
+            index.remove(key)
+            return None
+        score = definition.score
+        if definition.score_field:
+            score = _score(source.text(definition.score_field), score)
+        language = definition.language
+        if definition.language_field:
+            named = (source.text(definition.language_field) or b"").lower()
+            language = named if named in LANGUAGES else language
+        payload = source.text(definition.payload_field) if definition.payload_field else None
+        try:
+            values = source.values(definition)
+        except CannotIndex as problem:
+            index.remove(key)
+            index.note_failure(problem, key)
+            return None
+        if is_long(values):
+            return LongDocument(index, key, values, score, language, payload)
+        index.put(key, values, score, language, payload)
+        return None
+
+    def _note_change(self, entry: Entry) -> None:
+        """Count the memory of an index again, and clean it later if that is worthwhile."""
+        self.memory.recount(entry.current_index)
+        if entry.current_index.needs_cleaning() and entry.cleaning is None:
+            entry.cleaning = Cleaning(entry.current_index)
+            self._fill_later()
+
+    # -- filling and cleaning
+
+    def fill(self, entry: Entry) -> None:
+        """Index the existing keys: some now, the others in slices."""
+        entry.awaits_scan = entry.awaits_scan and entry.is_scanning()
+        entry.scan = KeyScan(self.engine.keyspace.databases[0].size())
+        self.fill_slice(entry, entry.scan)
+        if entry.is_scanning():
+            self._fill_later()
+
+    def rebuild(self, entries: list[Entry]) -> None:
+        """Fill indexes that were complete before, with one scan for all of them.  Queries wait until it is done."""
+        scan = KeyScan(self.engine.keyspace.databases[0].size())
+        for entry in entries:
+            entry.scan = scan
+            entry.awaits_scan = True
+        if entries:
+            self.fill_slice(entries[0], scan)
+            self._fill_later()
+
+    def _fill_later(self) -> None:
+        if not self._is_filling:
+            self._is_filling = True
+            request_ns = self.engine.counters.request_ns
+            is_idle, self._request_ns = request_ns == self._request_ns, request_ns
+            self.engine.time.call_later(IDLE_PAUSE_SECONDS if is_idle else PAUSE_SECONDS, self._fill_on)
+
+    def _fill_on(self) -> None:
+        self._is_filling = False
+        behind = [entry for entry in self.entries.values() if entry.is_behind()]
+        if behind:
+            self.catch_up(behind[0])
+            self._fill_later()
+            return
+        waiting = [entry for entry in self.entries.values() if entry.is_scanning() or entry.cleaning is not None]
+        if not waiting:
+            return
+        entry = waiting[0]
+        try:
+            if entry.is_scanning():
+                entry.catch_up()
+            elif entry.cleaning is not None:
+                self._clean_slice(entry, entry.cleaning)
+        except Exception as defect:
+            if entry.scan is not None:
+                entry.scan.stop()
+            entry.cleaning = None
+            self.engine.log_failure("an index could not be filled or cleaned", defect)
+        if len(waiting) > 1 or entry.is_scanning() or entry.cleaning is not None:
+            self._fill_later()
+
+    def _clean_slice(self, entry: Entry, cleaning: Cleaning) -> None:
+        monotonic_ns = self.engine.time.monotonic_ns
+        end_ns = monotonic_ns() + self.slice_ns
+        while cleaning.step(POSTINGS_AT_ONCE):
+            if monotonic_ns() >= end_ns:
+                return
+        entry.cleaning = None
+        trim_caches(self.memory.indexes)
+        self._note_change(entry)
+
+    def fill_slice(self, entry: Entry, scan: KeyScan) -> None:
+        """Go on with the scan of an index for one slice, also for the others that share it."""
+        monotonic_ns = self.engine.time.monotonic_ns
+        began_ns = monotonic_ns()
+        table = self.engine.keyspace.databases[0].table
+        while not scan.is_done() and not entry.is_behind():
+            keys = scan.refill(table)
+            # Look at the clock after each document: one with a vector can take a millisecond.
+            while keys and not self._index_scanned(keys.pop(), scan):
+                pass
+            if monotonic_ns() - began_ns > self.slice_ns:
+                break
+        entry.indexing_ns += monotonic_ns() - began_ns
+
+    def _index_scanned(self, key: bytes, scan: KeyScan) -> bool:
+        """Index a key for the indexes of a scan that lack it; returns whether there was one."""
+        is_indexed = False
+        for entry in self.covering(key):
+            document = entry.current_index.documents.find(key)
+            if entry.scan is scan and (document is None or document.number <= entry.stale_number):
+                is_indexed = True
+                if entry.is_behind():
+                    self._index_later(entry, key)
+                else:
+                    self._index_or_log(entry, key)
+        return is_indexed
+
+
+def _passes_filter(condition: DocumentFilter, definition: Definition, source: Source, key: bytes) -> bool:
+    values: list[object] = []
+    for name in condition.names:
+        field = definition.field(name)
+        text = source.text(name if field is None else field.path)
+        number = parsed_number(text) if text is not None and field is not None and field.kind == NUMERIC else None
+        values.append(key if name == b"__key" else text if number is None else number)
+    return condition.takes(values)
+
+
+def _shortest_prefixes(definition: Definition) -> list[bytes]:
+    """The prefixes of an index without those that begin with another one, so that a key has at most one of them."""
+    found: list[bytes] = []
+    for prefix in sorted(definition.prefixes):
+        if not found or not prefix.startswith(found[-1]):
+            found.append(prefix)
+    return found
+
+
+def _score(text: bytes | None, otherwise: float) -> float:
+    try:
+        score = float(text) if text is not None else otherwise
+    except ValueError:
+        return otherwise
+    return score if score == score else otherwise  # NaN has no place in a ranking
