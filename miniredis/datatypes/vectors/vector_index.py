@@ -24,7 +24,10 @@ MAX_DIMENSIONS: Final = 65536
 
 
 class GraphSearch(Protocol):
-    """A search of a graph that runs in steps; the index may change in between."""
+    """A search of a graph that runs in steps; the index may change in between.
+
+    It is no generator, because its twin is a type in C.
+    """
 
     def step(self, nodes: int, /) -> bool:
         """Visit up to `nodes` nodes; True if there are more."""

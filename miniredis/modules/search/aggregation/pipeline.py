@@ -4,7 +4,8 @@
     while not pipeline.is_done() and len(pipeline.rows) < 1000:
         pipeline.advance(1000)          # one batch; callers may stop in between
 
-The finished rows are in `pipeline.rows`.
+The finished rows are in `pipeline.rows`.  A pipeline is no generator: a cursor keeps it between replies, and each call
+says how many rows are wanted.
 """
 
 from __future__ import annotations
@@ -15,6 +16,7 @@ from mypy_extensions import mypyc_attr
 
 from miniredis.modules.search.aggregation.steps import Group, Limit, Sort, Step
 from miniredis.modules.search.base.columns import Columns, Row
+from miniredis.modules.search.base.long_work import Steps, advance
 from miniredis.modules.search.execution.combined_iterators import matched_terms
 from miniredis.modules.search.execution.matches import Matches
 from miniredis.modules.search.index.doc_table import Document
@@ -63,9 +65,10 @@ class MatchedRows(RowSource):
         self.sorting: Sort | None = None
         self.matches = matches
         self.has_documents = True
+        self._preparing: Steps = matches.prepare()
 
     def prepare(self) -> bool:
-        return not self.matches.is_ready and self.matches.prepare()
+        return not self.matches.is_ready and advance(self._preparing)
 
     def is_over(self) -> bool:
         return self.matches.is_over

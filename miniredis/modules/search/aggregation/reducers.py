@@ -328,7 +328,7 @@ class ToList(Reducer):
                 self._found[groups[index]].add(value)
 
     def finish(self, group: int) -> bool:
-        return self._found[group].step()
+        return self._found[group].list_some()
 
     def stored(self, group: int) -> int:
         return 12 + 5 * self._found[group].size()

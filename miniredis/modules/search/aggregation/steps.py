@@ -16,6 +16,7 @@ from mypy_extensions import mypyc_attr
 from miniredis.modules.search.aggregation.reducers import Reducer
 from miniredis.modules.search.aggregation.value_hashes import GroupOrder, ValueHash
 from miniredis.modules.search.base.columns import Columns, Row, value_at
+from miniredis.modules.search.base.long_work import Steps, advance
 from miniredis.modules.search.base.object_sizes import ROW_VALUE_BYTES, row_bytes
 from miniredis.modules.search.base.sort_keys import sort_part
 from miniredis.modules.search.base.sorted_runs import SortedRuns, skip_some
@@ -173,6 +174,7 @@ class Group(Step):
         self._numbers = SplitDict()
         self._keys: list[list[object]] = []
         self._order = GroupOrder()
+        self._ordering: Steps = self._order.build()
         #: The next groups to return; the first ones of them are finished.
         self._next: list[int] = []
         self._finished: int = 0
@@ -309,7 +311,7 @@ class Group(Step):
         return size * len(self._keys) // max(len(sample), 1)
 
     def prepare(self) -> bool:
-        if self._order.step():
+        if advance(self._ordering):
             return True
         if not self._next:
             self._finished = 0

@@ -13,6 +13,7 @@ from typing import Final, TypeAlias
 
 from mypy_extensions import i64
 
+from miniredis.modules.search.base.long_work import Steps
 from miniredis.modules.search.base.split_dict import SplitDict
 from miniredis.modules.search.base.values import distinct_mark
 
@@ -64,19 +65,13 @@ class ValueHash:
 class GroupOrder:
     """Groups in the order of an open-addressing hash table; it doubles when it is about three quarters full.
 
-    Groups are numbered from 0 on in the order of `add`.  `step` builds the table when all are known.
+    Groups are numbered from 0 on in the order of `add`.  `build` fills the table when all are known.
     """
 
     def __init__(self) -> None:
         #: The hash of each group.
         self._marks: list[int] = []
         self._groups: list[int] = []
-        #: The number of groups at which the table grows.
-        self._most: int = 0
-        #: The next group to insert.
-        self._next: int = 0
-        #: The place from which groups are moved while the table grows; -1: it does not grow.
-        self._moving: int = -1
         #: For each place: 1 if the group there was moved already.
         self._settled = bytearray()
         #: The first place that `following` has not read.
@@ -86,24 +81,29 @@ class GroupOrder:
         """Add a group with the hash of its key."""
         self._marks.append(int(((key.high >> 1) ^ key.low ^ (key.low << 11)) & _LOW))
 
-    def step(self) -> bool:
-        """Insert or move some groups; returns whether there is more to do."""
-        for _ in range(PLACES_AT_ONCE):
-            missing = len(self._settled) - len(self._groups)
-            if missing:
-                self._groups.extend([-1] * min(missing, EMPTY_AT_ONCE))
-                if missing > EMPTY_AT_ONCE:
-                    break
-            elif self._moving >= 0:
-                self._move_one()
-            elif self._next == len(self._marks):
-                return False
-            elif self._next >= self._most:
-                self._grow()
-            else:
-                self._insert(self._next)
-                self._next += 1
-        return True
+    def build(self) -> Steps:
+        """Insert all groups, after the last `add`."""
+        grows_at = 0
+        done = 0
+        for group in range(len(self._marks)):
+            if group >= grows_at:
+                old_size = len(self._groups)
+                size = max(2 * old_size, 4)
+                grows_at = int(size * 0.77 + 0.5)
+                self._settled = bytearray(size)
+                while size - len(self._groups) > EMPTY_AT_ONCE:
+                    self._groups.extend([-1] * EMPTY_AT_ONCE)
+                    yield
+                self._groups.extend([-1] * (size - len(self._groups)))
+                for place in range(old_size):
+                    self._move(place)
+                    done += 1
+                    if done % PLACES_AT_ONCE == 0:
+                        yield
+            self._insert(group)
+            done += 1
+            if done % PLACES_AT_ONCE == 0:
+                yield
 
     def _insert(self, group: int) -> None:
         groups = self._groups
@@ -115,20 +115,10 @@ class GroupOrder:
             place = (place + step) & mask
         groups[place] = group
 
-    def _grow(self) -> None:
-        """Begin to double the table and to move its groups."""
-        size = max(2 * len(self._groups), 4)
-        if self._groups:
-            self._moving = 0
-        self._settled = bytearray(size)
-        self._most = int(size * 0.77 + 0.5)
-
-    def _move_one(self) -> None:
+    def _move(self, start: int) -> None:
         """Move the group at one place.  The group that is in its new place is moved next."""
         groups = self._groups
         settled = self._settled
-        start = self._moving
-        self._moving = start + 1 if start + 1 < len(groups) // 2 else -1
         if settled[start] or groups[start] < 0:
             return
         mask = len(groups) - 1
@@ -203,7 +193,7 @@ class DistinctValues:
         self._moving: int = -1
         #: The number of values that have not been moved yet.
         self._left: int = 0
-        #: The values read so far by `step`, and the next block of chains to read.
+        #: The values read so far by `list_some`, and the next block of chains to read.
         self.listed: list[object] = []
         self._read: int = 0
 
@@ -246,8 +236,11 @@ class DistinctValues:
             self._next_chains = _NO_TABLE
             self._moving = -1
 
-    def step(self) -> bool:
-        """Read some values into `listed`, in table order; returns whether there are more."""
+    def list_some(self) -> bool:
+        """Read some values into `listed`, in table order; returns whether there are more.
+
+        This is no generator: each group has its own values, and would need the memory for one.
+        """
         first, following = self._chains.blocks, self._next_chains.blocks
         if self._read < len(first) + len(following):
             for chain in first[self._read] if self._read < len(first) else following[self._read - len(first)]:

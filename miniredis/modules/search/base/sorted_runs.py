@@ -8,6 +8,8 @@ from collections.abc import Callable, Iterator
 from itertools import chain, islice
 from typing import Any, Final
 
+from miniredis.modules.search.base.long_work import Steps
+
 #: The number of items in a run.
 RUN: Final = 512
 #: Every 32nd item of a run is a sample.
@@ -138,8 +140,8 @@ def skip_some(items: Iterator[Any], count: int) -> int:
     return count - skipped if skipped else 0
 
 
-def sort_in_steps(items: list[Any], key: Callable[[Any], Any]) -> Iterator[bool]:
-    """Sort a list in place, equal items in any order; yields True after each step."""
+def sort_in_steps(items: list[Any], key: Callable[[Any], Any]) -> Steps:
+    """Sort a list in place, equal items in any order."""
     if len(items) <= RUN:
         items.sort(key=key)
         return
@@ -147,8 +149,8 @@ def sort_in_steps(items: list[Any], key: Callable[[Any], Any]) -> Iterator[bool]
     while items:
         runs.add(items.pop())
         if len(items) % RUN == 0:
-            yield True
+            yield
     for item in runs.drain():
         items.append(item)
         if len(items) % MERGED_AT_ONCE == 0:
-            yield True
+            yield

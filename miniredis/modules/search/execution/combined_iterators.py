@@ -9,6 +9,7 @@ from bisect import bisect_left
 from typing import Final
 
 from miniredis.modules.search.base.doc_sets import mark
+from miniredis.modules.search.base.long_work import Steps
 from miniredis.modules.search.execution.iterators import (
     PAST_END,
     Budget,
@@ -19,7 +20,6 @@ from miniredis.modules.search.execution.iterators import (
     TermIterator,
 )
 from miniredis.modules.search.execution.scoring import Similarity
-from miniredis.modules.search.index.postings import PostingList
 
 #: The lists of document numbers that are marked in one step.
 LISTS_AT_ONCE: Final = 16
@@ -210,7 +210,7 @@ def any_of(children: list[DocIterator], weight: float, budget: Budget) -> DocIte
 class TermSetIterator(ListIterator):
     """A union of many words, of which the first one in a document scores.
 
-    `gather` collects the document numbers first: moving an iterator for each word to each document would be slow.
+    `collect` finds the document numbers first: moving an iterator for each word to each document would be slow.
     """
 
     def __init__(self, words: list[TermIterator], weight: float, last: int) -> None:
@@ -225,30 +225,24 @@ class TermSetIterator(ListIterator):
         #: The same if there are many; 0: none of them.
         self._owners = array("B" if len(words) < 256 else "I", [0]) * size
         self._found = bytearray(size)
-        self._left = len(words)
-        #: The lists of the current word that are not marked yet.
-        self._lists: list[PostingList] = []
         super().__init__([], weight, None if self._is_small else self._found)
 
-    def gather(self) -> bool:
-        """Add some documents of one word; returns whether there are more."""
+    def collect(self) -> Steps:
+        """Find the documents of all words, before the first `seek`."""
         if self._is_small:
-            self._gather_all()
-            return False
-        if not self._lists:
-            if not self._left:
-                return False
-            # Go through the words backwards: the first ones overwrite the others.
-            self._left -= 1
-            self._lists = self.words[self._left].lists()
-        for each in self._lists[:LISTS_AT_ONCE]:
-            numbers = each.matching()
-            mark(self._found, numbers, 1)
-            mark(self._owners, numbers, self._left + 1)
-        del self._lists[:LISTS_AT_ONCE]
-        return self._left > 0 or len(self._lists) > 0
+            self._collect_few()
+            return
+        # Go through the words backwards: the first ones overwrite the others.
+        for place in range(len(self.words), 0, -1):
+            lists = self.words[place - 1].lists()
+            for first in range(0, len(lists), LISTS_AT_ONCE):
+                for each in lists[first : first + LISTS_AT_ONCE]:
+                    numbers = each.matching()
+                    mark(self._found, numbers, 1)
+                    mark(self._owners, numbers, place)
+                yield
 
-    def _gather_all(self) -> None:
+    def _collect_few(self) -> None:
         owners = self._few_owners
         for place in range(len(self.words), 0, -1):
             for each in self.words[place - 1].lists():
@@ -376,18 +370,18 @@ def matched_terms(iterator: DocIterator) -> list[object]:
 def all_matched_terms(iterator: DocIterator) -> dict[bytes, float]:
     """Like `matched_terms`, with stems, phonetic codes and synonym groups; each with its inverse document frequency."""
     found: dict[bytes, float] = {}
-    _gather(iterator, found)
+    _add_terms(iterator, found)
     return found
 
 
-def _gather(iterator: DocIterator, found: dict[bytes, float]) -> None:
+def _add_terms(iterator: DocIterator, found: dict[bytes, float]) -> None:
     if isinstance(iterator, TermIterator):
         found[iterator.term] = iterator.snippet_weight()
     elif isinstance(iterator, TermSetIterator):
-        _gather(iterator.word(), found)
+        _add_terms(iterator.word(), found)
     elif isinstance(iterator, OptionalIterator):
         if iterator.matches():
-            _gather(iterator.child, found)
+            _add_terms(iterator.child, found)
     elif isinstance(iterator, CombinedIterator):
         for child in iterator.matching():
-            _gather(child, found)
+            _add_terms(child, found)

@@ -11,9 +11,9 @@ from typing import Final
 from miniredis.datatypes.sorted_sets.geo import Circle
 from miniredis.modules.search.base.ast import GeoRadius, Keys, Node, Shape, VectorQuery
 from miniredis.modules.search.base.doc_sets import Numbers, mark
+from miniredis.modules.search.base.long_work import Steps
 from miniredis.modules.search.base.schema import GEO, GEOSHAPE, VECTOR
 from miniredis.modules.search.base.split_dict import SplitDict
-from miniredis.modules.search.execution.combined_iterators import LISTS_AT_ONCE, TermSetIterator
 from miniredis.modules.search.index.doc_table import DocTable
 from miniredis.modules.search.index.geoshape import NoShape, Shapes
 from miniredis.modules.search.index.numeric import NumericIndex
@@ -60,9 +60,9 @@ class DocumentSearch:
     def __init__(self, index: SearchIndex) -> None:
         self.found = FoundDocuments(index.documents.last_number)
 
-    def step(self) -> bool:
-        """Do one step; returns whether there is more to do."""
-        return False
+    def run(self) -> Steps:
+        """Fill `found`."""
+        raise NotImplementedError
 
 
 class RadiusSearch(DocumentSearch):
@@ -73,16 +73,20 @@ class RadiusSearch(DocumentSearch):
         self.distances = SplitDict()
         self._search = field.search_within(node.vector, node.radius, node.epsilon)
 
-    def step(self) -> bool:
+    def run(self) -> Steps:
+        for _ in self._search.run():
+            self._take_found()
+            yield
+        self._take_found()
+
+    def _take_found(self) -> None:
         search = self._search
-        more = search.step()
         for distance, number in search.found:
             known = self.distances.get(number)
             if known is None or distance < known:
                 self.distances.put(number, distance)
         self.found.add([number for _, number in search.found])
         search.found = []
-        return more
 
 
 class CircleSearch(DocumentSearch):
@@ -102,9 +106,12 @@ class CircleSearch(DocumentSearch):
             for scores, numbers in positions.blocks(low, high):
                 self._blocks.append((low, high, scores, numbers))
 
-    def step(self) -> bool:
-        if not self._blocks:
-            return False
+    def run(self) -> Steps:
+        while self._blocks:
+            self._search_last_block()
+            yield
+
+    def _search_last_block(self) -> None:
         low, high, scores, numbers = self._blocks.pop()
         begin, end = bisect_left(scores, low), bisect_left(scores, high)
         near: list[object] = []
@@ -113,10 +120,9 @@ class CircleSearch(DocumentSearch):
         within = {score for _, _, score in self._circle.members_within(names, near, self._circle.reach_m)}
         found = [numbers[at] for at in range(begin, end) if scores[at] in within]
         self.found.add([number for number in found if self._alive[number]] if self._has_deleted else found)
-        return True
 
 
-class ShapeComparison(DocumentSearch):
+class GeoShapeSearch(DocumentSearch):
     """The documents whose shape has a relation to the node's."""
 
     def __init__(self, index: SearchIndex, node: Shape, shapes: Shapes) -> None:
@@ -126,10 +132,10 @@ class ShapeComparison(DocumentSearch):
         except NoShape:
             raise ReplyError(b"Error querying geoshape index: unknown geometry type") from None
 
-    def step(self) -> bool:
-        numbers = self._search.next()
-        self.found.add(numbers or [])
-        return numbers is not None
+    def run(self) -> Steps:
+        while (numbers := self._search.next()) is not None:
+            self.found.add(numbers)
+            yield
 
 
 class KeySearch(DocumentSearch):
@@ -139,13 +145,13 @@ class KeySearch(DocumentSearch):
         super().__init__(index)
         self._documents: DocTable = index.documents
         self._keys = node.keys
-        self._at: int = 0
 
-    def step(self) -> bool:
-        known = [self._documents.find(key) for key in self._keys[self._at : self._at + KEYS_AT_ONCE]]
-        self.found.add([document.number for document in known if document is not None])
-        self._at += KEYS_AT_ONCE
-        return self._at < len(self._keys)
+    def run(self) -> Steps:
+        for first in range(0, len(self._keys), KEYS_AT_ONCE):
+            if first:
+                yield
+            known = [self._documents.find(key) for key in self._keys[first : first + KEYS_AT_ONCE]]
+            self.found.add([document.number for document in known if document is not None])
 
 
 def search_for(node: Node, index: SearchIndex) -> DocumentSearch | None:
@@ -163,7 +169,7 @@ def search_for(node: Node, index: SearchIndex) -> DocumentSearch | None:
         if isinstance(node, GeoRadius) and field.kind == GEO:
             return CircleSearch(index, node, index.numbers[field.number])
         if isinstance(node, Shape) and field.kind == GEOSHAPE:
-            return ShapeComparison(index, node, index.shapes[field.number])
+            return GeoShapeSearch(index, node, index.shapes[field.number])
     return None
 
 
@@ -175,29 +181,3 @@ def searches_of(nodes: list[Node], index: SearchIndex) -> list[tuple[Node, Docum
         if search is not None:
             found.append((node, search))
     return found
-
-
-class Marking:
-    """Marks the documents of some lists in steps."""
-
-    def __init__(self, lists: list[Numbers], marks: bytearray) -> None:
-        self._lists = lists
-        self._marks = marks
-
-    def gather(self) -> bool:
-        """Mark the documents of some lists; returns whether there are more."""
-        for numbers in self._lists[:LISTS_AT_ONCE]:
-            mark(self._marks, numbers, 1)
-        del self._lists[:LISTS_AT_ONCE]
-        return len(self._lists) > 0
-
-
-class WordMarking(Marking):
-    """Marks the documents of many words, for their iterator."""
-
-    def __init__(self, iterator: TermSetIterator) -> None:
-        super().__init__([], bytearray())
-        self._iterator = iterator
-
-    def gather(self) -> bool:
-        return self._iterator.gather()

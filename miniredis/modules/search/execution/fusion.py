@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from typing import Final
 
+from miniredis.modules.search.base.long_work import Steps
 from miniredis.modules.search.base.sorted_runs import MERGED_AT_ONCE, sort_in_steps
 from miniredis.modules.search.base.split_dict import SplitDict
 from miniredis.modules.search.index.doc_table import Document
@@ -48,10 +48,8 @@ class Fusion:
         self.text_share: float = TEXT_SHARE
         self.vector_share: float = VECTOR_SHARE
 
-    def fuse(
-        self, texts: list[BranchHit], vectors: list[BranchHit], by_score: bool, result: list[FusedHit]
-    ) -> Iterator[bool]:
-        """Merge two rankings into `result`; yields True after each step.
+    def fuse(self, texts: list[BranchHit], vectors: list[BranchHit], by_score: bool, result: list[FusedHit]) -> Steps:
+        """Merge two rankings into `result`.
 
         The order is that of the document numbers, or with `by_score` only for equal scores.
         """
@@ -66,7 +64,7 @@ class Fusion:
                     result.append(fused)
                 self._add(fused, found, rank, half is texts)
                 if rank % MERGED_AT_ONCE == 0:
-                    yield True
+                    yield
         yield from sort_in_steps(result, _order if by_score else _number)
 
     def _add(self, fused: FusedHit, found: BranchHit, rank: int, is_text: bool) -> None:

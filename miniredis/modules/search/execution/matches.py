@@ -11,12 +11,11 @@ tells whether there are more.  A document holds its key but no field values: tho
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from itertools import islice
 from operator import itemgetter
 from typing import Final
 
 from miniredis.modules.search.base.ast import Node, VectorQuery, special_nodes
+from miniredis.modules.search.base.long_work import Steps, run_to_end
 from miniredis.modules.search.base.schema import VECTOR
 from miniredis.modules.search.base.sorted_runs import SortedRuns
 from miniredis.modules.search.base.split_dict import SplitDict
@@ -25,7 +24,7 @@ from miniredis.modules.search.execution.combined_iterators import IntersectionIt
 from miniredis.modules.search.execution.document_searches import searches_of
 from miniredis.modules.search.execution.iterators import WORK_AT_ONCE, DocIterator, MatchAllIterator
 from miniredis.modules.search.execution.options import Options
-from miniredis.modules.search.execution.planner import Planner, SubqueryPlanner
+from miniredis.modules.search.execution.planner import Planner, Subquery
 from miniredis.modules.search.execution.profile import CountedPlanner, ProfileNode, describe
 from miniredis.modules.search.execution.score_explanation import ScoreTexts
 from miniredis.modules.search.execution.scoring import Similarity, similarity_for
@@ -71,11 +70,6 @@ class Matches:
         self._nearest_at: int = 0
         self._nearest_name: bytes = b""
         self._scores = SplitDict()
-        #: The results of a KNN query are sorted by document number, then scored.
-        self._by_number: SortedRuns | None = None
-        self._sorted_count: int = 0
-        self._unscored: Iterator[tuple[float, int]] | None = None
-        self._scoring: DocIterator = DocIterator(0.0)
         #: Whether this is a KNN query.
         self.is_nearest = isinstance(tree, VectorQuery) and tree.count >= 0
         #: Whether there are no more matches.
@@ -90,12 +84,9 @@ class Matches:
         self._search: VectorSearch | None = None
         #: Whether `prepare` is finished.
         self.is_ready = False
-        #: Finds the iterators of a large query.
-        self._finding: SubqueryPlanner | None = None
-        self._has_iterator = False
         #: The number of nodes in the query, once it `is_ready`: the score of a match can take time for each of them.
         self.nodes: int = 1
-        self._allowed: bytearray | None = None
+        #: The number of documents that pass the filter of a KNN query.
         self._allowed_count: int = 0
         self._distance_names = [
             node.distance_name for node in special if isinstance(node, VectorQuery) and node.distance_name
@@ -105,74 +96,33 @@ class Matches:
         #: Whether the query returns distances.
         self.has_distances = len(self._distance_names) > 0
 
-    def prepare(self) -> bool:
-        """Do one step of the work before the first match; returns whether there is more.  `next` calls it if needed."""
+    def prepare(self) -> Steps:
+        """The work before the first match.  If it was not begun, the first request for a match does it all."""
         planner = self._planner
-        if self._scans:
-            scan = self._scans[-1]
-            if not scan.step():
-                planner.known[id(scan.node)] = scan.found
-                self._scans.pop()
-            return True
-        if self._searches:
-            node, documents = self._searches[-1]
-            if not documents.step():
-                planner.searches[id(node)] = documents
-                self._searches.pop()
-            return True
         tree = self._tree
-        nearest = tree if isinstance(tree, VectorQuery) and tree.count >= 0 else None
-        if not self._has_iterator:
-            if self._finding is None:
-                self._finding = SubqueryPlanner(planner, tree)
-                self.nodes = self._finding.nodes
-            if self._finding.step():
-                return True
-            self._has_iterator = True
-            if nearest is None:
-                self._iterator = planner.find(tree) or self._iterator
-            elif nearest.children:
-                self._allowing = planner.find(nearest.children[0]) or DocIterator(0.0)
-                self._allowed = bytearray((self._last >> 3) + 1)
-        if planner.gathering:
-            planner.gather()
-            return True
-        if nearest is not None:
-            if self._allowing is not None and self._allow(self._allowing, self._vector_field(nearest)):
-                return True
-            if self._search is None:
-                self._search = self._open_search(nearest)
-            if self._search is not None:
-                if self._search.step():
-                    return True
-                if self._score_some(nearest, self._search.found):
-                    return True
-                self._nearest = self._search.found
+        for scan in reversed(self._scans):
+            yield from scan.run()
+            planner.known[id(scan.node)] = scan.found
+            yield
+        for node, search in reversed(self._searches):
+            yield from search.run()
+            planner.searches[id(node)] = search
+            yield
+        subqueries: list[Subquery] = []
+        planner.split(tree, subqueries)
+        self.nodes = planner.nodes
+        if subqueries:
+            yield from planner.find_subqueries(subqueries)
+        if not self.is_nearest:
+            self._iterator = planner.find(tree) or self._iterator
+        elif tree.children:
+            self._allowing = planner.find(tree.children[0]) or DocIterator(0.0)
+        if planner.to_collect:
+            yield from planner.collect()
+        if self.is_nearest:
+            assert isinstance(tree, VectorQuery)
+            yield from self._find_nearest(tree)
         self.is_ready = True
-        return False
-
-    def _allow(self, iterator: DocIterator, vectors: VectorField | None) -> bool:
-        """Mark some of the documents that pass the KNN query's filter; returns whether there are more."""
-        allowed = self._allowed
-        assert allowed is not None
-        if vectors is None:
-            return False
-        alive = self._documents.alive
-        number = self._next_number
-        for _ in range(NUMBERS_AT_ONCE):
-            number = iterator.seek(number)
-            if number > self._last:
-                return False
-            if number != iterator.current:
-                break
-            if alive[number]:
-                bit = vectors.filter_bit(number)
-                allowed[bit >> 3] |= 1 << (bit & 7)
-                self._allowed_count += 1
-            number += 1
-        self._next_number = number
-        self._budget.left = WORK_AT_ONCE
-        return True
 
     def next(self) -> Document | None:
         """The next matching document; None at the end."""
@@ -183,8 +133,8 @@ class Matches:
 
     def next_in_step(self) -> Document | None:
         """The next matching document; None at the end, or if many documents were examined without a match."""
-        while not self.is_ready:
-            self.prepare()
+        if not self.is_ready:
+            run_to_end(self.prepare())
         if self._nearest is not None:
             return self._next_nearest(self._nearest)
         documents = self._documents
@@ -242,8 +192,8 @@ class Matches:
 
     def scores_by_page(self) -> bool:
         """Whether `best_of_page` can be used."""
-        while not self.is_ready:
-            self.prepare()
+        if not self.is_ready:
+            run_to_end(self.prepare())
         return self._open_blocks(self._similarity) is not None
 
     def pages_at_once(self) -> int:
@@ -261,8 +211,8 @@ class Matches:
 
     def sorts_by_page(self, sort_number: int) -> bool:
         """Whether `first_of_page` can be used for a SORTABLE field."""
-        while not self.is_ready:
-            self.prepare()
+        if not self.is_ready:
+            run_to_end(self.prepare())
         return sort_number in self._documents.numeric and self._open_blocks(None) is not None
 
     def first_of_page(
@@ -284,8 +234,8 @@ class Matches:
 
     def several(self, most: int) -> list[Document]:
         """Up to `most` next documents, as `next_in_step` returns them.  They have no scores."""
-        while not self.is_ready:
-            self.prepare()
+        if not self.is_ready:
+            run_to_end(self.prepare())
         if isinstance(self._iterator, MatchAllIterator) and self._nearest is None:
             every = self._documents.following(self._next_number, self._last, most)
             if every:
@@ -382,42 +332,60 @@ class Matches:
 
     # -- nearest vectors
 
-    def _vector_field(self, node: VectorQuery) -> VectorField | None:
-        field = self._index.definition.field(node.field)
-        return None if field is None or field.kind != VECTOR else self._index.vectors[field.number]
-
-    def _open_search(self, node: VectorQuery) -> VectorSearch | None:
-        """Open the KNN query's vector search; None if there can be no result."""
+    def _find_nearest(self, node: VectorQuery) -> Steps:
+        """Run a KNN query: mark the documents that pass its filter, search among them, and score the results."""
         self._nearest = []
         self._nearest_name = node.distance_name
-        vectors = self._vector_field(node)
-        if vectors is None or node.count == 0:
-            return None
-        if self._allowed is not None and not self._allowed_count:
-            return None
-        search = vectors.search(node.vector, node.count, node.ef_runtime, self._allowed, self._allowed_count)
-        if self._allowed is not None:
+        field = self._index.definition.field(node.field)
+        if field is None or field.kind != VECTOR:
+            return
+        vectors = self._index.vectors[field.number]
+        allowed: bytearray | None = None
+        if self._allowing is not None:
+            allowed = bytearray((self._last >> 3) + 1)
+            while self._allow_some(self._allowing, vectors, allowed):
+                yield
+        if node.count == 0 or (allowed is not None and not self._allowed_count):
+            return
+        search = vectors.search(node.vector, node.count, node.ef_runtime, allowed, self._allowed_count)
+        self._search = search
+        if allowed is not None:
             search.newest = self._last  # the filter knows nothing of later documents
-        return search
+        yield from search.run()
+        if node.children:
+            yield from self._score_nearest(node.children[0], search.found)
+        self._nearest = search.found
 
-    def _score_some(self, node: VectorQuery, nearest: list[tuple[float, int]]) -> bool:
-        """Score some results by the text filter; returns whether there are more."""
-        if not node.children:
-            return False
-        if self._unscored is None:
-            # Iterators only move forward, so score in the order of the numbers.
-            if self._by_number is None:
-                self._by_number = SortedRuns(len(nearest), itemgetter(1))
-            for result in nearest[self._sorted_count : self._sorted_count + SCORED_AT_ONCE]:
-                self._by_number.add(result)
-                self._sorted_count += 1
-            if self._sorted_count < len(nearest):
-                return True
-            self._unscored = self._by_number.drain()
-            self._scoring = self._planner.iterator(node.children[0])
-        some = list(islice(self._unscored, SCORED_AT_ONCE))
-        for _, number in some:
-            document = self._documents.get(number)
-            if document is not None and self._is_at(self._scoring, number):
-                self._scores.put(number, self._similarity.document(document, self._scoring, -1.0))
-        return len(some) == SCORED_AT_ONCE
+    def _allow_some(self, iterator: DocIterator, vectors: VectorField, allowed: bytearray) -> bool:
+        """Mark some of the documents that pass the KNN query's filter; returns whether there are more."""
+        alive = self._documents.alive
+        number = self._next_number
+        for _ in range(NUMBERS_AT_ONCE):
+            number = iterator.seek(number)
+            if number > self._last:
+                return False
+            if number != iterator.current:
+                break
+            if alive[number]:
+                bit = vectors.filter_bit(number)
+                allowed[bit >> 3] |= 1 << (bit & 7)
+                self._allowed_count += 1
+            number += 1
+        self._next_number = number
+        self._budget.left = WORK_AT_ONCE
+        return True
+
+    def _score_nearest(self, condition: Node, nearest: list[tuple[float, int]]) -> Steps:
+        """Score the results of a KNN query by its filter, in the order of their numbers: iterators only go forward."""
+        by_number = SortedRuns(len(nearest), itemgetter(1))
+        for at, result in enumerate(nearest, 1):
+            by_number.add(result)
+            if at % SCORED_AT_ONCE == 0:
+                yield
+        iterator = self._planner.iterator(condition)
+        for at, result in enumerate(by_number.drain(), 1):
+            document = self._documents.get(result[1])
+            if document is not None and self._is_at(iterator, document.number):
+                self._scores.put(document.number, self._similarity.document(document, iterator, -1.0))
+            if at % SCORED_AT_ONCE == 0:
+                yield

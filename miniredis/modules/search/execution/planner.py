@@ -24,10 +24,12 @@ from miniredis.modules.search.base.ast import (
     VectorQuery,
     Word,
 )
-from miniredis.modules.search.base.doc_sets import Numbers
+from miniredis.modules.search.base.doc_sets import Numbers, mark
+from miniredis.modules.search.base.long_work import Steps, run_to_end
 from miniredis.modules.search.base.schema import GEO, GEOSHAPE, NUMERIC, TAG, VECTOR, Field
 from miniredis.modules.search.base.split_dict import SplitDict
 from miniredis.modules.search.execution.combined_iterators import (
+    LISTS_AT_ONCE,
     IntersectionIterator,
     TermSetIterator,
     UnionIterator,
@@ -37,9 +39,7 @@ from miniredis.modules.search.execution.document_searches import (
     MANY_NUMBERS,
     CircleSearch,
     DocumentSearch,
-    Marking,
     RadiusSearch,
-    WordMarking,
     search_for,
 )
 from miniredis.modules.search.execution.iterators import (
@@ -67,6 +67,15 @@ ANYWHERE: Final = 1 << 40
 NODES_AT_ONCE: Final = 500
 
 
+class Subquery:
+    """A child of a large node.  `size`: how many nodes, itself included, get their iterators with its own."""
+
+    def __init__(self, parent: Node, node: Node, size: int) -> None:
+        self.parent = parent
+        self.node = node
+        self.size = size
+
+
 class Planner:
     """Makes the iterators of one query."""
 
@@ -81,13 +90,40 @@ class Planner:
         self.known: dict[int, list[bytes]] = {}
         #: Finished searches, by the id() of their node.
         self.searches: dict[int, DocumentSearch] = {}
-        #: Iterators whose documents must be marked before use.
-        self.gathering: list[Marking] = []
+        #: The work that iterators need before their first move; see `collect`.
+        self.to_collect: list[Steps] = []
+        #: The number of nodes in the tree, after `split`.
+        self.nodes: int = 0
         self.budget = Budget()
         #: Iterators of parts of a large query, found beforehand, by the id() of their node.
         self._found: dict[int, DocIterator | None] = {}
 
-    def find_before(self, parent: Node, node: Node) -> None:
+    def split(self, node: Node, subqueries: list[Subquery]) -> int:
+        """Add the children of large nodes to `subqueries`, the deepest first; returns the nodes left for this one."""
+        self.nodes += 1
+        if not node.children:
+            return 1
+        sizes = [self.split(child, subqueries) for child in node.children]
+        size = sum(sizes) + 1
+        if size <= NODES_AT_ONCE:
+            return size
+        for child, its_size in zip(node.children, sizes, strict=True):
+            subqueries.append(Subquery(node, child, its_size))
+        return 1
+
+    def find_subqueries(self, subqueries: list[Subquery]) -> Steps:
+        """Find the iterators of a large query's parts beforehand, so that `find` has little left to do."""
+        subqueries.reverse()
+        done = 0
+        while subqueries:
+            subquery = subqueries.pop()
+            self._find_before(subquery.parent, subquery.node)
+            done += subquery.size
+            if done >= NODES_AT_ONCE or not subqueries:
+                done = 0
+                yield
+
+    def _find_before(self, parent: Node, node: Node) -> None:
         """Find the iterator of a node before that of its parent.  Ignores errors: `find` raises them for the parent."""
         try:
             if isinstance(parent, Tags):
@@ -102,18 +138,17 @@ class Planner:
     def iterator(self, node: Node) -> DocIterator:
         """An iterator over the documents that match a node, ready for use."""
         found = self.find(node) or DocIterator(0.0)
-        while self.gather():
-            pass
+        run_to_end(self.collect())
         return found
 
-    def gather(self) -> bool:
-        """Do one step of preparing the iterators; returns whether there is more to do."""
-        if self.gathering and not self.gathering[-1].gather():
-            self.gathering.pop()
-        return len(self.gathering) > 0
+    def collect(self) -> Steps:
+        """Collect the documents of the iterators that need that before their first move."""
+        while self.to_collect:
+            yield from self.to_collect.pop()
+            yield
 
     def find(self, node: Node) -> DocIterator | None:
-        """Like `iterator`, but it may still need `gather`; None if nothing can match."""
+        """Like `iterator`, but it may still need `collect`; None if nothing can match."""
         if self._found and id(node) in self._found:
             return self._found.pop(id(node))
         index = self.index
@@ -121,7 +156,7 @@ class Planner:
         if isinstance(node, Word):
             return self._word(node.text, node.mask, node.weight)
         if isinstance(node, Intersection):
-            return self._all(node)
+            return self._intersection(node)
         if isinstance(node, Union):
             found = [iterator for iterator in [self.find(child) for child in node.children] if iterator is not None]
             if len(found) <= 1:
@@ -153,11 +188,11 @@ class Planner:
         if isinstance(node, VectorQuery):
             return self._within_distance(node)
         if isinstance(node, GeoRadius):
-            return self._around(node)
+            return self._geo_radius(node)
         if isinstance(node, Keys):
-            return self._measured(node)
+            return self._unscored(node)
         if isinstance(node, Shape):
-            return None if self._field(node.field, GEOSHAPE) is None else self._measured(node)
+            return None if self._field(node.field, GEOSHAPE) is None else self._unscored(node)
         if isinstance(node, Missing):
             field = index.definition.field(node.field)
             if field is not None and field.number in index.missing:
@@ -171,7 +206,7 @@ class Planner:
         if count < MANY_NUMBERS:
             return ListIterator(sorted({number for each in lists for number in each}), weight)
         marks = bytearray(self.index.documents.last_number + 1)
-        self.gathering.append(Marking(lists, marks))
+        self.to_collect.append(_mark_lists(lists, marks))
         return ListIterator([], weight, marks, count)
 
     def _field(self, name: bytes, kind: int) -> Field | None:
@@ -185,7 +220,7 @@ class Planner:
             return None
         return TermIterator(term, postings, mask, weight, self._documents, self.budget)
 
-    def _all(self, node: Intersection) -> DocIterator | None:
+    def _intersection(self, node: Intersection) -> DocIterator | None:
         if len(node.children) == 1:
             return self.find(node.children[0])
         found: list[DocIterator] = []
@@ -220,7 +255,7 @@ class Planner:
         words = [iterator for iterator in found if iterator is not None]
         if len(words) > FEW_WORDS:
             many = TermSetIterator(words, weight, self.index.documents.last_number)
-            self.gathering.append(WordMarking(many))
+            self.to_collect.append(many.collect())
             return many
         children: list[DocIterator] = []
         children.extend(words)
@@ -264,7 +299,7 @@ class Planner:
 
     # -- positions, vectors and keys
 
-    def _around(self, node: GeoRadius) -> DocIterator | None:
+    def _geo_radius(self, node: GeoRadius) -> DocIterator | None:
         field = self._field(node.field, GEO)
         if field is None:
             return None
@@ -288,9 +323,9 @@ class Planner:
         assert isinstance(search, RadiusSearch)
         if node.distance_name:
             self.distances[node.distance_name] = search.distances
-        return self._measured(node)
+        return self._unscored(node)
 
-    def _measured(self, node: Node) -> DocIterator:
+    def _unscored(self, node: Node) -> DocIterator:
         """An iterator that adds no score, over the documents of a node that was searched beforehand."""
         found = self._searched(node).found
         return UnscoredIterator(found.numbers(), node.weight, found.marks, found.count)
@@ -300,58 +335,19 @@ class Planner:
         if search is None:
             search = search_for(node, self.index)
             assert search is not None
-            while search.step():
-                pass
+            run_to_end(search.run())
             self.searches[id(node)] = search
         return search
 
 
+def _mark_lists(lists: list[Numbers], marks: bytearray) -> Steps:
+    while lists:
+        for numbers in lists[:LISTS_AT_ONCE]:
+            mark(marks, numbers, 1)
+        del lists[:LISTS_AT_ONCE]
+        if lists:
+            yield
+
+
 def _estimate(iterator: DocIterator) -> int:
     return iterator.estimate()
-
-
-class Subquery:
-    """A child of a large node.  `size`: how many nodes, itself included, get their iterators with its own."""
-
-    def __init__(self, parent: Node, node: Node, size: int) -> None:
-        self.parent = parent
-        self.node = node
-        self.size = size
-
-
-class SubqueryPlanner:
-    """Finds the iterators of a query's parts beforehand."""
-
-    def __init__(self, planner: Planner, tree: Node) -> None:
-        self._planner = planner
-        self._parts: list[Subquery] = []
-        #: The number of nodes in the whole tree.
-        self.nodes: int = 0
-        self._split(tree)
-        self._at: int = 0
-
-    def _split(self, node: Node) -> int:
-        """Split a large node into its children; returns the number of nodes that remain for its own step."""
-        self.nodes += 1
-        if not node.children:
-            return 1
-        sizes = [self._split(child) for child in node.children]
-        size = sum(sizes) + 1
-        if size <= NODES_AT_ONCE:
-            return size
-        for child, its_size in zip(node.children, sizes, strict=True):
-            self._parts.append(Subquery(node, child, its_size))
-        return 1
-
-    def step(self) -> bool:
-        """Find some iterators; returns whether there are more."""
-        parts = self._parts
-        if self._at == len(parts):
-            return False
-        left = NODES_AT_ONCE
-        while self._at < len(parts) and left > 0:
-            part = parts[self._at]
-            self._at += 1
-            left -= part.size
-            self._planner.find_before(part.parent, part.node)
-        return True

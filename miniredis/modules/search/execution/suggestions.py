@@ -94,25 +94,11 @@ def _size(text: bytes, payload: bytes) -> int:
     return SUGGESTION_BYTES + 2 * len(text) + (STRING_BYTES + len(payload) if payload else 0)
 
 
-class SuggestionSearch:
-    """Finds the texts with the highest scores in steps; texts may be added and removed in between."""
-
-    def __init__(self, suggestions: Suggestions, beginning: bytes, is_fuzzy: bool, most: int) -> None:
-        #: The next results: (score, text), the highest score first.
-        self.found: list[tuple[float, bytes]] = []
-        self._steps = _best(suggestions, _folded(beginning), is_fuzzy, most)
-
-    def step(self) -> bool:
-        """Do one step, which may find results; returns whether there may be more."""
-        for found in self._steps:
-            self.found = found
-            return True
-        self.found = []
-        return False
-
-
-def _best(suggestions: Suggestions, wanted: str, is_fuzzy: bool, most: int) -> Iterator[list[tuple[float, bytes]]]:
-    """Yield the results of each step."""
+def best_suggestions(
+    suggestions: Suggestions, prefix: bytes, is_fuzzy: bool, most: int
+) -> Iterator[list[tuple[float, bytes]]]:
+    """Yield the results of each step as (score, text), the highest score first; texts may change in between."""
+    wanted = _folded(prefix)
     # Sorted lists of (negative score, text in lower case, text).
     runs: list[list[tuple[float, str, bytes]]] = []
     seen: set[bytes] = set()

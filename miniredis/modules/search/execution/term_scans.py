@@ -6,6 +6,7 @@ from typing import Final
 
 from miniredis.modules.search.analysis.tokenizer import lower_case
 from miniredis.modules.search.base.ast import Affix, Fuzzy, Node, Pattern, Tags
+from miniredis.modules.search.base.long_work import Steps, run_to_end
 from miniredis.modules.search.base.schema import TAG, Field
 from miniredis.modules.search.execution.options import Options
 from miniredis.modules.search.index.fuzzy import FuzzySearch
@@ -47,24 +48,24 @@ class TermScan:
         self._are_tags = are_tags
         self._wanted = wanted
         self._options = options
-        self._last: bytes | None = None
-        self._fuzzy: FuzzySearch | None = None
-        if isinstance(wanted, Fuzzy):
-            self._fuzzy = FuzzySearch(vocabulary, wanted.text, wanted.distance, options.max_expansions)
-            self.found = self._fuzzy.found
 
-    def step(self) -> bool:
-        """Compare some terms; returns whether there is more to do."""
-        if self._fuzzy is not None:
-            return self._fuzzy.step()
-        terms = self._vocabulary.after(self._last, TERMS_AT_ONCE)
-        if not terms:
-            return False
-        self._last = terms[-1]
+    def run(self) -> Steps:
+        """Fill `found`."""
+        wanted = self._wanted
         most = self._options.max_expansions
-        self.found += _chosen(terms, self._are_tags, self._wanted, self._options)
-        del self.found[most:]
-        return len(self.found) < most
+        if isinstance(wanted, Fuzzy):
+            fuzzy = FuzzySearch(self._vocabulary, wanted.text, wanted.distance, most)
+            self.found = fuzzy.found
+            yield from fuzzy.run()
+            return
+        terms = self._vocabulary.after(None, TERMS_AT_ONCE)
+        while terms:
+            self.found += _chosen(terms, self._are_tags, wanted, self._options)
+            if len(self.found) >= most:
+                del self.found[most:]
+                return
+            yield
+            terms = self._vocabulary.after(terms[-1], TERMS_AT_ONCE)
 
 
 def scans_of(nodes: list[Node], index: SearchIndex, options: Options) -> list[TermScan]:
@@ -95,8 +96,7 @@ def expansions(vocabulary: TermDictionary, are_tags: bool, node: Node, options: 
             return []
         return vocabulary.beginning(node.text, options.max_expansions)
     scan = TermScan(vocabulary, are_tags, node, node, options)
-    while scan.step():
-        pass
+    run_to_end(scan.run())
     return scan.found
 
 

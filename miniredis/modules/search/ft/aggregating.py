@@ -19,7 +19,7 @@ from miniredis.modules.search.ft.query_parsing import open_query, query_tree
 from miniredis.modules.search.ft.request import demand_expandable
 from miniredis.modules.search.ft.result_cursors import OpenCursor, RemoteRows, ResultCursors
 from miniredis.modules.search.ft.row_writing import RowWriter
-from miniredis.modules.search.ft.scheduler import SlicedQuery, reply_in_slices
+from miniredis.modules.search.ft.scheduler import QuerySteps, SlicedQuery, reply_in_slices
 from miniredis.modules.search.ft.search_replies import (
     ATTRIBUTES,
     EXPAND,
@@ -63,28 +63,23 @@ class Aggregation(SlicedQuery):
         self._writer = RowWriter(columns, resp, wraps_rows and resp == 3, expands)
         self._format = EXPAND if expands else STRING
         self.warnings: list[object] = []
-        #: Whether the timeout was reached.
-        self._is_cut = False
         #: The finished rows, encoded for the reply.
         self.rows: list[object] = []
         pipeline.begin_reply()
 
-    def step(self) -> bool:
+    def run(self) -> QuerySteps:
         pipeline = self._pipeline
-        if self._writer.is_busy():
-            self._writer.write(self.rows)
-            return True
-        if self._is_cut or pipeline.is_done() or len(self.rows) >= self._wanted:
-            return False
-        if self._remote_rows is not None:
-            self.pending = self._remote_rows.wait()
-            if self.pending is not None:
-                return True
-        pipeline.advance(self._wanted - len(self.rows))
-        if pipeline.rows:
-            self._take(pipeline.rows)
-            pipeline.rows = []
-        return True
+        while not self.is_late and not pipeline.is_done() and len(self.rows) < self._wanted:
+            arrival = None if self._remote_rows is None else self._remote_rows.wait()
+            if arrival is None:
+                pipeline.advance(self._wanted - len(self.rows))
+                if pipeline.rows:
+                    self._take(pipeline.rows)
+                    pipeline.rows = []
+            yield arrival
+            while self._writer.is_busy():
+                self._writer.write(self.rows)
+                yield None
 
     def _take(self, rows: list[Row]) -> None:
         """Begin to encode rows for the reply: encoding all at the end could take long."""
@@ -95,7 +90,7 @@ class Aggregation(SlicedQuery):
         if self._fails_on_timeout:
             raise ReplyError(b"Timeout limit was reached")
         self.warnings = [Status(b"Timeout limit was reached")]
-        self._is_cut = True
+        self.is_late = True
 
     def is_long(self) -> bool:
         return len(self.rows) > PIECE_ITEMS or self._writer.size > PIECE_BYTES

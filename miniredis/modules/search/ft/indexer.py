@@ -11,16 +11,18 @@ from typing import Final
 
 from miniredis.dispatch.executor import Engine
 from miniredis.keyspace.key_prefixes import KeyPrefixes
+from miniredis.modules.search.base.long_work import Steps, advance
 from miniredis.modules.search.base.schema import NUMERIC, Definition
 from miniredis.modules.search.base.values import parsed_number
 from miniredis.modules.search.expr.document_filter import DocumentFilter
 from miniredis.modules.search.ft.key_scan import KeyScan
 from miniredis.modules.search.ft.sources import Source, source_to_index
+from miniredis.modules.search.index.cleaning import start_cleaning
 from miniredis.modules.search.index.definition import LANGUAGES
 from miniredis.modules.search.index.field_values import CannotIndex
-from miniredis.modules.search.index.long_documents import LongDocument, is_long
+from miniredis.modules.search.index.long_documents import LongDocument, is_long, put_in_steps
 from miniredis.modules.search.index.memory import MemoryTotal
-from miniredis.modules.search.index.search_index import Cleaning, SearchIndex
+from miniredis.modules.search.index.search_index import SearchIndex
 from miniredis.modules.search.index.shared_values import trim_caches
 from miniredis.resp.errors import ReplyError
 
@@ -28,7 +30,6 @@ from miniredis.resp.errors import ReplyError
 PAUSE_SECONDS: Final = 0.002
 #: The same if no client has run a command since the last slice: only a turn of the reactor.
 IDLE_PAUSE_SECONDS: Final = 0.000_001
-POSTINGS_AT_ONCE: Final = 2000
 
 
 class Entry:
@@ -54,7 +55,7 @@ class Entry:
         #: Queries wait for the scan: the index was complete before its documents were loaded, so clients rely on it.
         self.awaits_scan = False
         #: Removes the postings of deleted documents in slices.
-        self.cleaning: Cleaning | None = None
+        self.cleaning: Steps | None = None
         #: After an ALTER, documents up to this number must be indexed again.
         self.stale_number: int = 0
 
@@ -207,7 +208,7 @@ class Indexer:
                 self._begin_to_index(entry, key)
             else:
                 try:
-                    if not document.step():
+                    if not advance(document.steps):
                         entry.long_document = None
                 except Exception as defect:
                     self._drop_failed(entry, document.key, defect)
@@ -240,7 +241,7 @@ class Indexer:
             index.note_failure(problem, key)
             return None
         if is_long(values):
-            return LongDocument(index, key, values, score, language, payload)
+            return LongDocument(key, put_in_steps(index, key, values, score, language, payload))
         index.put(key, values, score, language, payload)
         return None
 
@@ -248,7 +249,7 @@ class Indexer:
         """Count the memory of an index again, and clean it later if that is worthwhile."""
         self.memory.recount(entry.current_index)
         if entry.current_index.needs_cleaning() and entry.cleaning is None:
-            entry.cleaning = Cleaning(entry.current_index)
+            entry.cleaning = start_cleaning(entry.current_index)
             self._fill_later()
 
     # -- filling and cleaning
@@ -302,10 +303,10 @@ class Indexer:
         if len(waiting) > 1 or entry.is_scanning() or entry.cleaning is not None:
             self._fill_later()
 
-    def _clean_slice(self, entry: Entry, cleaning: Cleaning) -> None:
+    def _clean_slice(self, entry: Entry, cleaning: Steps) -> None:
         monotonic_ns = self.engine.time.monotonic_ns
         end_ns = monotonic_ns() + self.slice_ns
-        while cleaning.step(POSTINGS_AT_ONCE):
+        for _ in cleaning:
             if monotonic_ns() >= end_ns:
                 return
         entry.cleaning = None

@@ -8,12 +8,13 @@ from typing import Final
 from miniredis.commands.context import Context
 from miniredis.modules.search.analysis.tokenizer import stemmer_for
 from miniredis.modules.search.base.ast import Intersection, MatchNone, Node, VectorQuery
+from miniredis.modules.search.base.long_work import Steps, run_to_end
 from miniredis.modules.search.base.schema import Definition
 from miniredis.modules.search.ft.index_access import catalog_of
 from miniredis.modules.search.ft.indexer import Entry
 from miniredis.modules.search.ft.request import SearchRequest
-from miniredis.modules.search.ft.scheduler import SlicedQuery, reply_in_slices
-from miniredis.modules.search.query.expansion import Expansion
+from miniredis.modules.search.ft.scheduler import QuerySteps, SlicedQuery, Wait, reply_in_slices
+from miniredis.modules.search.query.expansion import expand
 from miniredis.modules.search.query.parser import QueryParser
 
 #: Texts up to this number of bytes are parsed at once: that takes less than a millisecond.
@@ -23,38 +24,22 @@ MAX_CACHED_TEXT: Final = 200
 NO_STOPWORDS: Final[frozenset[bytes]] = frozenset()
 
 
-class TreeBuilding:
-    """Parses a query text, expands its words, and adds the conditions from other options."""
+def parser_for(text: bytes, definition: Definition, stopwords: frozenset[bytes], request: SearchRequest) -> QueryParser:
+    if request.keeps_stopwords:
+        stopwords = NO_STOPWORDS
+    return QueryParser(text, definition, stopwords, request.dialect, request.parameters)
 
-    def __init__(
-        self, text: bytes, definition: Definition, stopwords: frozenset[bytes], request: SearchRequest
-    ) -> None:
-        if request.keeps_stopwords:
-            stopwords = NO_STOPWORDS
-        self._definition = definition
-        self._request = request
-        self._parser = QueryParser(text, definition, stopwords, request.dialect, request.parameters)
-        self._expansion: Expansion | None = None
 
-    def step(self) -> bool:
-        """Do one step; returns whether there is more to do.  Raises an error reply."""
-        if self._expansion is not None:
-            return self._expansion.step()
-        if self._parser.step():
-            return True
-        request = self._request
-        if request.is_verbatim:
-            return False
-        stemmer = stemmer_for(request.language or self._definition.language)
-        self._expansion = Expansion(self._parser.tree, stemmer, self._definition)
-        return True
-
-    def tree(self) -> Node:
-        """The finished tree."""
-        tree = self._parser.tree if self._expansion is None else self._expansion.tree()
-        for condition in self._request.conditions:
-            tree = _with_condition(tree, condition)
-        return tree
+def build_tree(parser: QueryParser, request: SearchRequest) -> Steps:
+    """Parse a text into `parser.tree`, expand its words, and add the conditions of options.  Raises an error reply."""
+    yield from parser.parse()
+    if not request.is_verbatim:
+        yield
+        roots = [parser.tree]
+        yield from expand(roots, stemmer_for(request.language or parser.definition.language), parser.definition)
+        parser.tree = roots[0]
+    for condition in request.conditions:
+        parser.tree = _with_condition(parser.tree, condition)
 
 
 def _with_condition(tree: Node, condition: Node) -> Node:
@@ -81,13 +66,19 @@ def query_tree(text: bytes, definition: Definition, stopwords: frozenset[bytes],
         known = definition.cached_tree(query)
         if known is not None:
             return known
-    building = TreeBuilding(text, definition, stopwords, request)
-    while building.step():
-        pass
-    tree = building.tree()
+    parser = parser_for(text, definition, stopwords, request)
+    run_to_end(build_tree(parser, request))
+    tree = parser.tree
     if is_plain:
         definition.cache_tree(query, tree)
     return tree
+
+
+def wait_for_index(entry: Entry) -> QuerySteps:
+    """Help an index to catch up until it is complete.  Raises an error reply if it is dropped."""
+    while entry.is_incomplete():
+        entry.catch_up()
+        yield Wait.FOR_INDEX
 
 
 class PendingQuery(SlicedQuery):
@@ -98,38 +89,30 @@ class PendingQuery(SlicedQuery):
         self._request = request
         self._texts = texts
         self._open = open_
-        self._building: TreeBuilding | None = None
         self._query: SlicedQuery | None = None
-        self._is_late = False
 
-    def step(self) -> bool:
-        if self._query is None:
-            self.is_waiting = self._entry.is_incomplete()
-            if self.is_waiting:
-                self._entry.catch_up()
-                return True
-        if self._query is not None:
-            more = self._query.step()
-            self.pending, self._query.pending = self._query.pending, None
-            return more
-        if self._building is not None:
-            if not self._building.step():
-                self._request.trees[self._texts.pop()] = self._building.tree()
-                self._building = None
-        elif self._texts:
-            entry = self._entry
-            self._building = TreeBuilding(self._texts[-1], entry.definition, entry.index.stopwords, self._request)
-        else:
-            self._query = self._open()
-            self.pending, self._query.pending = self._query.pending, None
-            if self._is_late:
-                self._query.time_is_over()
-        return True
+    def run(self) -> QuerySteps:
+        entry = self._entry
+        yield from wait_for_index(entry)
+        for text in reversed(self._texts):
+            yield from self._parse(text)
+            yield None
+        yield from wait_for_index(entry)  # other clients may have written meanwhile
+        query = self._open()
+        self._query = query
+        if self.is_late:
+            query.time_is_over()
+        yield None
+        yield from query.run()
+
+    def _parse(self, text: bytes) -> Steps:
+        parser = parser_for(text, self._entry.definition, self._entry.current_index.stopwords, self._request)
+        yield from build_tree(parser, self._request)
+        self._request.trees[text] = parser.tree
 
     def time_is_over(self) -> None:
-        if self._query is None:
-            self._is_late = True
-        else:
+        self.is_late = True
+        if self._query is not None:
             self._query.time_is_over()
 
     def reply(self) -> object:
@@ -153,17 +136,11 @@ class _Delayed(SlicedQuery):
     """Waits until an index is complete, then runs a short command."""
 
     def __init__(self, entry: Entry, code: Callable[[], object]) -> None:
-        self.is_waiting = True
         self._entry = entry
         self._code = code
 
-    def step(self) -> bool:
-        if self._entry.is_incomplete():
-            self._entry.catch_up()
-        return self._entry.is_incomplete()
-
-    def time_is_over(self) -> None:
-        """Do nothing: there is no timeout."""
+    def run(self) -> QuerySteps:
+        return wait_for_index(self._entry)
 
     def reply(self) -> object:
         return self._code()

@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
-from typing import Final
+from collections.abc import Iterator
+from enum import Enum, auto
+from functools import partial
+from typing import Final, TypeAlias
 
 from mypy_extensions import mypyc_attr
 from twisted.internet.defer import Deferred
@@ -10,7 +13,9 @@ from twisted.internet.defer import Deferred
 from miniredis.commands.context import Context
 from miniredis.datatypes.discarded import DISCARDED, LARGE
 from miniredis.dispatch.executor import Engine
-from miniredis.modules.search.base.incremental_free import IncrementalFree
+from miniredis.dispatch.port import TimeSource
+from miniredis.modules.search.base.incremental_free import free_in_steps
+from miniredis.modules.search.base.long_work import Steps
 from miniredis.resp.drawn import PIECE_BYTES, PIECE_ITEMS, ListedReply
 from miniredis.resp.encoder import encode_reply
 from miniredis.resp.errors import ReplyError, internal_error
@@ -22,25 +27,32 @@ SLICE_NS: Final = 1_000_000
 FIRST_SLICE: Final = 2
 
 
+class Wait(Enum):
+    #: The index still follows earlier changes: this time does not count for the timeout.
+    FOR_INDEX = auto()
+
+
+#: What a query yields after a step: None, a `Wait`, or a Deferred that must fire before the next step.
+QuerySteps: TypeAlias = Iterator["Deferred[None] | Wait | None"]
+
+
 @mypyc_attr(allow_interpreted_subclasses=True)
 class SlicedQuery:
-    """A running query."""
+    """A query: `run` does its work in steps (see base/long_work.py), and then `reply` returns the result."""
 
-    #: Fires when data from another server has arrived; the next step must wait for it.
-    pending: Deferred[None] | None = None
-    #: Whether the index still follows earlier changes: this time does not count for the timeout.
-    is_waiting = False
+    #: Whether the timeout was reached.
+    is_late = False
 
-    def step(self) -> bool:
-        """Do a small part of the work; returns whether there may be more.  Raises an error reply."""
+    def run(self) -> QuerySteps:
+        """All the work; called once.  Raises an error reply."""
         raise NotImplementedError
 
     def time_is_over(self) -> None:
-        """Stop looking for matches at the timeout: the next steps only prepare the reply.
+        """Called at the timeout, between two steps: the next ones should only prepare the reply.
 
         Raises an error reply if the configuration wants that.
         """
-        raise NotImplementedError
+        self.is_late = True
 
     def reply(self) -> object:
         """The reply; called once, after the last step."""
@@ -61,6 +73,9 @@ class RunningQuery:
     def __init__(self, engine: Engine, query: SlicedQuery, timeout_ms: int, resp: int) -> None:
         self.engine = engine
         self.query = query
+        self.steps: QuerySteps = query.run()
+        #: Fires when data from another server has arrived; the next step must wait for it.
+        self.pending: Deferred[None] | None = None
         self._timeout_ns = timeout_ms * 1_000_000
         #: 0: there is no timeout, or it was reached already.
         self.deadline_ns = 0
@@ -81,7 +96,7 @@ class RunningQuery:
         return self._deferred
 
     def _schedule_next(self) -> None:
-        pending, self.query.pending = self.query.pending, None
+        pending, self.pending = self.pending, None
         if pending is None:
             self.engine.time.call_later(0, self._next)
         else:
@@ -104,7 +119,8 @@ class RunningQuery:
             reply = internal_error()
         finally:
             platform.map_growing_memory(False)
-        free_in_slices(self.engine, self.query)
+        free_in_slices(self.engine, [self.steps, self.query])
+        self.steps = iter(())
         self.query = SlicedQuery()
         self._deferred.callback(reply)
 
@@ -115,39 +131,34 @@ class RunningQuery:
         return in_pieces(reply, self._resp) if is_long else reply
 
 
-class _Freeing:
-    """Frees an object between the commands of clients."""
-
-    def __init__(self, engine: Engine, unused: object) -> None:
-        self._time = engine.time
-        self._leftovers = IncrementalFree(unused)
-
-    def run(self) -> None:
-        end_ns = self._time.monotonic_ns() + SLICE_NS
-        while self._leftovers.step():
-            if self._time.monotonic_ns() >= end_ns:
-                self._time.call_later(0, self.run)
-                return
-
-
 def free_in_slices(engine: Engine, unused: object) -> None:
     """Free a query or a cursor that may hold many objects, from the next turn on."""
-    engine.time.call_later(0, _Freeing(engine, unused).run)
+    engine.time.call_later(0, partial(_free_for_a_slice, engine.time, free_in_steps([unused])))
+
+
+def _free_for_a_slice(time: TimeSource, steps: Steps) -> None:
+    end_ns = time.monotonic_ns() + SLICE_NS
+    for _ in steps:
+        if time.monotonic_ns() >= end_ns:
+            time.call_later(0, partial(_free_for_a_slice, time, steps))
+            return
 
 
 def run_slice(running: RunningQuery) -> bool:
     """Run the query for one time slice; returns whether it is finished."""
-    query = running.query
     monotonic_ns = running.engine.time.monotonic_ns
     end_ns = monotonic_ns() + running.slice_ns
-    while query.step():
+    for pause in running.steps:
         now_ns = monotonic_ns()
-        if query.is_waiting:
+        if pause is Wait.FOR_INDEX:
             running.begin_timeout()
         if running.deadline_ns and now_ns >= running.deadline_ns:
             running.deadline_ns = 0
-            query.time_is_over()
-        if now_ns >= end_ns or query.pending is not None:
+            running.query.time_is_over()
+        if pause is not None and not isinstance(pause, Wait):
+            running.pending = pause
+            return False
+        if now_ns >= end_ns:
             return False
     return True
 

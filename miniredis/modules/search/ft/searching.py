@@ -22,7 +22,7 @@ from miniredis.modules.search.ft.query_parsing import open_query, query_tree
 from miniredis.modules.search.ft.request import ReturnField, SearchRequest, demand_expandable, parse_request
 from miniredis.modules.search.ft.row_loading import KEY
 from miniredis.modules.search.ft.row_writing import expanded_reply
-from miniredis.modules.search.ft.scheduler import SlicedQuery, reply_in_slices
+from miniredis.modules.search.ft.scheduler import QuerySteps, SlicedQuery, reply_in_slices
 from miniredis.modules.search.ft.search_replies import ReplyHit, SearchReply
 from miniredis.modules.search.ft.sources import Source
 from miniredis.modules.search.index.doc_table import Document
@@ -74,9 +74,6 @@ class Search(SlicedQuery):
         self._total = 0
         self._warnings: list[object] = []
         self._reply = SearchReply(request, resp)
-        #: The matches to return, best first; None until all matches are ranked.
-        self._hits: Iterator[Hit] | None = None
-        self._to_skip = request.offset
         self._names: dict[bytes, None] = {}
         #: The field names of the last document that had all of its fields in this order.
         self._last_names: list[object] = []
@@ -85,7 +82,6 @@ class Search(SlicedQuery):
         self._is_bare = request.is_bare()
         self._hidden = entry.definition.special_fields()
         self._stopwords = entry.index.stopwords
-        self._stemmer = stemmer_for(request.language or entry.definition.language)
         self.matches = Matches(
             entry.index,
             query_tree(query, entry.definition, entry.index.stopwords, request),
@@ -121,14 +117,23 @@ class Search(SlicedQuery):
             raise ReplyError(b"Property `" + name + b"` not loaded nor in schema")
         return field
 
-    def step(self) -> bool:
-        if self._hits is not None:
-            return self._show_some(self._hits)
-        if not self.matches.is_ready and self.matches.prepare():
-            return True
-        if not self._rank_some():
-            self._end_ranking()
-        return True
+    def run(self) -> QuerySteps:
+        request = self._request
+        if not self.is_late:
+            for _ in self.matches.prepare():
+                yield None
+                if self.is_late:
+                    break
+        while not self.is_late and self._rank_some():
+            yield None
+        hits: Iterator[Hit] = self._ranking.in_order() if request.count else iter([])
+        yield None
+        to_skip = request.offset
+        while to_skip:
+            to_skip = skip_some(hits, to_skip)
+            yield None
+        while self._show_some(hits):
+            yield None
 
     def _rank_some(self) -> bool:
         """Rank some matches; returns whether there may be more."""
@@ -160,17 +165,8 @@ class Search(SlicedQuery):
                 self._ranking.add(hit)
         return True
 
-    def _end_ranking(self) -> None:
-        request = self._request
-        self._hits = iter([])
-        if request.count:
-            self._hits = self._ranking.in_order()
-
     def _show_some(self, hits: Iterator[Hit]) -> bool:
         """Read the documents of some of the best matches; returns whether there may be more."""
-        if self._to_skip:
-            self._to_skip = skip_some(hits, self._to_skip)
-            return True
         shown = list(islice(hits, SHOWN_AT_ONCE))
         if self._request.highlight is not None and not self._is_bare:
             self._terms = self.matches.terms_of([hit.document.number for hit in shown])
@@ -199,8 +195,7 @@ class Search(SlicedQuery):
         if self._request.fails_on_timeout:
             raise ReplyError(b"Timeout limit was reached")
         self._warnings = [Status(b"Timeout limit was reached")]
-        if self._hits is None:
-            self._end_ranking()
+        self.is_late = True
 
     def profile_counts(self) -> list[tuple[bytes, int]]:
         request = self._request
@@ -284,7 +279,8 @@ class Search(SlicedQuery):
                     nulls.add(each.name)
         if request.highlight is not None:
             index_terms = self._terms.get(hit.document.number, {})
-            request.highlight.apply(fields, self._definition, self._stopwords, self._stemmer, index_terms)
+            stemmer = stemmer_for(request.language or self._definition.language)
+            request.highlight.apply(fields, self._definition, self._stopwords, stemmer, index_terms)
         # Fields are in the order in which they first occurred, in this document or an earlier one.
         self._names.update(dict.fromkeys([*nulls, *fields]))
         flat: list[object] = []

@@ -1,7 +1,12 @@
-"""Find the terms within an edit distance of a text, without comparing it with every term.
+"""Find the terms within an edit distance (Levenshtein) of a text, without comparing it with every term.
 
-The terms are sorted, so those with the same beginning follow each other.  The edit distances of a beginning are
-computed once for all of them, and if they are too high, all of these terms are skipped.
+The terms are sorted, so those with the same prefix follow each other.  The edit distances of a prefix are computed once
+for all of them, and if they are too high, all of these terms are skipped.
+
+This is the walk of a Levenshtein automaton along a dictionary: Schulz and Mihov, "Fast string correction with
+Levenshtein automata" (2002).  Departure: no automaton is built.  Its state is a row of the table of Wagner and Fischer
+(1974), cut to the band around the diagonal as in Ukkonen, "Algorithms for approximate string matching" (1985).
+Swapping two letters counts as two edits.  `alike` in native/search/terms.c is the same in C.
 """
 
 from __future__ import annotations
@@ -10,6 +15,7 @@ from bisect import bisect_right
 from collections.abc import Callable
 from typing import Final
 
+from miniredis.modules.search.base.long_work import Steps, run_to_end
 from miniredis.modules.search.index.term_dictionary import TermDictionary
 from miniredis.native import from_native
 
@@ -41,7 +47,12 @@ class FuzzySearch:
         #: shorter or longer; all others are farther away.
         self._rows: list[list[int]] = [[abs(column) for column in range(-distance, distance + 1)]]
 
-    def step(self) -> bool:
+    def run(self) -> Steps:
+        """Compare the terms, and add the first `most` similar ones to `found`."""
+        while self._compare_some():
+            yield
+
+    def _compare_some(self) -> bool:
         """Compare some terms; returns whether there is more to do."""
         if alike_in_c is not None:
             terms = self._vocabulary.block_after(self._last)
@@ -111,6 +122,5 @@ class FuzzySearch:
 def alike(vocabulary: TermDictionary, text: bytes, distance: int, most: int) -> list[bytes]:
     """The first terms within an edit distance of a text."""
     search = FuzzySearch(vocabulary, text, distance, most)
-    while search.step():
-        pass
+    run_to_end(search.run())
     return search.found

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from dataclasses import dataclass
 from typing import Final
 
 from miniredis.modules.search.analysis.document_terms import BETWEEN_TEXTS, DocumentTerms
 from miniredis.modules.search.analysis.tokenizer import split_words, stemmer_for
+from miniredis.modules.search.base.long_work import Steps
 from miniredis.modules.search.base.schema import GEOSHAPE, TAG, VECTOR
 from miniredis.modules.search.index.doc_table import Document
 from miniredis.modules.search.index.field_values import CannotIndex, Value, prepare_values, tags_of
@@ -36,35 +37,21 @@ def is_long(values: list[Value]) -> bool:
     return size > LONG
 
 
+@dataclass
 class LongDocument:
-    """The indexing of one document.
+    """A document that is being indexed; `steps` are those of `put_in_steps`."""
+
+    key: bytes
+    steps: Steps
+
+
+def put_in_steps(
+    index: SearchIndex, key: bytes, values: list[Value], score: float, language: bytes, payload: bytes | None
+) -> Steps:
+    """Do in steps what `SearchIndex.put` does.
 
     Queries that run meanwhile find the old version until the last step.  The index must not be changed in between.
     """
-
-    def __init__(
-        self,
-        index: SearchIndex,
-        key: bytes,
-        values: list[Value],
-        score: float,
-        language: bytes,
-        payload: bytes | None,
-    ) -> None:
-        self.key = key
-        self._steps = _put(index, key, values, score, language, payload)
-
-    def step(self) -> bool:
-        """Do one step; returns whether there may be more."""
-        for _ in self._steps:
-            return True
-        return False
-
-
-def _put(
-    index: SearchIndex, key: bytes, values: list[Value], score: float, language: bytes, payload: bytes | None
-) -> Iterator[None]:
-    """Do in steps what `SearchIndex.put` does."""
     try:
         prepared = prepare_values(index.definition, values)
     except CannotIndex as problem:
@@ -94,7 +81,7 @@ def _put(
     index.documents.note_stats(document)
 
 
-def _read_texts(index: SearchIndex, prepared: list[Value], terms: DocumentTerms) -> Iterator[None]:
+def _read_texts(index: SearchIndex, prepared: list[Value], terms: DocumentTerms) -> Steps:
     for field in index.definition.text_fields:
         value = prepared[field.number]
         if value is None or field.no_index:
@@ -117,7 +104,7 @@ def _read_texts(index: SearchIndex, prepared: list[Value], terms: DocumentTerms)
                 terms.add([b""], field)
 
 
-def _add_lists(index: SearchIndex, prepared: list[Value], document: Document) -> Iterator[None]:
+def _add_lists(index: SearchIndex, prepared: list[Value], document: Document) -> Steps:
     """Add the tags, numbers and positions."""
     for field in index.definition.fields:
         value = prepared[field.number]

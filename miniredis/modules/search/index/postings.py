@@ -1,7 +1,7 @@
 """Posting lists: the documents that contain a term, with frequency and positions.
 
 Documents are numbered in the order of indexing, so a list grows at its end and stays sorted.  A changed document gets a
-new number; the old one stays in the lists until `PostingCleaning` removes it, and readers must check until then whether
+new number; the old one stays in the lists until `Postings.clean` removes it, and readers must check until then whether
 the document still exists.
 
 The details of a posting are one byte string: frequency, field mask and positions.  Most words occur once in a document,
@@ -18,6 +18,7 @@ from mypy_extensions import i64
 
 from miniredis.modules.search.base.ast import ALL_FIELDS
 from miniredis.modules.search.base.doc_sets import Numbers
+from miniredis.modules.search.base.long_work import Steps
 
 #: The number of postings in a full block.
 BLOCK: Final = 1024
@@ -66,6 +67,29 @@ class Postings:
         found.append(PostingList(self.numbers, self.details, mask))
         return found
 
+    def clean(self, alive: bytearray) -> Steps:
+        """Remove the postings of deleted documents, a block in each step; new ones may be added in between."""
+        kept: list[Block] = []  # running queries go on reading the old blocks
+        at = 0
+        while at < len(self.blocks):
+            block = self.blocks[at]
+            at += 1
+            numbers, details = _living(block.numbers.tolist(), block.details, alive)
+            self.count -= len(block.numbers) - len(numbers)
+            if kept and numbers and len(kept[-1].numbers) + len(numbers) <= BLOCK:
+                kept[-1] = Block(kept[-1].numbers.tolist() + numbers, kept[-1].details + details)
+            elif len(numbers) == len(block.numbers):
+                kept.append(block)
+            elif numbers:
+                kept.append(Block(numbers, details))
+            yield
+        numbers, details = _living(self.numbers.tolist(), self.details, alive)
+        if len(numbers) < len(self.numbers):
+            self.count -= len(self.numbers) - len(numbers)
+            self.numbers = array("I", numbers)
+            self.details = details
+        self.blocks = kept
+
 
 class PostingList:
     """Some postings of a term; those without a field of `mask` do not match."""
@@ -86,40 +110,6 @@ class PostingList:
             if mask_of(details[index]) & mask:
                 found.append(number)
         return found
-
-
-class PostingCleaning:
-    """Removes the postings of deleted documents from one term in steps; new ones may be added in between."""
-
-    def __init__(self, postings: Postings) -> None:
-        self._postings = postings
-        #: The blocks cleaned so far; queries go on reading the old ones.
-        self._kept: list[Block] = []
-        self._at: int = 0
-
-    def step(self, alive: bytearray) -> bool:
-        """Clean one block, or finally the last postings; returns whether there is more to do."""
-        postings = self._postings
-        if self._at < len(postings.blocks):
-            block = postings.blocks[self._at]
-            self._at += 1
-            numbers, details = _living(block.numbers.tolist(), block.details, alive)
-            postings.count -= len(block.numbers) - len(numbers)
-            last = self._kept[-1] if self._kept else None
-            if last is not None and numbers and len(last.numbers) + len(numbers) <= BLOCK:
-                self._kept[-1] = Block(last.numbers.tolist() + numbers, last.details + details)
-            elif len(numbers) == len(block.numbers):
-                self._kept.append(block)
-            elif numbers:
-                self._kept.append(Block(numbers, details))
-            return True
-        numbers, details = _living(postings.numbers.tolist(), postings.details, alive)
-        if len(numbers) < len(postings.numbers):
-            postings.count -= len(postings.numbers) - len(numbers)
-            postings.numbers = array("I", numbers)
-            postings.details = details
-        postings.blocks = self._kept
-        return False
 
 
 def _living(numbers: list[int], details: list[bytes], alive: bytearray) -> tuple[list[int], list[bytes]]:

@@ -30,16 +30,14 @@ from miniredis.modules.search.base.schema import GEO, GEOSHAPE, NUMERIC, TAG, TE
 from miniredis.modules.search.index.doc_table import DocTable, Document, SortValue
 from miniredis.modules.search.index.field_values import CannotIndex, Value, prepare_values, tags_of
 from miniredis.modules.search.index.geoshape import NoShape, Shapes
-from miniredis.modules.search.index.numeric import MAX_PAIRS, NumericIndex
-from miniredis.modules.search.index.postings import BLOCK, MAX_SHARED_DETAIL, PostingCleaning, Postings, make_detail
+from miniredis.modules.search.index.numeric import NumericIndex
+from miniredis.modules.search.index.postings import MAX_SHARED_DETAIL, Postings, make_detail
 from miniredis.modules.search.index.shared_values import shared, shared_number, single_detail
 from miniredis.modules.search.index.terms import Terms
 from miniredis.modules.search.index.vector import VectorField
 
 #: The details of a tag's posting: no positions.
 TAG_DETAIL: Final = make_detail(1, 1, [])
-#: Terms read at once while the postings are cleaned.
-TERMS_AT_ONCE: Final = 256
 #: Clean the postings only after at least this many deletions.
 MIN_GARBAGE: Final = 1000
 #: Or after deletions of documents with so many bytes in the index.
@@ -341,77 +339,3 @@ class SearchIndex:
         if self.garbage >= MIN_GARBAGE and self.garbage * 2 >= self.documents.size():
             return True
         return self.garbage_bytes >= MIN_GARBAGE_BYTES and self.garbage_bytes * 2 >= self.memory()
-
-    def clean(self) -> None:
-        """Remove the postings of deleted documents in one go."""
-        cleaning = Cleaning(self)
-        while cleaning.step(1 << 60):
-            pass
-
-
-class Cleaning:
-    """Removes the postings of deleted documents in steps; documents may be added and deleted in between."""
-
-    def __init__(self, index: SearchIndex) -> None:
-        self._index = index
-        index.garbage = index.garbage_bytes = 0
-        #: The dictionaries of postings that are not cleaned yet, and the last term done in the last one.
-        self._dictionaries: list[Terms] = [index.terms, *index.tags.values()]
-        self._last: bytes | None = None
-        #: The next terms, the last one first.
-        self._terms: list[bytes] = []
-        self._missing = list(index.missing.values())
-        self._postings: PostingCleaning | None = None
-        self._numbers = list(index.numbers.values())
-        self._at: int = 0
-
-    def step(self, most: int) -> bool:
-        """Clean about `most` postings; returns whether there is more to do."""
-        alive = self._index.documents.alive
-        while most > 0:
-            if self._postings is None:
-                self._postings = self._next_postings()
-                if self._postings is None:
-                    break
-            most -= BLOCK // 8
-            while self._postings.step(alive):
-                most -= BLOCK
-                if most <= 0:
-                    return True
-            self._postings = None
-            self._drop_empty()
-        else:
-            return True
-        while self._numbers and most > 0:
-            self._at = self._numbers[-1].clean_block(alive, self._at)
-            most -= MAX_PAIRS
-            if self._at < 0:
-                self._numbers.pop()
-                self._at = 0
-        if self._numbers:
-            return True
-        for shapes in self._index.shapes.values():
-            shapes.clean(alive)
-        return False
-
-    def _next_postings(self) -> PostingCleaning | None:
-        """Begin to clean the next term; None after the last one."""
-        while self._dictionaries:
-            terms = self._dictionaries[-1]
-            if not self._terms:
-                self._terms = terms.vocabulary.after(self._last, TERMS_AT_ONCE)
-                self._terms.reverse()
-                if not self._terms:
-                    self._dictionaries.pop()
-                    self._last = None
-                    continue
-            self._last = self._terms.pop()
-            postings = terms.get(self._last)
-            if postings is not None:
-                return PostingCleaning(postings)
-        return PostingCleaning(self._missing.pop()) if self._missing else None
-
-    def _drop_empty(self) -> None:
-        """Delete the last cleaned term if no document has it."""
-        if self._dictionaries and self._last is not None:
-            self._dictionaries[-1].drop_if_empty(self._last)

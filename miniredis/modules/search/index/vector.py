@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from array import array
-from collections.abc import Iterator
 from itertools import islice
 from typing import Final
 
-from miniredis.datatypes.vectors.vector_index import IS_NATIVE, FlatIndex, Graph, GraphSearch, VectorIndex, Vectors
+from miniredis.datatypes.vectors.vector_index import IS_NATIVE, FlatIndex, Graph, VectorIndex, Vectors
+from miniredis.modules.search.base.long_work import Steps
 from miniredis.modules.search.base.schema import VectorOptions
 from miniredis.modules.search.base.sorted_runs import Merge
 from miniredis.modules.search.base.split_dict import SplitDict
@@ -223,112 +223,107 @@ class VectorSearch:
         self.newest = field.newest
         self._query = query
         self._count = count
-        #: The number of vectors to find: several may belong to one document.
-        self._wanted = count
         self._ef = ef
         self._radius = radius
         self._epsilon = epsilon
         self._allowed = allowed
-        #: The bits of allowed documents while they are converted to bits of their vectors, and the next byte of them.
-        self._documents: bytearray | None = None
-        self._documents_at: int = 0
-        if allowed is not None and field.has_several:
-            self._documents = allowed
-            self._allowed = field.no_labels()
         self._scans = scans
-        self._at: int = 0
         self._at_once = min(max(NUMBERS_AT_ONCE // field.options.dimension, 1), MAX_AT_ONCE)
         #: The nodes of the graph that are visited in one step: each compares the vectors of its neighbours.
         neighbours = 2 * min(field.options.m, MAX_M)
         self._nodes_at_once: int = max(
             min(NUMBERS_AT_ONCE // (neighbours * field.options.dimension), MAX_NODES_AT_ONCE), 1
         )
-        self._graph_search: GraphSearch | None = None
+        #: The nearest vectors as (distance, label); if many are wanted, `_runs` has the nearest of each step instead.
         self._vectors: list[tuple[float, int]] = []
-        #: If many are wanted: the nearest of each step.
-        self._runs = Merge()
-        #: The vectors found, nearest first, how many of them are read, and their documents.
-        self._merged: Iterator[tuple[float, int]] | None = None
-        self._read: int = 0
+        self._runs: Merge | None = None
+        #: The documents in `found`, if they can have several vectors.
         self._known = SplitDict()
         #: (distance, document number), nearest first; unsorted for a search by radius.
         self.found: list[tuple[float, int]] = []
 
-    def step(self) -> bool:
-        """Do one step; returns whether there is more to do."""
-        index = self._field.index
-        if self._documents is not None:
-            self._allow_some(self._documents)
-            return True
-        if self._merged is not None:
-            return self._read_some(self._merged)
-        if self._scans:
-            end = self._at + self._at_once
-            part = index.scan(self._query, self._wanted, self._radius, self._allowed, self._at, end)
-            self._at = end
-            if not self._wanted:
-                self.found += self._field.by_document(part, SplitDict(), self.newest)
-                return end < index.end()
-            if self._wanted > MAX_AT_ONCE:
+    def run(self) -> Steps:
+        """Fill `found`.  Vectors may be added and removed between the steps."""
+        if self._allowed is not None and self._field.has_several:
+            yield from self._allow_labels(self._allowed)
+        if self._scans and not self._count:
+            yield from self._scan_within_radius()
+            return
+        wanted = self._count
+        while True:
+            if self._scans:
+                yield from self._scan(wanted)
+            elif wanted and self._ef <= 2 * self._nodes_at_once:
+                self._vectors = self._field.index.search(self._query, wanted, self._ef, self._allowed)
+            else:
+                yield from self._search_graph(wanted)
+            nearest = iter(self._vectors) if self._runs is None else islice(self._runs.drain(), wanted)
+            read = 0
+            while True:
+                part = list(islice(nearest, MERGED_AT_ONCE))
+                read += len(part)
+                self.found += self._field.by_document(part, self._known, self.newest)
+                if self._count and len(self.found) >= self._count:
+                    del self.found[self._count :]
+                    return
+                if len(part) < MERGED_AT_ONCE:
+                    break
+                yield
+            if not wanted or read < wanted:
+                return
+            # The vectors belong to too few documents: search for twice as many.
+            wanted *= 2
+            self._known = SplitDict()
+            self._vectors = []
+            self._runs = None
+            self.found = []
+            yield
+
+    def _allow_labels(self, documents: bytearray) -> Steps:
+        """Convert the bits of the allowed documents to bits of their vectors."""
+        labels = self._field.no_labels()
+        for first in range(0, len(documents), ALLOWED_AT_ONCE // 8):
+            self._field.mark_labels(documents, first, first + ALLOWED_AT_ONCE // 8, labels)
+            yield
+        self._allowed = labels
+
+    def _compare(self, wanted: int, first: int) -> list[tuple[float, int]]:
+        """The nearest vectors of one step, from the label `first` on."""
+        return self._field.index.scan(self._query, wanted, self._radius, self._allowed, first, first + self._at_once)
+
+    def _scan_within_radius(self) -> Steps:
+        first = 0
+        while True:
+            self.found += self._field.by_document(self._compare(0, first), SplitDict(), self.newest)
+            first += self._at_once
+            if first >= self._field.index.end():
+                return
+            yield
+
+    def _scan(self, wanted: int) -> Steps:
+        """Compare all vectors, and keep the nearest."""
+        if wanted > MAX_AT_ONCE:
+            self._runs = Merge()
+        first = 0
+        while True:
+            part = self._compare(wanted, first)
+            if self._runs is not None:
                 self._runs.add(iter(part))
-                if end >= index.end():
-                    self._merged = islice(self._runs.drain(), self._wanted)
-                return True
-            self._vectors += part
-            self._vectors.sort()  # merges two sorted runs in one pass
-            del self._vectors[self._wanted :]
-            if end < index.end():
-                return True
-        elif self._wanted and self._ef <= 2 * self._nodes_at_once:
-            self._vectors = index.search(self._query, self._wanted, self._ef, self._allowed)
-        elif self._search_some():
-            return True
-        self._merged = iter(self._vectors)
-        return self._read_some(self._merged)
+            else:
+                self._vectors += part
+                self._vectors.sort()  # merges two sorted runs in one pass
+                del self._vectors[wanted:]
+            first += self._at_once
+            if first >= self._field.index.end():
+                break
+            yield
+        if self._runs is not None:
+            yield  # starting the merge reads all runs
 
-    def _allow_some(self, documents: bytearray) -> None:
-        assert self._allowed is not None
-        first = self._documents_at
-        self._documents_at += ALLOWED_AT_ONCE // 8
-        self._field.mark_labels(documents, first, self._documents_at, self._allowed)
-        if self._documents_at >= len(documents):
-            self._documents = None
-
-    def _search_some(self) -> bool:
-        """Visit some nodes of the graph; returns whether there are more."""
-        search = self._graph_search
-        if search is None:
-            assert self._field.graph is not None
-            width = max(self._wanted, self._ef) if self._wanted else 0
-            search = self._field.graph.begin(self._query, width, self._radius, self._epsilon, self._allowed)
-            self._graph_search = search
-        if search.step(self._nodes_at_once):
-            return True
-        self._vectors = search.found(self._wanted)
-        self._graph_search = None
-        return False
-
-    def _read_some(self, merged: Iterator[tuple[float, int]]) -> bool:
-        """Find the documents of some vectors; returns whether there is more to do."""
-        part = list(islice(merged, MERGED_AT_ONCE))
-        self._read += len(part)
-        self.found += self._field.by_document(part, self._known, self.newest)
-        if self._count and len(self.found) >= self._count:
-            del self.found[self._count :]
-            return False
-        if len(part) == MERGED_AT_ONCE:
-            return True
-        if not self._wanted or self._read < self._wanted:
-            return False
-        self._search_again()
-        return True
-
-    def _search_again(self) -> None:
-        """Search for twice as many vectors: those found belong to too few documents."""
-        self._wanted *= 2
-        self._at = self._read = 0
-        self._merged = None
-        self._known = SplitDict()
-        self._vectors = []
-        self._runs = Merge()
-        self.found = []
+    def _search_graph(self, wanted: int) -> Steps:
+        assert self._field.graph is not None
+        width = max(wanted, self._ef) if wanted else 0
+        search = self._field.graph.begin(self._query, width, self._radius, self._epsilon, self._allowed)
+        while search.step(self._nodes_at_once):
+            yield
+        self._vectors = search.found(wanted)

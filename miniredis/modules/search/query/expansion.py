@@ -7,6 +7,7 @@ from typing import Final
 from miniredis.modules.search.analysis.phonetic import shared_phonetic
 from miniredis.modules.search.analysis.tokenizer import STEM_MARK, SYNONYM_MARK, Stemmer
 from miniredis.modules.search.base.ast import ALL_FIELDS, Intersection, Node, Union, Word
+from miniredis.modules.search.base.long_work import Steps, run_to_end
 from miniredis.modules.search.base.schema import Definition
 from miniredis.resp.errors import ReplyError
 
@@ -15,54 +16,31 @@ NODES_AT_ONCE: Final = 500
 
 
 def expanded(tree: Node, stemmer: Stemmer, definition: Definition) -> Node:
-    """Replace each word that has expansions by a union of them; see `Expansion`."""
-    expansion = Expansion(tree, stemmer, definition)
-    while expansion.step():
-        pass
-    return expansion.tree()
+    """The tree after `expand`, without a pause."""
+    roots = [tree]
+    run_to_end(expand(roots, stemmer, definition))
+    return roots[0]
 
 
-class Expansion:
-    """Replaces each word of a tree that has expansions by a union of them, in steps.
+def expand(roots: list[Node], stemmer: Stemmer, definition: Definition) -> Steps:
+    """Replace each word in or below `roots` that has expansions by a union of them.  Raises an error reply.
 
     Words in exact phrases, after `-` or `~`, and in the filter of a KNN query stay as they are.
     """
-
-    def __init__(self, tree: Node, stemmer: Stemmer, definition: Definition) -> None:
-        self._stemmer = stemmer
-        self._definition = definition
-        self._whole: list[Node] = [tree]
-        #: Lists of nodes to examine; `_at` is the place in the last one.
-        self._lists: list[list[Node]] = [self._whole]
-        self._at: int = 0
-
-    def step(self) -> bool:
-        """Examine some nodes; returns whether there are more.  Raises an error reply."""
-        left = NODES_AT_ONCE
-        while self._lists:
-            nodes = self._lists[-1]
-            end = min(self._at + left, len(nodes))
-            left -= end - self._at + 1
-            found: list[list[Node]] = []
-            for at in range(self._at, end):
-                node = nodes[at]
-                if isinstance(node, Word):
-                    if not node.is_verbatim and node.text:
-                        nodes[at] = _with_stems(node, self._stemmer, self._definition)
-                elif isinstance(node, Union) or (isinstance(node, Intersection) and not node.exact):
-                    found.append(node.children)
-            self._at = end
-            if end == len(nodes):
-                self._lists.pop()
-                self._at = 0
-            self._lists[:0] = found
-            if left <= 0:
-                break
-        return len(self._lists) > 0
-
-    def tree(self) -> Node:
-        """The result, after the last step."""
-        return self._whole[0]
+    waiting = [roots]
+    examined = 0
+    while waiting:
+        nodes = waiting.pop()
+        for at in range(len(nodes)):
+            node = nodes[at]
+            if isinstance(node, Word):
+                if not node.is_verbatim and node.text:
+                    nodes[at] = _with_stems(node, stemmer, definition)
+            elif isinstance(node, Union) or (isinstance(node, Intersection) and not node.exact):
+                waiting.append(node.children)
+            examined += 1
+            if examined % NODES_AT_ONCE == 0:
+                yield
 
 
 def _with_stems(word: Word, stemmer: Stemmer, definition: Definition) -> Node:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import Final
 
 from miniredis.modules.search.base.ast import (
@@ -35,17 +36,18 @@ class Explanation:
     """Writes one line for each node, indented by two blanks a level, in steps."""
 
     def __init__(self, tree: Node, definition: Definition) -> None:
+        self._tree = tree
         self._definition = definition
-        #: The nodes to write with their levels, and the ends of those that are begun; the next one last.
-        self._waiting: list[tuple[Node | None, int, bytes]] = [(tree, 0, b"")]
-        #: The part that the last step wrote: whole lines.
-        self.part: bytes = b""
 
-    def step(self) -> bool:
-        """Write the next part; returns whether there is more."""
+    def pieces(self) -> Iterator[bytes]:
+        """The text, in pieces of whole lines that take one step each."""
         parts: list[bytes] = []
-        waiting = self._waiting
-        while waiting and len(parts) < NODES_AT_ONCE:
+        # The nodes to write with their levels, and the ends of those that are begun; the next one last.
+        waiting: list[tuple[Node | None, int, bytes]] = [(self._tree, 0, b"")]
+        while waiting:
+            if len(parts) >= NODES_AT_ONCE:
+                yield b"".join(parts)
+                parts = []
             node, depth, text = waiting.pop()
             if node is None:
                 parts.append(text)
@@ -60,8 +62,7 @@ class Explanation:
                 waiting += [(child, depth + 1, b"") for child in reversed(node.children)]
             else:
                 parts.append(closing + end)
-        self.part = b"".join(parts)
-        return len(waiting) > 0
+        yield b"".join(parts)
 
     def _fields(self, node: Node) -> bytes:
         if node.mask == ALL_FIELDS or isinstance(node, Range | GeoRadius):

@@ -7,6 +7,7 @@ from typing import Final
 
 from mypy_extensions import i64
 
+from miniredis.modules.search.base.long_work import Steps
 from miniredis.resp.errors import ReplyError
 from miniredis.resp.numbers import INT64_MAX
 
@@ -68,33 +69,19 @@ class Token:
         return self.kind == SIGN and self.text == sign
 
 
-class Lexer:
-    """The tokens of a query, and one for its end.  They are complete when `step` returns False."""
-
-    def __init__(self, query: bytes, dialect: int) -> None:
-        self.tokens: list[Token] = []
-        self._query = query
-        self._dialect = dialect
-        self._at: int = 0
-
-    def step(self) -> bool:
-        """Find some tokens; returns whether there are more."""
-        query = self._query
-        dialect = self._dialect
-        at = self._at
-        size = len(query)
-        for _ in range(CHARACTERS_AT_ONCE):
-            if at >= size:
-                self.tokens.append(Token(END, b"", size))
-                return False
-            token = _token_at(query, at, dialect)
-            if token is None:
-                at += 1
-                continue
-            self.tokens.append(token)
+def _add_tokens(query: bytes, at: int, dialect: int, tokens: list[Token]) -> int:
+    """Find the tokens of one step, from a place on; returns the place after them."""
+    size = len(query)
+    for _ in range(CHARACTERS_AT_ONCE):
+        if at >= size:
+            break
+        token = _token_at(query, at, dialect)
+        if token is None:
+            at += 1
+        else:
+            tokens.append(token)
             at = token.end
-        self._at = at
-        return True
+    return at
 
 
 def word_end(query: bytes, at: int) -> int:
@@ -196,15 +183,24 @@ def _starred(query: bytes, at: int, dialect: int) -> Token:
 
 
 class TokenReader:
-    """The tokens and parameters of one query.  `lexer` must find the tokens first."""
+    """The tokens and parameters of one query.  `tokenize` must find the tokens first."""
 
     def __init__(self, query: bytes, dialect: int, parameters: dict[bytes, bytes]) -> None:
         self.dialect = dialect
         self.parameters = parameters
-        self.lexer = Lexer(query, dialect)
-        self.tokens = self.lexer.tokens
+        self._query = query
+        self.tokens: list[Token] = []
         self.at: int = 0
         self._step_end: int = TOKENS_AT_ONCE
+
+    def tokenize(self) -> Steps:
+        """Find all tokens, and add one for the end."""
+        query = self._query
+        at = _add_tokens(query, 0, self.dialect, self.tokens)
+        while at < len(query):
+            yield
+            at = _add_tokens(query, at, self.dialect, self.tokens)
+        self.tokens.append(Token(END, b"", len(query)))
 
     def ends_step(self) -> bool:
         """Whether the parser has read enough tokens for one step; begins the next one."""

@@ -35,6 +35,7 @@ from miniredis.modules.search.base.ast import (
     either,
     phrase,
 )
+from miniredis.modules.search.base.long_work import Steps, run_to_end
 from miniredis.modules.search.base.schema import VECTOR, Definition
 from miniredis.modules.search.index.geoshape import RELATIONS
 from miniredis.modules.search.query.attributes import apply_attribute, checked_circle, set_vector_option
@@ -75,8 +76,7 @@ def parse_query(
 ) -> Node:
     """Parse a query.  Raises an error reply."""
     parser = QueryParser(query, definition, stopwords, dialect, parameters)
-    while parser.step():
-        pass
+    run_to_end(parser.parse())
     return parser.tree
 
 
@@ -99,19 +99,12 @@ class QueryParser(TokenReader):
         self.in_text = False
         #: The result, after the last step.
         self.tree: Node = MatchNone()
-        self._steps = self._whole()
-
-    def step(self) -> bool:
-        """Parse a part; returns whether there is more.  Raises an error reply."""
-        for _ in self._steps:
-            return True
-        return False
 
     # -- the query as a whole
 
-    def _whole(self) -> Generator[None, None, None]:
-        while self.lexer.step():
-            yield
+    def parse(self) -> Steps:
+        """Parse the query into `tree`.  Raises an error reply."""
+        yield from self.tokenize()
         if self.peek().kind == END:
             return
         node = self._star() or (yield from self._alternatives())

@@ -2,7 +2,8 @@
 
 import pytest
 
-from miniredis.modules.search.base.incremental_free import OBJECTS_AT_ONCE, IncrementalFree
+from miniredis.modules.search.base.incremental_free import OBJECTS_AT_ONCE, free_in_steps
+from miniredis.modules.search.base.long_work import run_to_end
 from miniredis.modules.search.base.sorted_runs import SortedRuns
 
 COUNT = 5000
@@ -24,8 +25,7 @@ def test_each_step_frees_a_limited_number_of_objects(hold):
         def __del__(self):
             freed[-1] += 1
 
-    leftovers = IncrementalFree(hold(Counted() for _ in range(COUNT)))
-    while leftovers.step():
+    for _ in free_in_steps([hold(Counted() for _ in range(COUNT))]):
         freed.append(0)
     assert sum(freed) == COUNT
     assert max(freed) <= OBJECTS_AT_ONCE
@@ -33,7 +33,5 @@ def test_each_step_frees_a_limited_number_of_objects(hold):
 
 def test_objects_with_another_reference_are_not_changed():
     kept = [list(range(COUNT)), dict.fromkeys(range(COUNT)), [list(range(COUNT))]]
-    leftovers = IncrementalFree([list(kept), tuple(kept)])
-    while leftovers.step():
-        pass
+    run_to_end(free_in_steps([list(kept), tuple(kept)]))
     assert kept == [list(range(COUNT)), dict.fromkeys(range(COUNT)), [list(range(COUNT))]]

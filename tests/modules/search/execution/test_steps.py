@@ -8,6 +8,7 @@ from random import Random
 import pytest
 
 from miniredis.modules.search.analysis.tokenizer import STOPWORDS
+from miniredis.modules.search.base.long_work import advance
 from miniredis.modules.search.execution import combined_iterators as combined_iterators
 from miniredis.modules.search.execution import iterators as iterators
 from miniredis.modules.search.execution.matches import Matches
@@ -108,8 +109,9 @@ def counted(monkeypatch: pytest.MonkeyPatch) -> Callable[[], int]:
 def test_no_step_moves_far(monkeypatch: pytest.MonkeyPatch, index: SearchIndex, name: str) -> None:
     matches = Matches(index, parse_query(QUERIES[name][0].encode(), index.definition, STOPWORDS, 2, {}), Options())
     taken = counted(monkeypatch)
+    preparing = matches.prepare()
     while not matches.is_ready:
-        matches.prepare()
+        advance(preparing)
         assert taken() <= MAX_MOVES
     while not matches.is_over:
         matches.next_in_step()

@@ -6,7 +6,7 @@ from random import Random
 
 import pytest
 
-from miniredis.modules.search.execution.suggestions import Suggestions, SuggestionSearch, is_close
+from miniredis.modules.search.execution.suggestions import Suggestions, best_suggestions, is_close
 from work import assert_lines_at_most
 
 
@@ -18,11 +18,7 @@ def filled(texts: list[str]) -> Suggestions:
 
 
 def best(suggestions: Suggestions, prefix: bytes, is_fuzzy: bool, most: int) -> list[tuple[float, bytes]]:
-    search = SuggestionSearch(suggestions, prefix, is_fuzzy, most)
-    found = []
-    while search.step():
-        found += search.found
-    return found
+    return [each for found in best_suggestions(suggestions, prefix, is_fuzzy, most) for each in found]
 
 
 def test_fuzzy_suggestions_begin_with_a_text_at_most_one_edit_away() -> None:
@@ -69,12 +65,8 @@ def test_many_suggestions_are_ranked_in_steps(most: int) -> None:
 
 def test_suggestions_may_change_between_steps() -> None:
     suggestions = filled([f"a{number:04}" for number in range(3000)])
-    search = SuggestionSearch(suggestions, b"a", False, 9000)
     found = []
-    for number in range(3000):
-        has_more = search.step()
-        found += [text for _, text in search.found]
-        if not has_more:
-            break
+    for number, some in enumerate(best_suggestions(suggestions, b"a", is_fuzzy=False, most=9000)):
+        found += [text for _, text in some]
         suggestions.remove(b"a%04d" % number)
     assert len(set(found)) == len(found) == 3000

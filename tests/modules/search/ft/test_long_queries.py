@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from miniredis.modules.search.base.long_work import advance, run_to_end
 from miniredis.modules.search.ft import scheduler
 from miniredis.modules.search.ft.query_parsing import SHORT_TEXT
 from miniredis.testing.memory import MemoryClient
@@ -70,10 +71,9 @@ def test_the_timeout_also_counts_while_a_query_is_parsed(monkeypatch: pytest.Mon
     client.call(b"HSET", b"d", b"t", b"w1")
 
     def run(running: scheduler.RunningQuery) -> bool:
-        assert running.query.step()
+        assert advance(running.steps)
         running.query.time_is_over()
-        while running.query.step():
-            pass
+        run_to_end(running.steps)
         return True
 
     monkeypatch.setattr(scheduler, "run_slice", run)

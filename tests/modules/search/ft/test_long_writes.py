@@ -5,9 +5,11 @@ from __future__ import annotations
 import pytest
 
 from miniredis.modules.loading import LoadedModules
+from miniredis.modules.search.base.long_work import Steps
 from miniredis.modules.search.ft import scheduler
 from miniredis.modules.search.ft.catalog import Catalog
 from miniredis.modules.search.ft.indexer import Entry
+from miniredis.modules.search.index.long_documents import LongDocument
 from modules.servers import call, serving
 
 TEXT = b" ".join([b"word%d" % number for number in range(3000)])
@@ -136,13 +138,11 @@ def test_a_document_that_fails_is_logged_and_others_follow(served: Served, monke
     served.write_long()
     call(served.client, "HSET d:2 t word7")
 
-    class Broken:
-        key = b"d:1"
+    def broken() -> Steps:
+        raise ValueError
+        yield
 
-        def step(self) -> bool:
-            raise ValueError
-
-    monkeypatch.setattr(served.entry(), "long_document", Broken())
+    monkeypatch.setattr(served.entry(), "long_document", LongDocument(b"d:1", broken()))
     assert served.search(b"word7") == FOUND.replace(b"d:1", b"d:2")
     assert any("could not be indexed: b'd:1'" in text for _, text in served.server.logged)
 

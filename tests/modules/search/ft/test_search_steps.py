@@ -12,6 +12,8 @@ from typing import Any
 
 import pytest
 
+from miniredis.modules.search.base.incremental_free import free_in_steps
+from miniredis.modules.search.base.long_work import Steps, advance
 from miniredis.modules.search.ft import scheduler
 from miniredis.testing.memory import MemoryClient
 from modules.servers import serving
@@ -100,11 +102,11 @@ def lines_of_steps(monkeypatch: pytest.MonkeyPatch) -> Iterator[list[int]]:
         found[-1] += event == "line"
         return trace
 
-    def run(running: scheduler.Running) -> bool:
+    def run(running: scheduler.RunningQuery) -> bool:
         more = True
         while more:
             found.append(0)
-            more = running.query.step()
+            more = advance(running.steps)
         sys.settrace(before)
         return True
 
@@ -202,14 +204,16 @@ def test_a_long_query_is_freed_in_steps(client: MemoryClient, monkeypatch: pytes
     """This fails if the query is part of a reference cycle, which only a full garbage collection would free."""
     freed = []
 
-    class CountedFree(scheduler.IncrementalFree):
-        def step(self) -> bool:
+    def counted(objects: list[object]) -> Steps:
+        steps = free_in_steps(objects)
+        more = True
+        while more:
             before = sys.getallocatedblocks()
-            more = super().step()
+            more = advance(steps)
             freed.append(before - sys.getallocatedblocks())
-            return more
+            yield
 
-    monkeypatch.setattr(scheduler, "IncrementalFree", CountedFree)
+    monkeypatch.setattr(scheduler, "free_in_steps", counted)
     monkeypatch.setattr(scheduler, "SLICE_NS", -1)
     gc.collect()
     reply = ask(client, command)

@@ -7,10 +7,11 @@ from random import Random
 import pytest
 
 from miniredis.modules.search.analysis.tokenizer import split_words
+from miniredis.modules.search.base.long_work import run_to_end
 from miniredis.modules.search.index import long_documents
 from miniredis.modules.search.index.definition import parse_definition
 from miniredis.modules.search.index.field_values import Value
-from miniredis.modules.search.index.long_documents import LongDocument, end_of_part, is_long
+from miniredis.modules.search.index.long_documents import end_of_part, is_long, put_in_steps
 from miniredis.modules.search.index.search_index import SearchIndex
 from miniredis.modules.search.index.terms import Terms
 
@@ -93,9 +94,7 @@ def test_steps_give_the_same_index(seed: int) -> None:
             random.choice([None, b"abcd", b"dcba"]),
         ]
         at_once.put(key, values, 0.5, b"english", b"%d" % number)
-        document = LongDocument(in_steps, key, values, 0.5, b"english", b"%d" % number)
-        while document.step():
-            pass
+        run_to_end(put_in_steps(in_steps, key, values, 0.5, b"english", b"%d" % number))
         assert content(in_steps) == content(at_once)
 
 
@@ -104,9 +103,8 @@ def test_the_old_version_stays_until_the_last_step() -> None:
     index = SearchIndex(parse_definition(b"i", b"SCHEMA t TEXT".split()))
     index.put(b"a", [b"old"], 1.0, b"english", None)
     old = index.documents.find(b"a")
-    document = LongDocument(index, b"a", [b"many new words " * 20], 1.0, b"english", None)
     steps = 0
-    while document.step():
+    for _ in put_in_steps(index, b"a", [b"many new words " * 20], 1.0, b"english", None):
         steps += 1
         assert index.documents.find(b"a") is old
         assert index.documents.get(old.number) is old

@@ -12,7 +12,6 @@ from miniredis.modules.search.base.ast import ALL_FIELDS
 from miniredis.modules.search.base.doc_sets import mark, mark_in_python
 from miniredis.modules.search.index.postings import (
     BLOCK,
-    PostingCleaning,
     PostingReader,
     Postings,
     frequency_of,
@@ -76,11 +75,7 @@ def test_cleaning_removes_deleted_documents() -> None:
 
 def clean(postings: Postings, alive: bytearray) -> int:
     """Clean all postings; returns the number of steps."""
-    cleaning = PostingCleaning(postings)
-    steps = 1
-    while cleaning.step(alive):
-        steps += 1
-    return steps
+    return len(list(postings.clean(alive))) + 1
 
 
 def test_cleaning_joins_blocks_that_have_become_small() -> None:

@@ -7,10 +7,12 @@ from random import Random
 import pytest
 
 from miniredis.modules.search.analysis.tokenizer import STOPWORDS
+from miniredis.modules.search.base.long_work import run_to_end
 from miniredis.modules.search.execution.iterators import WORK_AT_ONCE
 from miniredis.modules.search.execution.matches import Matches
 from miniredis.modules.search.execution.options import Options
 from miniredis.modules.search.execution.scoring import Scorer
+from miniredis.modules.search.index.cleaning import start_cleaning
 from miniredis.modules.search.index.definition import parse_definition
 from miniredis.modules.search.index.search_index import SearchIndex
 from miniredis.modules.search.query.parser import parse_query
@@ -44,7 +46,7 @@ def test_queries_find_the_current_documents(seed: int) -> None:
             known[key] = (words, tag, number)
         if turn % 300 == 0:
             if turn % 600 == 0:
-                index.clean()
+                run_to_end(start_cleaning(index))
             expected = {
                 b"one": {key for key, (words, _, _) in known.items() if b"one" in words},
                 b"one two": {key for key, (words, _, _) in known.items() if {b"one", b"two"} <= set(words)},

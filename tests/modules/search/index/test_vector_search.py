@@ -26,7 +26,7 @@ def field_of(algorithm: bytes, count: int, has_several: bool = False) -> VectorF
 def steps_of(search: VectorSearch, at_once: int) -> int:
     search._at_once = at_once
     steps = 1
-    while search.step():
+    for _ in search.run():
         steps += 1
     return steps
 
@@ -71,7 +71,7 @@ def test_a_graph_search_with_many_candidates_runs_in_steps() -> None:
     pauses = 0
     search = field.search(struct.pack("f", 50), 3, 100, None, 0)
     search._nodes_at_once = 10
-    while search.step():
+    for _ in search.run():
         pauses += 1
     assert pauses >= 5
     assert search.found == field.graph.search(struct.pack("f", 50), 3, 100, None)
@@ -82,7 +82,7 @@ def test_a_graph_is_searched_for_a_radius_in_steps() -> None:
     search = field.search_within(struct.pack("f", 500.2), 100.0**2, 0.01)
     search._nodes_at_once = 10
     steps = 1
-    while search.step():
+    for _ in search.run():
         steps += 1
     assert sorted(number for _, number in search.found) == list(range(401, 601))
     assert steps >= 200 // 10 or not IS_NATIVE
@@ -93,7 +93,7 @@ def test_documents_may_be_deleted_while_a_graph_is_searched() -> None:
     search = field.search(struct.pack("f", 50), 3, 100, None, 0)
     search._nodes_at_once = 10
     number = 45
-    while search.step():
+    for _ in search.run():
         field.remove(number)
         field.add(1001 + number, [struct.pack("f", 5000 + number)])
         number += 1

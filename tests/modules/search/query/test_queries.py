@@ -27,9 +27,8 @@ def plan(query: str, dialect: int = 2, stems: bool = False) -> str:
     tree = parse_query(query.encode(), DEFINITION, STOPWORDS, dialect, PARAMETERS)
     if stems:
         tree = expanded(tree, stemmer_for(b"english"), DEFINITION)
-    explanation = Explanation(tree, DEFINITION)
-    assert not explanation.step()
-    return " ".join(explanation.part.decode().split())
+    (text,) = Explanation(tree, DEFINITION).pieces()
+    return " ".join(text.decode().split())
 
 
 @pytest.mark.parametrize(

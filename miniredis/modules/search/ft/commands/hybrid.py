@@ -11,6 +11,7 @@ from miniredis.modules.search.aggregation.pipeline import Pipeline, RowSource
 from miniredis.modules.search.aggregation.steps import Group, Step
 from miniredis.modules.search.aggregation.wire_values import rows_to_wire
 from miniredis.modules.search.base.columns import Columns, Row
+from miniredis.modules.search.base.long_work import advance
 from miniredis.modules.search.execution.fusion import BranchHit, FusedHit
 from miniredis.modules.search.ft.aggregate_plan import SCORE, Plan
 from miniredis.modules.search.ft.aggregate_request import GroupClause, LoadClause
@@ -33,7 +34,7 @@ from miniredis.modules.search.ft.query_parsing import open_query
 from miniredis.modules.search.ft.result_cursors import OpenCursor
 from miniredis.modules.search.ft.row_loading import KEY, Load
 from miniredis.modules.search.ft.row_writing import Explained
-from miniredis.modules.search.ft.scheduler import SlicedQuery, reply_in_slices
+from miniredis.modules.search.ft.scheduler import QuerySteps, SlicedQuery, reply_in_slices
 from miniredis.resp.replies import Double, MapReply, Status
 
 hybrids = CommandGroup("module")
@@ -126,25 +127,26 @@ class Hybrid(SlicedQuery):
         pipeline = Pipeline(self._source, self._steps())
         columns = self._plan.last_columns
         self._aggregation = Aggregation(pipeline, columns, ALL, request.fails_on_timeout, ctx.resp, wraps_rows=False)
-        self._searching = branches.search()
-        self._fusing = request.fusion.fuse(branches.texts, branches.vectors, request.is_sorted, self._source.found)
-        self.pending = branches.pending
 
     def _steps(self) -> list[Step]:
         """The steps to run here; without LOAD in a cluster, where shards have loaded the fields."""
         steps = self._plan.steps
         return steps if isinstance(self._branches, LocalBranches) else _without_loads(steps)
 
-    def step(self) -> bool:
-        if self.pending is not None:
-            return True
-        if next(self._searching, False) or next(self._fusing, False):
-            return True
-        return not self._request.has_cursor and self._aggregation.step()
+    def run(self) -> QuerySteps:
+        request, branches = self._request, self._branches
+        if branches.pending is not None:
+            yield branches.pending
+        searching = branches.search()
+        while not self.is_late and advance(searching):
+            yield None
+        yield from request.fusion.fuse(branches.texts, branches.vectors, request.is_sorted, self._source.found)
+        if not request.has_cursor:
+            yield from self._aggregation.run()
 
     def time_is_over(self) -> None:
         self._aggregation.time_is_over()
-        self._searching = iter([])
+        self.is_late = True
 
     def is_long(self) -> bool:
         return self._aggregation.is_long()
@@ -190,7 +192,6 @@ class ShardHybrid(SlicedQuery):
 
     def __init__(self, catalog: Catalog, entry: Entry, ctx: Context, request: HybridRequest) -> None:
         self._branches = LocalBranches(entry, request, True)
-        self._searching = self._branches.search()
         #: For each result: its key, whether it was found by text, its score, the explanation of that, and its row.
         self._parts: list[object] = []
         plan = hybrid_plan(catalog, entry, request, ctx.server.random)
@@ -201,27 +202,25 @@ class ShardHybrid(SlicedQuery):
                 break
             if isinstance(step, Load):
                 self._loads.append(step)
-        self._was_cut = False
 
-    def step(self) -> bool:
-        if not self._was_cut and next(self._searching, False):
-            return True
-        half = self._branches.texts or self._branches.vectors
-        some = half[:MATCHES_AT_ONCE]
-        del half[:MATCHES_AT_ONCE]
-        rows = [self._branches.row(self._columns, found.document) for found in some]
-        for load in self._loads:
-            rows = load.take(rows)
-        is_text = int(half is self._branches.texts)
-        for found, row in zip(some, rows_to_wire(rows), strict=True):
-            self._parts.append([found.document.key, is_text, found.score, found.explanation, row])
-        return len(some) > 0
-
-    def time_is_over(self) -> None:
-        self._was_cut = True
+    def run(self) -> QuerySteps:
+        branches = self._branches
+        searching = branches.search()
+        while not self.is_late and advance(searching):
+            yield None
+        for half in (branches.texts, branches.vectors):
+            while some := half[:MATCHES_AT_ONCE]:
+                del half[:MATCHES_AT_ONCE]
+                rows = [branches.row(self._columns, found.document) for found in some]
+                for load in self._loads:
+                    rows = load.take(rows)
+                is_text = int(half is branches.texts)
+                for found, row in zip(some, rows_to_wire(rows), strict=True):
+                    self._parts.append([found.document.key, is_text, found.score, found.explanation, row])
+                yield None
 
     def reply(self) -> object:
-        return [self._parts, self._columns.names if self._columns.has_everything else None, self._was_cut]
+        return [self._parts, self._columns.names if self._columns.has_everything else None, self.is_late]
 
 
 def shard_hybrid(ctx: Context, argv: list[bytes]) -> object:

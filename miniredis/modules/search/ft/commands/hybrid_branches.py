@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from operator import itemgetter
 from typing import Any, Final
 
@@ -11,6 +10,7 @@ from twisted.internet.defer import Deferred, DeferredList
 from miniredis.modules.search.aggregation.wire_values import rows_from_wire
 from miniredis.modules.search.base.ast import MatchAll, Node, VectorQuery
 from miniredis.modules.search.base.columns import Columns, Row
+from miniredis.modules.search.base.long_work import Steps
 from miniredis.modules.search.base.schema import VECTOR
 from miniredis.modules.search.base.sorted_runs import sort_in_steps
 from miniredis.modules.search.execution.fusion import BranchHit, vector_score
@@ -36,11 +36,11 @@ class Branches:
     def __init__(self) -> None:
         self.texts: list[BranchHit] = []
         self.vectors: list[BranchHit] = []
-        #: Fires when the next step can run; None: at once.
+        #: Fires when `search` can begin; None: at once.
         self.pending: Deferred[None] | None = None
 
-    def search(self) -> Iterator[bool]:
-        """Run both searches; yields True after each step."""
+    def search(self) -> Steps:
+        """Run both searches."""
         raise NotImplementedError
 
     def row(self, columns: Columns, document: Document) -> Row:
@@ -92,22 +92,22 @@ class LocalBranches(Branches):
         #: The number of documents found by vector, also of those outside the window.
         self.vector_count = 0
 
-    def search(self) -> Iterator[bool]:
-        yield from _prepare(self.text_matches)
+    def search(self) -> Steps:
+        yield from self.text_matches.prepare()
         while not self.text_matches.is_over:
             self._text_ranking.take(self.text_matches, MATCHES_AT_ONCE)
-            yield True
+            yield
         yield from _read(self._text_ranking, self.texts)
         if self._allowing is not None:
-            yield from _prepare(self._allowing)
+            yield from self._allowing.prepare()
             while not self._allowing.is_over:
                 for document in self._allowing.several(MATCHES_AT_ONCE):
                     self._allowed[document.number] = 1
-                yield True
-        yield from _prepare(self.vector_matches)
+                yield
+        yield from self.vector_matches.prepare()
         while not self.vector_matches.is_over:
             self._rank_some_vectors()
-            yield True
+            yield
         yield from _read(self._vector_ranking, self.vectors)
 
     def _rank_some_vectors(self) -> None:
@@ -130,16 +130,11 @@ class LocalBranches(Branches):
         return row
 
 
-def _prepare(matches: Matches) -> Iterator[bool]:
-    while not matches.is_ready and matches.prepare():
-        yield True
-
-
-def _read(ranking: TopK, found: list[BranchHit]) -> Iterator[bool]:
+def _read(ranking: TopK, found: list[BranchHit]) -> Steps:
     for hit in ranking.in_order():
         found.append(BranchHit(hit.score, hit.document, hit.explanation))
         if len(found) % MATCHES_AT_ONCE == 0:
-            yield True
+            yield
 
 
 class ClusterBranches(Branches):
@@ -161,7 +156,7 @@ class ClusterBranches(Branches):
         self._results = results
         waiting.callback(None)
 
-    def search(self) -> Iterator[bool]:
+    def search(self) -> Steps:
         answers = self._answers
         replies = [reply for _, result in self._results if (reply := answers.take(result)) is not None]
         answers.demand_some()
@@ -172,7 +167,7 @@ class ClusterBranches(Branches):
                 for part, row in zip(some, rows_from_wire([part[-1] for part in some], with_display), strict=True):
                     self._rows[part[0]] = (names, row)
                 parts += some
-                yield True
+                yield
             if was_cut:
                 answers.miss(True)
         # Number the documents by key, so that every node returns equal scores in the same order.
@@ -183,7 +178,7 @@ class ClusterBranches(Branches):
                 document = Document(key, number, 1.0)
             (self.texts if is_text else self.vectors).append(BranchHit(score, document, explanation))
             if number % MATCHES_AT_ONCE == 0:
-                yield True
+                yield
         for half in (self.texts, self.vectors):
             yield from sort_in_steps(half, lambda found: (-found.score, found.document.number))
         if not self._request.is_range:

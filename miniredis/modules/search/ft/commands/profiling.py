@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Generator, Iterator
+from collections.abc import Callable, Generator
 from typing import Final
 
 from twisted.internet.defer import Deferred, DeferredList
@@ -24,7 +24,7 @@ from miniredis.modules.search.ft.formatting import format_score, short_text
 from miniredis.modules.search.ft.index_access import catalog_of, readable_index
 from miniredis.modules.search.ft.query_parsing import open_query
 from miniredis.modules.search.ft.request import demand_expandable, parse_request
-from miniredis.modules.search.ft.scheduler import SlicedQuery, reply_in_slices
+from miniredis.modules.search.ft.scheduler import QuerySteps, SlicedQuery, reply_in_slices
 from miniredis.modules.search.ft.searching import Search
 from miniredis.resp.encoder import encode_reply
 from miniredis.resp.errors import ReplyError
@@ -61,22 +61,17 @@ class ProfiledQuery(SlicedQuery):
         #: The description of each of the matches, written after the query.
         self.profiles: list[object] = []
         self._written = 0
-        self._writing: Iterator[None] | None = None
+        self._is_writing = False
 
-    def step(self) -> bool:
-        if self._writing is not None:
-            for _ in self._writing:
-                return True
-            return False
-        more = self.query.step()
-        self.pending, self.query.pending = self.query.pending, None
-        if more or not self._matches:
-            return more
-        self._writing = self._write_profiles()
-        return True
+    def run(self) -> QuerySteps:
+        yield from self.query.run()
+        self._is_writing = True
+        for matches in self._matches:
+            yield None
+            self.profiles.append((yield from self._write(matches.profile())))
 
     def time_is_over(self) -> None:
-        if self._writing is None:
+        if not self._is_writing:
             self.query.time_is_over()
 
     def is_long(self) -> bool:
@@ -99,10 +94,6 @@ class ProfiledQuery(SlicedQuery):
             rows.append((b"Iterators profile", [profile] if self.resp == 2 else [[profile]]))
         rows.append((b"Result processors profile", given if self.resp == 2 else [given]))
         return rows
-
-    def _write_profiles(self) -> Iterator[None]:
-        for matches in self._matches:
-            self.profiles.append((yield from self._write(matches.profile())))
 
     def _write(self, part: ProfileNode) -> Generator[None, None, Preencoded]:
         """Encode a part and its children, in steps."""
@@ -177,7 +168,7 @@ class ProfiledMerging(ProfiledQuery):
 
     def __init__(self, query: SlicedQuery, asked: list[Deferred[object]], resp: int, times: ProfileTimes) -> None:
         super().__init__(query, [], resp, times, False)
-        self._asked: Deferred[None] | None = Deferred()
+        self._asked: Deferred[None] = Deferred()
         self._replies: list[tuple[bool, object]] = []
         self._merged_ns = 0
         DeferredList(asked, consumeErrors=True).addCallback(self._answered, self._asked)
@@ -186,14 +177,10 @@ class ProfiledMerging(ProfiledQuery):
         self._replies = replies
         waiting.callback(None)
 
-    def step(self) -> bool:
-        if super().step():
-            return True
-        if self._asked is None:
-            return False
+    def run(self) -> QuerySteps:
+        yield from self.query.run()
         self._merged_ns = self._clock_ns()
-        self.pending, self._asked = self._asked, None
-        return True
+        yield self._asked
 
     def reply(self) -> object:
         reply = self.query.reply()

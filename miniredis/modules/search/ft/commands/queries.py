@@ -12,9 +12,9 @@ from miniredis.modules.search.ft.coordinator.search_merging import merged_search
 from miniredis.modules.search.ft.coordinator.shards import demand_waiting, shards_of
 from miniredis.modules.search.ft.formatting import short_text
 from miniredis.modules.search.ft.index_access import catalog_of, readable_index
-from miniredis.modules.search.ft.query_parsing import TreeBuilding, after_changes
+from miniredis.modules.search.ft.query_parsing import after_changes, build_tree, parser_for
 from miniredis.modules.search.ft.request import parse_request
-from miniredis.modules.search.ft.scheduler import SlicedQuery, reply_in_slices
+from miniredis.modules.search.ft.scheduler import QuerySteps, SlicedQuery, reply_in_slices
 from miniredis.modules.search.ft.searching import search_reply
 from miniredis.modules.search.index.terms import Terms
 from miniredis.modules.search.query.explain import Explanation
@@ -54,35 +54,26 @@ def ft_search(ctx: Context, argv: list[bytes]) -> object:
     return search_reply(catalog_of(ctx), readable_index(ctx, argv), ctx, argv)
 
 
-class Explaining(SlicedQuery):
+class ExplainQuery(SlicedQuery):
     """Parses a query and writes its tree as text, or as a list of lines."""
 
     def __init__(self, ctx: Context, argv: list[bytes], in_lines: bool) -> None:
         entry = readable_index(ctx, argv)
-        definition = entry.definition
-        request = parse_request(argv, ctx.server.config)
-        self._definition = definition
-        self._building = TreeBuilding(argv[2], definition, entry.current_index.stopwords, request)
-        self._explanation: Explanation | None = None
+        self._request = parse_request(argv, ctx.server.config)
+        self._parser = parser_for(argv[2], entry.definition, entry.current_index.stopwords, self._request)
         self._in_lines = in_lines
         self._parts: list[bytes] = []
         self._lines: list[object] = []
 
-    def step(self) -> bool:
-        explanation = self._explanation
-        if explanation is None:
-            if not self._building.step():
-                self._explanation = Explanation(self._building.tree(), self._definition)
-            return True
-        has_more = explanation.step()
-        if self._in_lines:
-            self._lines += [short_text(line) for line in explanation.part.split(b"\n")[:-1]]
-        else:
-            self._parts.append(explanation.part)
-        return has_more
-
-    def time_is_over(self) -> None:
-        """Do nothing: there is no timeout."""
+    def run(self) -> QuerySteps:
+        yield from build_tree(self._parser, self._request)
+        yield None
+        for piece in Explanation(self._parser.tree, self._parser.definition).pieces():
+            if self._in_lines:
+                self._lines += [short_text(line) for line in piece.split(b"\n")[:-1]]
+            else:
+                self._parts.append(piece)
+            yield None
 
     def reply(self) -> object:
         return [*self._lines, short_text(b"")] if self._in_lines else b"".join(self._parts)
@@ -100,7 +91,7 @@ class Explaining(SlicedQuery):
     acl="only search",
 )
 def ft_explain(ctx: Context, argv: list[bytes]) -> object:
-    return reply_in_slices(catalog_of(ctx).engine, Explaining(ctx, argv, False), 0, ctx)
+    return reply_in_slices(catalog_of(ctx).engine, ExplainQuery(ctx, argv, False), 0, ctx)
 
 
 @queries.command(
@@ -112,7 +103,7 @@ def ft_explain(ctx: Context, argv: list[bytes]) -> object:
     acl="only search",
 )
 def ft_explain_cli(ctx: Context, argv: list[bytes]) -> object:
-    return reply_in_slices(catalog_of(ctx).engine, Explaining(ctx, argv, True), 0, ctx)
+    return reply_in_slices(catalog_of(ctx).engine, ExplainQuery(ctx, argv, True), 0, ctx)
 
 
 def in_parts(code: CommandCode) -> CommandCode:

@@ -2,20 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from typing import Final
 
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.modules.search.aggregation.reducers import whole
 from miniredis.modules.search.base.ast import ALL_FIELDS, Node, Word
+from miniredis.modules.search.base.long_work import Steps
 from miniredis.modules.search.execution.suggestions import is_close
 from miniredis.modules.search.ft.coordinator.broadcast import of_all_shards
 from miniredis.modules.search.ft.formatting import format_score
 from miniredis.modules.search.ft.index_access import catalog_of, readable_index
 from miniredis.modules.search.ft.indexer import Entry
+from miniredis.modules.search.ft.query_parsing import wait_for_index
 from miniredis.modules.search.ft.request import parse_request
-from miniredis.modules.search.ft.scheduler import SlicedQuery, reply_in_slices
+from miniredis.modules.search.ft.scheduler import QuerySteps, SlicedQuery, reply_in_slices
 from miniredis.modules.search.index.definition import ArgumentReader
 from miniredis.modules.search.index.fuzzy import FuzzySearch
 from miniredis.modules.search.query.parser import QueryParser
@@ -80,26 +81,14 @@ class SpellCheck(SlicedQuery):
         self._options = options
         self._parser = QueryParser(text, entry.definition, frozenset(), dialect, {})
         self._report = _Report(resp, options.shows_counts)
-        self._steps = self._run()
-
-    def step(self) -> bool:
-        for _ in self._steps:
-            return True
-        return False
-
-    def time_is_over(self) -> None:
-        """Do nothing: there is no timeout."""
 
     def reply(self) -> object:
         return self._report.whole()
 
-    def _run(self) -> Iterator[None]:
-        while self._entry.is_incomplete():
-            self._entry.catch_up()
-            yield
+    def run(self) -> QuerySteps:
+        yield from wait_for_index(self._entry)
         self._index = self._entry.index
-        while self._parser.step():
-            yield
+        yield from self._parser.parse()
         self._report.documents = self._index.documents.size()
         # The nodes to examine, the next one last.
         waiting: list[Node] = [self._parser.tree]
@@ -109,7 +98,7 @@ class SpellCheck(SlicedQuery):
             waiting += reversed(node.children)
             examined += 1
             if examined % NODES_AT_ONCE == 0:
-                yield
+                yield None
             if isinstance(node, Word) and self._is_misspelled(node.text):
                 yield from self._correct(node.text, node.mask)
 
@@ -117,14 +106,13 @@ class SpellCheck(SlicedQuery):
         is_known = self._index.terms.present(word) is not None
         return not is_known and not any(word in excluded for excluded in self._options.excluded)
 
-    def _correct(self, word: bytes, mask: int) -> Iterator[None]:
+    def _correct(self, word: bytes, mask: int) -> Steps:
         """Find the corrections of a word in the fields of `mask`, the most frequent first."""
         options = self._options
         terms = self._index.terms
         found: dict[bytes, float] = {}
         search = FuzzySearch(terms.vocabulary, word, options.distance, terms.size())
-        while search.step():
-            yield
+        yield from search.run()
         for term in search.found:
             postings = terms.present(term)
             if postings is None or term[:1] in b"+~<" or any(term in excluded for excluded in options.excluded):

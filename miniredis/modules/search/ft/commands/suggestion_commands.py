@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from decimal import ROUND_HALF_UP, Decimal
 from typing import Final
 
@@ -10,10 +11,10 @@ from miniredis.commands.declaration import CommandGroup
 from miniredis.commands.key_specs import CHANGE_KEY
 from miniredis.modules.api import NOTIFY_MODULE, ItemReader, ItemWriter, ModuleValue, read_value, write_value
 from miniredis.modules.search.base.object_sizes import SUGGESTION_BYTES
-from miniredis.modules.search.execution.suggestions import Suggestions, SuggestionSearch
+from miniredis.modules.search.execution.suggestions import Suggestions, best_suggestions
 from miniredis.modules.search.ft.formatting import format_score
 from miniredis.modules.search.ft.index_access import catalog_of
-from miniredis.modules.search.ft.scheduler import SlicedQuery, reply_in_slices
+from miniredis.modules.search.ft.scheduler import QuerySteps, SlicedQuery, reply_in_slices
 from miniredis.resp.drawn import PIECE_ITEMS
 from miniredis.resp.errors import ReplyError
 from miniredis.resp.replies import Double
@@ -164,16 +165,22 @@ def _most(argv: list[bytes], at: int) -> int:
 class _SuggestionQuery(SlicedQuery):
     """One FT.SUGGET."""
 
-    def __init__(self, suggestions: Suggestions, search: SuggestionSearch, options: set[bytes]) -> None:
+    def __init__(
+        self, suggestions: Suggestions, search: Iterator[list[tuple[float, bytes]]], options: set[bytes]
+    ) -> None:
         self._entries = suggestions.entries
         self._search = search
         self._has_scores = b"WITHSCORES" in options
         self._has_payloads = b"WITHPAYLOADS" in options
         self._flat: list[object] = []
 
-    def step(self) -> bool:
-        has_more = self._search.step()
-        for score, text in self._search.found:
+    def run(self) -> QuerySteps:
+        for found in self._search:
+            self._add(found)
+            yield None
+
+    def _add(self, found: list[tuple[float, bytes]]) -> None:
+        for score, text in found:
             entry = self._entries.get(text)
             if entry is None:
                 continue  # deleted after an earlier step
@@ -182,10 +189,6 @@ class _SuggestionQuery(SlicedQuery):
                 self._flat.append(Double(_score_text(score)))
             if self._has_payloads:
                 self._flat.append(entry.payload or None)
-        return has_more
-
-    def time_is_over(self) -> None:
-        """Do nothing: there is no timeout."""
 
     def is_long(self) -> bool:
         return len(self._flat) > PIECE_ITEMS
@@ -225,6 +228,6 @@ def ft_sugget(ctx: Context, argv: list[bytes]) -> object:
         return None
     if len(argv[2].decode("utf-8", "surrogateescape")) >= TOO_MANY_CHARACTERS:
         raise ReplyError(b"Invalid query")
-    search = SuggestionSearch(value.suggestions, argv[2], b"FUZZY" in options, most)
+    search = best_suggestions(value.suggestions, argv[2], b"FUZZY" in options, most)
     query = _SuggestionQuery(value.suggestions, search, options)
     return reply_in_slices(catalog_of(ctx).engine, query, 0, ctx)

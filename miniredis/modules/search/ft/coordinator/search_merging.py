@@ -19,7 +19,7 @@ from miniredis.modules.search.ft.coordinator.shards import READ, NoAnswer, Shard
 from miniredis.modules.search.ft.index_access import catalog_of, readable_index
 from miniredis.modules.search.ft.query_parsing import open_query, query_tree
 from miniredis.modules.search.ft.request import SearchRequest, demand_expandable, parse_request
-from miniredis.modules.search.ft.scheduler import SlicedQuery, reply_in_slices
+from miniredis.modules.search.ft.scheduler import QuerySteps, SlicedQuery, reply_in_slices
 from miniredis.modules.search.ft.search_replies import ReplyHit, SearchReply, hit_from_wire
 from miniredis.modules.search.ft.searching import Search
 from miniredis.resp.errors import ReplyError
@@ -126,10 +126,8 @@ class MergedSearch(SlicedQuery):
         self._reply = SearchReply(request, ctx.resp)
         self._answers = Answers(request)
         self._results: list[tuple[bool, object]] = []
-        self._hits: Iterator[ReplyHit] | None = None
         #: The sorts that the hits of a KNN query have yet to pass: by distance, then as the request says.
         self._sorts: list[SortedRuns] = []
-        self._to_skip = request.offset
         self._total = 0
         wanted = request.offset + request.count if request.count else 0
         if nearest >= 0 and wanted:
@@ -137,35 +135,32 @@ class MergedSearch(SlicedQuery):
         words = [*argv, b"LIMIT", b"0", b"%d" % wanted, *shared_options(request)]
         patience = patience_s(request.timeout_ms)
         asked = [shard.ask([READ, *words], lambda: shard_search(ctx, words), patience) for shard in shards]
-        self.pending = Deferred()
-        DeferredList(asked, consumeErrors=True).addCallback(self._answered, self.pending)
+        self._all_answered: Deferred[None] = Deferred()
+        DeferredList(asked, consumeErrors=True).addCallback(self._answered, self._all_answered)
 
     def _answered(self, results: list[tuple[bool, object]], waiting: Deferred[None]) -> None:
         self._results = results
         waiting.callback(None)
 
-    def step(self) -> bool:
-        if self.pending is not None:
-            return True
-        if self._hits is None:
-            self._hits = self._merge()
-        if self._sorts:
-            self._sort_some(self._hits)
-            return True
-        if self._to_skip:
-            self._to_skip = skip_some(self._hits, self._to_skip)
-            return True
-        several = list(islice(self._hits, MERGED_AT_ONCE))
-        for hit in several:
-            self._reply.add(hit)
-        return len(several) == MERGED_AT_ONCE
-
-    def _sort_some(self, hits: Iterator[ReplyHit]) -> None:
-        several = list(islice(hits, MERGED_AT_ONCE))
-        for hit in several:
-            self._sorts[0].add(hit)
-        if not several:
-            self._hits = self._sorts.pop(0).drain()
+    def run(self) -> QuerySteps:
+        """Merge the replies.  There is no timeout here: each shard checks its own."""
+        yield self._all_answered
+        hits = self._merge()
+        for runs in self._sorts:
+            while several := list(islice(hits, MERGED_AT_ONCE)):
+                for hit in several:
+                    runs.add(hit)
+                yield None
+            hits = runs.drain()
+            yield None
+        to_skip = self._request.offset
+        while to_skip:
+            to_skip = skip_some(hits, to_skip)
+            yield None
+        while several := list(islice(hits, MERGED_AT_ONCE)):
+            for hit in several:
+                self._reply.add(hit)
+            yield None
 
     def _merge(self) -> Iterator[ReplyHit]:
         answers = self._answers
@@ -189,9 +184,6 @@ class MergedSearch(SlicedQuery):
         nearest = SortedRuns(self._nearest, lambda hit: (hit.distance, hit.key))
         self._sorts = [nearest, SortedRuns(wanted, place, is_reversed)]
         return chain(*of_shards)
-
-    def time_is_over(self) -> None:
-        """Do nothing: each shard checks its own timeout."""
 
     def is_long(self) -> bool:
         return self._reply.is_long()
