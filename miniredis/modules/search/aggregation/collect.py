@@ -111,7 +111,7 @@ class Collect(Reducer):
             mark = distinct_mark(record.flat)
             if collection.known.get(mark):
                 return
-            collection.known.put(mark, True)
+            collection.known.put(mark, value=True)
         if collection.skipped < self.offset:
             collection.skipped += 1
         elif len(collection.records) != self.count:

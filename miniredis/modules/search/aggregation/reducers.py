@@ -253,7 +253,7 @@ class CountDistinct(Reducer):
         for index in range(len(groups)):
             value = values[index]
             if value is not None and value is not NULL:
-                self._known[groups[index]].put(distinct_mark(value), True)
+                self._known[groups[index]].put(distinct_mark(value), value=True)
 
     def stored(self, group: int) -> int:
         return 4 + 2 * self._known[group].size()
@@ -266,7 +266,7 @@ class CountDistinct(Reducer):
 
     def merge(self, group: int, state: list[object]) -> None:
         for value in state:
-            self._known[group].put(distinct_mark(value), True)
+            self._known[group].put(distinct_mark(value), value=True)
 
 
 class CountRoughly(Reducer):
@@ -358,7 +358,7 @@ class FirstValue(Reducer):
     def open(self) -> None:
         self._values.append(None)
         self._others.append(None)
-        self._is_open.append(True)
+        self._is_open.append(db_index=True)
 
     def take(self, groups: list[int], values: list[object]) -> None:
         for index in range(len(groups)):

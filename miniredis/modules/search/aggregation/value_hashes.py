@@ -212,7 +212,7 @@ class DistinctValues:
         mark = distinct_mark(value)
         if self._known.get(mark):
             return
-        self._known.put(mark, True)
+        self._known.put(mark, value=True)
         key = ValueHash(0)
         key.add(value)
         chains = self._chains if self._moving < 0 else self._next_chains

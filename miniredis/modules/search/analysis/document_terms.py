@@ -61,7 +61,7 @@ class DocumentTerms:
                 if sound:
                     _note(several, once, sound, occurrence)
         self.position = position
-        self.length += count * field.gain(False)
+        self.length += count * field.gain(is_stem=False)
 
 
 def _note(several: dict[bytes, list[int]], once: dict[bytes, int], term: bytes, occurrence: int) -> None:

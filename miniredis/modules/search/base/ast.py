@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from enum import Enum
 from typing import Final
 
 #: The mask of all text fields.
@@ -17,8 +18,8 @@ class Node:
         #: The highest number of words between the children; -1: as the options say.
         self.slop: int = -1
         self.in_order = False
-        #: Whether words that sound alike match: 1 yes, 0 no, -1 as the schema says.
-        self.phonetic: int = -1
+        #: Whether words that sound alike match; None: as the schema says.
+        self.phonetic: bool | None = None
         self.children: list[Node] = []
 
     def restrict(self, mask: int) -> None:
@@ -39,13 +40,13 @@ class Word(Node):
 
 
 class Affix(Node):
-    """Words that contain a text; `opens`: they begin with it, `closes`: they end with it."""
+    """Words that contain a text; `is_prefix`: they begin with it, `is_suffix`: they end with it."""
 
-    def __init__(self, text: bytes, opens: bool, closes: bool) -> None:
+    def __init__(self, text: bytes, is_prefix: bool, is_suffix: bool) -> None:
         super().__init__()
         self.text = text
-        self.opens = opens
-        self.closes = closes
+        self.is_prefix = is_prefix
+        self.is_suffix = is_suffix
 
 
 class Pattern(Node):
@@ -116,7 +117,9 @@ class Tags(Node):
 class Range(Node):
     """The field has a number in the range."""
 
-    def __init__(self, field: bytes, low: float, high: float, without_low: bool, without_high: bool) -> None:
+    def __init__(
+        self, field: bytes, low: float, high: float, without_low: bool = False, without_high: bool = False
+    ) -> None:
         super().__init__()
         self.field = field
         self.low = low
@@ -145,10 +148,19 @@ class Missing(Node):
         self.field = field
 
 
-class Shape(Node):
-    """The field's shape has a relation (see shapes.py) to the shape in `text`."""
+class Relation(Enum):
+    """How the shape of a document relates to that of a query; the values are the numbers in FT.EXPLAIN."""
 
-    def __init__(self, field: bytes, relation: int, text: bytes) -> None:
+    CONTAINS = 1
+    WITHIN = 2
+    DISJOINT = 3
+    INTERSECTS = 4
+
+
+class Shape(Node):
+    """The field's shape has a relation to the shape in `text`."""
+
+    def __init__(self, field: bytes, relation: Relation, text: bytes) -> None:
         super().__init__()
         self.field = field
         self.relation = relation
@@ -201,7 +213,7 @@ def _add_special(node: Node, found: list[Node]) -> None:
 
 def phrase(words: list[bytes]) -> Node:
     """The words side by side."""
-    return Intersection([Word(word, True) for word in words], True)
+    return Intersection([Word(word, is_verbatim=True) for word in words], exact=True)
 
 
 def both(left: Node | None, right: Node | None) -> Node | None:

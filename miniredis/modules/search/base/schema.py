@@ -2,19 +2,25 @@
 
 from __future__ import annotations
 
+from enum import Enum
 from typing import Final
 
 from miniredis.modules.search.base.ast import Node
 from miniredis.modules.search.base.object_sizes import WORD_BYTES
 
-TEXT: Final = 1
-TAG: Final = 2
-NUMERIC: Final = 3
-GEO: Final = 4
-VECTOR: Final = 5
-GEOSHAPE: Final = 6
 
-KIND_NAMES: Final = (b"", b"TEXT", b"TAG", b"NUMERIC", b"GEO", b"VECTOR", b"GEOSHAPE")
+class FieldType(Enum):
+    """The types of fields, with their names in FT.CREATE."""
+
+    TEXT = b"TEXT"
+    TAG = b"TAG"
+    NUMERIC = b"NUMERIC"
+    GEO = b"GEO"
+    VECTOR = b"VECTOR"
+    GEOSHAPE = b"GEOSHAPE"
+
+
+FIELD_TYPES: Final = {kind.value: kind for kind in FieldType}
 
 #: The weight of a stem, as a share of the word's weight.
 STEM_SHARE: Final = 0.2
@@ -55,10 +61,10 @@ ELEMENT_BYTES: Final = {b"FLOAT32": 4, b"FLOAT64": 8, b"FLOAT16": 2, b"BFLOAT16"
 class Field:
     """A field of an index.  `path` locates its value in a document; queries use `name`."""
 
-    def __init__(self, path: bytes, name: bytes) -> None:
+    def __init__(self, path: bytes, name: bytes, kind: FieldType) -> None:
         self.path = path
         self.name = name
-        self.kind: int = 0
+        self.kind = kind
         #: Its index in the schema.
         self.number: int = 0
         #: Its index among the text fields, which is its bit in field masks; -1 for other types.
@@ -147,7 +153,7 @@ class Definition:
         field.number = len(self.fields)
         self.fields.append(field)
         self.by_name[field.name] = field
-        if field.kind == TEXT:
+        if field.kind is FieldType.TEXT:
             field.text_number = len(self.text_fields)
             self.text_fields.append(field)
         if field.is_sortable:

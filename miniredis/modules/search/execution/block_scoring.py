@@ -45,6 +45,9 @@ class Formula(IntEnum):
 # How a child joins its parent.  Place 1 and up: it is this child of an intersection.
 FIRST: Final = -1  # only the first child that matches scores
 EACH: Final = 0
+# The last argument of `add_marked`: which documents of a child match.
+MARKED: Final = False
+UNMARKED: Final = True
 #: An intersection of more children cannot count them in a byte.
 MAX_CHILDREN: Final = 250
 #: A prefix with more words is scored by its iterator: each word takes time for each page, even without a match.
@@ -147,7 +150,7 @@ class ConstantScorer(BlockScorer):
         lengths = page.stats.lengths
         if self._marks is not None:
             own = self._marks[start : start + PAGE]
-            native.add_marked(marks, scores, own, 1, None, self._score, way, False)
+            native.add_marked(marks, scores, own, 1, None, self._score, way, MARKED)
         else:
             self._at = native.add_postings(
                 marks, scores, start, self._numbers, None, self._at, 0, way, self._weighing, lengths, None
@@ -188,7 +191,7 @@ class CombinedScorer(BlockScorer):
 
     def add(self, page: Page, marks: bytearray, scores: Scores, way: int) -> None:
         self.fill(page)
-        native.add_marked(marks, scores, self.marks, self.mark, self.scores, self.weight, way, False)
+        native.add_marked(marks, scores, self.marks, self.mark, self.scores, self.weight, way, MARKED)
 
 
 class PhraseScorer(CombinedScorer):
@@ -213,11 +216,11 @@ class NotScorer(BlockScorer):
     """All documents that the child does not match."""
 
     def __init__(self, child: BlockScorer) -> None:
-        self._child = CombinedScorer([child], 1.0, EACH, False)
+        self._child = CombinedScorer([child], 1.0, EACH, has_scores=False)
 
     def add(self, page: Page, marks: bytearray, scores: Scores, way: int) -> None:
         self._child.fill(page)
-        native.add_marked(marks, scores, self._child.marks, 1, None, 0.0, way, True)
+        native.add_marked(marks, scores, self._child.marks, 1, None, 0.0, way, UNMARKED)
 
 
 def block_scorer_of(iterator: DocIterator, similarity: Similarity | None) -> BlockScorer | None:
@@ -232,7 +235,7 @@ def block_scorer_of(iterator: DocIterator, similarity: Similarity | None) -> Blo
             return ConstantScorer(iterator, 0.0)
         if isinstance(iterator, TermSetIterator):
             words = _block_scorers_of([*iterator.words], similarity) if len(iterator.words) <= MAX_WORDS else None
-            return None if words is None else CombinedScorer(words, iterator.weight, FIRST, True)
+            return None if words is None else CombinedScorer(words, iterator.weight, FIRST, has_scores=True)
         return ConstantScorer(iterator, iterator.score(similarity))
     if isinstance(iterator, MatchAllIterator):
         return MatchAllScorer(similarity, iterator.weight)

@@ -159,7 +159,7 @@ class HeapUnionIterator(UnionIterator):
     """A union of many children: a heap finds those that must move."""
 
     def __init__(self, children: list[DocIterator], weight: float, budget: Budget) -> None:
-        super().__init__(children, weight, False)
+        super().__init__(children, weight, first_only=False)
         self._budget = budget
         #: (number of the child's match, place among the children)
         self._heap: list[tuple[int, int]] = [(0, place) for place in range(len(children))]
@@ -204,7 +204,7 @@ def any_of(children: list[DocIterator], weight: float, budget: Budget) -> DocIte
     """The union of some iterators."""
     if len(children) > FEW_CHILDREN:
         return HeapUnionIterator(children, weight, budget)
-    return UnionIterator(children, weight, False)
+    return UnionIterator(children, weight, first_only=False)
 
 
 class TermSetIterator(ListIterator):

@@ -12,7 +12,7 @@ from miniredis.datatypes.sorted_sets.geo import Circle
 from miniredis.modules.search.base.ast import GeoRadius, Keys, Node, Shape, VectorQuery
 from miniredis.modules.search.base.doc_sets import Numbers, mark
 from miniredis.modules.search.base.long_work import Steps
-from miniredis.modules.search.base.schema import GEO, GEOSHAPE, VECTOR
+from miniredis.modules.search.base.schema import FieldType
 from miniredis.modules.search.base.split_dict import SplitDict
 from miniredis.modules.search.index.doc_table import DocTable
 from miniredis.modules.search.index.geoshape import NoShape, Shapes
@@ -162,13 +162,13 @@ def search_for(node: Node, index: SearchIndex) -> DocumentSearch | None:
         field = index.definition.field(node.field)
         if field is None or field.no_index:
             return None
-        if isinstance(node, VectorQuery) and field.kind == VECTOR:
+        if isinstance(node, VectorQuery) and field.kind is FieldType.VECTOR:
             check_vector_options(node, field)
             if node.count < 0 and node.radius >= 0:
                 return RadiusSearch(index, node, index.vectors[field.number])
-        if isinstance(node, GeoRadius) and field.kind == GEO:
+        if isinstance(node, GeoRadius) and field.kind is FieldType.GEO:
             return CircleSearch(index, node, index.numbers[field.number])
-        if isinstance(node, Shape) and field.kind == GEOSHAPE:
+        if isinstance(node, Shape) and field.kind is FieldType.GEOSHAPE:
             return GeoShapeSearch(index, node, index.shapes[field.number])
     return None
 

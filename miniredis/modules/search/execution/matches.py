@@ -16,7 +16,7 @@ from typing import Final
 
 from miniredis.modules.search.base.ast import Node, VectorQuery, special_nodes
 from miniredis.modules.search.base.long_work import Steps, run_to_end
-from miniredis.modules.search.base.schema import VECTOR
+from miniredis.modules.search.base.schema import FieldType
 from miniredis.modules.search.base.sorted_runs import SortedRuns
 from miniredis.modules.search.base.split_dict import SplitDict
 from miniredis.modules.search.execution.block_scoring import BlockMatches, block_matches_of, prefetch_matches
@@ -337,7 +337,7 @@ class Matches:
         self._nearest = []
         self._nearest_name = node.distance_name
         field = self._index.definition.field(node.field)
-        if field is None or field.kind != VECTOR:
+        if field is None or field.kind is not FieldType.VECTOR:
             return
         vectors = self._index.vectors[field.number]
         allowed: bytearray | None = None

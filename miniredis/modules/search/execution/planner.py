@@ -26,7 +26,7 @@ from miniredis.modules.search.base.ast import (
 )
 from miniredis.modules.search.base.doc_sets import Numbers, mark
 from miniredis.modules.search.base.long_work import Steps, run_to_end
-from miniredis.modules.search.base.schema import GEO, GEOSHAPE, NUMERIC, TAG, VECTOR, Field
+from miniredis.modules.search.base.schema import Field, FieldType
 from miniredis.modules.search.base.split_dict import SplitDict
 from miniredis.modules.search.execution.combined_iterators import (
     LISTS_AT_ONCE,
@@ -127,7 +127,7 @@ class Planner:
         """Find the iterator of a node before that of its parent.  Ignores errors: `find` raises them for the parent."""
         try:
             if isinstance(parent, Tags):
-                field = self._field(parent.field, TAG)
+                field = self._field(parent.field, FieldType.TAG)
                 found = None if field is None else self._tag(field, node, parent.weight)
             else:
                 found = self.find(node)
@@ -165,12 +165,14 @@ class Planner:
         if isinstance(node, (Affix, Pattern, Fuzzy)):
             terms = self.known.get(id(node))
             if terms is None:
-                terms = expansions(index.terms.vocabulary, False, in_lower_case(node), self.options)
+                terms = expansions(
+                    index.terms.vocabulary, are_tags=False, node=in_lower_case(node), options=self.options
+                )
             return self._first_of([self._word(term, node.mask, 1.0) for term in terms], node.weight)
         if isinstance(node, Tags):
             return self._tags(node)
         if isinstance(node, Range):
-            field = self._field(node.field, NUMERIC)
+            field = self._field(node.field, FieldType.NUMERIC)
             if field is None:
                 return None
             lists = index.numbers[field.number].find(node.low, node.high, node.without_low, node.without_high)
@@ -192,7 +194,7 @@ class Planner:
         if isinstance(node, Keys):
             return self._unscored(node)
         if isinstance(node, Shape):
-            return None if self._field(node.field, GEOSHAPE) is None else self._unscored(node)
+            return None if self._field(node.field, FieldType.GEOSHAPE) is None else self._unscored(node)
         if isinstance(node, Missing):
             field = index.definition.field(node.field)
             if field is not None and field.number in index.missing:
@@ -209,9 +211,9 @@ class Planner:
         self.to_collect.append(_mark_lists(lists, marks))
         return ListIterator([], weight, marks, count)
 
-    def _field(self, name: bytes, kind: int) -> Field | None:
+    def _field(self, name: bytes, kind: FieldType) -> Field | None:
         field = self.index.definition.field(name)
-        return field if field is not None and field.kind == kind and not field.no_index else None
+        return field if field is not None and field.kind is kind and not field.no_index else None
 
     def _word(self, term: bytes, mask: int, weight: float) -> TermIterator | None:
         postings = self.index.terms.get(term)
@@ -230,16 +232,18 @@ class Planner:
                 return None
             found.append(iterator)
         if node.exact:
-            return IntersectionIterator(found, node.weight, 0, True, self.budget)
+            return IntersectionIterator(found, node.weight, 0, in_order=True, budget=self.budget)
         slop = self.options.slop if node.slop == -1 else node.slop
         in_order = self.options.in_order or node.in_order
         if in_order or slop >= 0:
             self._demand_places(node.mask)
         if in_order:
-            return IntersectionIterator(found, node.weight, ANYWHERE if slop < 0 else slop, True, self.budget)
+            return IntersectionIterator(
+                found, node.weight, ANYWHERE if slop < 0 else slop, in_order=True, budget=self.budget
+            )
         # Rarest first: it skips most documents.
         found.sort(key=_estimate)
-        return IntersectionIterator(found, node.weight, slop, False, self.budget)
+        return IntersectionIterator(found, node.weight, slop, in_order=False, budget=self.budget)
 
     def _demand_places(self, mask: int) -> None:
         """Raise an error reply if a field in `mask` has no word order: its JSON path may match several values."""
@@ -259,12 +263,12 @@ class Planner:
             return many
         children: list[DocIterator] = []
         children.extend(words)
-        return UnionIterator(children, weight, True) if children else None
+        return UnionIterator(children, weight, first_only=True) if children else None
 
     # -- tags
 
     def _tags(self, node: Tags) -> DocIterator | None:
-        field = self._field(node.field, TAG)
+        field = self._field(node.field, FieldType.TAG)
         if field is None:
             return None
         found: list[DocIterator] = []
@@ -287,7 +291,7 @@ class Planner:
             return self._one_tag(tags, tag_text(field, b" ".join(words)), weight)
         names = self.known.get(id(node))
         if names is None:
-            names = expansions(tags.vocabulary, True, tag_node(field, node), self.options)
+            names = expansions(tags.vocabulary, are_tags=True, node=tag_node(field, node), options=self.options)
         iterators = [self._one_tag(tags, name, 1.0) for name in names]
         return iterators[0] if len(iterators) == 1 else self._first_of(iterators, weight)
 
@@ -300,7 +304,7 @@ class Planner:
     # -- positions, vectors and keys
 
     def _geo_radius(self, node: GeoRadius) -> DocIterator | None:
-        field = self._field(node.field, GEO)
+        field = self._field(node.field, FieldType.GEO)
         if field is None:
             return None
         search = self._searched(node)
@@ -313,7 +317,7 @@ class Planner:
         return kind(found.numbers(), node.weight, found.marks, found.count)
 
     def _within_distance(self, node: VectorQuery) -> DocIterator | None:
-        if self._field(node.field, VECTOR) is None:
+        if self._field(node.field, FieldType.VECTOR) is None:
             return None
         if node.radius < 0:
             raise ReplyError(

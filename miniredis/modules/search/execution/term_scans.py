@@ -7,7 +7,7 @@ from typing import Final
 from miniredis.modules.search.analysis.tokenizer import lower_case
 from miniredis.modules.search.base.ast import Affix, Fuzzy, Node, Pattern, Tags
 from miniredis.modules.search.base.long_work import Steps, run_to_end
-from miniredis.modules.search.base.schema import TAG, Field
+from miniredis.modules.search.base.schema import Field, FieldType
 from miniredis.modules.search.execution.options import Options
 from miniredis.modules.search.index.fuzzy import FuzzySearch
 from miniredis.modules.search.index.search_index import SearchIndex
@@ -21,7 +21,7 @@ TERMS_AT_ONCE: Final = 2000
 def in_lower_case(node: Node) -> Node:
     """Put the text in lower case, as words are indexed."""
     if isinstance(node, Affix):
-        return Affix(lower_case(unescape(node.text)), node.opens, node.closes)
+        return Affix(lower_case(unescape(node.text)), node.is_prefix, node.is_suffix)
     return node
 
 
@@ -34,7 +34,7 @@ def tag_text(field: Field, text: bytes) -> bytes:
 def tag_node(field: Field, node: Node) -> Node:
     """The same node with its text spelled as the field's tags are."""
     if isinstance(node, Affix):
-        return Affix(tag_text(field, node.text), node.opens, node.closes)
+        return Affix(tag_text(field, node.text), node.is_prefix, node.is_suffix)
     return Pattern(tag_text(field, node.text)) if isinstance(node, Pattern) else node
 
 
@@ -74,24 +74,30 @@ def scans_of(nodes: list[Node], index: SearchIndex, options: Options) -> list[Te
     for node in nodes:
         if isinstance(node, Tags):
             field = index.definition.field(node.field)
-            if field is not None and field.kind == TAG:
+            if field is not None and field.kind is FieldType.TAG:
                 for child in node.children:
                     if _looks_at_all(child):
                         vocabulary = index.tags[field.number].vocabulary
-                        found.append(TermScan(vocabulary, True, child, tag_node(field, child), options))
+                        found.append(
+                            TermScan(
+                                vocabulary, are_tags=True, node=child, wanted=tag_node(field, child), options=options
+                            )
+                        )
         elif _looks_at_all(node):
-            found.append(TermScan(index.terms.vocabulary, False, node, in_lower_case(node), options))
+            found.append(
+                TermScan(index.terms.vocabulary, are_tags=False, node=node, wanted=in_lower_case(node), options=options)
+            )
     return found
 
 
 def _looks_at_all(node: Node) -> bool:
     """Whether a `TermScan` must find the terms, since they can be anywhere in the vocabulary."""
-    return isinstance(node, (Pattern, Fuzzy)) or (isinstance(node, Affix) and not node.opens)
+    return isinstance(node, (Pattern, Fuzzy)) or (isinstance(node, Affix) and not node.is_prefix)
 
 
 def expansions(vocabulary: TermDictionary, are_tags: bool, node: Node, options: Options) -> list[bytes]:
     """The terms that match an affix, a pattern or a fuzzy word."""
-    if isinstance(node, Affix) and node.opens:
+    if isinstance(node, Affix) and node.is_prefix:
         if len(node.text) < options.min_affix:
             return []
         return vocabulary.beginning(node.text, options.max_expansions)
@@ -106,6 +112,6 @@ def _chosen(terms: list[bytes], are_tags: bool, node: Node, options: Options) ->
     if isinstance(node, Affix):
         if len(node.text) < options.min_affix:
             return []
-        return containing(terms, node.text, node.closes, most, are_tags)
+        return containing(terms, node.text, node.is_suffix, most, are_tags)
     assert isinstance(node, Pattern)
     return fitting(terms, node.text, most)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator
+from enum import Enum, auto
 from typing import Any, Final
 
 from miniredis.modules.search.base.sorted_runs import RUN, SortedRuns
@@ -13,6 +14,14 @@ from miniredis.modules.search.index.doc_table import Document, SortValue
 
 #: Hits kept beyond twice the wanted number, so that sorting is rare.
 SPARE: Final = 32
+
+
+class Order(Enum):
+    #: The highest score first; of equal ones, the lowest document number.
+    BY_SCORE = auto()
+    #: By sort key, and equal ones by document number in the same direction.
+    ASCENDING = auto()
+    DESCENDING = auto()
 
 
 class Hit:
@@ -28,12 +37,12 @@ class Hit:
         self.explanation: object = None
 
 
-class _Order:
-    """The sort keys of hits in runs.  Only scores descend while ties ascend."""
+class _SortKey:
+    """The sort keys of hits in runs."""
 
-    def __init__(self, descends: bool, ties_descend: bool, by_name: bool) -> None:
-        self._descends = descends
-        self._by_score = descends and not ties_descend
+    def __init__(self, order: Order, by_name: bool) -> None:
+        self._descends = order is Order.DESCENDING
+        self._by_score = order is Order.BY_SCORE
         self._by_name = by_name
 
     def place(self, hit: Hit) -> Any:
@@ -42,28 +51,26 @@ class _Order:
 
 
 class TopK:
-    """The first `wanted` matches by sort key.  Equal ones are ordered by number; `ties_descend` reverses that.
+    """The first `wanted` matches in an order.
 
     With `by_name` equal ones are ordered by the documents' keys, which gives the same order on all servers.
     """
 
-    def __init__(
-        self, wanted: int, descends: bool, ties_descend: bool, explains: bool = False, by_name: bool = False
-    ) -> None:
+    def __init__(self, wanted: int, order: Order, explains: bool = False, by_name: bool = False) -> None:
         self._wanted = wanted
-        self._descends = descends
-        self._ties_descend = ties_descend
+        self._descends = order is not Order.ASCENDING
+        self._ties_descend = order is Order.DESCENDING
         self._explains = explains
         self._by_name = by_name
         #: Whether a later document with an equal key ranks lower.
-        self._ties_are_behind = not by_name and not ties_descend
+        self._ties_are_behind = not by_name and not self._ties_descend
         self._hits: list[Hit] = []
         self._nulls: list[Hit] = []
         self._without: list[Hit] = []
         #: If more than RUN hits are wanted, all hits are here.
         self._runs: SortedRuns | None = None
         if wanted > RUN:
-            self._runs = SortedRuns(wanted, _Order(descends, ties_descend, by_name).place, descends and ties_descend)
+            self._runs = SortedRuns(wanted, _SortKey(order, by_name).place, self._ties_descend)
         #: Scores up to this one cannot be in the top k; valid only while matches arrive by document number.
         self._too_low: float = float("-inf")
         #: The last sort value that can be in the top k; None: not known yet.
@@ -126,7 +133,7 @@ class TopK:
         return taken
 
     def _lowest_sign(self) -> float | None:
-        """Sort values up to this one (their negatives, if they ascend) are behind the top k; None: not known yet."""
+        """Sort values up to this one (their negatives, if they ascend) cannot enter the top k; None: not known yet."""
         if not self._wanted:
             return math.inf
         if not isinstance(self._last_key, float):
@@ -144,7 +151,7 @@ class TopK:
                 self.add(Hit(document, key, 0.0))
 
     def _is_behind(self, key: SortValue) -> bool:
-        """Whether a sort value, of a document with a higher number than all before, is behind the top k."""
+        """Whether this value is too low to enter the top k; ties usually lose, since document numbers only grow."""
         last = self._last_key
         if key is None:
             return True

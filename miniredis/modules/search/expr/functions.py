@@ -70,11 +70,11 @@ def _rounded(number: float, up: bool) -> float:
 
 
 def _log(number: float) -> float:
-    return _logarithm(number, False)
+    return _logarithm(number, base2=False)
 
 
 def _log2(number: float) -> float:
-    return _logarithm(number, True)
+    return _logarithm(number, base2=True)
 
 
 def _root(number: float) -> float:
@@ -82,11 +82,11 @@ def _root(number: float) -> float:
 
 
 def _ceiling(number: float) -> float:
-    return _rounded(number, True)
+    return _rounded(number, up=True)
 
 
 def _floor(number: float) -> float:
-    return _rounded(number, False)
+    return _rounded(number, up=False)
 
 
 # -- texts

@@ -7,6 +7,7 @@ are left-associative.  A minus directly before a digit belongs to the number: `5
 from __future__ import annotations
 
 import re
+from enum import Enum, auto
 from typing import Final
 
 from miniredis.modules.search.base.values import NULL
@@ -33,12 +34,17 @@ MAX_DEPTH: Final = 200
 
 _MISSING: Final = b"Missing (or badly formatted) value for "
 
-_END: Final = 0
-_NUMBER: Final = 1
-_TEXT: Final = 2
-_PROPERTY: Final = 3
-_SYMBOL: Final = 4
-_SIGN: Final = 5
+
+class _Kind(Enum):
+    """The kinds of tokens."""
+
+    END = auto()
+    NUMBER = auto()
+    TEXT = auto()
+    PROPERTY = auto()
+    SYMBOL = auto()
+    SIGN = auto()
+
 
 _NAME: Final = rb"(?:[^\x00-\x20!-/:-@\[-`{-\x7f]|_|\\[!-/:-@\[-`{-~\s])+"
 _token: Final = re.compile(
@@ -49,7 +55,13 @@ _token: Final = re.compile(
     rb"|(?P<sign>==|!=|<=|>=|&&|\|\||[-+*/%^()<>!,])",
     re.DOTALL,
 )
-_KINDS: Final = {"number": _NUMBER, "text": _TEXT, "property": _PROPERTY, "symbol": _SYMBOL, "sign": _SIGN}
+_KINDS: Final = {
+    "number": _Kind.NUMBER,
+    "text": _Kind.TEXT,
+    "property": _Kind.PROPERTY,
+    "symbol": _Kind.SYMBOL,
+    "sign": _Kind.SIGN,
+}
 _texts: Final = {b'"': re.compile(rb'"(?:[^"\\]|\\.)*"', re.DOTALL), b"'": re.compile(rb"'(?:[^'\\]|\\.)*'", re.DOTALL)}
 _escape: Final = re.compile(rb"\\([!-/:-@\[-`{-~\s])")
 
@@ -62,13 +74,13 @@ _LEVELS: Final = {
 
 
 class _Token:
-    def __init__(self, kind: int, text: bytes, at: int) -> None:
+    def __init__(self, kind: _Kind, text: bytes, at: int) -> None:
         self.kind = kind
         self.text = text
         self.at = at
 
     def is_sign(self, sign: bytes) -> bool:
-        return self.kind == _SIGN and self.text == sign
+        return self.kind is _Kind.SIGN and self.text == sign
 
 
 def _tokens(source: bytes) -> list[_Token]:
@@ -90,7 +102,7 @@ def _tokens(source: bytes) -> list[_Token]:
             text = whole.group()
             at = whole.end()
         found.append(_Token(_KINDS[name], text, match.start()))
-    found.append(_Token(_END, b"", found[-1].at if found else 0))
+    found.append(_Token(_Kind.END, b"", found[-1].at if found else 0))
     return found
 
 
@@ -98,7 +110,7 @@ def parse_expression(source: bytes) -> Expression:
     """Parse an expression; call `bind` before `value`.  Raises an error reply."""
     parser = _Parser(source)
     tree = parser.expression(0)
-    if parser.peek().kind != _END:
+    if parser.peek().kind is not _Kind.END:
         raise parser.syntax_error()
     return tree
 
@@ -127,7 +139,7 @@ class _Parser:
         """The error for the current token; its text names the last token that is no operator."""
         near = b""
         for token in self.tokens[: self.at + 1]:
-            if token.kind not in (_SIGN, _END):
+            if token.kind not in (_Kind.SIGN, _Kind.END):
                 near = token.text
         reason = b": " + why if why else b""
         return ReplyError(b"Syntax error at offset %d near '" % self.peek().at + near + b"'" + reason)
@@ -141,7 +153,7 @@ class _Parser:
         operations: Operations | None = None
         while True:
             token = self.peek()
-            own = _LEVELS.get(token.text, 0) if token.kind == _SIGN else 0
+            own = _LEVELS.get(token.text, 0) if token.kind is _Kind.SIGN else 0
             if own <= level:
                 break
             self.at += 1
@@ -161,13 +173,13 @@ class _Parser:
 
     def _operand(self) -> Expression:
         token = self.next()
-        if token.kind == _NUMBER:
+        if token.kind is _Kind.NUMBER:
             return Constant(float(token.text))
-        if token.kind == _TEXT:
+        if token.kind is _Kind.TEXT:
             return Constant(_escape.sub(rb"\1", token.text[1:-1]))
-        if token.kind == _PROPERTY:
+        if token.kind is _Kind.PROPERTY:
             return Property(token.text)
-        if token.kind == _SYMBOL:
+        if token.kind is _Kind.SYMBOL:
             return self._symbol(token.text)
         if token.is_sign(b"("):
             inner = self.expression(0)
@@ -178,7 +190,7 @@ class _Parser:
             return Negation(self.expression(1))
         if token.is_sign(b"-"):
             number = self.next()
-            if number.kind == _NUMBER:
+            if number.kind is _Kind.NUMBER:
                 return Constant(-float(number.text))
         self.at -= 1
         raise self.syntax_error()
@@ -211,10 +223,10 @@ class _Parser:
     def _unknown(self, complaint: bytes) -> Expression:
         """The error for an unknown name.  Which one is replied, and when, depends on the next token."""
         token = self.peek()
-        if token.kind == _END:
+        if token.kind is _Kind.END:
             if self.depth == 1:
                 raise ReplyError(complaint)
             return Unknown(complaint)
-        if token.kind != _SIGN or token.text in (b"(", b"!"):
+        if token.kind is not _Kind.SIGN or token.text in (b"(", b"!"):
             raise self.syntax_error(complaint)
         raise ReplyError(complaint)

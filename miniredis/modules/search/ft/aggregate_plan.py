@@ -8,7 +8,7 @@ from typing import Final
 from miniredis.modules.search.aggregation.reducers import Reducer
 from miniredis.modules.search.aggregation.steps import Apply, Filter, Group, Limit, Sort, Step
 from miniredis.modules.search.base.columns import Columns
-from miniredis.modules.search.base.schema import NUMERIC, Definition
+from miniredis.modules.search.base.schema import Definition, FieldType
 from miniredis.modules.search.expr.parser import parse_expression
 from miniredis.modules.search.ft.aggregate_reducers import make_reducer
 from miniredis.modules.search.ft.aggregate_request import (
@@ -97,7 +97,7 @@ class Plan:
                     raise ReplyError(complaint % name)
                 missing.append(ReturnField(name, name))
                 place = columns.place(name)
-            if field is not None and field.kind == NUMERIC and columns.has_everything:
+            if field is not None and field.kind is FieldType.NUMERIC and columns.has_everything:
                 columns.numeric.add(place)
             found.append(place)
         if missing:

@@ -28,15 +28,15 @@ from miniredis.resp.errors import ReplyError
 
 #: Reducers whose only argument is a property.
 PLAIN: Final[dict[bytes, Callable[[], Reducer]]] = {
-    b"SUM": lambda: Sum(False),
-    b"AVG": lambda: Sum(True),
-    b"MIN": lambda: Extreme(True),
-    b"MAX": lambda: Extreme(False),
+    b"SUM": lambda: Sum(is_average=False),
+    b"AVG": lambda: Sum(is_average=True),
+    b"MIN": lambda: Extreme(is_lowest=True),
+    b"MAX": lambda: Extreme(is_lowest=False),
     b"STDDEV": Deviation,
     b"COUNT_DISTINCT": CountDistinct,
-    b"COUNT_DISTINCTISH": lambda: CountRoughly(False, False),
-    b"HLL": lambda: CountRoughly(True, False),
-    b"HLL_SUM": lambda: CountRoughly(False, True),
+    b"COUNT_DISTINCTISH": lambda: CountRoughly(gives_registers=False, takes_registers=False),
+    b"HLL": lambda: CountRoughly(gives_registers=True, takes_registers=False),
+    b"HLL_SUM": lambda: CountRoughly(gives_registers=False, takes_registers=True),
     b"TOLIST": ToList,
 }
 

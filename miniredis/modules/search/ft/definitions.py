@@ -4,7 +4,14 @@ from __future__ import annotations
 
 from typing import Final
 
-from miniredis.modules.search.base.schema import KIND_NAMES, TAG, TEXT, VAMANA, Definition, Field, VectorOptions
+from miniredis.modules.search.base.schema import (
+    KIND_NAMES,
+    VAMANA,
+    Definition,
+    Field,
+    FieldType,
+    VectorOptions,
+)
 from miniredis.modules.search.ft.catalog import Catalog
 
 
@@ -38,25 +45,25 @@ _OPTIONS: Final = frozenset(
 
 def field_words(field: Field, on_json: bool) -> list[bytes]:
     """The arguments of FT.CREATE for one field."""
-    words = [field.path, b"AS", field.name, KIND_NAMES[field.kind]]
+    words = [field.path, b"AS", field.name, field.kind.value]
     if field.vector is not None:
         words += _vector_words(field.vector)
     elif field.kind == KIND_NAMES.index(b"GEOSHAPE"):
         words.append(field.coordinates)
     # A file may have options that the type of the field does not take.
-    has_words, is_vector = field.kind in (TEXT, TAG), field.vector is not None
+    has_words, is_vector = field.kind in (FieldType.TEXT, FieldType.TAG), field.vector is not None
     for name, given in (
-        (b"NOSTEM", field.no_stem and field.kind == TEXT),
+        (b"NOSTEM", field.no_stem and field.kind is FieldType.TEXT),
         (b"CASESENSITIVE", field.case_sensitive),
         (b"WITHSUFFIXTRIE", field.suffix_trie and has_words),
     ):
         if given:
             words.append(name)
-    if field.kind == TEXT:
+    if field.kind is FieldType.TEXT:
         words += [b"WEIGHT", b"%r" % field.weight]
         if field.phonetic:
             words += [b"PHONETIC", field.phonetic]
-    elif field.kind == TAG and (field.has_own_separator or not on_json):
+    elif field.kind is FieldType.TAG and (field.has_own_separator or not on_json):
         words += [b"SEPARATOR", field.separator]
     if field.is_sortable and not is_vector:
         words.append(b"SORTABLE")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from miniredis.modules.search.analysis.phonetic import shared_phonetic
 from miniredis.modules.search.analysis.tokenizer import SYNONYM_MARK, Stemmer
-from miniredis.modules.search.base.schema import TEXT, Definition
+from miniredis.modules.search.base.schema import Definition, FieldType
 from miniredis.modules.search.execution.snippets import Marks, Summary, fragments_of, highlighted, summarized
 from miniredis.modules.search.index.definition import ArgumentReader
 from miniredis.resp.errors import ReplyError
@@ -108,7 +108,7 @@ class Highlight:
             if not (is_marked or is_short):
                 continue
             field = definition.field(name)
-            is_text = field is not None and field.kind == TEXT
+            is_text = field is not None and field.kind is FieldType.TEXT
             fragments = fragments_of(text, finder.term_of, stopwords) if is_text else []
             marks = self.marks if is_marked else None
             if is_short:

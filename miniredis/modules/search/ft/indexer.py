@@ -12,7 +12,7 @@ from typing import Final
 from miniredis.dispatch.executor import Engine
 from miniredis.keyspace.key_prefixes import KeyPrefixes
 from miniredis.modules.search.base.long_work import Steps, advance
-from miniredis.modules.search.base.schema import NUMERIC, Definition
+from miniredis.modules.search.base.schema import Definition, FieldType
 from miniredis.modules.search.base.values import parsed_number
 from miniredis.modules.search.expr.document_filter import DocumentFilter
 from miniredis.modules.search.ft.key_scan import KeyScan
@@ -346,7 +346,9 @@ def _passes_filter(condition: DocumentFilter, definition: Definition, source: So
     for name in condition.names:
         field = definition.field(name)
         text = source.text(name if field is None else field.path)
-        number = parsed_number(text) if text is not None and field is not None and field.kind == NUMERIC else None
+        number = (
+            parsed_number(text) if text is not None and field is not None and field.kind is FieldType.NUMERIC else None
+        )
         values.append(key if name == b"__key" else text if number is None else number)
     return condition.takes(values)
 

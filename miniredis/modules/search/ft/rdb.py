@@ -12,13 +12,9 @@ from miniredis.formats.errors import FormatError
 from miniredis.formats.module_aux import ModuleAux
 from miniredis.modules.items import Item, ItemReader, ItemWriter
 from miniredis.modules.search.base.schema import (
-    GEOSHAPE,
-    KIND_NAMES,
-    TAG,
-    TEXT,
-    VECTOR,
     Definition,
     Field,
+    FieldType,
 )
 from miniredis.modules.search.expr.document_filter import DocumentFilter
 from miniredis.modules.search.ft.catalog import Catalog
@@ -115,9 +111,9 @@ def _index_marks(definition: Definition) -> int:
         (SYNONYMS, len(definition.synonyms) > 0),
         (TEMPORARY, definition.temporary_seconds > 0),
         (ALIASED, any(field.path != field.name for field in definition.fields)),
-        (VECTORS, VECTOR in kinds),
-        (SHAPES, GEOSHAPE in kinds),
-        (WORDS, TEXT in kinds or TAG in kinds),
+        (VECTORS, FieldType.VECTOR in kinds),
+        (SHAPES, FieldType.GEOSHAPE in kinds),
+        (WORDS, FieldType.TEXT in kinds or FieldType.TAG in kinds),
     ):
         if given:
             marks |= mark
@@ -129,7 +125,7 @@ def _save_field(items: ItemWriter, field: Field, on_json: bool) -> None:
     items.unsigned(int(field.path != field.name))
     if field.path != field.name:
         _text(items, field.path)
-    items.unsigned(KINDS[KIND_NAMES[field.kind]])
+    items.unsigned(KINDS[field.kind.value])
     marks = 0
     for mark, given in (
         (SORTABLE, field.is_sortable),
@@ -145,15 +141,15 @@ def _save_field(items: ItemWriter, field: Field, on_json: bool) -> None:
             marks |= mark
     items.unsigned(marks)
     items.unsigned(field.sort_number % (NONE + 1))
-    if field.kind == TEXT:
+    if field.kind is FieldType.TEXT:
         items.unsigned(field.text_number)
         items.double(field.weight)
-    elif field.kind == TAG:
+    elif field.kind is FieldType.TAG:
         items.unsigned(TAG_MARKS | int(field.case_sensitive))
         items.string(b"\0" if on_json and not field.has_own_separator else field.separator)
     elif field.vector is not None:
         save_vector(items, field.vector, on_json and field.has_several_places())
-    elif field.kind == GEOSHAPE:
+    elif field.kind is FieldType.GEOSHAPE:
         items.unsigned(int(field.coordinates != b"FLAT"))
 
 
@@ -195,12 +191,12 @@ def _read_texts(items: ItemReader) -> list[bytes]:
 
 def _load_field(items: ItemReader, encoding: int) -> Field:
     name = _read_text(items)
-    field = Field(_read_text(items) if encoding >= WITH_PATHS and items.unsigned() else name, name)
-    kinds = {bit: KIND_NAMES.index(kind) for kind, bit in KINDS.items()}
+    path = _read_text(items) if encoding >= WITH_PATHS and items.unsigned() else name
+    kinds = {bit: FieldType(kind) for kind, bit in KINDS.items()}
     kind = items.unsigned()
     if kind not in kinds:
         raise FormatError("a field of an index has several kinds, or none")
-    field.kind = kinds[kind]
+    field = Field(path, name, kinds[kind])
     marks = items.unsigned()
     field.is_sortable = marks & SORTABLE != 0
     field.no_stem = marks & NO_STEM != 0
@@ -211,21 +207,21 @@ def _load_field(items: ItemReader, encoding: int) -> Field:
     field.index_empty = marks & EMPTY != 0
     field.index_missing = marks & MISSING != 0
     items.unsigned()
-    if field.kind == TEXT:
+    if field.kind is FieldType.TEXT:
         items.unsigned()
         field.weight = items.double()
         if math.isinf(field.weight):
             raise FormatError("a text field has an infinite weight")
-    elif field.kind == TAG:
+    elif field.kind is FieldType.TAG:
         field.case_sensitive = items.unsigned() & CASE_SENSITIVE != 0
         separator = items.string()
         if len(separator) != 1:
             raise FormatError("the separator of a tag field is not one character")
         field.has_own_separator = separator != b"\0"
         field.separator = separator if field.has_own_separator else b","
-    elif field.kind == VECTOR:
+    elif field.kind is FieldType.VECTOR:
         field.vector = load_vector(items, encoding)
-    elif field.kind == GEOSHAPE:
+    elif field.kind is FieldType.GEOSHAPE:
         field.coordinates = b"SPHERICAL" if encoding >= WITH_COORDINATES and items.unsigned() else b"FLAT"
     return field
 

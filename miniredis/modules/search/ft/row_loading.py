@@ -11,7 +11,7 @@ from miniredis.datatypes.hashes import HashValue
 from miniredis.keyspace.field_expiry import settle_fields
 from miniredis.modules.search.aggregation.steps import Step
 from miniredis.modules.search.base.columns import Columns, Row
-from miniredis.modules.search.base.schema import NUMERIC, Definition, Field
+from miniredis.modules.search.base.schema import Definition, Field, FieldType
 from miniredis.modules.search.base.values import parsed_number
 from miniredis.modules.search.ft.catalog import Catalog
 from miniredis.modules.search.ft.display_values import with_display
@@ -32,7 +32,7 @@ class LoadedField:
         self.path: bytes = path if field is None else field.path
         self.place: int = place
         self.is_key: bool = path == KEY
-        self.is_number: bool = field is not None and field.kind == NUMERIC
+        self.is_number: bool = field is not None and field.kind is FieldType.NUMERIC
         #: Whether no document can have the value.
         self.is_unknown: bool = field is None and definition.on_json and not path.startswith(b"$")
 

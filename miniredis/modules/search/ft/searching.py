@@ -10,12 +10,12 @@ from mypy_extensions import mypyc_attr
 
 from miniredis.commands.context import Context
 from miniredis.modules.search.analysis.tokenizer import stemmer_for
-from miniredis.modules.search.base.schema import NUMERIC, Definition, Field
+from miniredis.modules.search.base.schema import Definition, Field, FieldType
 from miniredis.modules.search.base.sorted_runs import skip_some
 from miniredis.modules.search.base.values import NULL, Null, number_text
 from miniredis.modules.search.execution.matches import Matches
 from miniredis.modules.search.execution.options import Options
-from miniredis.modules.search.execution.top_k import Hit, TopK
+from miniredis.modules.search.execution.top_k import Hit, Order, TopK
 from miniredis.modules.search.ft.catalog import Catalog
 from miniredis.modules.search.ft.indexer import Entry
 from miniredis.modules.search.ft.query_parsing import open_query, query_tree
@@ -31,7 +31,7 @@ from miniredis.resp.replies import Status
 
 #: The number of matches ranked in one step.
 MATCHES_AT_ONCE: Final = 512
-#: Fewer matches are ranked in one step of a query with more nodes than this, but at least MIN_AT_ONCE.
+#: Queries with more nodes than this rank fewer matches in one step, but at least MIN_AT_ONCE.
 FEW_NODES: Final = 10
 MIN_AT_ONCE: Final = 8
 #: The number of matches in one step whose sort key is computed apart.
@@ -101,11 +101,10 @@ class Search(SlicedQuery):
             and self._sort_field.is_sortable
             and not (request.with_scores or request.explains_scores or self.matches.has_distances)
         )
-        by_score = not request.sort_by
+        order = Order.BY_SCORE if not request.sort_by else Order.DESCENDING if request.descends else Order.ASCENDING
         self._ranking = TopK(
             request.offset + request.count if request.count else 0,
-            by_score or request.descends,
-            not by_score and request.descends,
+            order,
             request.explains_scores,
             self.ranks_by_name,
         )
@@ -187,7 +186,7 @@ class Search(SlicedQuery):
             return hit.document.sort_value(field.sort_number)
         source = self._catalog.source(self._definition, hit.document.key, 1)
         value = None if source is None else source.computed(field, field.path)
-        if field.kind == NUMERIC and isinstance(value, bytes):
+        if field.kind is FieldType.NUMERIC and isinstance(value, bytes):
             raise ReplyError(b"Error converting string '" + value + b"' to number")
         return value
 

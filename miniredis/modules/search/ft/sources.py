@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Final
 from miniredis.datatypes.hashes import HashValue
 from miniredis.keyspace.database import Database
 from miniredis.keyspace.field_expiry import settle_fields
-from miniredis.modules.search.base.schema import GEO, NUMERIC, TAG, TEXT, VECTOR, Definition, Field
+from miniredis.modules.search.base.schema import Definition, Field, FieldType
 from miniredis.modules.search.base.values import NULL, Null, number_text, parsed_number
 from miniredis.modules.search.ft.display_values import MAX_EXACT, with_display
 from miniredis.modules.search.index.field_values import CannotIndex, Value
@@ -60,7 +60,7 @@ class Source:
     def shown(self, field: Field | None, path: bytes) -> bytes | Null | None:
         """The value that a reply shows for a field or path; None if the document lacks it."""
         found = self._hash.get(path)
-        if found is None or field is None or field.kind != NUMERIC:
+        if found is None or field is None or field.kind is not FieldType.NUMERIC:
             return found
         try:
             return number_text(float(found))
@@ -81,7 +81,7 @@ def without_fields(items: list[bytes], names: list[bytes]) -> list[bytes]:
 
 def _numeric(field: Field | None, text: bytes | Null | None) -> object:
     """Convert the text of a numeric field to a number."""
-    if field is None or field.kind != NUMERIC or not isinstance(text, bytes):
+    if field is None or field.kind is not FieldType.NUMERIC or not isinstance(text, bytes):
         return text
     number = parsed_number(text)
     return text if number is None else number
@@ -187,11 +187,11 @@ def json_value(field: Field, found: list[Json]) -> Value:
     """Convert the values that a field's path matches to what the index stores."""
     if not found or (len(found) == 1 and found[0] is None):
         return None
-    if field.kind == VECTOR:
+    if field.kind is FieldType.VECTOR:
         return _vector(field, found)
     nodes = found[0] if len(found) == 1 and isinstance(found[0], list) else found
     is_single = nodes is found and len(found) == 1
-    if field.kind == NUMERIC:
+    if field.kind is FieldType.NUMERIC:
         numbers: list[float] = []
         for node in nodes:
             if isinstance(node, bool) or not isinstance(node, (int, float, type(None))):
@@ -203,11 +203,11 @@ def json_value(field: Field, found: list[Json]) -> Value:
     for node in nodes:
         if isinstance(node, str):
             texts.append(node.encode())
-        elif isinstance(node, bool) and field.kind == TAG:
+        elif isinstance(node, bool) and field.kind is FieldType.TAG:
             texts.append(b"true" if node else b"false")
         elif node is not None:
             raise CannotIndex(field, _unfit(node) if is_single else UNFIT_FOR_TEXTS)
-    if len(texts) == 1 and field.kind in (TEXT, GEO):
+    if len(texts) == 1 and field.kind in (FieldType.TEXT, FieldType.GEO):
         return texts[0]
     return texts
 

@@ -9,16 +9,11 @@ from miniredis.datatypes.vectors.vector_index import MAX_DIMENSIONS
 from miniredis.modules.search.base.schema import (
     COMPRESSIONS,
     ELEMENT_BYTES,
-    GEO,
-    GEOSHAPE,
-    KIND_NAMES,
-    NUMERIC,
-    TAG,
-    TEXT,
+    FIELD_TYPES,
     VAMANA,
-    VECTOR,
     Definition,
     Field,
+    FieldType,
     VectorOptions,
 )
 from miniredis.modules.search.expr.document_filter import DocumentFilter
@@ -192,7 +187,7 @@ def add_new_field(definition: Definition, field: Field) -> None:
         raise ReplyError(b"Duplicate field in schema - " + field.name)
     if len(definition.fields) >= MAX_FIELDS:
         raise ReplyError(b"Schema is limited to %d fields" % MAX_FIELDS)
-    if field.kind == TEXT and len(definition.text_fields) >= MAX_TEXT_FIELDS:
+    if field.kind is FieldType.TEXT and len(definition.text_fields) >= MAX_TEXT_FIELDS:
         raise ReplyError(b"Schema is limited to %d TEXT fields" % MAX_TEXT_FIELDS)
     if definition.on_json and field.is_sortable:
         field.keeps_case = True
@@ -209,17 +204,16 @@ def parse_field(words: ArgumentReader) -> Field:
         name = words.next()
     if words.left() == 0:
         raise ReplyError(b"Field `" + name + b"` does not have a type")
-    field = Field(path, name)
     kind = words.peek()
-    if kind not in KIND_NAMES[1:]:
+    if kind not in FIELD_TYPES:
         raise ReplyError(b"Invalid field type for field `" + name + b"`")
     words.next()
-    field.kind = KIND_NAMES.index(kind)
-    if field.kind == VECTOR:
+    field = Field(path, name, FIELD_TYPES[kind])
+    if field.kind is FieldType.VECTOR:
         field.vector = _parse_vector(words)
         field.index_missing = words.take(b"INDEXMISSING")
         return field
-    if field.kind == GEOSHAPE:
+    if field.kind is FieldType.GEOSHAPE:
         if words.peek() in (b"FLAT", b"SPHERICAL"):
             field.coordinates = words.next().upper()
     else:
@@ -227,13 +221,13 @@ def parse_field(words: ArgumentReader) -> Field:
             pass
     while True:
         if words.take(b"SORTABLE"):
-            field.is_sortable = field.kind != GEOSHAPE
-            field.keeps_case = words.take(b"UNF") or field.kind in (NUMERIC, GEO)
+            field.is_sortable = field.kind is not FieldType.GEOSHAPE
+            field.keeps_case = words.take(b"UNF") or field.kind in (FieldType.NUMERIC, FieldType.GEO)
         elif words.take(b"NOINDEX"):
             field.no_index = True
         elif words.take(b"INDEXMISSING"):
             field.index_missing = True
-        elif field.kind in (TEXT, TAG) and words.take(b"INDEXEMPTY"):
+        elif field.kind in (FieldType.TEXT, FieldType.TAG) and words.take(b"INDEXEMPTY"):
             field.index_empty = True
         else:
             return field
@@ -244,36 +238,36 @@ def _parse_field_option(field: Field, words: ArgumentReader) -> bool:
     if words.take(b"INDEXMISSING"):
         field.index_missing = True
         return True
-    if field.kind not in (TEXT, TAG):
+    if field.kind not in (FieldType.TEXT, FieldType.TAG):
         return False
     if words.take(b"WITHSUFFIXTRIE"):
         field.suffix_trie = True
     elif words.take(b"INDEXEMPTY"):
         field.index_empty = True
-    elif field.kind == TEXT and words.take(b"NOSTEM"):
+    elif field.kind is FieldType.TEXT and words.take(b"NOSTEM"):
         field.no_stem = True
-    elif field.kind == TEXT and words.take(b"WEIGHT"):
+    elif field.kind is FieldType.TEXT and words.take(b"WEIGHT"):
         try:
             field.weight = float(words.next() if words.left() else b"")
             if math.isinf(field.weight):
                 raise ValueError
         except ValueError:
             raise _bad(b"weight", _NOT_CONVERTED) from None
-    elif field.kind == TEXT and words.take(b"PHONETIC"):
+    elif field.kind is FieldType.TEXT and words.take(b"PHONETIC"):
         field.phonetic = words.next().lower() if words.left() else b""
         if field.phonetic not in PHONETICS:
             raise ReplyError(
                 b"Matcher Format: <2 chars algorithm>:<2 chars language>. Support algorithms: double metaphone (dm). "
                 b"Supported languages: English (en), French (fr), Portuguese (pt) and Spanish (es)"
             )
-    elif field.kind == TAG and words.take(b"SEPARATOR"):
+    elif field.kind is FieldType.TAG and words.take(b"SEPARATOR"):
         if words.left() == 0:
             raise ReplyError(b"SEPARATOR requires an argument")
         field.separator = words.next()
         field.has_own_separator = True
         if len(field.separator) != 1:
             raise ReplyError(b"Tag separator must be a single character. Got `" + field.separator + b"`")
-    elif field.kind == TAG and words.take(b"CASESENSITIVE"):
+    elif field.kind is FieldType.TAG and words.take(b"CASESENSITIVE"):
         field.case_sensitive = True
     else:
         return False

@@ -12,7 +12,7 @@ from miniredis.datatypes.sorted_sets.geo import is_position, score_of
 from miniredis.modules.search.analysis.tokenizer import (
     lower_case,
 )
-from miniredis.modules.search.base.schema import GEO, NUMERIC, TAG, TEXT, Definition, Field
+from miniredis.modules.search.base.schema import Definition, Field, FieldType
 from miniredis.modules.search.base.values import parsed_position
 
 Value = bytes | float | list[bytes] | list[float] | None
@@ -32,11 +32,11 @@ def prepare_values(definition: Definition, values: list[Value]) -> list[Value]:
     prepared: list[Value] = []
     for field in definition.fields:
         value = values[field.number]
-        if value is None or field.kind == TEXT or field.kind == TAG:
+        if value is None or field.kind is FieldType.TEXT or field.kind is FieldType.TAG:
             prepared.append(value)
-        elif field.kind == NUMERIC:
+        elif field.kind is FieldType.NUMERIC:
             prepared.append(_number(field, value) if isinstance(value, bytes) else value)
-        elif field.kind == GEO:
+        elif field.kind is FieldType.GEO:
             prepared.append(_position(field, value))
         elif field.vector is not None:
             if isinstance(value, bytes) and len(value) != field.vector.vector_bytes():

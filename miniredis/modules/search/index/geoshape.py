@@ -12,6 +12,7 @@ import re
 from importlib import import_module
 from typing import Any, Final
 
+from miniredis.modules.search.base.ast import Relation
 from miniredis.resp.errors import error
 
 #: The number of shapes in a full block.
@@ -19,12 +20,7 @@ BLOCK: Final = 1024
 #: The lowest cosine of the angle between a position and the centre of projection; lower ones are raised to it.
 HORIZON: Final = 0.01
 
-# Relations, by their numbers in FT.EXPLAIN.
-CONTAINS: Final = 1
-WITHIN: Final = 2
-DISJOINT: Final = 3
-INTERSECTS: Final = 4
-RELATIONS: Final = {b"CONTAINS": CONTAINS, b"WITHIN": WITHIN, b"DISJOINT": DISJOINT, b"INTERSECTS": INTERSECTS}
+RELATIONS: Final = {relation.name.encode(): relation for relation in Relation}
 
 # Digits can match in one way only: otherwise the time for a long number grows with the square of its length.
 _NUMBER: Final = rb"[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:[eE][+-]?\d+)?"
@@ -128,7 +124,7 @@ class Shapes:
 
     def clean(self, alive: bytearray) -> None:
         """Remove the shapes of deleted documents."""
-        blocks = [*self._blocks, _Block(self._numbers, self._shapes, False)]
+        blocks = [*self._blocks, _Block(self._numbers, self._shapes, has_tree=False)]
         self._blocks = []
         self._numbers = []
         self._shapes = []
@@ -144,15 +140,17 @@ class Shapes:
                 self._numbers = []
                 self._shapes = []
 
-    def search(self, relation: int, text: bytes) -> ShapeSearch:
+    def search(self, relation: Relation, text: bytes) -> ShapeSearch:
         """Search for the documents with a shape that has `relation` to the one in `text`.  Raises `NoShape`."""
-        return ShapeSearch(relation, text, self._is_flat, [*self._blocks, _Block(self._numbers, self._shapes, False)])
+        return ShapeSearch(
+            relation, text, self._is_flat, [*self._blocks, _Block(self._numbers, self._shapes, has_tree=False)]
+        )
 
 
 class ShapeSearch:
     """A running search: compares the shapes of one block at a time."""
 
-    def __init__(self, relation: int, text: bytes, is_flat: bool, blocks: list[_Block]) -> None:
+    def __init__(self, relation: Relation, text: bytes, is_flat: bool, blocks: list[_Block]) -> None:
         self._relation = relation
         self._wanted = parse_shape(text)
         self._plane = None if is_flat else _Plane(self._wanted)
@@ -171,26 +169,36 @@ class ShapeSearch:
             plane = self._plane
             shapes = block.shapes if plane is None or not block.shapes else plane.projected(block.shapes)
             places = _search_all(shapes, self._relation, self._wanted)
-        if self._relation == CONTAINS:
+        if self._relation is Relation.CONTAINS:
             # A point contains nothing, not even an equal point.
             places = [at for at in places if block.shapes[at].geom_type != "Point"]
         return [block.numbers[at] for at in places]
 
 
-def _search_tree(block: _Block, relation: int, wanted: Any) -> list[int]:
-    names = {CONTAINS: "within", WITHIN: "contains", DISJOINT: "intersects", INTERSECTS: "intersects"}
+def _search_tree(block: _Block, relation: Relation, wanted: Any) -> list[int]:
+    names = {
+        Relation.CONTAINS: "within",
+        Relation.WITHIN: "contains",
+        Relation.DISJOINT: "intersects",
+        Relation.INTERSECTS: "intersects",
+    }
     places: list[int] = block.tree.query(wanted, predicate=names[relation]).tolist()
-    if relation != DISJOINT:
+    if relation is not Relation.DISJOINT:
         return places
     met = set(places)
     return [at for at in range(len(block.numbers)) if at not in met]
 
 
-def _search_all(shapes: Any, relation: int, wanted: Any) -> list[int]:
+def _search_all(shapes: Any, relation: Relation, wanted: Any) -> list[int]:
     if len(shapes) == 0:
         return []
     library = shapely_library()
-    names = {CONTAINS: "contains", WITHIN: "within", DISJOINT: "disjoint", INTERSECTS: "intersects"}
+    names = {
+        Relation.CONTAINS: "contains",
+        Relation.WITHIN: "within",
+        Relation.DISJOINT: "disjoint",
+        Relation.INTERSECTS: "intersects",
+    }
     holds: list[bool] = getattr(library, names[relation])(shapes, wanted).tolist()
     return [at for at, each in enumerate(holds) if each]
 

@@ -9,7 +9,7 @@ from typing import Final
 from miniredis.modules.search.analysis.document_terms import BETWEEN_TEXTS, DocumentTerms
 from miniredis.modules.search.analysis.tokenizer import split_words, stemmer_for
 from miniredis.modules.search.base.long_work import Steps
-from miniredis.modules.search.base.schema import GEOSHAPE, TAG, VECTOR
+from miniredis.modules.search.base.schema import FieldType
 from miniredis.modules.search.index.doc_table import Document
 from miniredis.modules.search.index.field_values import CannotIndex, Value, prepare_values, tags_of
 from miniredis.modules.search.index.search_index import SearchIndex
@@ -76,7 +76,7 @@ def put_in_steps(
     index.documents.show(document)
     for field in index.definition.fields:
         value = prepared[field.number]
-        if value is None or field.kind in (VECTOR, GEOSHAPE):
+        if value is None or field.kind in (FieldType.VECTOR, FieldType.GEOSHAPE):
             index.add_value(field, value, document)
     index.documents.note_stats(document)
 
@@ -110,7 +110,7 @@ def _add_lists(index: SearchIndex, prepared: list[Value], document: Document) ->
         value = prepared[field.number]
         if value is None or field.no_index:
             continue
-        if field.kind == TAG:
+        if field.kind is FieldType.TAG:
             tags = tags_of(field, value, index.definition.on_json)
             for at in range(0, len(tags), VALUES_AT_ONCE):
                 index.add_tags(field, tags[at : at + VALUES_AT_ONCE], document)

@@ -26,7 +26,7 @@ from miniredis.modules.search.base.object_sizes import (
     STRING_BYTES,
     TERM_BYTES,
 )
-from miniredis.modules.search.base.schema import GEO, GEOSHAPE, NUMERIC, TAG, TEXT, VECTOR, Definition, Field
+from miniredis.modules.search.base.schema import Definition, Field, FieldType
 from miniredis.modules.search.index.doc_table import DocTable, Document, SortValue
 from miniredis.modules.search.index.field_values import CannotIndex, Value, prepare_values, tags_of
 from miniredis.modules.search.index.geoshape import NoShape, Shapes
@@ -94,11 +94,11 @@ class SearchIndex:
             number = field.number
             if field.index_missing and number not in self.missing:
                 self.missing[number] = Postings()
-            if field.kind == TAG and number not in self.tags:
+            if field.kind is FieldType.TAG and number not in self.tags:
                 self.tags[number] = Terms(number)
-            elif field.kind in (NUMERIC, GEO) and number not in self.numbers:
+            elif field.kind in (FieldType.NUMERIC, FieldType.GEO) and number not in self.numbers:
                 self.numbers[number] = NumericIndex()
-            elif field.kind == GEOSHAPE and number not in self.shapes:
+            elif field.kind is FieldType.GEOSHAPE and number not in self.shapes:
                 self.shapes[number] = Shapes(field.coordinates == b"FLAT")
             elif field.vector is not None and number not in self.vectors:
                 self.vectors[number] = VectorField(field.vector, self.definition.on_json and field.has_several_places())
@@ -136,7 +136,7 @@ class SearchIndex:
             if definition.text_fields:
                 self._add_text(document, prepared, stemmer_for(language))
             for field in definition.fields:
-                if field.kind != TEXT or field.index_missing:
+                if field.kind is not FieldType.TEXT or field.index_missing:
                     self.add_value(field, prepared[field.number], document)
             self.documents.note_stats(document)
         finally:
@@ -169,16 +169,16 @@ class SearchIndex:
             if field.index_missing:
                 self.missing[field.number].add(number, TAG_DETAIL)
                 self._grow(document, POSTING_BYTES)
-        elif field.no_index or field.kind == TEXT:
+        elif field.no_index or field.kind is FieldType.TEXT:
             pass
-        elif field.kind == TAG:
+        elif field.kind is FieldType.TAG:
             self.add_tags(field, tags_of(field, value, self.definition.on_json), document)
-        elif field.kind == VECTOR:
+        elif field.kind is FieldType.VECTOR:
             blobs: list[bytes] = value if isinstance(value, list) else [value]  # type: ignore[assignment, list-item]
             vectors = self.vectors[field.number]
             self.vector_bytes += vectors.add(number, blobs) * vectors.bytes_per_vector
             document.max_frequency += 1  # as RediSearch counts
-        elif field.kind == GEOSHAPE:
+        elif field.kind is FieldType.GEOSHAPE:
             self._add_shapes(field, value, document)
         elif isinstance(value, float):
             self.numbers[field.number].add(value, number)
@@ -243,7 +243,7 @@ class SearchIndex:
     def _sort_values(self, values: list[Value], prepared: list[Value]) -> tuple[SortValue, ...]:
         found: list[SortValue] = []
         for field in self.definition.sort_fields:
-            value = prepared[field.number] if field.kind == NUMERIC else values[field.number]
+            value = prepared[field.number] if field.kind is FieldType.NUMERIC else values[field.number]
             if isinstance(value, list):
                 value = value[0] if value else None
             if value is None:
@@ -273,8 +273,8 @@ class SearchIndex:
     def add_terms(self, document: Document, once: dict[bytes, int], several: dict[bytes, list[int]]) -> None:
         """Add terms with their first occurrences; `several` has all of those that occur more than once."""
         fields = self.definition.text_fields
-        gains = [field.gain(False) for field in fields]
-        stem_gains = [field.gain(True) for field in fields]
+        gains = [field.gain(is_stem=False) for field in fields]
+        stem_gains = [field.gain(is_stem=True) for field in fields]
         terms = self.terms
         number: Any = document.number  # one object for all postings
         opened = document.postings

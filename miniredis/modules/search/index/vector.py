@@ -175,7 +175,7 @@ class VectorField:
             if self.has_several:
                 if known.get(owner):
                     continue
-                known.put(owner, True)
+                known.put(owner, value=True)
             found.append((distance, owner))
         found.sort()  # equal distances in the order of indexing
         return found

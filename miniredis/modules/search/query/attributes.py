@@ -36,7 +36,7 @@ def apply_attribute(node: Node, name: bytes, value: bytes) -> None:
         elif lowered == b"inorder":
             node.in_order = _truth(value)
         elif lowered == b"phonetic":
-            node.phonetic = int(_truth(value))
+            node.phonetic = _truth(value)
         else:
             raise ReplyError(b"Invalid attribute " + name)
     except ValueError:

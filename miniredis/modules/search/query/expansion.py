@@ -53,18 +53,18 @@ def _with_stems(word: Word, stemmer: Stemmer, definition: Definition) -> Node:
     phonetic_fields = [
         field for field in definition.text_fields if field.phonetic and word.mask >> field.text_number & 1
     ]
-    if word.phonetic >= 0 and not phonetic_fields:
+    if word.phonetic is not None and not phonetic_fields:
         raise ReplyError(b"field does not support phonetics")
-    if phonetic_fields and word.phonetic != 0:
+    if phonetic_fields and word.phonetic is not False:
         code = shared_phonetic().term(word.text)
         if code:
-            children.append(Word(code, True))
+            children.append(Word(code, is_verbatim=True))
     for group in definition.synonyms.get(word.text, []):
-        children.append(Word(SYNONYM_MARK + group, True))
+        children.append(Word(SYNONYM_MARK + group, is_verbatim=True))
     stem = stemmer.query_stem(word.text)
-    children.append(Word(STEM_MARK + stem, True))
+    children.append(Word(STEM_MARK + stem, is_verbatim=True))
     if stem != word.text:
-        children.append(Word(stem, True))
+        children.append(Word(stem, is_verbatim=True))
     for child in children[1:]:
         assert isinstance(child, Word)
         child.mask = mask

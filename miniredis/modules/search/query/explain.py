@@ -91,9 +91,9 @@ class Explanation:
         if isinstance(node, Word):
             return (node.text or b'""') + (b"(expanded)" if node.expanded else b"")
         if isinstance(node, Affix):
-            if node.opens:
+            if node.is_prefix:
                 return b"PREFIX{" + node.text + b"*}"
-            return b"SUFFIX{*" + node.text + b"}" if node.closes else b"INFIX{*" + node.text + b"*}"
+            return b"SUFFIX{*" + node.text + b"}" if node.is_suffix else b"INFIX{*" + node.text + b"*}"
         if isinstance(node, Pattern):
             return b"WILDCARD{" + node.text + b"}"
         if isinstance(node, Fuzzy):
@@ -108,7 +108,7 @@ class Explanation:
         if isinstance(node, MatchNone):
             return b"<empty>"
         if isinstance(node, Shape):
-            return b"GEOSHAPE{%d " % node.relation + node.text + b"}"
+            return b"GEOSHAPE{%d " % node.relation.value + node.text + b"}"
         if isinstance(node, Missing):
             return b"ISMISSING{" + node.field + b"}"
         assert isinstance(node, Keys)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from enum import Enum, auto
 from typing import Final
 
 from mypy_extensions import i64
@@ -11,18 +12,20 @@ from miniredis.modules.search.base.long_work import Steps
 from miniredis.resp.errors import ReplyError
 from miniredis.resp.numbers import INT64_MAX
 
-# Kinds of tokens.
-END: Final = 0
-WORD: Final = 1
-NUMBER: Final = 2
-FIELD: Final = 3  # @name
-PARAMETER: Final = 4  # $name
-AFFIX: Final = 5
-PATTERN: Final = 6  # w'...'
-QUOTED: Final = 7
-SIGN: Final = 8
-ARROW: Final = 9
-COMPARISON: Final = 10
+
+class TokenKind(Enum):
+    END = auto()
+    WORD = auto()
+    NUMBER = auto()
+    FIELD = auto()  # @name
+    PARAMETER = auto()  # $name
+    AFFIX = auto()
+    PATTERN = auto()  # w'...'
+    QUOTED = auto()
+    SIGN = auto()
+    ARROW = auto()
+    COMPARISON = auto()
+
 
 #: Characters that are tokens by themselves; other punctuation only separates words.
 SIGNS: Final = b"|(){}:;-~*%[]"
@@ -51,22 +54,22 @@ MAX_COUNT_DIGITS: Final = 100
 
 
 class Token:
-    """`text` lacks the quotes and signs of the token; `opens`: a prefix (`text*`), `closes`: a suffix (`*text`)."""
+    """`text` lacks the quotes and signs of the token; a prefix is `text*`, a suffix `*text`."""
 
-    def __init__(self, kind: int, text: bytes, at: int) -> None:
+    def __init__(self, kind: TokenKind, text: bytes, at: int) -> None:
         self.kind = kind
         self.text = text
         self.at = at
         self.end: int = at
-        self.opens = False
-        self.closes = False
+        self.is_prefix = False
+        self.is_suffix = False
         #: Whether the text is the name of a parameter.
         self.is_parameter = False
         #: The quote around the text of a QUOTED token.
         self.quote: bytes = b""
 
     def is_sign(self, sign: bytes) -> bool:
-        return self.kind == SIGN and self.text == sign
+        return self.kind is TokenKind.SIGN and self.text == sign
 
 
 def _add_tokens(query: bytes, at: int, dialect: int, tokens: list[Token]) -> int:
@@ -105,44 +108,44 @@ def _token_at(query: bytes, at: int, dialect: int) -> Token | None:
     first = query[at : at + 1]
     if first == b"@":
         end = word_end(query, at + 1)
-        return None if end < 0 else _ended(Token(FIELD, query[at + 1 : end], at), end)
+        return None if end < 0 else _ended(Token(TokenKind.FIELD, query[at + 1 : end], at), end)
     if first == b"$":
         end = word_end(query, at + 1)
-        return None if end < 0 else _closed(query, Token(PARAMETER, query[at + 1 : end], at), end)
+        return None if end < 0 else _closed(query, Token(TokenKind.PARAMETER, query[at + 1 : end], at), end)
     if dialect >= 2:
         if first in (b'"', b"'"):
             match = (_double_quoted if first == b'"' else _single_quoted).match(query, at)
             if match is not None:
-                token = Token(QUOTED, match.group(1), at)
+                token = Token(TokenKind.QUOTED, match.group(1), at)
                 token.quote = first
                 return _closed(query, token, match.end())
         if first in (b"w", b"W") and query[at + 1 : at + 2] in (b'"', b"'"):
             match = (_double_quoted if query[at + 1 : at + 2] == b'"' else _single_quoted).match(query, at + 1)
             if match is not None:
-                token = Token(PATTERN, match.group(1), at)
+                token = Token(TokenKind.PATTERN, match.group(1), at)
                 if token.text.startswith(b"$"):
                     token.text = token.text[1:]
                     token.is_parameter = True
                 return _ended(token, match.end())
         match = _comparison.match(query, at) if first in _COMPARING else None
         if match is not None:
-            return _ended(Token(COMPARISON, match.group(1), at), match.end())
+            return _ended(Token(TokenKind.COMPARISON, match.group(1), at), match.end())
     elif first == b"+":
         return None
     if query[at : at + 2] == b"=>":
-        return _ended(Token(ARROW, b"=>", at), at + 2)
+        return _ended(Token(TokenKind.ARROW, b"=>", at), at + 2)
     if first == b"*":
         return _starred(query, at, dialect)
     end = word_end(query, at)
     if end > 0 and query[at:end].isdigit() and query[end : end + 1] != b".":
-        return _closed(query, Token(NUMBER, query[at:end], at), end)
+        return _closed(query, Token(TokenKind.NUMBER, query[at:end], at), end)
     number = _number.match(query, at) if first in _COUNTING else None
     if number is not None and number.end() >= end:
-        return _closed(query, Token(NUMBER, number.group(), at), number.end())
+        return _closed(query, Token(TokenKind.NUMBER, number.group(), at), number.end())
     if end > 0:
-        return _closed(query, Token(WORD, query[at:end], at), end)
+        return _closed(query, Token(TokenKind.WORD, query[at:end], at), end)
     if first in SIGNS or first == b'"':
-        return _ended(Token(SIGN, first, at), at + 1)
+        return _ended(Token(TokenKind.SIGN, first, at), at + 1)
     return None
 
 
@@ -150,9 +153,9 @@ def _closed(query: bytes, token: Token, end: int) -> Token:
     """End a token; with a `*` after it, it becomes a prefix."""
     if query[end : end + 1] != b"*":
         return _ended(token, end)
-    token.is_parameter = token.kind == PARAMETER
-    token.kind = AFFIX
-    token.opens = True
+    token.is_parameter = token.kind is TokenKind.PARAMETER
+    token.kind = TokenKind.AFFIX
+    token.is_prefix = True
     return _ended(token, end + 1)
 
 
@@ -172,12 +175,12 @@ def _starred(query: bytes, at: int, dialect: int) -> Token:
             match = number
         text = match.group() if match is not None else b""
     if match is None:
-        return _ended(Token(SIGN, b"*", at), start)
-    token = Token(AFFIX, text, at)
+        return _ended(Token(TokenKind.SIGN, b"*", at), start)
+    token = Token(TokenKind.AFFIX, text, at)
     token.is_parameter = is_parameter
-    token.closes = True
+    token.is_suffix = True
     if query[match.end() : match.end() + 1] == b"*":
-        token.closes = False
+        token.is_suffix = False
         return _ended(token, match.end() + 1)
     return _ended(token, match.end())
 
@@ -200,7 +203,7 @@ class TokenReader:
         while at < len(query):
             yield
             at = _add_tokens(query, at, self.dialect, self.tokens)
-        self.tokens.append(Token(END, b"", len(query)))
+        self.tokens.append(Token(TokenKind.END, b"", len(query)))
 
     def ends_step(self) -> bool:
         """Whether the parser has read enough tokens for one step; begins the next one."""
@@ -214,7 +217,7 @@ class TokenReader:
 
     def next(self) -> Token:
         token = self.tokens[self.at]
-        if token.kind != END:
+        if token.kind is not TokenKind.END:
             self.at += 1
         return token
 
@@ -236,11 +239,19 @@ class TokenReader:
         """The error for the current token."""
         at = self.at
         offset = self.tokens[at].at
-        if self.tokens[at].kind == END and at > 0:
+        if self.tokens[at].kind is TokenKind.END and at > 0:
             offset = self.tokens[at - 1].at
         near = b""
         for token in self.tokens[: at + 1]:
-            if token.kind in (WORD, NUMBER, FIELD, PARAMETER, AFFIX, PATTERN, QUOTED):
+            if token.kind in (
+                TokenKind.WORD,
+                TokenKind.NUMBER,
+                TokenKind.FIELD,
+                TokenKind.PARAMETER,
+                TokenKind.AFFIX,
+                TokenKind.PATTERN,
+                TokenKind.QUOTED,
+            ):
                 near = token.text
         return ReplyError(b"Syntax error at offset %d near " % offset + near)
 
@@ -253,11 +264,11 @@ class TokenReader:
     def count(self) -> int:
         """Read a whole number that fits in 64 bits, or a parameter with such a value."""
         token = self.next()
-        text = self.parameter(token.text) if token.kind == PARAMETER else token.text
+        text = self.parameter(token.text) if token.kind is TokenKind.PARAMETER else token.text
         # Only texts of a limited length can be converted.
         if text.isdigit() and len(text) <= MAX_COUNT_DIGITS and int(text) <= INT64_MAX:
             return int(text)
-        if token.kind == PARAMETER:
+        if token.kind is TokenKind.PARAMETER:
             raise ReplyError(b"Invalid numeric value (" + text + b") for parameter `" + token.text + b"`")
         self.at -= 1
         raise self.syntax_error()
@@ -266,14 +277,14 @@ class TokenReader:
         """Read a number, or a parameter with a numeric value; either may follow a minus."""
         is_negative = self.take(b"-")
         token = self.peek()
-        if token.kind == PARAMETER and self.dialect >= 2:
+        if token.kind is TokenKind.PARAMETER and self.dialect >= 2:
             self.at += 1
             text = self.parameter(token.text)
             try:
                 number = float(text)
             except ValueError:
                 raise ReplyError(b"Bad " + what + b": " + text) from None
-        elif token.kind == NUMBER:
+        elif token.kind is TokenKind.NUMBER:
             self.at += 1
             number = float(token.text)
         else:

@@ -36,21 +36,11 @@ from miniredis.modules.search.base.ast import (
     phrase,
 )
 from miniredis.modules.search.base.long_work import Steps, run_to_end
-from miniredis.modules.search.base.schema import VECTOR, Definition
+from miniredis.modules.search.base.schema import Definition, FieldType
 from miniredis.modules.search.index.geoshape import RELATIONS
 from miniredis.modules.search.query.attributes import apply_attribute, checked_circle, set_vector_option
 from miniredis.modules.search.query.lexer import (
-    AFFIX,
-    ARROW,
-    COMPARISON,
-    END,
-    FIELD,
-    NUMBER,
-    PARAMETER,
-    PATTERN,
-    QUOTED,
-    SIGN,
-    WORD,
+    TokenKind,
     TokenReader,
 )
 from miniredis.resp.errors import ReplyError
@@ -58,9 +48,9 @@ from miniredis.resp.errors import ReplyError
 #: The limit for nested parentheses and signs.
 MAX_DEPTH: Final = 200
 #: Tokens that belong to the term before them.
-BELONGING: Final = (AFFIX, NUMBER, PARAMETER, PATTERN)
+BELONGING: Final = (TokenKind.AFFIX, TokenKind.NUMBER, TokenKind.PARAMETER, TokenKind.PATTERN)
 #: Tokens of which several can form one tag.
-TAG_WORDS: Final = (WORD, NUMBER, PARAMETER, QUOTED)
+TAG_WORDS: Final = (TokenKind.WORD, TokenKind.NUMBER, TokenKind.PARAMETER, TokenKind.QUOTED)
 #: A generator that parses one part of a query and returns its node; None if there is none.
 Parsing = Generator[None, None, Node | None]
 _escape: Final = re.compile(rb"\\([!-/:-@\[-`{-~\s])")
@@ -105,12 +95,12 @@ class QueryParser(TokenReader):
     def parse(self) -> Steps:
         """Parse the query into `tree`.  Raises an error reply."""
         yield from self.tokenize()
-        if self.peek().kind == END:
+        if self.peek().kind is TokenKind.END:
             return
         node = self._star() or (yield from self._alternatives())
-        if self.peek().kind == ARROW and self.is_sign(b"[", 1) and self.dialect >= 2:
+        if self.peek().kind is TokenKind.ARROW and self.is_sign(b"[", 1) and self.dialect >= 2:
             node = self._nearest(node)
-        if self.peek().kind != END:
+        if self.peek().kind is not TokenKind.END:
             raise self.syntax_error()
         self.tree = node or MatchNone()
 
@@ -151,9 +141,17 @@ class QueryParser(TokenReader):
 
     def _begins_term(self) -> bool:
         token = self.peek()
-        if token.kind in (WORD, NUMBER, FIELD, PARAMETER, AFFIX, PATTERN, QUOTED):
+        if token.kind in (
+            TokenKind.WORD,
+            TokenKind.NUMBER,
+            TokenKind.FIELD,
+            TokenKind.PARAMETER,
+            TokenKind.AFFIX,
+            TokenKind.PATTERN,
+            TokenKind.QUOTED,
+        ):
             return True
-        return token.kind == SIGN and token.text in b'(-~%"'
+        return token.kind is TokenKind.SIGN and token.text in b'(-~%"'
 
     def _term(self) -> Parsing:
         if self.ends_step():
@@ -162,7 +160,7 @@ class QueryParser(TokenReader):
         if self.depth > MAX_DEPTH:
             raise ReplyError(b"Parser stack overflow. Try moving nested parentheses more to the left")
         node = yield from self._term_within()
-        while self.peek().kind == ARROW and self.is_sign(b"{", 1):
+        while self.peek().kind is TokenKind.ARROW and self.is_sign(b"{", 1):
             self.at += 2
             self._attributes(node or MatchNone())
         token = self.peek()
@@ -187,61 +185,61 @@ class QueryParser(TokenReader):
         if self.take(b'"'):
             return self._old_phrase()
         token = self.peek()
-        if token.kind == FIELD and (self.dialect < 2 or not self.in_text):
+        if token.kind is TokenKind.FIELD and (self.dialect < 2 or not self.in_text):
             return (yield from self._field())
         if self.dialect < 2:
             return (yield from self._old_words())
-        if token.kind == WORD and token.text.lower() == b"ismissing":
+        if token.kind is TokenKind.WORD and token.text.lower() == b"ismissing":
             return self._missing()
-        return self._text(False)
+        return self._text(is_tag=False)
 
     def _operand(self, ends: bytes) -> Parsing:
         """The operand of `-` or `~`.  In dialect 1: all terms up to one that begins with a sign of `ends`."""
         if self.dialect >= 2:
             return (yield from self._term())
         node = yield from self._old_alternatives()
-        while self._begins_term() and not (self.peek().kind == SIGN and self.peek().text in ends):
+        while self._begins_term() and not (self.peek().kind is TokenKind.SIGN and self.peek().text in ends):
             node = both(node, (yield from self._old_alternatives()))
         return node
 
     def _old_words(self) -> Parsing:
         """Words side by side, in dialect 1."""
-        node = self._text(False)
-        while not isinstance(node, Affix) and self.peek().kind in (WORD, NUMBER):
+        node = self._text(is_tag=False)
+        while not isinstance(node, Affix) and self.peek().kind in (TokenKind.WORD, TokenKind.NUMBER):
             if self.ends_step():
                 yield
-            node = both(node, self._text(False))
+            node = both(node, self._text(is_tag=False))
         return node
 
     # -- words
 
     def _text(self, is_tag: bool) -> Node | None:
         token = self.peek()
-        if token.kind == WORD or token.kind == NUMBER:
+        if token.kind is TokenKind.WORD or token.kind is TokenKind.NUMBER:
             self.at += 1
             if is_tag:
                 return Word(token.text)
             text = lower_case(unescape(token.text))
             if text in self.stopwords:
                 return None
-            return Word(text, self.dialect >= 2 and token.kind == NUMBER)
-        if token.kind == PARAMETER and self.dialect >= 2:
+            return Word(text, self.dialect >= 2 and token.kind is TokenKind.NUMBER)
+        if token.kind is TokenKind.PARAMETER and self.dialect >= 2:
             self.at += 1
             value = self.parameter(token.text)
             return Word(value if is_tag else lower_case(unescape(value)))
-        if token.kind == AFFIX and not (token.is_parameter and self.dialect < 2):
+        if token.kind is TokenKind.AFFIX and not (token.is_parameter and self.dialect < 2):
             self.at += 1
             text = self.parameter(token.text) if token.is_parameter else token.text
-            return Affix(text, token.opens, token.closes)
-        if token.kind == PATTERN:
+            return Affix(text, token.is_prefix, token.is_suffix)
+        if token.kind is TokenKind.PATTERN:
             self.at += 1
             text = self.parameter(token.text) if token.is_parameter else token.text
             return Pattern(text if is_tag else lower_case(text))
-        if token.kind == QUOTED and (token.quote == b'"' or not token.text):
+        if token.kind is TokenKind.QUOTED and (token.quote == b'"' or not token.text):
             self.at += 1
             if not token.text:
-                return Word(b"", True)
-            return Word(token.text, True) if is_tag else phrase(split_words(token.text))
+                return Word(b"", is_verbatim=True)
+            return Word(token.text, is_verbatim=True) if is_tag else phrase(split_words(token.text))
         raise self.syntax_error()
 
     def _old_phrase(self) -> Node | None:
@@ -249,7 +247,7 @@ class QueryParser(TokenReader):
         words: list[bytes] = []
         while not self.take(b'"'):
             token = self.peek()
-            if token.kind not in (WORD, NUMBER):
+            if token.kind not in (TokenKind.WORD, TokenKind.NUMBER):
                 raise self.syntax_error()
             text = lower_case(unescape(token.text))
             if text in self.stopwords and len(words) < 2:
@@ -259,17 +257,17 @@ class QueryParser(TokenReader):
             self.at += 1
         if not words:
             raise self.syntax_error()
-        return Word(words[0], True) if len(words) == 1 else phrase(words)
+        return Word(words[0], is_verbatim=True) if len(words) == 1 else phrase(words)
 
     def _fuzzy(self) -> Node:
         distance = 0
         while distance < 3 and self.take(b"%"):
             distance += 1
         token = self.peek()
-        if token.kind not in (WORD, NUMBER, PARAMETER):
+        if token.kind not in (TokenKind.WORD, TokenKind.NUMBER, TokenKind.PARAMETER):
             raise self.syntax_error()
         self.at += 1
-        text = self.parameter(token.text) if token.kind == PARAMETER else unescape(token.text)
+        text = self.parameter(token.text) if token.kind is TokenKind.PARAMETER else unescape(token.text)
         for _ in range(distance):
             self.demand(b"%")
         return Fuzzy(lower_case(text), distance)
@@ -279,7 +277,7 @@ class QueryParser(TokenReader):
             raise self.syntax_error()
         self.at += 2
         token = self.next()
-        if token.kind != FIELD:
+        if token.kind is not TokenKind.FIELD:
             self.at -= 1
             raise self.syntax_error()
         name = unescape(token.text)
@@ -299,11 +297,11 @@ class QueryParser(TokenReader):
         while self.is_sign(b"|"):
             self.at += 1
             token = self.next()
-            if token.kind not in (WORD, NUMBER):
+            if token.kind not in (TokenKind.WORD, TokenKind.NUMBER):
                 self.at -= 1
                 raise self.syntax_error()
             names.append(unescape(token.text))
-        if self.peek().kind == COMPARISON:
+        if self.peek().kind is TokenKind.COMPARISON:
             return self._comparison(name)
         self.demand(b":")
         if len(names) == 1:
@@ -344,7 +342,7 @@ class QueryParser(TokenReader):
                 if words and not (isinstance(words[0], Word) and self.peek().kind in TAG_WORDS):
                     # only plain words can form one tag together
                     raise self.syntax_error()
-                node = self._text(True)
+                node = self._text(is_tag=True)
                 assert node is not None
                 self._demand_empty_texts(node, [name])
                 words.append(node)
@@ -359,16 +357,16 @@ class QueryParser(TokenReader):
         sign = self.next().text
         number = self.number(b"range")
         if sign == b"!=":
-            return Not(Range(name, number, number, False, False))
+            return Not(Range(name, number, number))
         if sign == b"==":
-            return Range(name, number, number, False, False)
+            return Range(name, number, number)
         if sign.startswith(b">"):
-            return Range(name, number, float("inf"), sign == b">", False)
-        return Range(name, float("-inf"), number, False, sign == b"<")
+            return Range(name, number, float("inf"), without_low=sign == b">")
+        return Range(name, float("-inf"), number, without_high=sign == b"<")
 
     def _brackets(self, name: bytes) -> Node:
         token = self.peek()
-        if token.kind == WORD and self.dialect >= 2:
+        if token.kind is TokenKind.WORD and self.dialect >= 2:
             if token.text.upper() != b"VECTOR_RANGE":
                 return self._shape(name)
             self.at += 1
@@ -380,7 +378,7 @@ class QueryParser(TokenReader):
         without_low = self.take(b"(")
         low = self.number(b"lower range")
         if self.dialect >= 2 and not without_low and self.take(b"]"):
-            return Range(name, low, low, False, False)
+            return Range(name, low, low)
         without_high = self.take(b"(")
         high = self.number(b"upper range")
         if self.take(b"]"):
@@ -389,10 +387,10 @@ class QueryParser(TokenReader):
             raise self.syntax_error()
         radius = self.number(b"radius")
         token = self.next()
-        if token.kind not in (WORD, PARAMETER):
+        if token.kind not in (TokenKind.WORD, TokenKind.PARAMETER):
             self.at -= 1
             raise self.syntax_error()
-        unit = self.parameter(token.text) if token.kind == PARAMETER else token.text
+        unit = self.parameter(token.text) if token.kind is TokenKind.PARAMETER else token.text
         self.demand(b"]")
         return checked_circle(name, low, high, radius, unit)
 
@@ -400,7 +398,7 @@ class QueryParser(TokenReader):
         """`[WITHIN $shape]` or another relation."""
         token = self.next()
         relation = RELATIONS.get(token.text.upper())
-        if self.peek().kind != PARAMETER:
+        if self.peek().kind is not TokenKind.PARAMETER:
             raise self.syntax_error()
         if relation is None:
             raise ReplyError(b"Syntax error: Expecting a geoshape predicate at offset %d" % self.peek().at)
@@ -412,12 +410,12 @@ class QueryParser(TokenReader):
 
     def _vector(self, name: bytes) -> VectorQuery:
         token = self.peek()
-        if token.kind != PARAMETER:
+        if token.kind is not TokenKind.PARAMETER:
             raise self.syntax_error()
         self.at += 1
         vector = self.parameter(token.text)
         field = self.definition.field(name)
-        if field is not None and field.kind == VECTOR and field.vector is not None:
+        if field is not None and field.kind is FieldType.VECTOR and field.vector is not None:
             expected = field.vector.vector_bytes()
             if len(vector) != expected:
                 raise ReplyError(
@@ -430,12 +428,12 @@ class QueryParser(TokenReader):
         """`=>[KNN count @field $vector options AS name]`, after the filter."""
         self.at += 2
         token = self.next()
-        if token.kind != WORD or token.text.upper() != b"KNN":
+        if token.kind is not TokenKind.WORD or token.text.upper() != b"KNN":
             self.at -= 1
             raise self.syntax_error()
         count = self.count()
         token = self.next()
-        if token.kind != FIELD:
+        if token.kind is not TokenKind.FIELD:
             self.at -= 1
             raise self.syntax_error()
         name = unescape(token.text)
@@ -447,15 +445,19 @@ class QueryParser(TokenReader):
         while not self.take(b"]"):
             option = self.next()
             token = self.next()
-            if option.kind != WORD or token.kind not in (WORD, NUMBER, PARAMETER):
+            if option.kind is not TokenKind.WORD or token.kind not in (
+                TokenKind.WORD,
+                TokenKind.NUMBER,
+                TokenKind.PARAMETER,
+            ):
                 self.at -= 1
                 raise self.syntax_error()
-            value = self.parameter(token.text) if token.kind == PARAMETER else unescape(token.text)
+            value = self.parameter(token.text) if token.kind is TokenKind.PARAMETER else unescape(token.text)
             if option.text.upper() == b"AS":
                 node.distance_name = value
             else:
                 set_vector_option(node, option.text, value)
-        if self.peek().kind == ARROW and self.is_sign(b"{", 1):
+        if self.peek().kind is TokenKind.ARROW and self.is_sign(b"{", 1):
             self.at += 2
             self._attributes(node)
         return node
@@ -468,13 +470,13 @@ class QueryParser(TokenReader):
             if self.take(b";"):
                 continue
             token = self.next()
-            if token.kind != PARAMETER:
+            if token.kind is not TokenKind.PARAMETER:
                 self.at -= 1
                 raise self.syntax_error()
             self.demand(b":")
             given = self.next()
-            if given.kind not in (WORD, NUMBER, PARAMETER):
+            if given.kind not in (TokenKind.WORD, TokenKind.NUMBER, TokenKind.PARAMETER):
                 self.at -= 1
                 raise self.syntax_error()
-            value = self.parameter(given.text) if given.kind == PARAMETER else unescape(given.text)
+            value = self.parameter(given.text) if given.kind is TokenKind.PARAMETER else unescape(given.text)
             apply_attribute(node, token.text, value)

@@ -14,7 +14,7 @@ from miniredis.modules.search.execution import block_scoring
 from miniredis.modules.search.execution.matches import Matches
 from miniredis.modules.search.execution.options import Options
 from miniredis.modules.search.execution.scoring import Scorer
-from miniredis.modules.search.execution.top_k import TopK
+from miniredis.modules.search.execution.top_k import Order, TopK
 from miniredis.modules.search.index.definition import parse_definition
 from miniredis.modules.search.index.doc_table import PAGE
 from miniredis.modules.search.index.field_values import Value
@@ -85,7 +85,7 @@ def ranked(
     options.min_affix = 1
     tree = expanded(parse_query(query, index.definition, STOPWORDS, 2, {}), stemmer_for(b"english"), index.definition)
     matches = Matches(index, tree, options)
-    ranking = TopK(wanted, True, False, False, by_name)
+    ranking = TopK(wanted, Order.BY_SCORE, by_name=by_name)
     total = 0
     while not matches.is_over:
         total += ranking.take(matches, 300)
@@ -123,7 +123,7 @@ def test_pages_are_sorted_as_single_documents_are(descends: bool, in_c: None) ->
             found = []
             for block_scoring.native.is_built in (False, True):
                 matches = Matches(index, parse_query(query, index.definition, STOPWORDS, 2, {}), Options())
-                ranking = TopK(wanted, descends, descends)
+                ranking = TopK(wanted, Order.DESCENDING if descends else Order.ASCENDING)
                 total = 0
                 while not matches.is_over:
                     total += ranking.take_sorted(matches, 200, number)

@@ -7,7 +7,7 @@ from random import Random
 import pytest
 
 from miniredis.modules.search.base.values import NULL
-from miniredis.modules.search.execution.top_k import RUN, Hit, TopK
+from miniredis.modules.search.execution.top_k import RUN, Hit, Order, TopK
 from miniredis.modules.search.index.doc_table import Document
 
 
@@ -47,17 +47,17 @@ def test_hits_are_sorted_by_key_and_then_by_document(wanted: int, by_name: bool,
             several.reverse()
     known = with_key + nulls if descends else nulls + with_key
     expected = [hit.document.key for hit in (known + without)[:wanted]]
-    assert ranked(TopK(wanted, descends, descends, False, by_name), hits) == expected
+    assert ranked(TopK(wanted, Order.DESCENDING if descends else Order.ASCENDING, by_name=by_name), hits) == expected
 
 
 @pytest.mark.parametrize("by_name", [False, True])
 def test_equal_scores_are_sorted_by_ascending_document(by_name: bool) -> None:
     hits = [hit for hit in made_up(12 * RUN, 5, Random(1)) if isinstance(hit.key, float)]
     expected = sorted(hits, key=lambda hit: (-hit.score, hit.document.key if by_name else hit.document.number))
-    found = ranked(TopK(2 * RUN, True, False, False, by_name), hits)
+    found = ranked(TopK(2 * RUN, Order.BY_SCORE, by_name=by_name), hits)
     assert found == [hit.document.key for hit in expected[: 2 * RUN]]
 
 
 def test_hits_without_a_key_fill_up_the_result() -> None:
     hits = [Hit(Document(b"%05d" % number, number, 1.0), None, 0.0) for number in range(1, 8 * RUN)]
-    assert ranked(TopK(2 * RUN, False, False), hits) == [b"%05d" % number for number in range(1, 2 * RUN + 1)]
+    assert ranked(TopK(2 * RUN, Order.ASCENDING), hits) == [b"%05d" % number for number in range(1, 2 * RUN + 1)]

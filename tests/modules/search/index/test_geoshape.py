@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import pytest
 
+from miniredis.modules.search.base.ast import Relation
 from miniredis.modules.search.index import geoshape as shapes
-from miniredis.modules.search.index.geoshape import CONTAINS, DISJOINT, INTERSECTS, WITHIN, NoShape, Shapes, parse_shape
+from miniredis.modules.search.index.geoshape import NoShape, Shapes, parse_shape
 
 
 def square(corner: int, side: int) -> bytes:
@@ -13,7 +14,7 @@ def square(corner: int, side: int) -> bytes:
     return b"POLYGON((%d %d, %d %d, %d %d, %d %d))" % (corner, corner, corner, end, end, end, end, corner)
 
 
-def found(known: Shapes, relation: int, text: bytes) -> list[int]:
+def found(known: Shapes, relation: Relation, text: bytes) -> list[int]:
     search = known.search(relation, text)
     numbers: list[int] = []
     while (part := search.next()) is not None:
@@ -28,18 +29,18 @@ def test_shapes_are_found_by_each_relation(monkeypatch: pytest.MonkeyPatch, bloc
     known = Shapes(is_flat)
     for number, text in enumerate([square(0, 10), square(2, 3), b"POINT(3 3)", square(20, 5), square(8, 10)], 1):
         known.add(number, text)
-    assert sorted(found(known, WITHIN, square(1, 8))) == [2, 3]
-    assert sorted(found(known, CONTAINS, b"POINT(3 3)")) == [1, 2]
-    assert sorted(found(known, INTERSECTS, square(9, 2))) == [1, 5]
-    assert sorted(found(known, DISJOINT, square(0, 6))) == [4, 5]
+    assert sorted(found(known, Relation.WITHIN, square(1, 8))) == [2, 3]
+    assert sorted(found(known, Relation.CONTAINS, b"POINT(3 3)")) == [1, 2]
+    assert sorted(found(known, Relation.INTERSECTS, square(9, 2))) == [1, 5]
+    assert sorted(found(known, Relation.DISJOINT, square(0, 6))) == [4, 5]
     known.clean(bytearray([0, 0, 1, 1, 1, 1]))
-    assert sorted(found(known, INTERSECTS, square(1, 8))) == [2, 3, 5]
+    assert sorted(found(known, Relation.INTERSECTS, square(1, 8))) == [2, 3, 5]
 
 
 @pytest.mark.parametrize("text", [b"POINT(1e999 0)", b"POLYGON((0 0, 1 1, 0 0))"])
 def test_a_search_for_an_invalid_shape_on_the_globe_is_refused(text: bytes) -> None:
     with pytest.raises(NoShape):
-        Shapes(False).search(WITHIN, text)
+        Shapes(False).search(Relation.WITHIN, text)
 
 
 @pytest.mark.parametrize(

@@ -191,7 +191,7 @@ class ShardHybrid(SlicedQuery):
     """The results of both searches on this shard, for the node that merges them."""
 
     def __init__(self, catalog: Catalog, entry: Entry, ctx: Context, request: HybridRequest) -> None:
-        self._branches = LocalBranches(entry, request, True)
+        self._branches = LocalBranches(entry, request, by_name=True)
         #: For each result: its key, whether it was found by text, its score, the explanation of that, and its row.
         self._parts: list[object] = []
         plan = hybrid_plan(catalog, entry, request, ctx.server.random)

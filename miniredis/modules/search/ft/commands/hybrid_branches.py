@@ -11,11 +11,11 @@ from miniredis.modules.search.aggregation.wire_values import rows_from_wire
 from miniredis.modules.search.base.ast import MatchAll, Node, VectorQuery
 from miniredis.modules.search.base.columns import Columns, Row
 from miniredis.modules.search.base.long_work import Steps
-from miniredis.modules.search.base.schema import VECTOR
+from miniredis.modules.search.base.schema import FieldType
 from miniredis.modules.search.base.sorted_runs import sort_in_steps
 from miniredis.modules.search.execution.fusion import BranchHit, vector_score
 from miniredis.modules.search.execution.matches import Matches
-from miniredis.modules.search.execution.top_k import Hit, TopK
+from miniredis.modules.search.execution.top_k import Hit, Order, TopK
 from miniredis.modules.search.ft.commands.hybrid_request import HybridRequest
 from miniredis.modules.search.ft.coordinator.search_merging import Answers, patience_s
 from miniredis.modules.search.ft.coordinator.shard_rows import placed_rows
@@ -58,7 +58,7 @@ class LocalBranches(Branches):
         super().__init__()
         definition = entry.definition
         field = definition.field(request.field)
-        if field is None or field.kind != VECTOR or field.vector is None:
+        if field is None or field.kind is not FieldType.VECTOR or field.vector is None:
             raise ReplyError(b"Unknown vector field `" + request.field + b"`")
         self._metric = field.vector.metric
         vector = request.parameter(request.vector)
@@ -87,8 +87,8 @@ class LocalBranches(Branches):
         #: Finds the documents that pass the filter of a range query.
         self._allowing = None if allowing is None else Matches(entry.index, allowing, options)
         self._allowed = bytearray(0 if allowing is None else entry.index.documents.last_number + 1)
-        self._text_ranking = TopK(request.fusion.window, True, False, request.explains_scores, by_name)
-        self._vector_ranking = TopK(request.fusion.window, True, False, False, by_name)
+        self._text_ranking = TopK(request.fusion.window, Order.BY_SCORE, request.explains_scores, by_name)
+        self._vector_ranking = TopK(request.fusion.window, Order.BY_SCORE, by_name=by_name)
         #: The number of documents found by vector, also of those outside the window.
         self.vector_count = 0
 
@@ -169,7 +169,7 @@ class ClusterBranches(Branches):
                 parts += some
                 yield
             if was_cut:
-                answers.miss(True)
+                answers.miss(is_late=True)
         # Number the documents by key, so that every node returns equal scores in the same order.
         yield from sort_in_steps(parts, itemgetter(0))
         document = None

@@ -170,7 +170,7 @@ def _alter(ctx: Context, argv: list[bytes], if_new: bool) -> object:
 )
 @on_all_primaries
 def ft_alter(ctx: Context, argv: list[bytes]) -> object:
-    return _alter(ctx, argv, False)
+    return _alter(ctx, argv, if_new=False)
 
 
 @indexes.command(
@@ -183,7 +183,7 @@ def ft_alter(ctx: Context, argv: list[bytes]) -> object:
 )
 @on_all_primaries
 def ft_alter_if_new(ctx: Context, argv: list[bytes]) -> object:
-    return _alter(ctx, argv, True)
+    return _alter(ctx, argv, if_new=True)
 
 
 def _watch(server: ModuleServer, entry: Entry) -> None:
@@ -199,7 +199,7 @@ def _watch(server: ModuleServer, entry: Entry) -> None:
         idle_s = (server.engine.time.monotonic_ns() - entry.used_ns) / 1e9
         left_s = entry.definition.temporary_seconds - idle_s
         if left_s <= 0 and ctx.db.expire_policy == EXPIRE_DELETE:
-            _drop(ctx, entry, True)
+            _drop(ctx, entry, deletes=True)
         else:
             # A replica waits until its primary deletes the index.
             server.call_later(min(max(left_s, MIN_WAIT_S), MAX_WAIT_S), look)
@@ -266,10 +266,10 @@ def _declare_drop(name: str, by_default: bool, if_there: bool) -> None:
     )(on_all_primaries(drop))
 
 
-_declare_drop("FT.DROPINDEX", False, False)
-_declare_drop("FT._DROPINDEXIFX", False, True)
-_declare_drop("FT.DROP", True, False)
-_declare_drop("FT._DROPIFX", True, True)
+_declare_drop("FT.DROPINDEX", by_default=False, if_there=False)
+_declare_drop("FT._DROPINDEXIFX", by_default=False, if_there=True)
+_declare_drop("FT.DROP", by_default=True, if_there=False)
+_declare_drop("FT._DROPIFX", by_default=True, if_there=True)
 
 
 # -- aliases
@@ -303,7 +303,7 @@ def _add_alias(ctx: Context, argv: list[bytes], replaces: bool, if_new: bool) ->
 )
 @on_all_primaries
 def ft_alias_add(ctx: Context, argv: list[bytes]) -> object:
-    return _add_alias(ctx, argv, False, False)
+    return _add_alias(ctx, argv, replaces=False, if_new=False)
 
 
 @indexes.command(
@@ -315,7 +315,7 @@ def ft_alias_add(ctx: Context, argv: list[bytes]) -> object:
 )
 @on_all_primaries
 def ft_alias_add_if_new(ctx: Context, argv: list[bytes]) -> object:
-    return _add_alias(ctx, argv, False, True)
+    return _add_alias(ctx, argv, replaces=False, if_new=True)
 
 
 @indexes.command(
@@ -327,7 +327,7 @@ def ft_alias_add_if_new(ctx: Context, argv: list[bytes]) -> object:
 )
 @on_all_primaries
 def ft_alias_update(ctx: Context, argv: list[bytes]) -> object:
-    return _add_alias(ctx, argv, True, False)
+    return _add_alias(ctx, argv, replaces=True, if_new=False)
 
 
 def _delete_alias(ctx: Context, argv: list[bytes], if_there: bool) -> object:
@@ -345,7 +345,7 @@ def _delete_alias(ctx: Context, argv: list[bytes], if_there: bool) -> object:
 @indexes.command("FT.ALIASDEL", flags="write", summary="Deletes an alias.", syntax="alias", acl="only search")
 @on_all_primaries
 def ft_alias_del(ctx: Context, argv: list[bytes]) -> object:
-    return _delete_alias(ctx, argv, False)
+    return _delete_alias(ctx, argv, if_there=False)
 
 
 @indexes.command(
@@ -353,7 +353,7 @@ def ft_alias_del(ctx: Context, argv: list[bytes]) -> object:
 )
 @on_all_primaries
 def ft_alias_del_if_there(ctx: Context, argv: list[bytes]) -> object:
-    return _delete_alias(ctx, argv, True)
+    return _delete_alias(ctx, argv, if_there=True)
 
 
 @indexes.command(

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from miniredis.modules.search.base.schema import KIND_NAMES, TAG, TEXT, VAMANA, Definition, Field
+from miniredis.modules.search.base.schema import KIND_NAMES, VAMANA, Definition, Field, FieldType
 from miniredis.modules.search.ft.formatting import format_score, short_text
 from miniredis.modules.search.ft.indexer import Entry
 from miniredis.modules.search.ft.result_cursors import ResultCursors
@@ -135,10 +135,10 @@ def _attribute(field: Field, on_json: bool, resp: int) -> object:
     fields = _Fields()
     fields.add(b"identifier", field.path)
     fields.add(b"attribute", field.name)
-    fields.add(b"type", KIND_NAMES[field.kind])
-    if field.kind == TEXT:
+    fields.add(b"type", field.kind.value)
+    if field.kind is FieldType.TEXT:
         fields.add(b"WEIGHT", field.weight)
-    elif field.kind == TAG:
+    elif field.kind is FieldType.TAG:
         fields.add(b"SEPARATOR", b"" if on_json and not field.has_own_separator else field.separator)
     elif field.vector is not None:
         options = field.vector

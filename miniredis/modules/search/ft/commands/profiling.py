@@ -167,7 +167,7 @@ class ProfiledMerging(ProfiledQuery):
     """The profile of a query in a cluster.  `asked`: the replies of all shards, which contain their profiles."""
 
     def __init__(self, query: SlicedQuery, asked: list[Deferred[object]], resp: int, times: ProfileTimes) -> None:
-        super().__init__(query, [], resp, times, False)
+        super().__init__(query, [], resp, times, is_limited=False)
         self._asked: Deferred[None] = Deferred()
         self._replies: list[tuple[bool, object]] = []
         self._merged_ns = 0

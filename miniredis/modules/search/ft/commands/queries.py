@@ -6,7 +6,7 @@ from typing import Final
 
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandCode, CommandGroup
-from miniredis.modules.search.base.schema import TAG
+from miniredis.modules.search.base.schema import FieldType
 from miniredis.modules.search.ft.coordinator.broadcast import of_all_shards
 from miniredis.modules.search.ft.coordinator.search_merging import merged_search
 from miniredis.modules.search.ft.coordinator.shards import demand_waiting, shards_of
@@ -91,7 +91,7 @@ class ExplainQuery(SlicedQuery):
     acl="only search",
 )
 def ft_explain(ctx: Context, argv: list[bytes]) -> object:
-    return reply_in_slices(catalog_of(ctx).engine, ExplainQuery(ctx, argv, False), 0, ctx)
+    return reply_in_slices(catalog_of(ctx).engine, ExplainQuery(ctx, argv, in_lines=False), 0, ctx)
 
 
 @queries.command(
@@ -103,7 +103,7 @@ def ft_explain(ctx: Context, argv: list[bytes]) -> object:
     acl="only search",
 )
 def ft_explain_cli(ctx: Context, argv: list[bytes]) -> object:
-    return reply_in_slices(catalog_of(ctx).engine, ExplainQuery(ctx, argv, True), 0, ctx)
+    return reply_in_slices(catalog_of(ctx).engine, ExplainQuery(ctx, argv, in_lines=True), 0, ctx)
 
 
 def in_parts(code: CommandCode) -> CommandCode:
@@ -141,7 +141,7 @@ def ft_tagvals(ctx: Context, argv: list[bytes]) -> object:
     field = entry.definition.field(argv[2])
     if field is None:
         raise ReplyError(b"No such field")
-    if field.kind != TAG:
+    if field.kind is not FieldType.TAG:
         raise ReplyError(b"Not a tag field")
     return after_changes(ctx, entry, lambda: _tags_of(entry.index.tags[field.number]))
 

@@ -85,7 +85,7 @@ def _run_for_node(
 )
 def ft_shard(ctx: Context, argv: list[bytes]) -> object:
     patterns, argv = _split_rights(argv)
-    command = _parse_request(ctx, argv, False)
+    command = _parse_request(ctx, argv, writes=False)
     catalog = catalog_of(ctx)
     if not catalog.had_any and not catalog.dictionaries:
         raise ReplyError(NO_DEFINITIONS + b" This node has joined after the indexes were made")
@@ -117,7 +117,7 @@ def _written(reply: object) -> object:
 )
 def ft_change(ctx: Context, argv: list[bytes]) -> object:
     patterns, argv = _split_rights(argv)
-    command = _parse_request(ctx, argv, True)
+    command = _parse_request(ctx, argv, writes=True)
     reply = _run_for_node(ctx, command, command.run, argv, patterns)
     if ctx.effects.replay is None:
         ctx.replay_as(argv)

@@ -54,7 +54,9 @@ class SuggestionValue(ModuleValue):
             payload = items.string() if encoding >= 1 else b""
             if encoding >= 2:
                 items.unsigned()
-            value.suggestions.add(text.removesuffix(b"\0"), score, False, payload.removesuffix(b"\0"))
+            value.suggestions.add(
+                text.removesuffix(b"\0"), score, increments=False, payload=payload.removesuffix(b"\0")
+            )
         return value
 
     def size(self) -> int:

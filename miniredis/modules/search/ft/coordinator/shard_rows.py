@@ -126,7 +126,7 @@ class ClusterReader(RemoteRows):
             return False
         names, rows, total, failure, was_cut, cursor = reply
         if was_cut:
-            self._answers.miss(True)
+            self._answers.miss(is_late=True)
         self._source.waiting.extend(placed_rows(self._source.columns, names, rows_from_wire(rows, with_display)))
         if not self._source.counts_rows:
             self._source.counted += total
