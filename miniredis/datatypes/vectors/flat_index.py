@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from array import array
 from collections.abc import Callable
+from dataclasses import dataclass
 from heapq import heappush, heapreplace
 from operator import mul
 from typing import Final
@@ -18,12 +19,12 @@ MAX_LABELS: Final = 0x7FFFFFFF
 Neighbour = tuple[float, int]
 
 
+@dataclass(slots=True)
 class GraphNode:
     """A vector and its links at each level, starting with level 0."""
 
-    def __init__(self, point: Point, levels: list[list[int]]) -> None:
-        self.point: Point = point
-        self.levels: list[list[int]] = levels
+    point: Point
+    levels: list[list[int]]
 
 
 class LabelFilter:

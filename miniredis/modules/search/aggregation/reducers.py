@@ -358,7 +358,7 @@ class FirstValue(Reducer):
     def open(self) -> None:
         self._values.append(None)
         self._others.append(None)
-        self._is_open.append(db_index=True)
+        self._is_open.append(True)
 
     def take(self, groups: list[int], values: list[object]) -> None:
         for index in range(len(groups)):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from typing import Final
 
 from miniredis.config.config import Config
@@ -26,45 +27,45 @@ class Clause:
     """A requested step."""
 
 
+@dataclass
 class LoadClause(Clause):
     """LOAD; `fields` is None for `LOAD *`."""
 
-    def __init__(self, fields: list[ReturnField] | None) -> None:
-        self.fields = fields
+    fields: list[ReturnField] | None
 
 
+@dataclass
 class ApplyClause(Clause):
     """APPLY; FILTER if `name` is None."""
 
-    def __init__(self, expression: bytes, name: bytes | None) -> None:
-        self.expression = expression
-        self.name = name
+    expression: bytes
+    name: bytes | None
 
 
+@dataclass
 class ReduceClause:
     """REDUCE"""
 
-    def __init__(self, function: bytes, arguments: list[bytes], name: bytes) -> None:
-        self.function = function
-        self.arguments = arguments
-        self.name = name
+    function: bytes
+    arguments: list[bytes]
+    name: bytes
 
 
+@dataclass
 class GroupClause(Clause):
     """GROUPBY"""
 
-    def __init__(self, properties: list[bytes], reducers: list[ReduceClause]) -> None:
-        self.properties = properties
-        self.reducers = reducers
+    properties: list[bytes]
+    reducers: list[ReduceClause]
 
 
+@dataclass
 class OrderClause(Clause):
     """SORTBY, LIMIT, or both.  There is at most one such step before each GROUPBY and one at the end."""
 
-    def __init__(self) -> None:
-        self.keys: list[tuple[bytes, bool]] | None = None
-        self.offset: int = 0
-        self.count: int = -1
+    keys: list[tuple[bytes, bool]] | None = None
+    offset: int = 0
+    count: int = -1
 
 
 class AggregateRequest(SearchRequest):

@@ -5,7 +5,6 @@ from __future__ import annotations
 from typing import Final
 
 from miniredis.modules.search.base.schema import (
-    KIND_NAMES,
     VAMANA,
     Definition,
     Field,
@@ -48,7 +47,7 @@ def field_words(field: Field, on_json: bool) -> list[bytes]:
     words = [field.path, b"AS", field.name, field.kind.value]
     if field.vector is not None:
         words += _vector_words(field.vector)
-    elif field.kind == KIND_NAMES.index(b"GEOSHAPE"):
+    elif field.kind is FieldType.GEOSHAPE:
         words.append(field.coordinates)
     # A file may have options that the type of the field does not take.
     has_words, is_vector = field.kind in (FieldType.TEXT, FieldType.TAG), field.vector is not None

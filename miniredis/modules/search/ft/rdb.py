@@ -6,6 +6,7 @@ Only definitions are saved.  The indexes are filled again once the keys of the f
 from __future__ import annotations
 
 import math
+from dataclasses import dataclass
 from typing import Final
 
 from miniredis.formats.errors import FormatError
@@ -77,12 +78,12 @@ RELEASED_LANGUAGES: Final = [b"english", *sorted(set(LANGUAGES) - {b"english", b
 RELEASED_VERSION: Final = b"8.10.0"
 
 
+@dataclass
 class SavedIndex:
     """An index from a file."""
 
-    def __init__(self, definition: Definition) -> None:
-        self.definition = definition
-        self.aliases: list[bytes] = []
+    definition: Definition
+    aliases: list[bytes]
 
 
 # -- writing
@@ -272,9 +273,7 @@ def load_index(items: ItemReader, name: bytes, encoding: int, is_own: bool) -> S
     if marks & TEMPORARY and timeout < NONE // 2:
         # The oldest version has seconds, the others milliseconds.
         definition.temporary_seconds = min(timeout if encoding == OLDEST else timeout // 1000, MAX_TEMPORARY_S)
-    saved = SavedIndex(definition)
-    saved.aliases = _read_texts(items)
-    return saved
+    return SavedIndex(definition, _read_texts(items))
 
 
 class SavedIndexes(ModuleAux):

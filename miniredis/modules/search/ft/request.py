@@ -87,10 +87,10 @@ class SearchRequest:
         return self.no_content or (self.returned is not None and not self.returned)
 
 
-def parse_request(argv: list[bytes], config: Config, is_part: bool = False) -> SearchRequest:
-    """Parse the options after the query; `is_part`: without a limit, for another node.  Raises an error reply."""
+def parse_request(argv: list[bytes], config: Config, is_for_node: bool = False) -> SearchRequest:
+    """Parse the options after the query; `is_for_node`: without a limit, for another node.  Raises an error reply."""
     request = SearchRequest(config)
-    if is_part:
+    if is_for_node:
         request.most_results = ANY
     words = ArgumentReader(argv, 3)
     while words.left() > 0:

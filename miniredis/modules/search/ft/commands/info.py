@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from miniredis.modules.search.base.schema import KIND_NAMES, VAMANA, Definition, Field, FieldType
+from miniredis.modules.search.base.schema import VAMANA, Definition, Field, FieldType
 from miniredis.modules.search.ft.formatting import format_score, short_text
 from miniredis.modules.search.ft.indexer import Entry
 from miniredis.modules.search.ft.result_cursors import ResultCursors
@@ -156,7 +156,7 @@ def _attribute(field: Field, on_json: bool, resp: int) -> object:
             fields.add(b"compression", b"GlobalSQ8" if options.compression else b"NO_COMPRESSION")
             if options.compression:
                 fields.add(b"training_threshold", options.training_threshold)
-    elif field.kind == KIND_NAMES.index(b"GEOSHAPE"):
+    elif field.kind is FieldType.GEOSHAPE:
         fields.add(b"coord_system", field.coordinates)
     flags: list[object] = []
     for name, given in (

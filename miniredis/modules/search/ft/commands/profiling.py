@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Generator
+from dataclasses import dataclass
 from typing import Final
 
 from twisted.internet.defer import Deferred, DeferredList
@@ -37,12 +38,12 @@ NONE: Final = Status(b"None")
 PARTS_AT_ONCE: Final = 200
 
 
+@dataclass
 class ProfileTimes:
     """The clock of a profile, and when its command began."""
 
-    def __init__(self, clock_ns: Callable[[], int]) -> None:
-        self.clock_ns = clock_ns
-        self.began_ns = clock_ns()
+    clock_ns: Callable[[], int]
+    began_ns: int
 
 
 class ProfiledQuery(SlicedQuery):
@@ -241,7 +242,8 @@ def ft_profile(ctx: Context, argv: list[bytes]) -> object:
 
 def _profiled_merging(ctx: Context, shards: list[Shard], argv: list[bytes], command: list[bytes]) -> SlicedQuery:
     """Profile a query over all shards; each of them runs it once more for its own profile."""
-    times = ProfileTimes(catalog_of(ctx).engine.time.monotonic_ns)
+    clock_ns = catalog_of(ctx).engine.time.monotonic_ns
+    times = ProfileTimes(clock_ns, clock_ns())
     if command[0] == b"FT.HYBRID":
         request = parse_hybrid(command, ctx.server.config)
         request.has_cursor = False
@@ -271,7 +273,7 @@ def _profiled(ctx: Context, command: list[bytes], is_limited: bool) -> object:
     random = ctx.server.random
     entry = readable_index(ctx, command)
     clock_ns = catalog.engine.time.monotonic_ns
-    times = ProfileTimes(clock_ns)
+    times = ProfileTimes(clock_ns, clock_ns())
     resp = ctx.resp
     if command[0] == b"FT.HYBRID":
         hybrid_request = parse_hybrid(command, config)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass, field
 from typing import Final
 
 from miniredis.commands.context import Context
@@ -32,19 +33,19 @@ NODES_AT_ONCE: Final = 1000
 TERMS_AT_ONCE: Final = 100
 
 
-class _Correction:
+@dataclass
+class SpellCheckOptions:
     """The options of FT.SPELLCHECK."""
 
-    def __init__(self) -> None:
-        self.distance = 1
-        self.included: list[set[bytes]] = []
-        self.excluded: list[set[bytes]] = []
-        self.shows_counts = False
+    distance: int = 1
+    included: list[set[bytes]] = field(default_factory=list)
+    excluded: list[set[bytes]] = field(default_factory=list)
+    shows_counts: bool = False
 
 
-def _parse_correction(ctx: Context, argv: list[bytes]) -> tuple[_Correction, list[bytes]]:
+def _parse_options(ctx: Context, argv: list[bytes]) -> tuple[SpellCheckOptions, list[bytes]]:
     """Parse the options; returns them, and the command without them."""
-    found = _Correction()
+    found = SpellCheckOptions()
     left = argv[:3]
     reader = ArgumentReader(argv, 3)
     while reader.left():
@@ -76,7 +77,7 @@ def _parse_correction(ctx: Context, argv: list[bytes]) -> tuple[_Correction, lis
 class SpellCheck(SlicedQuery):
     """One FT.SPELLCHECK.  Raises an error reply for an invalid query."""
 
-    def __init__(self, entry: Entry, options: _Correction, text: bytes, dialect: int, resp: int) -> None:
+    def __init__(self, entry: Entry, options: SpellCheckOptions, text: bytes, dialect: int, resp: int) -> None:
         self._entry = entry
         self._options = options
         self._parser = QueryParser(text, entry.definition, frozenset(), dialect, {})
@@ -210,6 +211,6 @@ def _merged_corrections(ctx: Context, argv: list[bytes], own: object, replies: l
 @of_all_shards(_merged_corrections, (b"FULLSCOREINFO",))
 def ft_spellcheck(ctx: Context, argv: list[bytes]) -> object:
     entry = readable_index(ctx, argv, b"Unknown Index name")
-    options, rest = _parse_correction(ctx, argv)
+    options, rest = _parse_options(ctx, argv)
     dialect = parse_request(rest, ctx.server.config).dialect
     return reply_in_slices(catalog_of(ctx).engine, SpellCheck(entry, options, argv[2], dialect, ctx.resp), 0, ctx)

@@ -59,7 +59,7 @@ def shard_search(ctx: Context, argv: list[bytes]) -> object:
     """Run FT.SEARCH for another node."""
     catalog = catalog_of(ctx)
     entry = readable_index(ctx, argv)
-    request = parse_request(argv, ctx.server.config, is_part=True)
+    request = parse_request(argv, ctx.server.config, is_for_node=True)
     entry.dialects |= 1 << request.dialect
     resp = ctx.resp
     query = open_query(entry, request, [argv[2]], lambda: ShardSearch(catalog, entry, request, argv[2], resp))
