@@ -1,6 +1,9 @@
 /* Compares the terms of an index with an infix, a suffix or a fuzzy word, in C.
  * miniredis/modules/search/index/term_dictionary.py and miniredis/modules/search/index/fuzzy.py do the same, document
  * it, and are used if this file was not compiled.  The tests compare both.
+ *
+ * Fuzzy words walk the sorted terms as a Levenshtein automaton does (Schulz and Mihov, 2002), with banded rows of edit
+ * distances (Ukkonen, 1985) as its states; fuzzy.py gives the sources in full.
  */
 
 #define PY_SSIZE_T_CLEAN

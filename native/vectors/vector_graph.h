@@ -1,5 +1,7 @@
 /* Vectors by label, and the graph over them (HNSW); part of vectors.c.
  *
+ * The search is that of Malkov and Yashunin (2016); miniredis/datatypes/vectors/hnsw.py gives the source in full.
+ *
  * A node is one record, in which its links at level 0 and its vector are adjacent.  Records are in blocks, so growing
  * does not copy large amounts of data.  Links exist in both directions at all levels: a node can then be removed
  * without searching for the nodes that link to it, and the format of Redis requires it.

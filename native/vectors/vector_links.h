@@ -1,4 +1,8 @@
-/* Adds nodes to the graph and removes them; part of vectors.c. */
+/* Adds nodes to the graph and removes them; part of vectors.c.
+ *
+ * The algorithm is HNSW (Malkov and Yashunin, 2016) with links in both directions and real deletion.  Its twin,
+ * miniredis/datatypes/vectors/hnsw.py, gives the source and lists the departures.
+ */
 
 #include "vector_ranges.h"
 
@@ -300,6 +304,7 @@ join(Graph *graph, const uint32_t *labels, uint32_t count, int level)
         }
 }
 
+/* Delete a node and repair the graph around it; `remove` in hnsw.py explains the four steps. */
 static void
 take_out(Graph *graph, uint32_t label)
 {

@@ -1,5 +1,5 @@
-/* Indexes of vectors in C.  miniredis/datatypes/vectors/vector_index.py documents them and has the same classes in
- * Python.  The tests compare both.
+/* Indexes of vectors in C.  miniredis/datatypes/vectors/vector_index.py documents them; flat_index.py and hnsw.py
+ * beside it are the same classes in Python.  The tests compare both.
  *
  * All functions hold the interpreter's lock and keep no references to their arguments, so that no other thread can see
  * an index in the middle of a change.  One call adds one vector, runs one search, or runs one step of a long search;

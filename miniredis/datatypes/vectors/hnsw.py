@@ -1,6 +1,21 @@
-"""The indexes of datatypes/vectors/vector_index.py in Python, used where the C versions were not built.
+"""HNSW in Python: a graph of vectors in levels, for approximate nearest neighbours; used where C was not built.
 
-The algorithm is exactly that of native/vectors/vector_links.h: the same vectors give the same graph.
+Source: Malkov and Yashunin, "Efficient and robust approximate nearest neighbor search using Hierarchical Navigable
+Small World graphs" (2016).  Each node is in level 0, and in each higher one with the chance 1 / m.  A search descends
+greedily from the entry node, and keeps the best `ef` candidates at level 0.  A new node links to near nodes that lie in
+different directions (the paper's heuristic, algorithm 4).
+
+Departures from the paper:
+
+- Every link goes both ways, as in Redis's vector sets, whose files require it.  So a full node that gains a link must
+  drop one at both ends (`_make_place`), and it does so only if the other end keeps enough links.
+- Nodes are really deleted (`remove`), not just marked; the paper has no deletion.
+- Levels come from a counter through SplitMix64, so that the same commands build the same graph on every server.
+- Of several equal vectors a node links to one at first: the others lead nowhere new.
+- A search compares all vectors if it wants many of them, or if its filter allows few.
+
+native/vectors/vector_links.h and vector_graph.h are the same in C, with the same names: the same vectors give the same
+graph.  vector_index.py documents the methods.
 """
 
 from __future__ import annotations
@@ -52,6 +67,13 @@ class VectorIndexInPython(FlatIndexInPython):
             self._entry = label
 
     def remove(self, label: int) -> bool:
+        """Delete a node and repair the graph around it; `take_out` in C.
+
+        1. At each level, drop the links to the node.  Links go both ways, so its own lists say where they are.
+        2. Link its former neighbours with each other (`_join`), so that the paths through it still exist.
+        3. If it was the entry, take a neighbour at its top level, or else the highest node.
+        4. Link a neighbour that has no link left at some level as if it were new.
+        """
         gone = self._nodes.pop(label, None)
         if gone is None:
             return False

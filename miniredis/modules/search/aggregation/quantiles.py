@@ -1,4 +1,10 @@
-"""REDUCE QUANTILE."""
+"""REDUCE QUANTILE, by the nearest-rank method.
+
+That is definition 1 of Hyndman and Fan, "Sample quantiles in statistical packages" (1996).
+
+All numbers are kept and sorted in runs.  `number_at` selects from the runs without merging them, as quickselect does
+(Hoare, 1961).  Departure: the rank is raised by one percent, to agree with RediSearch, whose quantiles are estimates.
+"""
 
 from __future__ import annotations
 

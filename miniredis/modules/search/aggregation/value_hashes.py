@@ -258,7 +258,7 @@ class DistinctValues:
 
 
 class HyperLogLog:
-    """A HyperLogLog with 256 registers, for approximate counts of distinct values."""
+    """Approximate counts of distinct values, with 256 registers (Flajolet, Fusy, Gandouet and Meunier, 2007)."""
 
     SIZE: Final = 256
 

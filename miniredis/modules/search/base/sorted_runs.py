@@ -61,7 +61,7 @@ class SortedRuns:
         self._runs: list[list[Any]] = []
         self._samples: list[Any] = []
         self._merge = Merge(key, is_reversed)
-        #: No item behind this one is wanted; None: not known yet.
+        #: Items that sort after this one are not wanted; None: not known yet.
         self.last: Any = None
         self._bound: Any = None  # its key
 

@@ -1,4 +1,9 @@
-"""FT.HYBRID: merge the documents found by text and by vector into one ranking."""
+"""FT.HYBRID: merge the documents found by text and by vector into one ranking.
+
+The default is reciprocal rank fusion: Cormack, Clarke and Büttcher, "Reciprocal rank fusion outperforms Condorcet and
+individual rank learning methods" (2009).  A document scores 1 / (60 + rank) in each ranking.  Departure: only the first
+WINDOW ranks count.  LINEAR adds the weighted scores instead.
+"""
 
 from __future__ import annotations
 

@@ -37,7 +37,7 @@ from miniredis.modules.search.index.vector import VectorField, VectorSearch
 NUMBERS_AT_ONCE: Final = 1000
 #: Results of a KNN query to score in one step.
 SCORED_AT_ONCE: Final = 128
-#: Fewer possible matches than this are found one by one, and those that are fewer than one in so many documents.
+#: Block scoring pays off from this many possible matches on, if at least one in RAREST_FOR_BLOCKS documents is one.
 MIN_FOR_BLOCKS: Final = 500
 RAREST_FOR_BLOCKS: Final = 128
 #: The same for intersections, whose iterators skip most postings of frequent words.
@@ -178,7 +178,7 @@ class Matches:
     # -- many matches at once
 
     def _open_blocks(self, similarity: Similarity | None) -> BlockMatches | None:
-        """Finds the matches of a page at once; None if they can only be found one by one, or are few."""
+        """The block scoring of this query; None if it has few matches, or a part that only iterators can match."""
         if not self._tried_blocks:
             self._tried_blocks = True
             is_fit = self._nearest is None and self._next_number == 1 and self._last > 0 and self.nodes <= MAX_NODES

@@ -46,7 +46,7 @@ class Document:
 
 
 class PageStats:
-    """What scorers need of the documents of one page, in arrays for `execution/block_scoring.py`."""
+    """What scorers need of the documents of one page, in arrays for block scoring."""
 
     def __init__(self) -> None:
         self.scores = array("d", _ZEROS)

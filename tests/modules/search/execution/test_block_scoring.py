@@ -158,7 +158,7 @@ def test_arguments_of_a_wrong_type_or_size_are_refused(native: ModuleType) -> No
     with pytest.raises(ValueError, match="each word needs"):
         native.keep_phrases(bytearray(b"\2"), 2, [[b""], [None]], 0)
     with pytest.raises(ValueError, match="out of range"):
-        native.select(marks, 1, None, 1.0, 0, 0, 9, bytes(8), lengths, None, 0.0, 5, 5, [])
+        native.select_best(marks, 1, None, 1.0, 0, 0, 9, bytes(8), lengths, None, 0.0, 5, 5, [])
     assert marks == bytearray([0, 1, 0, 0, 0, 0, 0, 0])
 
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import gc
+
 import pytest
 
 from miniredis.modules.search.base.long_work import advance, run_to_end
@@ -11,6 +13,8 @@ from miniredis.testing.memory import MemoryClient
 from modules.servers import call, serving
 
 WORDS = b"|".join([b"w%d" % number for number in range(3000)])
+#: Still too long to be parsed at once.
+SOME_WORDS = b"|".join(WORDS.split(b"|")[:300])
 COMMANDS: dict[str, list[bytes]] = {
     "search": [b"FT.SEARCH", b"i", WORDS, b"WITHSCORES"],
     "search in a field": [b"FT.SEARCH", b"i", b"@t:(" + WORDS + b")", b"SORTBY", b"n", b"INKEYS", b"2", b"d:1", b"d:2"],
@@ -25,6 +29,7 @@ COMMANDS: dict[str, list[bytes]] = {
     "unknown parameter": [b"FT.SEARCH", b"i", WORDS + b" $none"],
     "unknown sort field": [b"FT.SEARCH", b"i", WORDS, b"SORTBY", b"none"],
 }
+ERRORS = ("syntax error", "unknown parameter", "unknown sort field")
 
 
 @pytest.fixture(scope="module")
@@ -41,11 +46,29 @@ def client() -> MemoryClient:
 def test_a_long_query_replies_the_same_in_a_transaction(client: MemoryClient, name: str) -> None:
     command = COMMANDS[name]
     reply = client.call(*command)
-    is_error = name in ("syntax error", "unknown parameter", "unknown sort field")
+    is_error = name in ERRORS
     assert reply.startswith(b"-" if is_error else b"$" if name == "plan" else b"*")
     client.call(b"MULTI")
     client.call(*command)
     assert client.call(b"EXEC") == b"*1\r\n" + reply
+
+
+@pytest.mark.parametrize("name", [name for name in COMMANDS if name not in ERRORS])
+@pytest.mark.slow
+def test_a_finished_query_leaves_no_reference_cycle(client: MemoryClient, name: str) -> None:
+    """Also when compiled: there a finished generator still refers to its arguments."""
+    command = [word.replace(WORDS, SOME_WORDS).replace(WORDS.replace(b"|", b" "), b"w1 w2") for word in COMMANDS[name]]
+    gc.collect()
+    gc.set_debug(gc.DEBUG_SAVEALL)
+    try:
+        client.call(*command)
+        client._server.advance(0)
+        gc.collect()
+        left = {type(each).__name__ for each in gc.garbage if type(each).__module__.startswith("miniredis.modules")}
+    finally:
+        gc.set_debug(0)
+        gc.garbage.clear()
+    assert left == set()
 
 
 def test_a_long_query_finds_what_short_ones_find(client: MemoryClient) -> None:
