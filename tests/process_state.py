@@ -8,17 +8,23 @@ from __future__ import annotations
 
 import gc
 import os
-import resource
 import signal
+import sys
 from contextlib import suppress
 
-#: SIGALRM belongs to the plugin that ends tests which take too long.
-HANDLED = sorted(signal.valid_signals() - {signal.SIGKILL, signal.SIGSTOP, signal.SIGALRM})
-LIMITS = {
-    "limit of open files": resource.RLIMIT_NOFILE,
-    "limit of memory": resource.RLIMIT_AS,
-    "limit of file sizes": resource.RLIMIT_FSIZE,
-}
+if sys.platform == "win32":
+    HANDLED = sorted(signal.valid_signals())
+    LIMITS = {}
+else:
+    import resource
+
+    #: SIGALRM belongs to the plugin that ends tests which take too long.
+    HANDLED = sorted(signal.valid_signals() - {signal.SIGKILL, signal.SIGSTOP, signal.SIGALRM})
+    LIMITS = {
+        "limit of open files": resource.RLIMIT_NOFILE,
+        "limit of memory": resource.RLIMIT_AS,
+        "limit of file sizes": resource.RLIMIT_FSIZE,
+    }
 
 
 def read() -> dict[str, object]:

@@ -43,16 +43,11 @@ class LogFile:
             self.reopen()
         with suppress(OSError):
             while data:
-                data = data[os.write(self._descriptor, data) :]
+                data = data[operating_system.write_text(self._descriptor, data) :]
 
     def _was_moved(self) -> bool:
         """Whether the path no longer names the open file: logrotate renames it and need not send a signal."""
-        if not self.path or self._descriptor < 0:
-            return False
-        try:
-            return not os.path.samestat(os.stat(self.path), os.fstat(self._descriptor))
-        except OSError:
-            return True
+        return bool(self.path) and self._descriptor >= 0 and not operating_system.is_at(self._descriptor, self.path)
 
     def reopen(self) -> None:
         """Open the path again after its file was renamed; if that fails, keep writing to the old file."""

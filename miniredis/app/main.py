@@ -107,7 +107,8 @@ def run(start: Start, new_process: Callable[[Start, Any], ServerProcess] | None 
     if start.config.int("cluster-local"):
         run_cluster(start)
         return
-    if start.config.flag("daemonize"):
+    is_daemon = start.config.flag("daemonize") and operating_system.has(operating_system.Feature.DAEMONS)
+    if is_daemon:
         operating_system.daemonize()
     from miniredis.app.reactor import import_reactor
 
@@ -125,7 +126,7 @@ def run(start: Start, new_process: Callable[[Start, Any], ServerProcess] | None 
     globalLogBeginner.beginLoggingTo([observer], redirectStandardIO=True)
     # Bind before writing the pid file: if the port is in use, the pid file of the server that uses it must not change.
     process.privilegedStartService()
-    pidfile = start.config.string("pidfile") or ("/var/run/miniredis.pid" if start.config.flag("daemonize") else "")
+    pidfile = start.config.string("pidfile") or ("/var/run/miniredis.pid" if is_daemon else "")
     if pidfile:
         pidfile = os.path.abspath(pidfile)
         try:
@@ -144,7 +145,7 @@ def run(start: Start, new_process: Callable[[Start, Any], ServerProcess] | None 
 
 def run_node() -> None:
     """Run a node of a local cluster: it stops when its parent process exits."""
-    operating_system.signal_at_end_of_parent(signal.SIGTERM)
+    operating_system.stop_with_parent()
     server()
 
 

@@ -6,11 +6,21 @@ import os
 import sys
 from collections.abc import Callable
 from contextlib import suppress
+from typing import Final
 
 import miniredis
 from miniredis import operating_system
+from miniredis.config.config import Config
 from miniredis.dispatch import executor
 from miniredis.dispatch.port import Platform
+from miniredis.operating_system import Feature
+
+#: Directives, what they need of the system, and what to do without it.
+NEEDED_FEATURES: Final = (
+    ("unixsocket", Feature.UNIX_SOCKETS, "Connect to the TCP port."),
+    ("daemonize", Feature.DAEMONS, "The server stays in the foreground."),
+    ("syslog-enabled", Feature.SYSLOG, "Use logfile."),
+)
 
 
 def is_compiled() -> bool:
@@ -25,6 +35,15 @@ def build_warning() -> str | None:
             return f"This installation is plain Python, which is slower: {file.read()}"
     except OSError:
         return None
+
+
+def unavailable_directives(config: Config) -> list[str]:
+    """A line for the log for each directive that is set and cannot work on this system."""
+    return [
+        f"{name} has no effect: Python on Windows has no {feature.value}. {instead}"
+        for name, feature, instead in NEEDED_FEATURES
+        if not operating_system.has(feature) and not config.is_default(name)
+    ]
 
 
 def last_known(read: Callable[[], int]) -> Callable[[], int]:

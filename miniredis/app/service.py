@@ -25,7 +25,7 @@ from miniredis.app.acl_file import keep_users_in_file
 from miniredis.app.arenas import ArenaRelease, release_arenas
 from miniredis.app.assembly import build_engine
 from miniredis.app.memory import MemoryReturn
-from miniredis.app.platform import describe_platform, queued_reader
+from miniredis.app.platform import describe_platform, queued_reader, unavailable_directives
 from miniredis.app.ports.activation import Inherited
 from miniredis.app.ports.client_ports import ClientPorts
 from miniredis.app.ports.client_ports import ListenFailed as ListenFailed
@@ -249,6 +249,8 @@ class MiniRedisService(Service):
     def _listen(self) -> None:
         config = self.config
         self._is_listening = True
+        for line in unavailable_directives(config):
+            self.log("warning", line)
         # The hub reads from connections only after the service has started.
         if config.flag("fast-endpoint") and has_hub(self.reactor):
             self._sessions.hub = HubReader(self.engine, self.reactor)

@@ -195,10 +195,10 @@ class Benchmark:
             for line in table_end(self.results):
                 print(line, file=self.out, flush=True)
         if options["json"]:
-            Path(options["json"]).write_text(as_json(self.results))
+            Path(options["json"]).write_text(as_json(self.results), "utf-8")
         if options["plot"]:
             title = f"{options['clients']} clients, pipeline {options['pipeline']}"
-            Path(options["plot"]).write_text(as_plot(self.results, title))
+            Path(options["plot"]).write_text(as_plot(self.results, title), "utf-8")
 
 
 def main(words: Sequence[str] | None = None) -> None:

@@ -10,7 +10,7 @@ from types import ModuleType
 
 def is_file_name(path: str) -> bool:
     """Whether `path` names a file, not a Python module or an entry point."""
-    return os.sep in path or path.endswith(".py")
+    return os.path.basename(path) != path or path.endswith(".py")
 
 
 def import_file(path: str) -> ModuleType:

@@ -8,9 +8,11 @@ compiled ones could not: mypyc turns a branch for another platform into an error
 
 from miniredis.operating_system.features import REACTORS, Feature, has, system_name
 from miniredis.operating_system.files import (
+    HAS_BACKSLASH_PATHS,
     copy_permissions,
     descriptor_bound,
     enlarge_pipe,
+    is_at,
     never_block,
     open_file,
     open_temporary,
@@ -20,6 +22,7 @@ from miniredis.operating_system.files import (
     sync_data,
     sync_file,
     sync_folder,
+    write_text,
 )
 from miniredis.operating_system.free_memory import available_bytes
 from miniredis.operating_system.locks import LockMode, close_locked, lock, try_lock
@@ -32,7 +35,11 @@ from miniredis.operating_system.processes import (
     kill,
     poll_child,
     replace_process,
+    start_dependent,
     start_detached,
+    start_script,
+    stop_dependent,
+    stop_with_parent,
     wait_for_child,
     yield_to_parent,
 )
@@ -76,6 +83,13 @@ from miniredis.operating_system.sockets import (
 from miniredis.operating_system.system_log import open_system_log, write_system_log
 
 __all__ = [
+    "start_dependent",
+    "start_script",
+    "stop_dependent",
+    "stop_with_parent",
+    "HAS_BACKSLASH_PATHS",
+    "is_at",
+    "write_text",
     "REACTORS",
     "Feature",
     "has",

@@ -23,6 +23,8 @@ else:
 
 #: The errors of a file system that has no F_FULLFSYNC, such as a network share.
 NO_FULL_SYNC: Final = (errno.ENOTSUP, errno.EOPNOTSUPP, errno.ENOTTY, errno.EINVAL)
+#: Whether users write paths with backslashes, which a configuration file must then not take for escapes.
+HAS_BACKSLASH_PATHS: Final = sys.platform == "win32"
 
 
 def open_file(path: str | os.PathLike[str], flags: int, mode: int = 0o644) -> int:
@@ -52,6 +54,28 @@ def read_at(descriptor: int, size: int, offset: int) -> bytes:
         finally:
             os.lseek(descriptor, position, os.SEEK_SET)
     return os.pread(descriptor, size, offset)
+
+
+def write_text(descriptor: int, text: bytes) -> int:
+    """As `os.write` for UTF-8, which a console of Windows would show in its own code page."""
+    if sys.platform == "win32" and os.isatty(descriptor):
+        with open(descriptor, "wb", buffering=0, closefd=False) as console:
+            return console.write(text)
+    return os.write(descriptor, text)
+
+
+def is_at(descriptor: int, path: str) -> bool:
+    """Whether `path` still names this open file.  Raises nothing."""
+    try:
+        if sys.platform == "win32":  # `os.stat` and `os.fstat` do not agree on all of its file systems
+            named = win32.open_file(path, os.O_RDONLY)
+            try:
+                return os.path.sameopenfile(descriptor, named)
+            finally:
+                os.close(named)
+        return os.path.samestat(os.fstat(descriptor), os.stat(path))
+    except OSError:
+        return False
 
 
 def replace_file(old: str, new: str) -> None:

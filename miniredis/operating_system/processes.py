@@ -4,12 +4,16 @@ from __future__ import annotations
 
 import errno
 import os
+import re
+import signal
+import stat
 import sys
+import threading
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from typing import IO, TYPE_CHECKING, Final, NoReturn
 
-from miniredis.operating_system.signals import KILL_SIGNAL
+from miniredis.operating_system.signals import KILL_SIGNAL, signal_at_end_of_parent
 
 if TYPE_CHECKING:
     from subprocess import Popen
@@ -19,6 +23,8 @@ if sys.platform == "win32":
 
 #: Added to the niceness of a forked child, so that clients are served first when all processors are busy.
 CHILD_NICENESS: Final = 5
+#: cmd.exe reads these in the arguments of a batch file as syntax, whatever the quoting.
+BATCH_SYNTAX: Final = re.compile(r'[&|<>^%!"\r\n]')
 
 
 def can_fork() -> bool:
@@ -116,6 +122,55 @@ def start_detached(
         except PermissionError:  # the job of this process lets nobody leave
             return start(flags)
     return start(0)
+
+
+def start_dependent(arguments: Sequence[str]) -> Popen[bytes]:
+    """Start a process that calls `stop_with_parent`.  Its standard input is a pipe that ends when this process does."""
+    import subprocess
+
+    return subprocess.Popen(arguments, stdin=subprocess.PIPE)
+
+
+def stop_dependent(process: Popen[bytes]) -> None:
+    """Send SIGTERM.  Windows cannot, but the process takes the end of its standard input for it."""
+    if sys.platform == "win32":
+        assert process.stdin is not None
+        process.stdin.close()
+    else:
+        process.terminate()
+
+
+def stop_with_parent() -> None:
+    """Get SIGTERM when the parent ends, in whatever way.  For a process from `start_dependent`."""
+    if signal_at_end_of_parent(signal.SIGTERM):
+        return
+    if not stat.S_ISFIFO(os.fstat(0).st_mode):  # after DEBUG RESTART
+        return
+    # On Windows, a read that waits on the standard input would block the loading of libraries that examine it.
+    pipe = os.dup(0)
+    null = os.open(os.devnull, os.O_RDONLY)
+    os.dup2(null, 0)
+    os.close(null)
+
+    def wait() -> None:
+        with suppress(OSError):
+            os.read(pipe, 1)
+        signal.raise_signal(signal.SIGTERM)
+
+    threading.Thread(target=wait, name="miniredis parent", daemon=True).start()
+
+
+def start_script(arguments: Sequence[bytes]) -> Popen[bytes]:
+    """Start a user's program with arguments that may come from the network.  Raises `OSError`."""
+    import subprocess
+
+    if sys.platform == "win32":
+        words = [word.decode("utf-8", "replace") for word in arguments]
+        suffix = os.path.splitext(os.path.abspath(words[0]))[1].lower()
+        if suffix in (".bat", ".cmd") and any(map(BATCH_SYNTAX.search, words[1:])):
+            raise OSError(errno.EINVAL, "cmd.exe would run parts of the arguments as commands")
+        return subprocess.Popen([sys.executable, *words] if suffix == ".py" else words, stdin=subprocess.DEVNULL)
+    return subprocess.Popen(arguments, stdin=subprocess.DEVNULL)
 
 
 def daemonize() -> None:

@@ -69,10 +69,9 @@ def end_without_traceback() -> None:
     signal.signal(signal.SIGINT, signal.SIG_DFL)
 
 
-def signal_at_end_of_parent(number: int) -> None:
-    """Ask the kernel to send this signal when the parent process ends; only Linux can."""
-    if _prctl is not None:
-        _prctl(PR_SET_PDEATHSIG, number)
+def signal_at_end_of_parent(number: int) -> bool:
+    """Ask the kernel to send this signal when the parent process ends; False if it cannot, as only Linux can."""
+    return _prctl is not None and bool(_prctl(PR_SET_PDEATHSIG, number) == 0)
 
 
 def alarm_in_s() -> float:

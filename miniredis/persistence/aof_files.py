@@ -91,12 +91,27 @@ class AofFiles:
                 if disk.exists(os.path.join(folder, name)):
                     disk.rename(os.path.join(folder, name), os.path.join(kept, name))
             return kept
-        kept = disk.set_aside(folder)
+        try:
+            kept = disk.set_aside(folder)
+        except PermissionError:
+            if self.lock is None or not self.lock.path:
+                raise
+            return self._set_aside_unlocked()
         self.manifest = Manifest()
         if self.lock is not None and self.lock.path:
             disk.make_folder(folder)
             disk.rename(os.path.join(kept, os.path.basename(self.lock.path)), self.lock.path)
         return kept
+
+    def _set_aside_unlocked(self) -> str:
+        """Windows does not rename a directory while a file in it is open, so the lock must end for that moment."""
+        self.release()
+        try:
+            kept = self.disk.set_aside(self.folder())
+            self.manifest = Manifest()
+            return kept
+        finally:
+            self.claim()
 
     # -- loaded data
 
@@ -149,7 +164,8 @@ class AofFiles:
         self._folder = os.path.abspath(os.path.join(self.config.string("dir"), self.config.string("appenddirname")))
 
     def path(self, name: bytes) -> str:
-        return os.path.join(self.folder(), os.fsdecode(name))
+        # On Windows, a backslash or a drive in a manifest would lead out of the directory.
+        return os.path.join(self.folder(), os.path.basename(os.fsdecode(name)))
 
     def prefix(self) -> bytes:
         return self.config.text("appendfilename")

@@ -5,6 +5,7 @@ from __future__ import annotations
 import sys
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
+from io import TextIOWrapper
 from typing import NoReturn
 
 from miniredis import __version__, operating_system
@@ -108,6 +109,8 @@ def run(words: Sequence[str], say: Say) -> int:
 def run_program(name: str, text: str, check: Callable[[Sequence[str], Say], int]) -> NoReturn:
     """Run `check` with the command line and exit with the status it returns; `text` is the output of --help."""
     operating_system.end_without_traceback()
+    if isinstance(sys.stdout, TextIOWrapper):
+        sys.stdout.reconfigure(errors="backslashreplace")  # its encoding may lack the characters of a name
     words = sys.argv[1:]
     if words in (["-h"], ["--help"]):
         print(text)

@@ -38,7 +38,7 @@ class LogLock:
 
     def acquire(self, path: str) -> None:
         """Lock this file instead of the previous one.  Raises LogInUse, or OSError if it cannot be locked at all."""
-        if path == self.path and _is_at(self._descriptor, path):
+        if path == self.path and operating_system.is_at(self._descriptor, path):
             return
         self.release()
         while not self.path:
@@ -47,7 +47,7 @@ class LogLock:
                 if not operating_system.try_lock(descriptor):
                     raise LogInUse(path, _read_holder(descriptor))
                 # The last holder may have deleted the file since we opened it.
-                if _is_at(descriptor, path):
+                if operating_system.is_at(descriptor, path):
                     self.path, self._descriptor = path, descriptor
             finally:
                 if not self.path:
@@ -58,7 +58,7 @@ class LogLock:
 
     def release(self) -> None:
         """Unlock and delete the file."""
-        if self.path and _is_at(self._descriptor, self.path):
+        if self.path and operating_system.is_at(self._descriptor, self.path):
             with suppress(OSError):
                 os.unlink(self.path)
         self.close()
@@ -88,13 +88,6 @@ def _open(path: str) -> int:
         return operating_system.open_file(path, os.O_RDWR | os.O_CREAT)
     except PermissionError:
         return operating_system.open_file(path, os.O_RDONLY)  # the file of another user can still be locked
-
-
-def _is_at(descriptor: int, path: str) -> bool:
-    try:
-        return os.path.samestat(os.fstat(descriptor), os.stat(path))
-    except OSError:
-        return False
 
 
 def _read_holder(descriptor: int) -> str:

@@ -123,6 +123,8 @@ def words_of(arguments: tuple[object, ...]) -> list[bytes] | None:
             return None
         elif isinstance(argument, int):
             argv.append(b"%d" % argument if -(10**17) < argument < 10**17 else format_double(float(argument)))
+        elif isinstance(argument, float) and argument.is_integer() and -1e17 < argument < 1e17:
+            argv.append(b"%d" % int(argument))  # on Windows lupa passes integers above 32 bits as floats
         elif isinstance(argument, float):
             # The result of 0/0 in Lua has a sign, which Redis shows.
             is_negative_nan = argument != argument and copysign(1.0, argument) < 0

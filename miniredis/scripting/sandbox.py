@@ -29,6 +29,7 @@ from miniredis.scripting.host import (
 from miniredis.scripting.lua_api import API
 from miniredis.scripting.lua_base import BASE, CHUNK_NAME
 from miniredis.scripting.lua_bridge import BRIDGE, Bridge
+from miniredis.scripting.lua_integers import HAS_SHORT_LONG, WIDE_INTEGERS
 from miniredis.scripting.lua_json import JSON
 from miniredis.scripting.lua_libraries import LIBRARIES
 from miniredis.scripting.lua_msgpack import MSGPACK
@@ -125,6 +126,8 @@ class Sandbox:
         if bridge is not None:
             functions[b"bridge"] = bridge.address
             functions[b"bridge_library"] = bridge.library
+        if HAS_SHORT_LONG:
+            _load_chunk(runtime, WIDE_INTEGERS)()
         chunks = [_load_chunk(runtime, code) for code in (ENCODER, JSON, MSGPACK, LIBRARIES, API)]
         table = runtime.table_from(functions, recursive=False)
         base = _load_chunk(runtime, BASE)

@@ -213,7 +213,7 @@ class SentinelService:
         queue.run_due(now_ms, self._start_script, self._report_script)
 
     def _start_script(self, argv: list[bytes]) -> int:
-        process = subprocess.Popen(argv, stdin=subprocess.DEVNULL, close_fds=True)
+        process = operating_system.start_script(argv)
         self._scripts[process.pid] = process
         return process.pid
 

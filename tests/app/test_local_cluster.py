@@ -3,17 +3,17 @@
 from __future__ import annotations
 
 import os
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
 import pytest
 from twisted.internet.defer import Deferred, succeed
-from twisted.internet.error import ProcessDone
 from twisted.internet.task import Clock
 from twisted.python.failure import Failure
 
 from miniredis.app.programs.cluster_forming import Access, Forming, FormingFailed, count_primaries
-from miniredis.app.programs.local_cluster import LocalCluster, access_of, node_config
+from miniredis.app.programs.local_cluster import POLL_S, LocalCluster, access_of, node_config
 from miniredis.app.programs.options import Start
 from miniredis.cluster.migration.moving import NotConnected, Replies, Target, TargetLinks
 from miniredis.config.config import Config
@@ -96,19 +96,37 @@ def test_forming_fails_if_nodes_do_not_agree_in_time() -> None:
     assert failure.check(FormingFailed)
 
 
+@dataclass
+class NotedProcess:
+    args: list[str]
+    signals: list[str]
+    status: int | None = None
+
+    def poll(self) -> int | None:
+        return self.status
+
+    def terminate(self) -> None:
+        self.signals += ["TERM"] * (self.status is None)
+
+    def kill(self) -> None:
+        self.signals += ["KILL"] * (self.status is None)
+
+
 class NotingReactor(Clock):
     def __init__(self) -> None:
         super().__init__()
-        self.spawned: list[tuple[Any, list[str]]] = []
+        self.spawned: list[NotedProcess] = []
         self.stopped = 0
         self.signals: list[str] = []
 
-    def spawnProcess(self, protocol: Any, executable: str, args: list[str], env: Any, childFDs: Any) -> None:
-        protocol.transport = self
-        self.spawned.append((protocol, args))
+    def start_process(self, args: list[str]) -> NotedProcess:
+        self.spawned.append(NotedProcess(args, self.signals))
+        return self.spawned[-1]
 
-    def signalProcess(self, name: str) -> None:
-        self.signals.append(name)
+    def end(self, *processes: NotedProcess) -> None:
+        for process in processes:
+            process.status = 1
+        self.advance(POLL_S)
 
     def callWhenRunning(self, call: Any) -> None: ...
 
@@ -126,23 +144,23 @@ def local(monkeypatch: pytest.MonkeyPatch, folder: Path) -> tuple[LocalCluster, 
     config.assign("dir", os.fsencode(folder))
     config.assign("maxmemory", b"1000000")
     reactor = NotingReactor()
+    monkeypatch.setattr("miniredis.operating_system.start_dependent", reactor.start_process)
     return LocalCluster(Start(config, ""), reactor), reactor
 
 
 def test_each_node_has_a_process_and_a_folder(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     parent, reactor = local(monkeypatch, tmp_path)
     parent.startService()
-    assert [args[args.index("--port") + 1] for _, args in reactor.spawned] == ["8000", "8001", "8002", "8003"]
+    assert [each.args[each.args.index("--port") + 1] for each in reactor.spawned] == ["8000", "8001", "8002", "8003"]
     assert b"maxmemory 1000000\n" in (tmp_path / "8003" / "node.conf").read_bytes()
     stopped: list[object] = []
     parent.stopService().addCallback(stopped.append)
     assert reactor.signals == ["TERM"] * 4
-    for protocol, _ in reactor.spawned[:3]:
-        protocol.processEnded(Failure(ProcessDone(0)))
+    reactor.end(*reactor.spawned[:3])
     reactor.advance(11)
     assert reactor.signals[4:] == ["KILL"]
     assert not stopped
-    reactor.spawned[3][0].processEnded(Failure(ProcessDone(0)))
+    reactor.end(reactor.spawned[3])
     assert len(stopped) == 1
 
 
@@ -150,12 +168,11 @@ def test_the_temporary_folder_is_deleted_with_the_cluster(monkeypatch: pytest.Mo
     monkeypatch.setenv("PWD", str(tmp_path))
     parent, reactor = local(monkeypatch, tmp_path)
     parent.startService()
-    folder = Path(reactor.spawned[0][1][3]).parent.parent
+    folder = Path(reactor.spawned[0].args[3]).parent.parent
     assert folder != tmp_path
     assert folder.exists()
     parent.stopService()
-    for protocol, _ in reactor.spawned:
-        protocol.processEnded(Failure(ProcessDone(0)))
+    reactor.end(*reactor.spawned)
     assert not folder.exists()
 
 
@@ -173,7 +190,7 @@ def test_a_node_that_exits_before_the_cluster_is_formed_stops_all(
     said = noted(parent, monkeypatch)
     parent.startService()
     (tmp_path / "8001" / "log").write_text("".join(f"line {number}\n" for number in range(30)) + "bind: in use\n")
-    reactor.spawned[1][0].processEnded(Failure(ProcessDone(1)))
+    reactor.end(reactor.spawned[1])
     assert reactor.stopped == 1
     assert parent.has_failed
     assert said[-1] == "The cluster could not be created: the node on port 8001 has ended"
@@ -186,7 +203,7 @@ def test_a_node_that_exits_without_a_log_is_named(monkeypatch: pytest.MonkeyPatc
     parent, reactor = local(monkeypatch, tmp_path)
     said = noted(parent, monkeypatch)
     parent.startService()
-    reactor.spawned[2][0].processEnded(Failure(ProcessDone(1)))
+    reactor.end(reactor.spawned[2])
     assert said[-2:] == [
         "The node on port 8002 has ended. The end of its log:",
         "The cluster could not be created: the node on port 8002 has ended",
@@ -244,8 +261,13 @@ def test_each_node_has_its_own_further_ports(monkeypatch: pytest.MonkeyPatch, tm
     parent, reactor = local(monkeypatch, tmp_path)
     parent.config.assign("metrics-port", b"9121")
     parent.startService()
-    assert [args[args.index("--metrics-port") + 1] for _, args in reactor.spawned] == ["9121", "9122", "9123", "9124"]
-    assert "--web-port" not in reactor.spawned[0][1]
+    assert [each.args[each.args.index("--metrics-port") + 1] for each in reactor.spawned] == [
+        "9121",
+        "9122",
+        "9123",
+        "9124",
+    ]
+    assert "--web-port" not in reactor.spawned[0].args
 
 
 @pytest.mark.parametrize(

@@ -7,7 +7,6 @@ loopback only; it writes only to its directory.
 from __future__ import annotations
 
 import ctypes
-import resource
 import shutil
 import signal
 import socket
@@ -44,11 +43,16 @@ def valkey_binary() -> str:
 MEMORY_BYTES = 6 << 30
 
 
-def die_with_parent() -> None:
-    """For `preexec_fn`: let the kernel end this process when the test run ends in any way."""
-    resource.setrlimit(resource.RLIMIT_AS, (MEMORY_BYTES, MEMORY_BYTES))
-    if sys.platform == "linux":
-        ctypes.CDLL(None).prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
+if sys.platform == "win32":
+    die_with_parent = None  # it has no `preexec_fn`
+else:
+    import resource
+
+    def die_with_parent() -> None:
+        """For `preexec_fn`: let the kernel end this process when the test run ends in any way."""
+        resource.setrlimit(resource.RLIMIT_AS, (MEMORY_BYTES, MEMORY_BYTES))
+        if sys.platform == "linux":
+            ctypes.CDLL(None).prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
 
 
 class ServerProcess:

@@ -13,6 +13,7 @@ from miniredis.app.ports.tls import TlsFailed, TlsService
 from miniredis.app.ports.unix_port import UnixPortFailed, listen_unix
 from miniredis.config.config import Config
 from miniredis.config.values import Refused
+from miniredis.operating_system import Feature, has
 from miniredis.server.busy import BusyTurns
 from miniredis.server.endpoint import HubEndpoint, ordinary_endpoint
 from miniredis.server.listener import SessionPort
@@ -58,7 +59,7 @@ class ClientPorts:
             port = self.config.int("port")
             if port != 0:
                 self._listen_tcp(port)
-            if self.config.text("unixsocket"):
+            if self.config.text("unixsocket") and not self._can_do_without_unix():
                 self._listen_unix()
         self._begin_tls(inherited)
 
@@ -66,6 +67,10 @@ class ClientPorts:
         """Serve one more port, which `listen` opens; CONFIG SET does not change it."""
         self._added.append(listen(self._sessions))
         self._busy.ports.append(self._added[-1])
+
+    def _can_do_without_unix(self) -> bool:
+        """Whether the system has no Unix sockets, and clients have another port."""
+        return not has(Feature.UNIX_SOCKETS) and bool(self.tcp or self.config.int("tls-port"))
 
     def close(self) -> None:
         """Close the TCP ports and the Unix socket."""
@@ -84,6 +89,7 @@ class ClientPorts:
                 port.adopt(listening)
             else:
                 port = self.reactor.adoptStreamPort(listening.fileno(), listening.family, sessions)
+                listening.close()  # the reactor has a copy, and this one would go on listening after a stop
                 self._busy.ports.append(port)
             self.tcp.append(port)
         for listening in inherited.unix:

@@ -11,6 +11,7 @@ from typing import Any
 from twisted.internet.error import CannotListenError
 
 from miniredis.config.config import Config
+from miniredis.operating_system import Feature, has
 
 
 class UnixPortFailed(Exception):
@@ -20,6 +21,8 @@ class UnixPortFailed(Exception):
 def listen_unix(reactor: Any, config: Config, factory: Any) -> Any:
     """Listen on the unix socket and return Twisted's port.  Raises `UnixPortFailed`."""
     path = config.string("unixsocket")
+    if not has(Feature.UNIX_SOCKETS):
+        raise UnixPortFailed(f"Failed opening Unix socket {path}: this system has none, and there is no other port")
     mode = config.int("unixsocketperm")
     # The umask applies while the socket is created: it must never be open to other users, not even briefly.
     before = os.umask(0o777 & ~mode if mode else 0o077)

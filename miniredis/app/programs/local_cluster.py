@@ -12,12 +12,10 @@ import sys
 import tempfile
 from collections import deque
 from collections.abc import Callable
-from contextlib import suppress
 from typing import Any, Final
 
 from twisted.application.service import Service
 from twisted.internet.defer import Deferred, DeferredList
-from twisted.internet.protocol import ProcessProtocol
 from twisted.internet.task import deferLater
 from twisted.logger import Logger, LogLevel
 from twisted.python.failure import Failure
@@ -35,6 +33,8 @@ from miniredis.modules.files import is_file_name
 FIRST_PORT: Final = 30001
 MIN_NODES: Final = 3
 KILL_AFTER_S: Final = 10.0
+#: How often the parent looks whether a node has exited.
+POLL_S: Final = 0.05
 START_TRIES: Final = 600
 #: The log file of a node in its folder, and how many of its last lines are shown when the node exits.
 LOG: Final = "log"
@@ -94,34 +94,33 @@ def access_of(config: Config) -> Access:
     return Access([word for word in login if word], renamed, config.int("cluster-port"))
 
 
-class NodeProcess(ProcessProtocol):
-    """The process of one node.  `ended` fires when it has exited."""
+class NodeProcess:
+    """The process of one node.  `ended` fires when it has exited.
 
-    def __init__(self, port: int, folder: str, on_end: Callable[[NodeProcess], None]) -> None:
+    Twisted's spawnProcess is not used, because on Windows it needs pywin32 and cannot ask a process to stop.
+    """
+
+    def __init__(self, port: int, folder: str, words: list[str], on_end: Callable[[NodeProcess], None]) -> None:
         self.port = port
         self.folder = folder
         self.on_end = on_end
         self.ended: Deferred[None] = Deferred()
         self.is_gone = False
+        self.process = operating_system.start_dependent([sys.executable, "-c", RUN_NODE, *words])
 
-    def processEnded(self, reason: Failure) -> None:
-        self.is_gone = True
-        self.on_end(self)
-        self.ended.callback(None)
+    def poll(self) -> None:
+        if not self.is_gone and self.process.poll() is not None:
+            self.is_gone = True
+            self.on_end(self)
+            self.ended.callback(None)
 
     def last_words(self) -> list[str]:
         """The last lines of its log; none if the node exited before it wrote one."""
         try:
-            with open(os.path.join(self.folder, LOG), errors="replace") as file:
+            with open(os.path.join(self.folder, LOG), encoding="utf-8", errors="replace") as file:
                 return [line.rstrip("\n") for line in deque(file, LAST_LINES)]
         except OSError:
             return []
-
-    def end(self, with_signal: str) -> None:
-        transport: Any = self.transport
-        if not self.is_gone:
-            with suppress(OSError):
-                transport.signalProcess(with_signal)
 
 
 class LocalCluster(Service):
@@ -130,6 +129,7 @@ class LocalCluster(Service):
     def __init__(self, start: Start, reactor: Any) -> None:
         self.config = start.config
         self.reactor = reactor
+        self._began_in = start.folder
         self.log = ServerLog(self.config, open_log_file(start.log_path), lambda: "M")
         self._log = Logger(namespace="miniredis")
         self.nodes: list[NodeProcess] = []
@@ -152,13 +152,14 @@ class LocalCluster(Service):
         self.running = 1
         self.reactor.callWhenRunning(self._install_signal_handlers)
         folder = self.config.string("dir")
-        # Reading the options changed the current folder to `dir`; PWD still names the folder of the shell.
-        if os.path.realpath(os.environ.get("PWD", folder)) == os.path.realpath(folder):
+        # Reading the options changed the current folder to `dir`; PWD still names the folder of a Unix shell.
+        if os.path.realpath(os.environ.get("PWD", self._began_in)) == os.path.realpath(folder):
             folder = self._temporary = tempfile.mkdtemp(prefix="miniredis-cluster-")
         text = node_config(self.config)
         for port in self.ports():
             self._start_node(port, os.path.join(folder, str(port)), text)
         self.log_line(f"Starting {len(self.nodes)} nodes in {folder}")
+        self._poll_nodes()
         self._try_to_reach(START_TRIES)
 
     def _start_node(self, port: int, folder: str, text: bytes) -> None:
@@ -170,11 +171,13 @@ class LocalCluster(Service):
         for name in FURTHER_PORTS:
             if self.config.int(name):
                 words += [f"--{name}", str(self.config.int(name) + len(self.nodes))]
-        node = NodeProcess(port, folder, self._node_ended)
-        self.nodes.append(node)
-        self.reactor.spawnProcess(
-            node, sys.executable, [sys.executable, "-c", RUN_NODE, *words], env=os.environ, childFDs={0: 0, 1: 1, 2: 2}
-        )
+        self.nodes.append(NodeProcess(port, folder, words, self._node_ended))
+
+    def _poll_nodes(self) -> None:
+        for node in self.nodes:
+            node.poll()
+        if not all(node.is_gone for node in self.nodes):
+            self.reactor.callLater(POLL_S, self._poll_nodes)
 
     def _install_signal_handlers(self) -> None:
         operating_system.take_signals(operating_system.STOP_SIGNALS, lambda *_: self.reactor.callFromThread(self.end))
@@ -231,7 +234,7 @@ class LocalCluster(Service):
         self.running = 0
         self._stopping = True
         for node in self.nodes:
-            node.end("TERM")
+            operating_system.stop_dependent(node.process)
         killing = self.reactor.callLater(KILL_AFTER_S, self._kill)
 
         def done(result: object) -> None:
@@ -244,4 +247,4 @@ class LocalCluster(Service):
 
     def _kill(self) -> None:
         for node in self.nodes:
-            node.end("KILL")
+            node.process.kill()

@@ -10,13 +10,14 @@ from typing import NoReturn
 
 from twisted.python import usage
 
-from miniredis import REDIS_VERSION
+from miniredis import REDIS_VERSION, operating_system
 from miniredis.app.programs.help import help_for, hint_for, version_for
 from miniredis.app.reactor import install_reactor
 from miniredis.config.arguments import Invocation, UsageError, parse_arguments
 from miniredis.config.config import Config
 from miniredis.config.reader import ConfigError
 from miniredis.config.saved_text import NotText, plain_text
+from miniredis.config.windows_paths import quote_paths
 
 
 def find_files(pattern: bytes) -> list[tuple[str, bytes]]:
@@ -24,7 +25,7 @@ def find_files(pattern: bytes) -> list[tuple[str, bytes]]:
 
     A pattern may match no file; a plain name must exist.  Raises `OSError`.
     """
-    name = os.fsdecode(pattern)
+    name = pattern.decode(sys.getfilesystemencoding(), "surrogateescape")
     names = sorted(glob.glob(name)) if glob.has_magic(name) else [name]
     return [(each, read_file(each)) for each in names]
 
@@ -38,15 +39,16 @@ def read_file(path: str) -> bytes:
 def as_text(data: bytes, where: str) -> bytes:
     """Convert `data` for the configuration parser.  Raises `ConfigError` if it is not text."""
     try:
-        return plain_text(data)
+        text = plain_text(data)
     except NotText as problem:
         reason = f"The file '{where}' cannot be read: {problem}"
         raise ConfigError("", 0, b"", reason.encode("utf-8", "surrogateescape")) from problem
+    return quote_paths(text) if operating_system.HAS_BACKSLASH_PATHS else text
 
 
 def enter_folder(path: bytes) -> None:
     """Make `path` the current folder. Raises `OSError`."""
-    os.chdir(path)
+    os.chdir(path.decode(sys.getfilesystemencoding(), "surrogateescape"))
 
 
 class Start:
@@ -160,7 +162,7 @@ class Options(usage.Options):
         config = start.config
         if twistd.get("nodaemon") and config.flag("daemonize"):
             start.warnings.append("daemonize yes has no effect: twistd stays in the foreground.")
-        if not twistd.get("nodaemon") and not config.flag("daemonize"):
+        if "nodaemon" in twistd and not twistd["nodaemon"] and not config.flag("daemonize"):  # not on Windows
             start.warnings.append("daemonize no has no effect: twistd goes to the background without -n.")
         path = config.string("pidfile")
         given = twistd.get("pidfile") or ""
