@@ -70,6 +70,8 @@ class ServerProcess(Service):
         self.log = ServerLog(self.config, open_log_file(start.log_path), self._role)
         try:
             self.server = MiniRedisService(self.config, reactor)
+            # All threads of this process are the server's.
+            self.server.persistence.persistence.snapshots.writers.has_other_threads = lambda: False
         except ConfigError as problem:
             fatal(self.config.located(problem))
         self.on_reload.append(self.server.tls.reload)

@@ -97,7 +97,10 @@ class MiniRedisService(Service):
         self.engine.platform.give_back_memory = memory.purge
         self.upkeep.rounds.append(memory.return_unused)
         self.upkeep.rounds.append(self.persistence.persistence.poll)
-        self.replication = ReplicationService(self.engine, reactor, self._start_child, may_fork, available_bytes)
+        writers = self.persistence.persistence.snapshots.writers
+        self.replication = ReplicationService(
+            self.engine, reactor, self._start_child, may_fork, available_bytes, writers
+        )
         self.upkeep.rounds.append(self.replication.tick)
         full_syncs = self.replication.replication.primary.full_syncs
         self.upkeep.has_child = lambda: self.persistence.persistence.has_child() or full_syncs.is_making()

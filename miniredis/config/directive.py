@@ -10,7 +10,7 @@ hidden     CONFIG GET shows it only by its exact name
 accepted   parsed and shown, but without effect
 valkey     exists in Valkey, not in Redis
 own        exists in miniredis only
-recent     added to Redis after version 8.2
+recent     added to Redis after version 8.2, or to Valkey after 9.1
 """
 
 from __future__ import annotations

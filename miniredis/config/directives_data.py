@@ -166,6 +166,22 @@ SNAPSHOTS: Final = Group(
             "Which server's format RDB files and DUMP use; auto: the oldest Redis format that can hold the data.",
             "own",
         ),
+        Directive(
+            "forkless-policy",
+            Choice([b"prefer-fork", b"require-fork", b"prefer-forkless"]),
+            "prefer-fork",
+            "Whether a forked child writes snapshots, or the server itself, in slices.  prefer-fork: a child unless "
+            "memory is short or the fork fails; require-fork: then the snapshot fails.  A server never forks on "
+            "Windows, or in an application with other threads.",
+            "valkey recent",
+        ),
+        Directive(
+            "forkless-infrastructure-enabled",
+            _YES_NO,
+            "no",
+            "Valkey needs this for forkless-policy; here snapshots without a fork need no preparation.",
+            "valkey recent accepted fixed",
+        ),
         Directive("rdbcompression", _YES_NO, "yes", "Compress long strings in RDB files."),
         Directive(
             "rdbchecksum",

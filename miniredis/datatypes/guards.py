@@ -6,6 +6,8 @@ Code that changes them in any other way than through their methods must call the
 
 from __future__ import annotations
 
+from mypy_extensions import mypyc_attr
+
 
 class TableGuard:
     """Watches a `Table`."""
@@ -20,10 +22,25 @@ class TableGuard:
 class BlockGuard:
     """Watches the blocks of a list or a stream."""
 
-    def before_change(self, block: object) -> None:
+    def before_change(self, block: GuardedBlock) -> None:
         """`block` will change for the first time since it got this guard."""
 
 
-def tell_block_guards(guards: list[BlockGuard], block: object) -> None:
-    for guard in guards:
-        guard.before_change(block)
+@mypyc_attr(acyclic=True)
+class GuardedBlock:
+    """The base class of these blocks.  A method that changes the elements calls `tell_guards` first."""
+
+    def __init__(self) -> None:
+        self.guards: list[BlockGuard] | None = None
+
+    def tell_guards(self) -> None:
+        guards = self.guards
+        self.guards = None
+        for guard in guards or []:
+            guard.before_change(self)
+
+    def copy(self) -> GuardedBlock:
+        raise AssertionError("a block can be copied")
+
+    def stored_bytes(self) -> int:
+        raise AssertionError("a block knows its size")

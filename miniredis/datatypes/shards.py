@@ -138,13 +138,15 @@ def shard_records_in_python(
     others: list[tuple[bytes, object]],
     stream_type: int,
     access: UseOfKeys | None,
+    limit: int = 0,
 ) -> tuple[bytes, int, int]:
     """Encode keys from `place` of the directory on for an RDB file; return the bytes, the next place, the number of
     keys.
 
     The C version encodes strings and common collections, about `most` bytes of them, without changing reference counts,
     so that a forked child keeps sharing their memory with the server.  `stream_type` is the type code for streams
-    without groups.  Keys that it cannot encode are appended to `others`; this version appends all.
+    without groups.  Keys that it cannot encode are appended to `others`; this version appends all.  So are those
+    beyond `limit` bytes of text, unless that is 0.
     """
     shard = directory[place]
     others.extend(shard.pairs())
@@ -274,7 +276,7 @@ shard_prefixed: Final[Callable[[list[Shard], bytes], list[bytes]]] = from_native
     "shards", "shard_prefixed", shard_prefixed_in_python
 )
 ShardRecords = Callable[
-    [list[Shard], int, list[Shard], int, bool, int, list[tuple[bytes, object]], int, UseOfKeys | None],
+    [list[Shard], int, list[Shard], int, bool, int, list[tuple[bytes, object]], int, UseOfKeys | None, int],
     tuple[bytes, int, int],
 ]
 shard_records: Final[ShardRecords] = from_native("shards", "shard_records", shard_records_in_python)

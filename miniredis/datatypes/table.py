@@ -116,7 +116,7 @@ class Table:
         """Encode keys from `place` on for an RDB file, as `shard_records` does; `expires` maps keys to expiry times."""
         shift = int(expires._shift)
         directory = expires._directory
-        return shard_records(self._directory, place, directory, shift, compress, most, others, stream_type, access)
+        return shard_records(self._directory, place, directory, shift, compress, most, others, stream_type, access, 0)
 
     def load(
         self, data: bytes, position: int, most: int, limits: object, least_ms: int, expiring: list[object]

@@ -95,15 +95,19 @@ def read_module_items(source: RdbSource) -> list[tuple[int, object]]:
 def write_module_items(items: list[tuple[int, object]], sink: RdbSink) -> None:
     """Write all items with their kinds, and the end mark."""
     for kind, item in items:
-        sink.write_length(kind)
-        if isinstance(item, bytes):
-            sink.write_string(item)
-        elif isinstance(item, float):
-            if kind == MODULE_FLOAT:
-                sink.write_float(item)
-            else:
-                sink.write_double(item)
-        else:
-            assert isinstance(item, int)
-            sink.write_length(item & (1 << 64) - 1)
+        write_module_item(kind, item, sink)
     sink.write_length(MODULE_END)
+
+
+def write_module_item(kind: int, item: object, sink: RdbSink) -> None:
+    sink.write_length(kind)
+    if isinstance(item, bytes):
+        sink.write_string(item)
+    elif isinstance(item, float):
+        if kind == MODULE_FLOAT:
+            sink.write_float(item)
+        else:
+            sink.write_double(item)
+    else:
+        assert isinstance(item, int)
+        sink.write_length(item & (1 << 64) - 1)

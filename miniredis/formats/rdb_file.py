@@ -378,20 +378,20 @@ class RdbWriter:
 
     def module_data(self, name: str, encoding: int, is_before_keys: bool, items: list[tuple[int, object]]) -> None:
         """Write data that a module stores outside the keys; see module_aux.py."""
-        sink = self._sink
-        sink.write_byte(OPCODE_MODULE_AUX)
-        sink.write_length(module_name_id(name) << 10 | encoding)
-        sink.write_length(MODULE_UNSIGNED)
-        sink.write_length(1 if is_before_keys else 2)
-        write_module_items(items, sink)
+        write_module_head(self._sink, name, encoding, is_before_keys)
+        write_module_items(items, self._sink)
 
     def database(self, db: int, keys: int, expiries: int) -> None:
         """Start database `db`, with the approximate number of its keys and of those with an expiry."""
-        self._sink.write_byte(OPCODE_SELECT)
-        self._sink.write_length(db)
+        self.select(db)
         self._sink.write_byte(OPCODE_RESIZE)
         self._sink.write_length(keys)
         self._sink.write_length(expiries)
+
+    def select(self, db: int) -> None:
+        """Continue a database that was started before."""
+        self._sink.write_byte(OPCODE_SELECT)
+        self._sink.write_length(db)
 
     def records(self, written: bytes) -> None:
         """Write keys, or a part of a value, that are already encoded."""
@@ -404,25 +404,36 @@ class RdbWriter:
 
     def begin_entry(self, key: bytes, value: object, expiry_ms: int, idle_s: int, frequency: int) -> None:
         """Write everything before the value of a key; pass the encoded value to `records`."""
-        sink = self._sink
-        code = self._registry.code_in(value, self._version)
         extension = self._registry.codec(value).extension(value)
         if extension:
             self.aux(EXTENSION, extension)
-        if expiry_ms >= 0:
-            sink.write_byte(OPCODE_EXPIRY_MS)
-            sink.write_milliseconds(expiry_ms)
-        if idle_s >= 0:
-            sink.write_byte(OPCODE_IDLE)
-            sink.write_length(idle_s)
-        if frequency >= 0:
-            sink.write_byte(OPCODE_FREQUENCY)
-            sink.write_byte(frequency)
-        sink.write_byte(code)
-        sink.write_string(key)
+        write_key(self._sink, self._registry.code_in(value, self._version), key, expiry_ms, idle_s, frequency)
 
     def finish(self) -> bytes:
         """Return the last chunk: the rest, the end mark, and the checksum (0 if disabled)."""
         self._sink.write_byte(OPCODE_END)
         chunk = self.take()
         return chunk + self._crc.to_bytes(8, "little")
+
+
+def write_key(sink: RdbSink, code: int, key: bytes, expiry_ms: int, idle_s: int, frequency: int) -> None:
+    """Write everything before a value with this type code; -1 means that there is no expiry, idle time or frequency."""
+    if expiry_ms >= 0:
+        sink.write_byte(OPCODE_EXPIRY_MS)
+        sink.write_milliseconds(expiry_ms)
+    if idle_s >= 0:
+        sink.write_byte(OPCODE_IDLE)
+        sink.write_length(idle_s)
+    if frequency >= 0:
+        sink.write_byte(OPCODE_FREQUENCY)
+        sink.write_byte(frequency)
+    sink.write_byte(code)
+    sink.write_string(key)
+
+
+def write_module_head(sink: RdbSink, name: str, encoding: int, is_before_keys: bool) -> None:
+    """Write what precedes the items that a module stores outside the keys."""
+    sink.write_byte(OPCODE_MODULE_AUX)
+    sink.write_length(module_name_id(name) << 10 | encoding)
+    sink.write_length(MODULE_UNSIGNED)
+    sink.write_length(1 if is_before_keys else 2)

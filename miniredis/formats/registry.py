@@ -7,7 +7,7 @@ A `ValueCodec` saves and loads values (DUMP, RDB, full sync, MIGRATE), computes 
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from typing import Final
 
@@ -39,6 +39,32 @@ class CommandSink:
 
     def command(self, arguments: list[bytes]) -> None:
         raise AssertionError("a subclass must define CommandSink.command")
+
+
+@mypyc_attr(allow_interpreted_subclasses=True)
+class LargeValue:
+    """Writes one value in steps, by `save` or by `replay`, as it was when this object was created."""
+
+    def __init__(self) -> None:
+        #: Whether the steps read the value itself, which then must not change before the last one.
+        self.is_live: bool = False
+        #: The approximate memory that this object keeps in use if the key is deleted.
+        self.size_bytes: int = 0
+
+    def save_extension(self, sink: RdbSink) -> Iterator[None]:
+        """Write the aux field with `ValueCodec.extension`, if there is one."""
+        return iter(())
+
+    def save(self, sink: RdbSink) -> Iterator[None]:
+        """As `ValueCodec.save_in`.  The caller may take the bytes of `sink` after each step."""
+        raise AssertionError("a subclass must define LargeValue.save")
+
+    def replay(self, key: bytes, sink: CommandSink) -> Iterator[None]:
+        """As `ValueCodec.replay`."""
+        raise AssertionError("a subclass must define LargeValue.replay")
+
+    def close(self) -> None:
+        """Called after the last step, or instead of further ones."""
 
 
 @mypyc_attr(allow_interpreted_subclasses=True)
@@ -203,6 +229,10 @@ class ValueCodec:
     def extended(self, value: object, extension: bytes) -> object:
         """The loaded `value` together with its extension.  Raises FormatError if that is corrupt."""
         raise FormatError("bytes after the value")
+
+    def large_value(self, value: object) -> LargeValue | None:
+        """For a module's type: start saving `value` in steps; None if `save` should write it at once."""
+        return None
 
     def module_name(self) -> bytes:
         """The module that another server needs for this type, or empty."""

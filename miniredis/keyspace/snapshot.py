@@ -1,7 +1,7 @@
 """Writes all keys in the format of RDB files and loads them again: for SAVE, the AOF's base, full syncs, DEBUG RELOAD.
 
 Both work in steps, and the caller moves the bytes.  The keyspace must not change between the steps of a writer, so it
-runs in a forked child, or takes all steps at once.
+runs in a forked child, or takes all steps at once; view.py writes the same while the keyspace changes.
 """
 
 from __future__ import annotations
@@ -67,6 +67,11 @@ def version_that_holds(keyspace: Keyspace, wanted: int) -> int:
                     version = values.version_for(value)
                     if version > needed:
                         needed = version
+    return fitting_version(wanted, needed)
+
+
+def fitting_version(wanted: int, needed: int) -> int:
+    """`wanted` if this RDB version can hold what needs the version `needed`, else `needed`."""
     if wanted >= VALKEY_RDB_VERSION:
         return wanted if needed <= FIELD_EXPIRY_RDB_VERSION else needed
     return wanted if wanted > needed else needed

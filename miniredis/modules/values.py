@@ -6,7 +6,7 @@ overrides them.  This module is compiled, so that the type of a built-in module 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from typing import ClassVar, Final, TypeVar
 
 from mypy_extensions import mypyc_attr
@@ -37,6 +37,8 @@ class ModuleValue(Value):
     OLDEST_ENCODING: ClassVar[int] = 1
     #: Other versions that `load` accepts, outside the range of these two.
     OTHER_ENCODINGS: ClassVar[tuple[int, ...]] = ()
+    #: Set it to False if read-only commands never change what `save` writes: snapshots then ignore these commands.
+    CHANGES_ON_READ: ClassVar[bool] = True
 
     def save(self, items: ItemWriter) -> None:
         """Write everything that `load` needs."""
@@ -51,6 +53,11 @@ class ModuleValue(Value):
         """Write the items as RDB data.  A type with very many items may override it and not use `save`."""
         # Collect all items first, so that an exception in `save` leaves no partial value in a file.
         _items_of(self).write(sink)
+
+    def write_in_steps(self, sink: RdbSink) -> Iterator[None]:
+        """For a type that overrides `write`: the same in short steps, between which the value does not change."""
+        self.write(sink)
+        return iter(())
 
     @classmethod
     def loader(cls, encoding: int) -> ValueLoader:
@@ -77,6 +84,9 @@ class ModuleValue(Value):
     def free_effort(self) -> int:
         """The approximate number of allocations that deleting the value frees."""
         return 1
+
+    def changes_on_read(self) -> bool:
+        return self.CHANGES_ON_READ
 
     def type_name(self) -> bytes:
         return self.TYPE.encode()

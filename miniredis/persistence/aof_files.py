@@ -193,8 +193,9 @@ class AofFiles:
         path = self.path(name)
         return not self.disk.exists(path) or self.disk.size(path) == 0
 
-    def temporary_path(self, process_id: int) -> str:
-        return self.path(b"temp-rewriteaof-bg-%d.aof" % process_id)
+    def temporary_path(self, label: int | str) -> str:
+        """`label`: the process ID, or the label of a writer."""
+        return self.path(f"temp-rewriteaof-bg-{label}.aof".encode())
 
     # -- the manifest
 
@@ -349,7 +350,7 @@ class AofFiles:
         process = str(os.getpid()) if is_shared else "[0-9]+"
         pattern = re.compile(
             rf"{prefix}\.[0-9]+\.(base\.rdb|base\.aof|incr\.aof)"
-            rf"|temp-rewriteaof-bg-{process}\.aof|{prefix}\.manifest\.tmp"
+            rf"|temp-rewriteaof-bg-{process}(-[0-9]+)?\.aof|{prefix}\.manifest\.tmp"
         )
         known = {os.fsdecode(entry.name) for entry in (*self.manifest.files(), *self.manifest.history)}
         return sorted(name for name in self._names() if pattern.fullmatch(name) and name not in known)

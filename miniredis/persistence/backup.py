@@ -4,7 +4,7 @@
                        |                            |                 |
                        +---------- ABORT, or an error ----------------+--> failed
 
-A child writes the base.  Commands from that moment on are written to an increment beside it, and a manifest makes both
+The base is written first.  Commands from that moment on go to an increment beside it, and a manifest makes both
 a valid directory of append-only files, which a server can load.  The server's own log is independent: it may be
 rewritten, turned on or turned off meanwhile.
 """
@@ -18,9 +18,10 @@ from typing import Final
 
 from miniredis.formats.manifest import BASE, INCREMENT, Manifest, ManifestEntry
 from miniredis.persistence.aof_log import AofLog
-from miniredis.persistence.child import Child, Progress, may_fork, start_child
 from miniredis.persistence.file_step import FileStep
+from miniredis.persistence.forkless_writer import ForklessWriter
 from miniredis.persistence.rewriting import Rewriting
+from miniredis.persistence.writers import Writer
 from miniredis.resp.errors import error
 
 IDLE: Final = b"idle"
@@ -45,7 +46,7 @@ class Backup:
         self.problem = ""
         self.started_s = 0
         self.sealed_s = 0
-        self.child: Child | None = None
+        self.child: Writer | None = None
         self._folder = ""
         self._log: AofLog | None = None
         self._base: ManifestEntry | None = None
@@ -102,11 +103,11 @@ class Backup:
             raise error(b"Can't start the backup: " + self.problem.encode())
 
     def _begin(self) -> None:
-        """Fork the child, unless another child is running."""
+        """Start the writer of the base, unless another one is running."""
         persistence = self.persistence
         if self._has_child():
             return
-        if not may_fork(self.engine.platform.rss_bytes()):
+        if persistence.snapshots.writers.must_refuse():
             self._fail("Not enough memory for a child process")
             return
         prefix = self.engine.config.text("appendfilename")
@@ -123,23 +124,21 @@ class Backup:
         try:
             log.open(self._path(increment.name), 0)
             self._log = log
-            self.child = start_child(self._write_base, self.persistence.now_s())
+            temporary = self._path(base.name + b".tmp")
+            self.child = persistence.snapshots.writers.start(
+                "Backup", persistence.base_content(), lambda label: temporary, self._put_base_in_place
+            )
         except OSError as problem:
             self._fail(problem.strerror or str(problem))
             return
-        self.engine.counters.note_fork(self.child.fork_us)
         self.engine.log_sinks.append(log)
         self.engine.refresh_listening()
         self.state = SNAPSHOTTING
-        self.engine.log("notice", f"Backup started by pid {self.child.pid}")
 
-    def _write_base(self, progress: Progress) -> None:
-        """Runs in the child."""
-        assert self._base is not None
-        path = self._path(self._base.name)
-        self.persistence.write_base(path + ".tmp", progress)
-        self.disk.rename(path + ".tmp", path)
-        self.disk.sync_folder(self._folder)
+    def _put_base_in_place(self, temporary: str) -> None:
+        """Runs in the child or a thread."""
+        self.disk.rename(temporary, temporary.removesuffix(".tmp"))
+        self.disk.sync_folder(os.path.dirname(temporary))
 
     def poll(self) -> None:
         """Called ten times per second."""
@@ -256,9 +255,9 @@ class Backup:
         self.engine.log("warning", f"The backup failed: {reason}")
         self.state = FAILED
         self.problem = reason
-        if self.child is not None:
-            self.child.kill()
-            self.child = None
+        child, self.child = self.child, None
+        if child is not None:
+            child.kill()
         log = self._log
         if log is not None:
             self._detach(log)
@@ -267,9 +266,9 @@ class Backup:
                     self.disk.close(log.descriptor)
                 log.descriptor = -1
         self.settle()
-        self._delete_files(follow or _nothing)
+        self._delete_files(follow or _nothing, child)
 
-    def _delete_files(self, follow: Callable[[OSError | None], None]) -> None:
+    def _delete_files(self, follow: Callable[[OSError | None], None], killed: Writer | None = None) -> None:
         """Delete the files of the backup; the directory stays."""
         disk = self.disk
         paths: list[str] = []
@@ -279,6 +278,8 @@ class Backup:
         self._base = self._increment = None
 
         def work() -> None:
+            if isinstance(killed, ForklessWriter):
+                killed.file.discard()  # it may still be open
             for path in paths:
                 with suppress(FileNotFoundError):
                     disk.unlink(path)

@@ -1,6 +1,6 @@
 """Runs work in a forked child, which sees all keys as they were at the fork while the server continues.
 
-With a child the snapshot is exact, and commands need no code for it.  The server pays for the fork itself (the page
+With a child no command waits for the snapshot (writers.py has the other way).  The server pays for the fork (the page
 tables) and for copies of memory pages that change meanwhile.  Python stores reference counts in the objects, so a child
 copies the pages of all objects it uses.  The C code for strings and common collections (native/formats/rdb_records.h)
 does not change reference counts.  `may_fork` checks whether there is enough memory for the copies.
@@ -62,6 +62,8 @@ class Child:
 
     def __init__(self, pid: int, report: int, started_s: float, progress: Progress, fork_us: int = 0) -> None:
         self.pid: int = pid
+        #: Tells its temporary file from others.
+        self.label: str = str(pid)
         #: Duration of the fork, during which the server was blocked.
         self.fork_us: int = fork_us
         self.progress: Progress = progress
@@ -70,6 +72,10 @@ class Child:
         self.message: str = ""
         #: Memory that the child did not share with the server; known after it succeeded.
         self.copied_bytes: int = 0
+
+    def keys(self) -> int:
+        """The number of keys written so far."""
+        return self.progress.keys()
 
     def poll(self) -> bool | None:
         """None while the child runs, then whether it succeeded; `message` is the reason for a failure."""

@@ -44,7 +44,7 @@ def save(ctx: Context, argv: list[bytes]) -> object:
 @group.command(
     "BGSAVE",
     flags="admin noscript no_async_loading",
-    summary="Writes all keys to the RDB file, in a process of its own.",
+    summary="Writes all keys to the RDB file, in the background.",
     syntax="[SCHEDULE | CANCEL]",
 )
 def bgsave(ctx: Context, argv: list[bytes]) -> object:

@@ -86,6 +86,13 @@ class Disk:
 
     # Operations that combine others.
 
+    def open_locked(self, path: str) -> int:
+        """As `open_new`, with a lock that tells other servers that this temporary file is not abandoned."""
+        descriptor = self.open_new(path)
+        with suppress(OSError):  # the file system has no locks
+            operating_system.try_lock(descriptor)
+        return descriptor
+
     def free_name(self, path: str) -> str:
         """The first unused name `PATH.unread-NUMBER`."""
         number = 1

@@ -2,8 +2,12 @@
 
 from __future__ import annotations
 
+from miniredis.dispatch.forkless import forkless_snapshots
 from miniredis.dispatch.gates import GATE_LOADING
+from miniredis.persistence.child import Child
+from miniredis.persistence.forkless_writer import ForklessWriter
 from miniredis.persistence.persistence import Persistence
+from miniredis.persistence.writers import method_of
 
 Fields = list[tuple[str, object]]
 
@@ -35,12 +39,19 @@ def persistence_fields(persistence: Persistence) -> Fields:
     child = snapshots.child
     replication = persistence.engine.replication
     rewrite_s = persistence.rewrite_started_s()
-    keys, total_keys = persistence.child_keys(), persistence.child_keys_total()
+    writer = persistence.writer()
+    keys = writer.keys() if writer is not None else 0
+    total_keys = persistence.engine.keyspace.total_keys() if persistence.has_child() else 0
+    forkless = forkless_snapshots(persistence.engine)
+    if forkless.running and not isinstance(writer, Child):
+        keys, total_keys = forkless.running[0].view.keys, forkless.running[0].view.total_keys
+    elif isinstance(writer, ForklessWriter):
+        total_keys = writer.snapshot.view.total_keys
     fields: Fields = [
         ("loading", int(loading is not None or bool(persistence.engine.gates & GATE_LOADING))),
         ("async_loading", int(replication is not None and replication.is_async_loading())),
-        ("current_cow_peak", 0),
-        ("current_cow_size", 0),
+        ("current_cow_peak", sum(max(each.peak_bytes, each.extra_bytes()) for each in forkless.running)),
+        ("current_cow_size", forkless.extra_bytes()),
         ("current_cow_size_age", 0),
         ("current_fork_perc", f"{min(keys * 100 / max(total_keys, 1), 100):.2f}"),
         ("current_save_keys_processed", keys),
@@ -50,6 +61,8 @@ def persistence_fields(persistence: Persistence) -> Fields:
         ("rdb_last_bgsave_status", _status(snapshots.last_ok)),
         ("rdb_last_bgsave_time_sec", snapshots.last_duration_s),
         ("rdb_current_bgsave_time_sec", now_s - int(child.started_s) if child is not None else -1),
+        ("rdb_current_bgsave_type", method_of(child)),
+        ("rdb_last_bgsave_type", snapshots.last_method),
         ("rdb_saves", snapshots.saves),
         ("rdb_saves_consecutive_failures", snapshots.failures),
         ("rdb_last_cow_size", snapshots.last_copied_bytes),
@@ -68,6 +81,9 @@ def persistence_fields(persistence: Persistence) -> Fields:
         ("backup_in_progress", int(persistence.backup.is_under_way())),
         ("module_fork_in_progress", 0),
         ("module_fork_last_cow_size", 0),
+        ("forkless_snapshots_in_progress", len(forkless.running)),
+        ("forkless_delayed_commands", forkless.delayed_commands),
+        ("forkless_longest_slice_usec", forkless.longest_slice_ns // 1000),
     ]
     if log is not None:
         fields += [

@@ -29,6 +29,7 @@ from miniredis.persistence.loading import LoadedFile, LoadError, Loading, crc_of
 from miniredis.persistence.rewriting import Rewriting
 from miniredis.persistence.set_aside import SetAside
 from miniredis.persistence.start_files import StartFiles
+from miniredis.persistence.writers import Writer
 
 SNAPSHOT_REFUSAL: Final = (
     b"MISCONF Redis is configured to save RDB snapshots, but it's currently unable to persist to disk. Commands that "
@@ -454,15 +455,9 @@ class Persistence(Rewriting):
         """The current load, or else the one at the start."""
         return self.loading or self._loaded
 
-    def child_keys(self) -> int:
-        """The number of keys that the running child has written."""
-        child = self._child or self.snapshots.child or self.backup.child
-        return child.progress.keys() if child is not None else 0
-
-    def child_keys_total(self) -> int:
-        if not self.has_child():
-            return 0
-        return sum([database.size() for database in self.engine.keyspace.databases])
+    def writer(self) -> Writer | None:
+        """The running writer of a snapshot, a rewrite or a backup."""
+        return self._child or self.snapshots.child or self.backup.child
 
 
 def _ignore(text: str) -> None:

@@ -1,12 +1,13 @@
-"""Rewriting the append-only file: a child writes a new base, later writes go to a new increment.
+"""Rewriting the append-only file: a new base is written in the background, later writes go to a new increment.
 
-    begin_rewrite -> [thread: new increment, manifest] -> fork -> poll -> [thread: base, manifest] -> [thread: history]
+    begin_rewrite -> [thread: increment, manifest] -> writer -> poll -> [thread: base, manifest] -> [thread: history]
 
 Steps that wait for the disk run in the thread.  Other code that uses the files must call `settle_files` first.
 """
 
 from __future__ import annotations
 
+import errno
 import os
 from collections.abc import Callable
 from contextlib import suppress
@@ -14,14 +15,16 @@ from typing import Final
 
 from miniredis.dispatch.executor import Engine
 from miniredis.formats.manifest import Manifest, ManifestEntry
+from miniredis.keyspace.snapshot_forms import CommandForm
 from miniredis.persistence.aof_files import AofFiles
 from miniredis.persistence.aof_log import AofLog
-from miniredis.persistence.child import Child, Progress, may_fork, start_child
+from miniredis.persistence.child import Child, Progress
 from miniredis.persistence.command_base import CommandBase
 from miniredis.persistence.disk import Disk, InThread
 from miniredis.persistence.file_step import FileStep
 from miniredis.persistence.loading import LoadError
-from miniredis.persistence.snapshots import SYNC_EVERY, Snapshots
+from miniredis.persistence.snapshots import Snapshots
+from miniredis.persistence.writers import NO_MEMORY, Content, Writer
 
 RETRY_S: Final = 5
 MAX_RETRY_S: Final = 3600
@@ -34,7 +37,7 @@ class Rewriting:
         self.engine: Engine = engine
         self.disk: Disk = disk
         self.in_thread: InThread = in_thread
-        self.snapshots: Snapshots = Snapshots(engine, disk)
+        self.snapshots: Snapshots = Snapshots(engine, disk, in_thread)
         self.files: AofFiles = AofFiles(engine.config, disk)
         self.log: AofLog | None = None
         self.is_rewrite_scheduled: bool = False
@@ -44,7 +47,7 @@ class Rewriting:
         self.rewrite_duration_s: int = -1
         self.size_after_rewrite: int = 0
         self.last_copied_bytes: int = 0
-        self._child: Child | None = None
+        self._child: Writer | None = None
         self._step: FileStep | None = None  # file operations of a rewrite, before or after its child
         self._older_size: int = 0  # size of the base and all increments except the current one
         self._new_base: ManifestEntry | None = None
@@ -84,6 +87,19 @@ class Rewriting:
     def _base_is_rdb(self) -> bool:
         return self.engine.config.flag("aof-use-rdb-preamble")
 
+    def base_content(self) -> Content:
+        """A base of the log, for a writer in the background."""
+        if self._base_is_rdb():
+            return self.snapshots.content(is_log_base=True)
+
+        def form() -> CommandForm:
+            config = self.engine.config
+            now_s = self.now_s() if config.flag("aof-timestamp-enabled") else -1
+            functions = self.snapshots.functions.sources()
+            return CommandForm(self.engine.keyspace, functions, now_s, config.flag("aof-checksum"))
+
+        return Content(self.write_base, form, self.snapshots.sync_every(is_log_base=True))
+
     def write_base(self, path: str, progress: Progress | None = None) -> None:
         if self._base_is_rdb():
             self.snapshots.write(path, is_log_base=True, progress=progress)
@@ -92,7 +108,7 @@ class Rewriting:
         descriptor = disk.open_new(path)
         try:
             config = self.engine.config
-            sync_every = SYNC_EVERY if config.flag("aof-rewrite-incremental-fsync") else 0
+            sync_every = self.snapshots.sync_every(is_log_base=True)
             base = CommandBase(disk, descriptor, config.flag("aof-checksum"), progress, sync_every)
             if config.flag("aof-timestamp-enabled"):
                 base.stamp(self.now_s())
@@ -103,11 +119,9 @@ class Rewriting:
 
     def begin_rewrite(self) -> bool:
         """Start a child that writes a new base, and a new increment for later writes; True if that succeeded."""
-        engine = self.engine
         self.is_rewrite_scheduled = False
-        if not may_fork(engine.platform.rss_bytes()):
-            engine.log("warning", "Can't rewrite append only file in background: not enough memory for a child process")
-            self._rewrite_failed()
+        if self.snapshots.writers.must_refuse():
+            self._cannot_rewrite(OSError(errno.ENOMEM, NO_MEMORY))
             return False
         try:
             if self.log is None:
@@ -121,7 +135,7 @@ class Rewriting:
         if self.log is not None and self._unsaved_increment is None:
             self._begin_increment(self.log)
         else:
-            self._fork()
+            self._start_writer()
         return self.is_rewriting()
 
     def _restart_unsaved_increment(self, log: AofLog, old: ManifestEntry) -> None:
@@ -157,15 +171,14 @@ class Rewriting:
         self.engine.log("warning", f"Can't rewrite append only file in background: {text}")
         self._rewrite_failed()
 
-    def _fork(self) -> None:
+    def _start_writer(self) -> None:
         try:
             self._new_base = self.files.next_base(self._base_is_rdb())
-            self._child = start_child(self._rewrite_in_child, self.now_s())
+            self._child = self.snapshots.writers.start(
+                "Background append only file rewriting", self.base_content(), self.files.temporary_path
+            )
         except OSError as problem:
             self._cannot_rewrite(problem)
-            return
-        self.engine.counters.note_fork(self._child.fork_us)
-        self.engine.log("notice", f"Background append only file rewriting started by pid {self._child.pid}")
 
     def _begin_step(self, work: Callable[[], None], follow: Callable[[OSError | None], None]) -> None:
         """Run `work` in the thread, then `follow` in the server's thread."""
@@ -182,9 +195,6 @@ class Rewriting:
         """Complete all pending operations on the log's files."""
         while self._step is not None:
             self._step.complete()
-
-    def _rewrite_in_child(self, progress: Progress) -> None:
-        self.write_base(self.files.temporary_path(os.getpid()), progress)
 
     def _begin_increment(self, log: AofLog) -> None:
         """Start a new increment, then the child.
@@ -215,7 +225,7 @@ class Rewriting:
             self.files.manifest = manifest
             self._older_size += size
             self._first_increment = entry.sequence
-            self._fork()
+            self._start_writer()
 
         self._begin_step(work, follow)
 
@@ -235,11 +245,11 @@ class Rewriting:
             return
         self._put_base_in_place(child)
 
-    def _put_base_in_place(self, child: Child) -> None:
+    def _put_base_in_place(self, child: Writer) -> None:
         files, disk = self.files, self.disk
         base = self._new_base
         assert base is not None
-        temporary, path = files.temporary_path(child.pid), files.path(base.name)
+        temporary, path = files.temporary_path(child.label), files.path(base.name)
         unsaved = self._unsaved_increment
         if self.log is None:
             # BGREWRITEAOF without a log only writes a base, as in Redis.
@@ -263,7 +273,7 @@ class Rewriting:
 
         self._begin_step(work, lambda problem: self._base_is_in_place(child, manifest, problem))
 
-    def _base_is_in_place(self, child: Child, manifest: Manifest | None, problem: OSError | None) -> None:
+    def _base_is_in_place(self, child: Writer, manifest: Manifest | None, problem: OSError | None) -> None:
         files = self.files
         if problem is not None or manifest is None:
             reason = problem.strerror if problem is not None else ""
@@ -305,9 +315,9 @@ class Rewriting:
 
         self._begin_step(work, follow)
 
-    def _drop_base(self, child: Child) -> None:
+    def _drop_base(self, child: Writer) -> None:
         with suppress(OSError):
-            self.disk.unlink(self.files.temporary_path(child.pid))
+            self.disk.unlink(self.files.temporary_path(child.label))
         self._rewrite_failed()
 
     def _rewrite_failed(self) -> None:
@@ -324,8 +334,9 @@ class Rewriting:
         if child is not None:
             self._child = None
             child.kill()
-            with suppress(OSError):
-                self.disk.unlink(self.files.temporary_path(child.pid))
+            if isinstance(child, Child):  # the other kind deletes its file itself
+                with suppress(OSError):
+                    self.disk.unlink(self.files.temporary_path(child.label))
 
     def rewrite_started_s(self) -> int:
         """The Unix time at which the running rewrite started, or -1."""

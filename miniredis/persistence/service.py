@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import os
 import socket
+import threading
 from collections.abc import Callable
+from functools import partial
 from typing import Any, Final
 
 from twisted.python.threadpool import ThreadPool
@@ -31,8 +33,13 @@ class PersistenceService:
         self.reactor = reactor
         # A single thread, so that operations on the log's files run in order.
         self._pool = ThreadPool(0, 1, "persistence")
+        # Another one for snapshots without a fork, so that the syncs of the log do not wait for them.
+        self._snapshot_pool = ThreadPool(0, 1, "persistence-snapshots")
         self._is_pool_running = False
-        self.persistence = Persistence(engine, disk or Disk(), self._in_thread)
+        self.persistence = Persistence(engine, disk or Disk(), partial(self._in_thread, self._pool))
+        writers = self.persistence.snapshots.writers
+        writers.in_thread = partial(self._in_thread, self._snapshot_pool)
+        writers.has_other_threads = has_other_threads
         self.persistence.files.lock = LogLock(self._describe)
         provide_info(self.persistence)
         self._on_loaded: Callable[[], None] = _nothing
@@ -45,7 +52,7 @@ class PersistenceService:
         port = config.int("port") or config.int("tls-port")
         return f"the server with PID {os.getpid()} on {socket.gethostname()}" + (f", port {port}" if port else "")
 
-    def _in_thread(self, work: Callable[[], None], done: Callable[[OSError | None], None]) -> None:
+    def _in_thread(self, pool: ThreadPool, work: Callable[[], None], done: Callable[[OSError | None], None]) -> None:
         if self.is_stopped or not self._is_pool_running:
             # The reactor does not call back any more, so run it here.
             done(_outcome(work))
@@ -55,13 +62,14 @@ class PersistenceService:
             problem = _outcome(work)
             self.reactor.callFromThread(done, problem)
 
-        self._pool.callInThread(run)
+        pool.callInThread(run)
 
     # -- start
 
     def start(self, on_loaded: Callable[[], None], on_failed: Callable[[str], None]) -> None:
         """Load the data; clients get LOADING replies until `on_loaded` is called."""
         self._pool.start()
+        self._snapshot_pool.start()
         self._is_pool_running = True
         self._on_loaded = on_loaded
         self._on_failed = on_failed
@@ -129,7 +137,14 @@ class PersistenceService:
         if self._is_pool_running:
             self._is_pool_running = False
             self._pool.stop()
+            self._snapshot_pool.stop()
         return True
+
+
+def has_other_threads() -> bool:
+    """Whether Python has a thread besides this one and those of persistence, which hold no lock that a child needs."""
+    this = threading.current_thread()
+    return any(each is not this and "PoolThread-persistence-" not in each.name for each in threading.enumerate())
 
 
 def _outcome(work: Callable[[], None]) -> OSError | None:

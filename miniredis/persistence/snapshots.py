@@ -1,7 +1,8 @@
 """SAVE, BGSAVE and save points: writing the RDB file in `dir`.
 
-The new file is written under a temporary name, synced, and then renamed.  BGSAVE does that in a forked child.  `poll`,
-called ten times per second, detects its end, starts scheduled snapshots and checks the save points.
+The new file is written under a temporary name, synced, and then renamed.  BGSAVE leaves that to a writer in the
+background (writers.py).  `poll`, called ten times per second, detects its end, starts scheduled snapshots and checks
+the save points.
 """
 
 from __future__ import annotations
@@ -16,13 +17,16 @@ from miniredis import REDIS_VERSION
 from miniredis.dispatch.executor import Engine
 from miniredis.formats.rdb_versions import FORMS, server_name
 from miniredis.keyspace.snapshot import SnapshotWriter, snapshot_version
-from miniredis.persistence.child import Child, Progress, may_fork, start_child
-from miniredis.persistence.disk import Disk
+from miniredis.keyspace.snapshot_forms import RdbForm
+from miniredis.persistence.child import Child, Progress
+from miniredis.persistence.disk import Disk, InThread
 from miniredis.persistence.functions import StoredFunctions
+from miniredis.persistence.log_lock import is_locked
+from miniredis.persistence.writers import Content, Writer, Writers, method_of
 
 #: Number of bytes after which a growing file is synced, so that the last sync is short.
 SYNC_EVERY: Final = 4 << 20
-_TEMPORARY: Final = re.compile(r"temp-[0-9]+\.rdb")
+_TEMPORARY: Final = re.compile(r"temp-[0-9]+(-[0-9]+)?\.rdb")
 #: Aux field with the state of the log when the file was written; see start_files.py.
 LOG_STATE: Final = b"log-state"
 RETRY_S: Final = 5  # time after a failed snapshot before a save point starts the next one
@@ -31,10 +35,13 @@ RETRY_S: Final = 5  # time after a failed snapshot before a save point starts th
 class Snapshots:
     """The RDB file of one server."""
 
-    def __init__(self, engine: Engine, disk: Disk) -> None:
+    def __init__(self, engine: Engine, disk: Disk, in_thread: InThread) -> None:
         self.engine: Engine = engine
         self.disk: Disk = disk
-        self.child: Child | None = None
+        self.writers: Writers = Writers(engine, disk, in_thread)
+        #: The writer of a BGSAVE; as in Redis's messages, one without a fork is called a child too.
+        self.child: Writer | None = None
+        self.last_method: str = method_of(None)
         self.is_scheduled: bool = False
         #: Whether another child is running: only one may write at a time.
         self.is_other_child_active: Callable[[], bool] = _never
@@ -48,7 +55,7 @@ class Snapshots:
         self.last_duration_s: int = -1
         self.saves: int = 0
         self.last_copied_bytes: int = 0
-        self._dirty_at_fork: int = 0
+        self._dirty_at_start: int = 0
         #: Returns the state of the log for the next file; empty if there is no log.
         self.log_state: Callable[[], bytes] = _nothing_to_say
         self._log_state: bytes = b""
@@ -56,9 +63,9 @@ class Snapshots:
         self._has_offset: bool = True
         #: Identities of files that were loaded or written here; others must not be overwritten without a copy.
         self._known: set[tuple[int, int, int, int]] = set()
-        self._path_at_fork: str = ""
-        #: Children that write copies of data before it is replaced, with the paths of the copies.
-        self._copies: list[tuple[Child, str]] = []
+        self._path_at_start: str = ""
+        #: Writers of copies of data before it is replaced, with the paths of the copies.
+        self._copies: list[tuple[Writer, str]] = []
 
     # -- files
 
@@ -66,8 +73,9 @@ class Snapshots:
         config = self.engine.config
         return os.path.join(config.string("dir"), config.string("dbfilename"))
 
-    def temporary_path(self, process_id: int) -> str:
-        return os.path.join(os.path.dirname(self.path()), f"temp-{process_id}.rdb")
+    def temporary_path(self, label: int | str) -> str:
+        """`label`: the process ID, or the label of a writer."""
+        return os.path.join(os.path.dirname(self.path()), f"temp-{label}.rdb")
 
     def aux(self, is_log_base: bool) -> list[tuple[bytes, bytes]]:
         """Aux fields that describe the origin of the file."""
@@ -83,18 +91,39 @@ class Snapshots:
             *(replication.snapshot_origin() if replication is not None and not is_log_base else []),
         ]
 
+    def sync_every(self, is_log_base: bool) -> int:
+        piecewise = "aof-rewrite-incremental-fsync" if is_log_base else "rdb-save-incremental-fsync"
+        return SYNC_EVERY if self.engine.config.flag(piecewise) else 0
+
+    def content(self, is_log_base: bool) -> Content:
+        """An RDB file, for a writer in the background."""
+
+        def form() -> RdbForm:
+            config = self.engine.config
+            return RdbForm(
+                self.engine.keyspace,
+                self.aux(is_log_base),
+                self.functions.sources(),
+                FORMS[config.text("rdb-format")],
+                config.flag("rdbcompression"),
+                config.flag("rdbchecksum"),
+            )
+
+        return Content(
+            lambda path, progress: self.write(path, is_log_base, progress), form, self.sync_every(is_log_base)
+        )
+
     def write(self, path: str, is_log_base: bool, progress: Progress | None = None) -> None:
         """Write all keys to a new file and sync it.  If that raises OSError, the file is deleted."""
         config = self.engine.config
         delay_us = config.int("rdb-key-save-delay")
-        piecewise = "aof-rewrite-incremental-fsync" if is_log_base else "rdb-save-incremental-fsync"
-        sync_every = SYNC_EVERY if config.flag(piecewise) else 0
+        sync_every = self.sync_every(is_log_base)
         wanted = FORMS[config.text("rdb-format")]
         writer = SnapshotWriter(self.engine.keyspace, config.flag("rdbcompression"), config.flag("rdbchecksum"), wanted)
         writer.begin(self.aux(is_log_base), self.functions.sources())
         disk = self.disk
         try:
-            descriptor = disk.open_new(path)
+            descriptor = disk.open_locked(path)
             try:
                 unsynced = keys = 0
                 while chunk := writer.step():
@@ -116,12 +145,14 @@ class Snapshots:
                 disk.unlink(path)
             raise
 
-    def write_in_place(self, progress: Progress | None = None) -> None:
+    def write_in_place(self) -> None:
         """Replace the RDB file by a new one; if that fails, the old one stays."""
-        path = self.path()
-        folder = os.path.dirname(path)
         temporary = self.temporary_path(os.getpid())
-        self.write(temporary, is_log_base=False, progress=progress)
+        self.write(temporary, is_log_base=False)
+        self._put_in_place(temporary, self.path())
+
+    def _put_in_place(self, temporary: str, path: str) -> None:
+        """May run in a child or a thread."""
         try:
             if self.disk.is_file(path) and self.disk.identity(path) not in self._known:
                 self.disk.set_aside(path)
@@ -130,7 +161,7 @@ class Snapshots:
             with suppress(OSError):
                 self.disk.unlink(temporary)
             raise
-        self.disk.sync_folder(folder or ".")
+        self.disk.sync_folder(os.path.dirname(path) or ".")
 
     def note_known(self, path: str) -> None:
         """Mark a file as loaded or written here, so that the next snapshot may replace it."""
@@ -138,12 +169,16 @@ class Snapshots:
             self._known.add(self.disk.identity(path))
 
     def delete_strays(self) -> list[str]:
-        """Delete files that an interrupted snapshot left behind, and return their names."""
+        """Delete files that an interrupted snapshot left behind, and return their names.
+
+        A file that is locked belongs to a running server in the same directory.
+        """
         folder = os.path.dirname(self.path()) or "."
         try:
             found = sorted(name for name in self.disk.list(folder) if _TEMPORARY.fullmatch(name))
         except OSError:
             return []
+        found = [name for name in found if not is_locked(os.path.join(folder, name))]
         for name in found:
             with suppress(OSError):
                 self.disk.unlink(os.path.join(folder, name))
@@ -154,8 +189,7 @@ class Snapshots:
     def _check_format(self) -> None:
         """Log a warning if the data needs a newer format than `rdb-format` allows."""
         wanted = FORMS[self.engine.config.text("rdb-format")]
-        needed = snapshot_version(self.engine.keyspace)
-        if 0 < wanted < needed:
+        if wanted > 0 and wanted < (needed := snapshot_version(self.engine.keyspace)):
             self.engine.log(
                 "warning",
                 f"{server_name(wanted)} cannot hold hashes whose fields expire: the RDB file is written for "
@@ -193,28 +227,27 @@ class Snapshots:
             self._has_offset = True
 
     def begin(self) -> bool:
-        """Start a child that writes the file; True on success."""
+        """Start writing the file in the background; True on success."""
         engine = self.engine
         now_s = engine.keyspace.now_ms // 1000
         self._check_format()
         self.last_try_s = now_s
         self.is_scheduled = False
-        self._dirty_at_fork = engine.effects.dirty
-        self._path_at_fork = self.path()
-        if not may_fork(engine.platform.rss_bytes()):
-            engine.log("warning", "Can't save in background: not enough memory for a child process")
-            self._note_failure()
-            return False
+        self._dirty_at_start = engine.effects.dirty
+        self._path_at_start = path = self.path()
         try:
-            # Before the fork, because later commands in the log are not in the file.
+            # At the start, because later commands in the log are not in the file.
             self._log_state = self.log_state()
-            self.child = start_child(self.write_in_place, now_s)
+            self.child = self.writers.start(
+                "Background saving",
+                self.content(is_log_base=False),
+                self.temporary_path,
+                lambda temporary: self._put_in_place(temporary, path),
+            )
         except OSError as problem:
-            engine.log("warning", f"Can't save in background: fork: {problem.strerror}")
+            engine.log("warning", f"Can't save in background: {problem.strerror}")
             self._note_failure()
             return False
-        engine.counters.note_fork(self.child.fork_us)
-        engine.log("notice", f"Background saving started by pid {self.child.pid}")
         return True
 
     def keep_copy(self) -> bool:
@@ -226,13 +259,13 @@ class Snapshots:
         if not engine.config.save_points() and not engine.config.flag("appendonly"):
             return True
         path = self.disk.free_name(self.path())
+        while any(path == other for _, other in self._copies):  # its writer has not created it yet
+            path = self.disk.free_name(path)
         try:
-            if may_fork(engine.platform.rss_bytes()):
-                child = start_child(
-                    lambda progress: self.write(path, is_log_base=False), engine.keyspace.now_ms // 1000
-                )
-                self._copies.append((child, path))
-            else:
+            try:
+                writer = self.writers.start("Saving a copy", self.content(is_log_base=False), lambda label: path)
+                self._copies.append((writer, path))
+            except OSError:
                 self.write(path, is_log_base=False)
         except OSError as problem:
             engine.log("warning", f"The data cannot be kept in {path}: {problem.strerror}")
@@ -270,12 +303,13 @@ class Snapshots:
             if done is None:
                 return
             self.child = None
+            self.last_method = method_of(child)
             self.last_copied_bytes = child.copied_bytes
             self.last_duration_s = self.engine.keyspace.now_ms // 1000 - int(child.started_s)
             if done:
                 self.engine.log("notice", f"{child.copied_bytes >> 20} MB of memory were copied for the snapshot")
                 self.engine.log("notice", "Background saving terminated with success")
-                self._note_success(self._dirty_at_fork, self._path_at_fork)
+                self._note_success(self._dirty_at_start, self._path_at_start)
             else:
                 self.engine.log("warning", f"Background saving error: {child.message}")
                 self._remove_temporary(child)
@@ -316,9 +350,10 @@ class Snapshots:
         self.failures += 1
         self.on_outcome()
 
-    def _remove_temporary(self, child: Child) -> None:
-        with suppress(OSError):
-            self.disk.unlink(self.temporary_path(child.pid))
+    def _remove_temporary(self, child: Writer) -> None:
+        if isinstance(child, Child):  # the other kind deletes its file itself
+            with suppress(OSError):
+                self.disk.unlink(self.temporary_path(child.label))
 
 
 def _nothing() -> None:

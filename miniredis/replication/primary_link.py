@@ -5,7 +5,8 @@ from __future__ import annotations
 from typing import Final
 
 from miniredis.dispatch.clients.session import Session
-from miniredis.dispatch.gates import GATE_BUSY
+from miniredis.dispatch.forkless import POLL_S, forkless_snapshots
+from miniredis.dispatch.gates import GATE_BUSY, GATE_SNAPSHOT
 from miniredis.formats.errors import FormatError
 from miniredis.formats.first_release import is_first_release_sync
 from miniredis.replication.connection import LinkState, PrimaryConnection
@@ -253,6 +254,12 @@ class PrimaryLink(PrimaryConnection):
         if self.engine.gates & GATE_BUSY:
             # The data must not change while a script runs, so the stream waits.
             self._schedule(self._apply, BUSY_WAIT_S)
+            return
+        if self.engine.gates & GATE_SNAPSHOT and forkless_snapshots(self.engine).is_full():
+            # As the writes of clients, the stream waits for a snapshot that keeps too much old data.
+            self._schedule(self._apply, POLL_S)
+            if stream.waiting_bytes() > MAX_WAITING and not self._is_paused:
+                self._pause()
             return
         now_ns = self.engine.time.monotonic_ns
         end_ns = now_ns() + SLICE_NS

@@ -1,7 +1,7 @@
-"""Replication in a real process: a forked child creates snapshots, and files store received ones.
+"""Replication in a real process: a child or the server itself creates snapshots, and files store received ones.
 
-The child writes to a pipe or to a file.  Files for received snapshots are unlinked as soon as they are open, files for
-sending when they are complete.  So no file remains, unless a child is killed together with its server.
+A child writes to a pipe or to a file.  Files for received snapshots are unlinked as soon as they are open, files for
+sending when they are complete.  So no file remains, unless the server is killed while one is written.
 """
 
 from __future__ import annotations
@@ -15,8 +15,10 @@ from typing import Any, Final, Protocol
 
 from miniredis import REDIS_VERSION, operating_system
 from miniredis.dispatch.executor import Engine
+from miniredis.dispatch.forkless import ForklessSnapshot, forkless_snapshots
 from miniredis.keyspace.keyspace import Keyspace
 from miniredis.keyspace.snapshot import SnapshotWriter
+from miniredis.keyspace.snapshot_forms import RdbForm
 from miniredis.replication.info import provide_info
 from miniredis.replication.interfaces import Snapshot, SnapshotRequest, SnapshotSource, SnapshotState, Storage, Store
 from miniredis.replication.link import TcpNetwork
@@ -25,12 +27,14 @@ from miniredis.replication.replication import ServerReplication
 PIPE_BYTES: Final = 1 << 20
 #: If less memory is available, no new data is loaded beside the old.
 MIN_BYTES: Final = 64 << 20
+#: A snapshot without a fork fails if writes wait for it while its replicas have accepted nothing for this long.
+PATIENCE_NS: Final = 5_000_000_000
 
 
 class Child(Protocol):
-    """The interface of a forked child; persistence uses the same."""
+    """The interface of a forked child, or of what writes a file without a fork; persistence uses the same."""
 
-    pid: int
+    label: str
     message: str
 
     def poll(self) -> bool | None: ...
@@ -45,6 +49,39 @@ StartChild = Callable[[Callable[[], None], int, int], Child]
 MayFork = Callable[[int], bool]
 
 
+class Writers(Protocol):
+    """What persistence offers for snapshots without a fork."""
+
+    def why_forkless(self) -> str: ...
+
+    def write_out(self, snapshot: ForklessSnapshot, temporary: Callable[[str], str]) -> Child: ...
+
+
+class _Contents:
+    """What a snapshot for this request contains."""
+
+    def __init__(self, engine: Engine, request: SnapshotRequest) -> None:
+        self.keyspace = engine.keyspace if request.has_keys else Keyspace(0, engine.keyspace.random)
+        # A streamed snapshot is not compressed: over a socket this costs more time than it saves.
+        self.compress = engine.config.flag("rdbcompression") and not request.is_streamed
+        self.checksum = engine.config.flag("rdbchecksum")
+        self.aux = [
+            (b"redis-ver", REDIS_VERSION.encode()),
+            (b"redis-bits", b"64"),
+            (b"ctime", b"%d" % (engine.keyspace.now_ms // 1000)),
+            (b"used-mem", b"0"),
+            *request.aux,
+            (b"aof-base", b"0"),
+        ]
+        libraries = engine.functions if request.has_functions else None
+        self.functions = libraries.dump_libraries() if libraries is not None else []
+
+
+def _temporary_paths(engine: Engine) -> Callable[[str], str]:
+    folder = engine.config.string("dir")
+    return lambda label: os.path.join(folder, f"temp-sync-{label}.rdb")
+
+
 class ForkedSource(SnapshotSource):
     """Creates snapshots of an engine's data in forked children."""
 
@@ -56,28 +93,76 @@ class ForkedSource(SnapshotSource):
     def begin(self, request: SnapshotRequest) -> Snapshot:
         if not self.may_fork(self.engine.platform.rss_bytes()):
             raise OSError(errno.ENOMEM, "not enough memory for a child process")
-        return StreamedSnapshot(self, request) if request.is_streamed else FiledSnapshot(self, request)
+        if request.is_streamed:
+            return StreamedSnapshot(self, request)
+        path = _temporary_paths(self.engine)
+
+        def work() -> None:
+            flags = os.O_WRONLY | os.O_CREAT | os.O_EXCL
+            self.write_to(operating_system.open_file(path(str(os.getpid())), flags, 0o600), request)
+
+        return FiledSnapshot(self.start_child(work, self.engine.keyspace.now_ms // 1000, -1), path, is_forked=True)
 
     def write_to(self, descriptor: int, request: SnapshotRequest) -> None:
         """Write the whole snapshot; runs in the child."""
-        engine = self.engine
-        keyspace = engine.keyspace if request.has_keys else Keyspace(0, engine.keyspace.random)
-        # A streamed snapshot is not compressed: over a socket this costs more time than it saves.
-        compress = engine.config.flag("rdbcompression") and not request.is_streamed
-        writer = SnapshotWriter(keyspace, compress, engine.config.flag("rdbchecksum"), request.version)
-        aux = [
-            (b"redis-ver", REDIS_VERSION.encode()),
-            (b"redis-bits", b"64"),
-            (b"ctime", b"%d" % (engine.keyspace.now_ms // 1000)),
-            (b"used-mem", b"0"),
-        ]
-        libraries = engine.functions if request.has_functions else None
-        functions = libraries.dump_libraries() if libraries is not None else []
-        writer.begin(aux + request.aux + [(b"aof-base", b"0")], functions)
+        contents = _Contents(self.engine, request)
+        writer = SnapshotWriter(contents.keyspace, contents.compress, contents.checksum, request.version)
+        writer.begin(contents.aux, contents.functions)
         while chunk := writer.step():
             view = memoryview(chunk)
             while view:
                 view = view[os.write(descriptor, view) :]
+
+
+class PolicySource(SnapshotSource):
+    """Creates snapshots with or without a fork, as `forkless-policy` and the circumstances demand."""
+
+    def __init__(self, forked: ForkedSource, writers: Writers) -> None:
+        self.engine = forked.engine
+        self._forked = forked
+        self._writers = writers
+
+    def begin(self, request: SnapshotRequest) -> Snapshot:
+        engine = self.engine
+        reason = self._writers.why_forkless()
+        if not reason:
+            try:
+                return self._forked.begin(request)
+            except OSError as problem:
+                if engine.config.text("forkless-policy") == b"require-fork":
+                    raise
+                reason = f"fork: {problem.strerror}"
+        try:
+            each = _Contents(engine, request)
+            form = RdbForm(each.keyspace, each.aux, each.functions, request.version, each.compress, each.checksum)
+            snapshot = forkless_snapshots(engine).begin(form)
+        except Exception as defect:  # in a module's code
+            raise OSError(errno.EIO, f"{type(defect).__name__}: {defect}") from defect
+        engine.log("notice", f"Snapshot for a full sync started without a fork: {reason}")
+        if request.is_streamed:
+            return ForklessStream(snapshot)
+        path = _temporary_paths(engine)
+        return FiledSnapshot(self._writers.write_out(snapshot, path), path, is_forked=False)
+
+
+class ForklessStream(Snapshot):
+    """A snapshot that is sent while the server creates it."""
+
+    def __init__(self, snapshot: ForklessSnapshot) -> None:
+        self._snapshot = snapshot
+        snapshot.patience_ns = PATIENCE_NS
+
+    def read(self, offset: int, most: int) -> bytes:
+        return self._snapshot.take(most)
+
+    def poll(self) -> SnapshotState:
+        self.message = self._snapshot.failure
+        if self.message:
+            return SnapshotState.FAILED
+        return SnapshotState.READY if self._snapshot.is_taken() else SnapshotState.RUNNING
+
+    def close(self) -> None:
+        self._snapshot.close()
 
 
 class StreamedSnapshot(Snapshot):
@@ -129,22 +214,14 @@ class StreamedSnapshot(Snapshot):
 
 
 class FiledSnapshot(Snapshot):
-    """A snapshot that a child writes to a file in `dir`; each replica then receives it at its own speed."""
+    """A snapshot that is written to a file in `dir`; each replica then receives it at its own speed."""
 
-    def __init__(self, source: ForkedSource, request: SnapshotRequest) -> None:
-        self.folder = source.engine.config.string("dir")
-        now_s = source.engine.keyspace.now_ms // 1000
-
-        def work() -> None:
-            descriptor = operating_system.open_file(self.path(os.getpid()), os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
-            source.write_to(descriptor, request)
-
-        self.child: Child | None = source.start_child(work, now_s, -1)
+    def __init__(self, child: Child, path: Callable[[str], str], is_forked: bool) -> None:
+        self.child: Child | None = child
+        self.path = path
+        self._is_forked = is_forked
         self._descriptor = -1
         self._state = SnapshotState.RUNNING
-
-    def path(self, pid: int) -> str:
-        return os.path.join(self.folder, f"temp-sync-{pid}.rdb")
 
     def poll(self) -> SnapshotState:
         child = self.child
@@ -152,15 +229,15 @@ class FiledSnapshot(Snapshot):
             done = child.poll()
             if done is not None:
                 self.child = None
-                self._state = self._open(child.pid) if done else SnapshotState.FAILED
+                self._state = self._open(child.label) if done else SnapshotState.FAILED
                 self.message = self.message or child.message
                 with suppress(OSError):
-                    os.unlink(self.path(child.pid))
+                    os.unlink(self.path(child.label))
         return self._state
 
-    def _open(self, pid: int) -> SnapshotState:
+    def _open(self, label: str) -> SnapshotState:
         try:
-            self._descriptor = operating_system.open_file(self.path(pid), os.O_RDONLY)
+            self._descriptor = operating_system.open_file(self.path(label), os.O_RDONLY)
             self.size = os.fstat(self._descriptor).st_size
         except OSError as problem:
             self.message = problem.strerror or str(problem)
@@ -175,8 +252,9 @@ class FiledSnapshot(Snapshot):
         if child is not None:
             self.child = None
             child.kill()
-            with suppress(OSError):
-                os.unlink(self.path(child.pid))
+            if self._is_forked:  # the other kind deletes its file itself
+                with suppress(OSError):
+                    os.unlink(self.path(child.label))
         if self._descriptor >= 0:
             os.close(self._descriptor)
             self._descriptor = -1
@@ -236,8 +314,10 @@ class ReplicationService:
         start_child: StartChild,
         may_fork: MayFork,
         available_bytes: Callable[[], int] = _not_known,
+        writers: Writers | None = None,
     ) -> None:
-        self.source = ForkedSource(engine, start_child, may_fork)
+        forked = ForkedSource(engine, start_child, may_fork)
+        self.source: SnapshotSource = forked if writers is None else PolicySource(forked, writers)
         self.network = TcpNetwork(engine, reactor)
         self.replication = ServerReplication(engine, self.network, self.source, FileStorage(engine, available_bytes))
         provide_info(self.replication)

@@ -32,6 +32,8 @@ typedef struct {
     Records pack; /* a listpack before it is copied to `out` */
     int compress;
     int stream_type; /* type code for streams without groups */
+    int has_limit;
+    Py_ssize_t room; /* with a limit: the bytes of text that may still be written */
 } Writer;
 
 static long long
@@ -41,10 +43,14 @@ integer_of(const Array *array, Py_ssize_t at)
     return size == 2 ? ((int16_t *)array->items)[at] : size == 4 ? ((int32_t *)array->items)[at] : ((int64_t *)array->items)[at];
 }
 
+/* -1 without an exception if the text exceeds the limit. */
 static int
 write_text(Writer *writer, const char *text, Py_ssize_t size)
 {
     unsigned char *start;
+    if (writer->has_limit && size > writer->room)
+        return -1;
+    writer->room -= size;
     if (make_room(&writer->out, size + RDB_MOST_HEAD) < 0)
         return -1;
     start = (unsigned char *)PyBytes_AS_STRING(writer->out.bytes);

@@ -86,7 +86,10 @@ write_record(Writer *writer, Pair pair, long long expiry_ms, const Access *acces
         const Text text = has_bytes(pair) ? value_text(pair) : (Text){PyByteArray_AS_STRING(value), Py_SIZE(value)};
         if (write_key(writer, pair.key, RDB_TYPE_STRING, expiry_ms, access) < 0)
             return -1;
-        return write_text(writer, text.text, text.size) < 0 ? -1 : 1;
+        if (write_text(writer, text.text, text.size) == 0)
+            return 1;
+        writer->out.size = before;
+        return PyErr_Occurred() ? -1 : 0;
     }
     kind = kind_of(value);
     type = type_of(writer, value, kind);
@@ -97,13 +100,14 @@ write_record(Writer *writer, Pair pair, long long expiry_ms, const Access *acces
     ended = write_value(writer, value, kind, 0, writer->out.size + most);
     if (ended == ENDED)
         return 1;
-    if (ended == FAILED)
+    if (ended == FAILED && PyErr_Occurred())
         return -1;
     writer->out.size = before; /* too large: Python requests it in parts */
     return 0;
 }
 
-/* shard_records(directory, place, expires, shift, compress, most, others, stream_type, access) -> (bytes, next place, keys) */
+/* shard_records(directory, place, expires, shift, compress, most, others, stream_type, access[, limit])
+ * -> (bytes, next place, keys) */
 static PyObject *
 shard_records(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
 {
@@ -113,7 +117,7 @@ shard_records(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
     Writer writer = {.out = {NULL, 0}, .pack = {NULL, 0}};
     Access access;
     const Access *used;
-    if (nargs != 9 || !PyList_CheckExact(args[0]) || !PyList_CheckExact(args[2]) || !PyList_CheckExact(args[6])) {
+    if (nargs < 9 || nargs > 10 || !PyList_CheckExact(args[0]) || !PyList_CheckExact(args[2]) || !PyList_CheckExact(args[6])) {
         PyErr_SetString(
             PyExc_TypeError, "shard_records(directory, place, expires, shift, compress, most, others, stream_type, access)");
         return NULL;
@@ -123,6 +127,8 @@ shard_records(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
     writer.compress = PyObject_IsTrue(args[4]);
     most = PyLong_AsSsize_t(args[5]);
     writer.stream_type = (int)PyLong_AsLong(args[7]);
+    writer.room = nargs > 9 ? PyLong_AsSsize_t(args[9]) : 0;
+    writer.has_limit = writer.room > 0;
     if (PyErr_Occurred())
         return NULL;
     if (args[8] != Py_None

@@ -28,6 +28,11 @@ OWN_FIELDS: Final = (
     "miniredis_endpoint",
     "reactor_longest_stall_usec",
     "reactor_longest_own_stall_usec",
+    "rdb_current_bgsave_type",  # these two also in Valkey 9.2
+    "rdb_last_bgsave_type",
+    "forkless_snapshots_in_progress",
+    "forkless_delayed_commands",
+    "forkless_longest_slice_usec",
 )
 
 #: Fields of INFO that came with Redis 8.

@@ -8,7 +8,8 @@ from collections.abc import Callable
 from pathlib import Path
 
 from miniredis.config.config import Config
-from miniredis.dispatch.gates import GATE_LOADING
+from miniredis.dispatch.forkless import POLL_S
+from miniredis.dispatch.gates import GATE_LOADING, GATE_SNAPSHOT
 from miniredis.persistence.disk import Disk
 from miniredis.persistence.info import provide_info
 from miniredis.persistence.persistence import Persistence
@@ -85,6 +86,21 @@ class CrashingDisk(FaultyDisk):
     def __init__(self, last: int) -> None:
         super().__init__()
         self.last = last
+        self._locked: set[int] = set()
+
+    def open_locked(self, path: str) -> int:
+        descriptor = super().open_locked(path)
+        self._locked.add(descriptor)
+        return descriptor
+
+    def close(self, descriptor: int) -> None:
+        self._locked.discard(descriptor)
+        super().close(descriptor)
+
+    def close_all(self) -> None:
+        """End the locks of temporary files, as the end of the process does."""
+        for descriptor in list(self._locked):
+            self.close(descriptor)
 
     def _count(self, name: str) -> None:
         self.operations += 1
@@ -170,7 +186,10 @@ class DiskServer(MemoryServer):
         deadline = time.monotonic() + 20
         while self.persistence.has_child():
             assert time.monotonic() < deadline
-            time.sleep(0.002)
+            if self.engine.gates & GATE_SNAPSHOT:
+                self.advance(POLL_S)
+            else:
+                time.sleep(0.002)
             self.persistence.poll()
 
     def client(self) -> DiskClient:

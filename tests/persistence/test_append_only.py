@@ -12,7 +12,6 @@ import pytest
 from miniredis.formats.aof import checksum_line, encode_command
 from miniredis.formats.crc64 import crc64
 from miniredis.formats.manifest import HISTORY, ManifestEntry, parse_manifest
-from miniredis.persistence import rewriting as rewriting_module
 from miniredis.persistence.loading import LoadError
 from persistence.harness import DiskServer, FaultyDisk, fill, only_the
 
@@ -730,8 +729,8 @@ def test_bgrewriteaof_in_a_transaction_is_scheduled(start: Start) -> None:
 
 
 def test_bgrewriteaof_is_refused_without_memory_for_a_child(start: Start, monkeypatch: pytest.MonkeyPatch) -> None:
-    server = start(appendonly="yes")
-    monkeypatch.setattr(rewriting_module, "may_fork", lambda resident: False)
+    server = start(appendonly="yes", forkless_policy="require-fork")
+    monkeypatch.setattr("miniredis.persistence.writers.may_fork", lambda resident: False)
     assert server.client().run("BGREWRITEAOF").startswith(b"-ERR Can't execute an AOF background rewriting")
 
 

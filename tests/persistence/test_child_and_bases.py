@@ -15,7 +15,6 @@ import pytest
 from miniredis import operating_system
 from miniredis.operating_system.processes import CHILD_NICENESS
 from miniredis.persistence import child as child_module
-from miniredis.persistence import rewriting as rewriting_module
 from miniredis.persistence import snapshots as snapshots_module
 from miniredis.persistence.command_base import CommandBase
 from miniredis.persistence.disk import Disk
@@ -176,7 +175,6 @@ def test_large_files_are_synced_while_they_are_written(
     start: Start, monkeypatch: pytest.MonkeyPatch, base: str
 ) -> None:
     monkeypatch.setattr(snapshots_module, "SYNC_EVERY", 200_000)
-    monkeypatch.setattr(rewriting_module, "SYNC_EVERY", 200_000)
     disk = FaultyDisk()
     server = start(disk, aof_use_rdb_preamble=base)
     client = server.client()

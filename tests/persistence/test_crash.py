@@ -103,15 +103,19 @@ def write_for(seconds: float, writers: list[Writer]) -> None:
             by_socket[ready].take()
 
 
-@pytest.mark.parametrize("policy", ["everysec", "always"])
+@pytest.mark.parametrize(
+    ("policy", "forks"), [("everysec", "prefer-fork"), ("always", "prefer-fork"), ("everysec", "prefer-forkless")]
+)
 @pytest.mark.slow
-def test_acknowledged_writes_survive_kill_9(policy: str, tmp_path: Path, count: Callable[[str, int], None]) -> None:
+def test_acknowledged_writes_survive_kill_9(
+    policy: str, forks: str, tmp_path: Path, count: Callable[[str, int], None]
+) -> None:
     chance = random.Random(policy)
     keys = [b"writer:%d" % number for number in range(WRITERS)]
     acknowledged = dict.fromkeys(keys, 0)
     sent = dict.fromkeys(keys, 0)
     for turn in range(ROUNDS + 1):
-        victim = Victim(tmp_path, "--appendonly", "yes", "--appendfsync", policy)
+        victim = Victim(tmp_path, "--appendonly", "yes", "--appendfsync", policy, "--forkless-policy", forks)
         try:
             control = victim.connect()
             for key in keys:

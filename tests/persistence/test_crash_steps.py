@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from miniredis.formats.manifest import parse_manifest
+from miniredis.persistence.child import Child
 from persistence.harness import Crash, CrashingDisk, DiskServer
 
 pytestmark = pytest.mark.slow
@@ -53,19 +54,38 @@ def save(server: DiskServer, write: Callable[[], None]) -> None:
     write()
 
 
+def save_in_background(server: DiskServer, write: Callable[[], None]) -> None:
+    write()
+    server.client().run("BGSAVE")
+    write()
+    server.wait_for_child()
+    write()
+
+
 @pytest.mark.parametrize(
-    ("script", "policy"),
-    [(rewrite_twice, "everysec"), (rewrite, "always"), (turn_off_and_on, "everysec"), (save, "everysec")],
+    ("script", "policy", "forks"),
+    [
+        (rewrite_twice, "everysec", "prefer-fork"),
+        (rewrite, "always", "prefer-fork"),
+        (turn_off_and_on, "everysec", "prefer-fork"),
+        (save, "everysec", "prefer-fork"),
+        (rewrite, "everysec", "prefer-forkless"),
+        (turn_off_and_on, "always", "prefer-forkless"),
+        (save_in_background, "everysec", "prefer-forkless"),
+    ],
 )
-def test_a_crash_at_any_file_operation_loses_no_acknowledged_write(script: Script, policy: str, tmp_path: Path) -> None:
-    options = {"appendonly": "yes", "appendfsync": policy}
+def test_a_crash_at_any_file_operation_loses_no_acknowledged_write(
+    script: Script, policy: str, forks: str, tmp_path: Path
+) -> None:
+    options = {"appendonly": "yes", "appendfsync": policy, "forkless_policy": forks}
     last = 0
     crashed = True
     while crashed:
         last += 1
         folder = tmp_path / str(last)
         folder.mkdir()
-        server = DiskServer(folder, CrashingDisk(last), **options)
+        disk = CrashingDisk(last)
+        server = DiskServer(folder, disk, **options)
         acknowledged = sent = 0
 
         def write() -> None:
@@ -81,8 +101,9 @@ def test_a_crash_at_any_file_operation_loses_no_acknowledged_write(script: Scrip
         except Crash:
             pass
         child = server.persistence._child
-        if child is not None:
+        if isinstance(child, Child):
             child.kill()
+        disk.close_all()
         again = DiskServer(folder, None, **options).load()
         found = again.client().run("GET n")
         number = 0 if found == b"$-1\r\n" else int(found.split(b"\r\n")[1])

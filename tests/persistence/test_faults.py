@@ -80,10 +80,12 @@ def check_that_writes_go_on_within_a_second(run: Run) -> None:
 
 
 @pytest.mark.parametrize("kind", [once, from_then_on])
-@pytest.mark.parametrize("policy", ["everysec", "always"])
+@pytest.mark.parametrize(
+    ("policy", "forks"), [("everysec", "prefer-fork"), ("always", "prefer-fork"), ("everysec", "prefer-forkless")]
+)
 @pytest.mark.slow
 def test_a_disk_error_at_any_operation_loses_no_acknowledged_write(
-    kind: Callable[[int], Fails], policy: str, tmp_path: Path, count: Callable[[str, int], None]
+    kind: Callable[[int], Fails], policy: str, forks: str, tmp_path: Path, count: Callable[[str, int], None]
 ) -> None:
     failing = 0
     ended = 0
@@ -91,7 +93,7 @@ def test_a_disk_error_at_any_operation_loses_no_acknowledged_write(
         failing += 1
         folder = tmp_path / str(failing)
         folder.mkdir()
-        run = Run(folder, kind(failing), appendfsync=policy)
+        run = Run(folder, kind(failing), appendfsync=policy, forkless_policy=forks)
         try:
             run.server.load()
         except LoadError as problem:

@@ -168,8 +168,8 @@ def test_work_for_the_thread_runs_at_once_after_the_stop(tmp_path: Path) -> None
     def fail() -> None:
         raise OSError(5, "Input/output error")
 
-    server.edge._in_thread(fail, outcomes.append)
-    server.edge._in_thread(lambda: None, outcomes.append)
+    server.edge.persistence.in_thread(fail, outcomes.append)
+    server.edge.persistence.in_thread(lambda: None, outcomes.append)
     assert isinstance(outcomes[0], OSError) and outcomes[1] is None
 
 

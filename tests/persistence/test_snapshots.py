@@ -13,6 +13,7 @@ import pytest
 from miniredis.config.config import Config
 from miniredis.dispatch.roles import Replication
 from miniredis.persistence import snapshots as snapshots_module
+from miniredis.persistence import writers as writers_module
 from miniredis.persistence.child import may_fork, start_child
 from miniredis.persistence.loading import LoadError
 from miniredis.resp.errors import ReplyError
@@ -185,11 +186,11 @@ def test_a_failed_save_keeps_the_old_file(start: Start, tmp_path: Path) -> None:
 
 
 def test_bgsave_is_refused_without_memory_for_a_child(start: Start, monkeypatch: pytest.MonkeyPatch) -> None:
-    server = start()
-    monkeypatch.setattr(snapshots_module, "may_fork", lambda resident: False)
+    server = start(forkless_policy="require-fork")
+    monkeypatch.setattr(writers_module, "may_fork", lambda resident: False)
     assert server.client().run("BGSAVE") == b"-ERR\r\n"
     assert server.said("not enough memory")
-    monkeypatch.setattr(snapshots_module, "may_fork", lambda resident: True)
+    monkeypatch.setattr(writers_module, "may_fork", lambda resident: True)
 
     def refuse() -> int:
         raise OSError(12, "Cannot allocate memory")
@@ -511,7 +512,8 @@ def test_a_failed_copy_of_replaced_data_is_logged(
     assert server.engine.keep_copy()
     server.persistence.snapshots.end_copies(True)
     assert server.said("could not be kept in")
-    monkeypatch.setattr("miniredis.persistence.snapshots.may_fork", lambda resident: False)
+    server.engine.config.assign("forkless-policy", b"require-fork")
+    monkeypatch.setattr("miniredis.persistence.writers.may_fork", lambda resident: False)
     assert not server.engine.keep_copy()
     server.disk.fails = lambda number, name: False
     assert server.engine.keep_copy()

@@ -99,7 +99,7 @@ def test_a_missing_directory_fails_the_snapshot(source: ForkedSource, server: Me
 
 def test_a_missing_snapshot_file_fails_the_snapshot(source: ForkedSource, tmp_path: Path):
     snapshot = source.begin(request(False))
-    snapshot.path = lambda pid: str(tmp_path / "elsewhere")  # type: ignore[attr-defined]
+    snapshot.path = lambda label: str(tmp_path / "elsewhere")  # type: ignore[attr-defined]
     assert collect(snapshot, False)[0] == SnapshotState.FAILED
 
 

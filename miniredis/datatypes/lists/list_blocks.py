@@ -15,7 +15,7 @@ from typing import Final
 from mypy_extensions import mypyc_attr
 
 from miniredis.datatypes.compression import Compressor
-from miniredis.datatypes.guards import BlockGuard, tell_block_guards
+from miniredis.datatypes.guards import GuardedBlock
 from miniredis.datatypes.packed_entries import (
     LISTPACK_HEADER,
     listpack_size,
@@ -52,10 +52,11 @@ def is_large(fill: int, threshold: int, length: int) -> bool:
 
 
 @mypyc_attr(acyclic=True)
-class Block:
+class Block(GuardedBlock):
     """A node.  Its packed entries are in `data`, or in `compressed`; a single large element is in `large`."""
 
     def __init__(self) -> None:
+        super().__init__()
         self.data: bytearray = bytearray()
         self.count: int = 0
         self.size: int = LISTPACK_HEADER
@@ -64,12 +65,6 @@ class Block:
         self.raw_length: int = 0  # length of `data` before it was compressed
         self.front: list[bytes] | None = None
         self.back: list[bytes] | None = None
-        self.guards: list[BlockGuard] | None = None
-
-    def _before_change(self) -> None:
-        guards, self.guards = self.guards, None
-        if guards is not None:
-            tell_block_guards(guards, self)
 
     def pack_ends(self) -> None:
         """Pack the elements of `front` and `back` into `data`."""
@@ -106,7 +101,7 @@ class Block:
     def decompress(self, compressor: Compressor | None) -> None:
         """Decompress the block; required before any change inside."""
         if self.guards is not None:
-            self._before_change()
+            self.tell_guards()
         self.pack_ends()
         if self.compressed is not None:
             self.data = bytearray(self.raw(compressor))
@@ -119,7 +114,7 @@ class Block:
 
     def append(self, element: bytes) -> None:
         if self.guards is not None:
-            self._before_change()
+            self.tell_guards()
         self.count += 1
         self.size += listpack_size(element)
         back = self.back
@@ -135,7 +130,7 @@ class Block:
 
     def prepend(self, element: bytes) -> None:
         if self.guards is not None:
-            self._before_change()
+            self.tell_guards()
         self.count += 1
         self.size += listpack_size(element)
         front = self.front
@@ -152,7 +147,7 @@ class Block:
 
     def pop_last(self) -> bytes:
         if self.guards is not None:
-            self._before_change()
+            self.tell_guards()
         large = self.large
         if large is not None:
             self.count = 0
@@ -179,7 +174,7 @@ class Block:
 
     def pop_first(self) -> bytes:
         if self.guards is not None:
-            self._before_change()
+            self.tell_guards()
         large = self.large
         if large is not None:
             self.count = 0

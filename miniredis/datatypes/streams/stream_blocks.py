@@ -11,7 +11,7 @@ from typing import Final
 from mypy_extensions import mypyc_attr
 
 from miniredis.datatypes.collector import untrack
-from miniredis.datatypes.guards import BlockGuard, tell_block_guards
+from miniredis.datatypes.guards import GuardedBlock
 from miniredis.datatypes.packed_entries import LISTPACK_HEADER, listpack_integer_size, listpack_size
 from miniredis.datatypes.streams.stream_entries import DELETED, SAME_FIELDS, append_entry
 from miniredis.datatypes.streams.stream_ids import SEQ_BITS, SEQ_MAX, make_id
@@ -44,10 +44,11 @@ class StreamEntry:
 
 
 @mypyc_attr(acyclic=True)
-class StreamBlock:
+class StreamBlock(GuardedBlock):
     """Entries in the order of their IDs; `master_id` and `fields` are those of the first one."""
 
     def __init__(self, master_id: int, fields: list[bytes]) -> None:
+        super().__init__()
         self.master_id: int = master_id
         self._master_ms: Final[int] = master_id >> SEQ_BITS
         self.fields: list[bytes] = fields
@@ -61,12 +62,9 @@ class StreamBlock:
         for field in fields:
             size += listpack_size(field)
         self._size: int = size
-        self.guards: list[BlockGuard] | None = None
 
-    def _before_change(self) -> None:
-        guards, self.guards = self.guards, None
-        if guards is not None:
-            tell_block_guards(guards, self)
+    def stored_bytes(self) -> int:
+        return len(self.data)
 
     def listpack_bytes(self) -> int:
         """The size that Redis's listpack of the same entries would have."""
@@ -75,7 +73,7 @@ class StreamBlock:
     def append(self, entry_id: int, items: list[bytes]) -> None:
         """Append an entry; its ID must be greater than the last one."""
         if self.guards is not None:
-            self._before_change()
+            self.tell_guards()
         self._size += append_entry(self.data, self.master_id, entry_id, self.fields, items)
         self.count += 1
         self.last_id = entry_id
@@ -203,7 +201,7 @@ class StreamBlock:
     def mark_place_deleted(self, place: int) -> None:
         """Mark the entry at offset `place` as deleted."""
         if self.guards is not None:
-            self._before_change()
+            self.tell_guards()
         self.data[place] = self.data[place] | DELETED
         self.count -= 1
         self.deleted += 1

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import Final
 
 from miniredis.datatypes.arrays import MAX_INDEX, NO_CURSOR, ArrayValue
 from miniredis.formats.digest import digest_mix
 from miniredis.formats.errors import FormatError
+from miniredis.formats.long_strings import STEP_BYTES
 from miniredis.formats.rdb_primitives import RdbSink, RdbSource
 from miniredis.formats.registry import ITEMS_PER_COMMAND, CommandSink, CountedLoader, ValueCodec, ValueLoader
 
@@ -40,17 +42,8 @@ class ArrayCodec(ValueCodec):
 
     def save(self, value: object, sink: RdbSink) -> None:
         assert isinstance(value, ArrayValue)
-        sink.write_length(value.size())
-        if value.cursor == NO_CURSOR:
-            sink.write_length(0)
-        else:
-            sink.write_length(1)
-            sink.write_length(value.cursor)
-        for number in value.slices_between(0, MAX_INDEX):
-            for index, element in value.items_of(number, 0, MAX_INDEX):
-                sink.write_length(index)
-                sink.write_length(_TEXT)
-                sink.write_string(element)
+        for _ in save_in_steps(value, sink):
+            pass
 
     def load(self, code: int, version: int) -> ValueLoader:
         return _ArrayLoader()
@@ -71,19 +64,41 @@ class ArrayCodec(ValueCodec):
 
     def replay(self, key: bytes, value: object, sink: CommandSink) -> None:
         assert isinstance(value, ArrayValue)
-        for number in value.slices_between(0, MAX_INDEX):
-            items = value.items_of(number, 0, MAX_INDEX)
-            for start in range(0, len(items), ITEMS_PER_COMMAND):
-                command = [b"ARMSET", key]
-                for index, element in items[start : start + ITEMS_PER_COMMAND]:
-                    command += [b"%d" % index, element]
-                sink.command(command)
-        if value.cursor != NO_CURSOR:
-            sink.command([b"ARSEEK", key, b"%d" % (value.cursor + 1)])
+        for _ in replay_in_steps(key, value, sink):
+            pass
 
     def free_effort(self, value: object) -> int:
         assert isinstance(value, ArrayValue)
         return value.size()
+
+
+def save_in_steps(value: ArrayValue, sink: RdbSink) -> Iterator[None]:
+    sink.write_length(value.size())
+    if value.cursor == NO_CURSOR:
+        sink.write_length(0)
+    else:
+        sink.write_length(1)
+        sink.write_length(value.cursor)
+    for number in value.slices_between(0, MAX_INDEX):
+        for index, element in value.items_of(number, 0, MAX_INDEX):
+            sink.write_length(index)
+            sink.write_length(_TEXT)
+            sink.write_string(element)
+            if sink.size >= STEP_BYTES:
+                yield
+
+
+def replay_in_steps(key: bytes, value: ArrayValue, sink: CommandSink) -> Iterator[None]:
+    for number in value.slices_between(0, MAX_INDEX):
+        items = value.items_of(number, 0, MAX_INDEX)
+        for start in range(0, len(items), ITEMS_PER_COMMAND):
+            command = [b"ARMSET", key]
+            for index, element in items[start : start + ITEMS_PER_COMMAND]:
+                command += [b"%d" % index, element]
+            sink.command(command)
+            yield
+    if value.cursor != NO_CURSOR:
+        sink.command([b"ARSEEK", key, b"%d" % (value.cursor + 1)])
 
 
 class _ArrayLoader(CountedLoader):

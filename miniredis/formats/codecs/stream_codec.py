@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import Final
 
 from miniredis.datatypes.limits import EncodingLimits
@@ -78,17 +79,9 @@ class StreamCodec(ValueCodec):
         for place in range(value.block_count()):
             block = value.block(place)
             sink.write_string(block.master_id.to_bytes(ID_SIZE, "big"))
-            sink.write_string(_encode_node(block))
-        sink.write_length(value.size())
-        _write_id(sink, value.last_id)
-        _write_id(sink, value.first_id)
-        _write_id(sink, value.max_deleted_id)
-        sink.write_length(value.entries_added)
-        sink.write_length(len(value.groups))
-        for name, group in value.groups.items():
-            _save_group(name, group, sink, code)
-        if code >= TYPE_LISTPACKS_4:
-            _save_producers(value.producers_or_default(), sink)
+            sink.write_string(encode_block(block))
+        for _ in save_rest(value, sink, code):
+            pass
 
     def load(self, code: int, version: int) -> ValueLoader:
         return StreamLoader(self._limits, code)
@@ -106,43 +99,68 @@ class StreamCodec(ValueCodec):
     def replay(self, key: bytes, value: object, sink: CommandSink) -> None:
         assert isinstance(value, StreamValue)
         for place in range(value.block_count()):
-            for entry in value.block(place).all_entries():
-                if not entry.is_deleted:
-                    sink.command([b"XADD", key, format_id(entry.id), *entry.items])
-        if value.size() == 0:
-            # An empty stream is created by adding an entry that is deleted at once.
-            sink.command([b"XADD", key, b"MAXLEN", b"0", format_id(max(value.last_id, 1)), b"x", b"y"])
-        added = b"%d" % value.entries_added
-        deleted = format_id(value.max_deleted_id)
-        sink.command([b"XSETID", key, format_id(value.last_id), b"ENTRIESADDED", added, b"MAXDELETEDID", deleted])
-        for name, group in value.groups.items():
-            read = b"%d" % group.entries_read
-            sink.command([b"XGROUP", b"CREATE", key, name, format_id(group.last_id), b"ENTRIESREAD", read])
-            for consumer in group.consumers.values():
-                sink.command([b"XGROUP", b"CREATECONSUMER", key, name, consumer.name])
-                head = [b"XCLAIM", key, name, consumer.name, b"0"]
-                for pending in consumer.pending.all():
-                    time = b"%d" % pending.delivered_ms
-                    tail = [b"TIME", time, b"RETRYCOUNT", b"%d" % pending.deliveries, b"JUSTID", b"FORCE"]
-                    sink.command([*head, format_id(pending.id), *tail])
-            for pending in group.released.values():
-                times = b"%d" % pending.deliveries
-                released = format_id(pending.id)
-                sink.command([b"XNACK", key, name, b"FAIL", b"IDS", b"1", released, b"RETRYCOUNT", times, b"FORCE"])
-        producers = value.producers
-        if producers is not None:
-            limits = [b"IDMP-DURATION", b"%d" % producers.seconds, b"IDMP-MAXSIZE", b"%d" % producers.most]
-            sink.command([b"XCFGSET", key, *limits])
-            for producer in producers.names():
-                for message, entry_id in producers.messages(producer):
-                    sink.command([b"XIDMPRECORD", key, producer, message, format_id(entry_id)])
+            replay_block(key, value.block(place), sink)
+        for _ in replay_rest(key, value, sink):
+            pass
 
     def free_effort(self, value: object) -> int:
         assert isinstance(value, StreamValue)
         return value.block_count() + sum([1 + group.pending.size() for group in value.groups.values()])
 
 
-def _encode_node(block: StreamBlock) -> bytes:
+def save_rest(value: StreamValue, sink: RdbSink, code: int) -> Iterator[None]:
+    """Write what follows the nodes, in steps."""
+    sink.write_length(value.size())
+    _write_id(sink, value.last_id)
+    _write_id(sink, value.first_id)
+    _write_id(sink, value.max_deleted_id)
+    sink.write_length(value.entries_added)
+    sink.write_length(len(value.groups))
+    for name, group in value.groups.items():
+        yield from _save_group(name, group, sink, code)
+    if code >= TYPE_LISTPACKS_4:
+        _save_producers(value.producers_or_default(), sink)
+
+
+def replay_block(key: bytes, block: StreamBlock, sink: CommandSink) -> None:
+    for entry in block.all_entries():
+        if not entry.is_deleted:
+            sink.command([b"XADD", key, format_id(entry.id), *entry.items])
+
+
+def replay_rest(key: bytes, value: StreamValue, sink: CommandSink) -> Iterator[None]:
+    """Send the commands that follow those of the entries, in steps."""
+    if value.size() == 0:
+        # An empty stream is created by adding an entry that is deleted at once.
+        sink.command([b"XADD", key, b"MAXLEN", b"0", format_id(max(value.last_id, 1)), b"x", b"y"])
+    added = b"%d" % value.entries_added
+    deleted = format_id(value.max_deleted_id)
+    sink.command([b"XSETID", key, format_id(value.last_id), b"ENTRIESADDED", added, b"MAXDELETEDID", deleted])
+    for name, group in value.groups.items():
+        read = b"%d" % group.entries_read
+        sink.command([b"XGROUP", b"CREATE", key, name, format_id(group.last_id), b"ENTRIESREAD", read])
+        for consumer in group.consumers.values():
+            sink.command([b"XGROUP", b"CREATECONSUMER", key, name, consumer.name])
+            head = [b"XCLAIM", key, name, consumer.name, b"0"]
+            for pending in consumer.pending.all():
+                time = b"%d" % pending.delivered_ms
+                tail = [b"TIME", time, b"RETRYCOUNT", b"%d" % pending.deliveries, b"JUSTID", b"FORCE"]
+                sink.command([*head, format_id(pending.id), *tail])
+                yield
+        for pending in group.released.values():
+            times = b"%d" % pending.deliveries
+            released = format_id(pending.id)
+            sink.command([b"XNACK", key, name, b"FAIL", b"IDS", b"1", released, b"RETRYCOUNT", times, b"FORCE"])
+    producers = value.producers
+    if producers is not None:
+        limits = [b"IDMP-DURATION", b"%d" % producers.seconds, b"IDMP-MAXSIZE", b"%d" % producers.most]
+        sink.command([b"XCFGSET", key, *limits])
+        for producer in producers.names():
+            for message, entry_id in producers.messages(producer):
+                sink.command([b"XIDMPRECORD", key, producer, message, format_id(entry_id)])
+
+
+def encode_block(block: StreamBlock) -> bytes:
     """Encode a node as a listpack of Redis."""
     if encode_node is not None:
         packed = encode_node(block.data, block.fields, block.master_id & SEQ_MAX, block.count, block.deleted)
@@ -213,7 +231,7 @@ def _save_producers(producers: Producers, sink: RdbSink) -> None:
     sink.write_length(producers.duplicates)
 
 
-def _save_group(name: bytes, group: Group, sink: RdbSink, code: int) -> None:
+def _save_group(name: bytes, group: Group, sink: RdbSink, code: int) -> Iterator[None]:
     sink.write_string(name)
     _write_id(sink, group.last_id)
     sink.write_length(SEQ_MAX if group.entries_read == UNKNOWN_READ else group.entries_read)
@@ -222,6 +240,7 @@ def _save_group(name: bytes, group: Group, sink: RdbSink, code: int) -> None:
         sink.write_bytes(pending.id.to_bytes(ID_SIZE, "big"))
         sink.write_milliseconds(pending.delivered_ms)
         sink.write_length(pending.deliveries)
+        yield
     sink.write_length(len(group.consumers))
     for consumer in group.consumers.values():
         sink.write_string(consumer.name)
@@ -231,6 +250,7 @@ def _save_group(name: bytes, group: Group, sink: RdbSink, code: int) -> None:
         sink.write_length(consumer.pending.size())
         for pending in consumer.pending.all():
             sink.write_bytes(pending.id.to_bytes(ID_SIZE, "big"))
+            yield
     if code >= TYPE_LISTPACKS_5:
         sink.write_length(len(group.released))
         for pending in group.released.values():

@@ -102,6 +102,7 @@ class BloomFilter(ModuleValue):
     """A scalable Bloom filter; the module docstring describes it."""
 
     TYPE = "MBbloom--"
+    CHANGES_ON_READ = False
     ENCODING = 4
     OLDEST_ENCODING = 0
 

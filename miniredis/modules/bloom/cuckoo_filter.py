@@ -41,6 +41,7 @@ class CuckooFilter(ModuleValue):
     """A cuckoo filter; the module docstring describes it.  With `expansion` 0 it does not grow."""
 
     TYPE = "MBbloomCF"
+    CHANGES_ON_READ = False
     ENCODING = 4
     OLDEST_ENCODING = 0
 

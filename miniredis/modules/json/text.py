@@ -208,6 +208,7 @@ class JsonValue(ModuleValue):
     """A document.  RDB data has the type name and encoding of RedisJSON 2: one JSON string."""
 
     TYPE = "ReJSON-RL"
+    CHANGES_ON_READ = False
     ENCODING = 3
     OLDEST_ENCODING = 2
     OTHER_ENCODINGS = (OLD_ENCODING,)

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from array import array
 from bisect import bisect_left, insort
+from collections.abc import Iterator
 from itertools import count
 from typing import Final
 
@@ -157,7 +158,12 @@ class VectorElements(ModuleValue):
 
     def in_use(self) -> list[int]:
         """The labels of all elements in ascending order."""
-        return [label for label, element in enumerate(self._elements) if element is not None]
+        return list(self.each_in_use())
+
+    def each_in_use(self) -> Iterator[int]:
+        for label, element in enumerate(self._elements):
+            if element is not None:
+                yield label
 
     # -- vectors
 

@@ -16,9 +16,11 @@ upper 32 bits).
 from __future__ import annotations
 
 import struct
+from collections.abc import Iterator
 from typing import Final
 
 from miniredis.formats.errors import FormatError, IncompleteError
+from miniredis.formats.long_strings import STEP_BYTES
 from miniredis.formats.module_items import (
     MODULE_END,
     read_module_numbers,
@@ -44,14 +46,16 @@ _PAIR: Final = struct.Struct("<Q")
 _FAR: Final = struct.Struct("<If")
 
 
-def write_set(value: VectorElements, sink: RdbSink) -> None:
+def write_set(value: VectorElements, sink: RdbSink) -> Iterator[None]:
+    """Write the set in steps, between which it must not change."""
+    step_end = sink.size + STEP_BYTES
     flags = (HAS_PROJECTION if value.projection else 0) | (HAS_ATTRIBUTES if value.attributes else 0)
     write_module_numbers(sink, [value.dimension, value.size(), value.storage | value.m << 8, flags])
     if value.projection:
         write_module_numbers(sink, [value.input_dimension])
         write_module_string(sink, value.projection)
     index = value.index
-    for label in value.in_use():
+    for label in value.each_in_use():
         write_module_string(sink, value.element_of(label))
         if value.attributes:
             write_module_string(sink, value.attributes.get(label, b""))
@@ -68,6 +72,9 @@ def write_set(value: VectorElements, sink: RdbSink) -> None:
         numbers += _PAIR.unpack(_FLOATS.pack(stored[1], stored[2]))
         numbers[0] = len(numbers) - 1
         write_module_numbers(sink, numbers)
+        if sink.size >= step_end:
+            yield
+            step_end = sink.size + STEP_BYTES
     sink.write_length(MODULE_END)
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import ClassVar
 
 from miniredis.datatypes.value import Value
@@ -16,6 +17,7 @@ class VectorSet(VectorElements):
     TYPE: ClassVar[str] = "vectorset"
     ENCODING: ClassVar[int] = 0
     OLDEST_ENCODING: ClassVar[int] = 0
+    CHANGES_ON_READ: ClassVar[bool] = False
 
     def is_copied_by_redis(self) -> bool:
         return False
@@ -54,7 +56,11 @@ class VectorSet(VectorElements):
         return digest_xor(digest, total.to_bytes(20, "big"))
 
     def write(self, sink: RdbSink) -> None:
-        write_set(self, sink)
+        for _ in write_set(self, sink):
+            pass
+
+    def write_in_steps(self, sink: RdbSink) -> Iterator[None]:
+        return write_set(self, sink)
 
     @classmethod
     def loader(cls, encoding: int) -> ValueLoader:

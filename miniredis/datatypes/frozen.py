@@ -1,0 +1,189 @@
+"""Read a table or a row of blocks once, in steps, as it was at one moment, while commands change it.
+
+Freezing copies no data.  A guard (guards.py) keeps the old entry, or a copy of the block, when a part that was not read
+yet first changes, and drops it when that part is read.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_right
+from typing import Final
+
+from miniredis.datatypes.guards import BlockGuard, GuardedBlock, TableGuard
+from miniredis.datatypes.shards import POSITION_MASK, Shard, new_shard, shard_divide, value_records
+from miniredis.datatypes.table import Table, position_of
+
+#: The position after the last one of a table.
+END: Final = POSITION_MASK + 1
+#: Stands for the old value of a key that had none.
+ABSENT: Final = object()
+#: The cost of an old entry beside its key and its text.
+ENTRY_BYTES: Final = 150 if value_records is None else 64
+BLOCK_BYTES: Final = 200
+
+
+class HeldBytes:
+    """The approximate size of the old data that one snapshot keeps."""
+
+    def __init__(self) -> None:
+        self.count: int = 0
+
+
+def add_guard(table: Table, guard: TableGuard) -> None:
+    table.guards = [*(table.guards or []), guard]
+
+
+def remove_guard(table: Table, guard: TableGuard) -> None:
+    """Makes a new list, since the table may be iterating over the old one."""
+    table.guards = [each for each in table.guards or [] if each is not guard] or None
+
+
+def end_of_shards(table: Table, begin: int, count: int) -> int:
+    """The position after `count` shards, from the one that has the position `begin` on."""
+    directory, shift = table.layout()
+    place = begin >> shift
+    while count > 0 and place < len(directory):
+        shard = directory[place]
+        while place < len(directory) and directory[place] is shard:
+            place += 1
+        count -= 1
+    return place << shift
+
+
+def _shards_between(table: Table, begin: int, end: int, ends: list[int]) -> list[Shard]:
+    """The shards with exactly the keys from position `begin` to before `end`; appends their ends to `ends`."""
+    directory, shift = table.layout()
+    found: list[Shard] = []
+    while begin < end:
+        place = begin >> shift
+        shard = directory[place]
+        if not found and (place << shift < begin or table.is_repeated(place)):
+            upper = new_shard()
+            shard_divide(shard.clone(), begin, new_shard(), upper)
+            shard = upper
+        begin = end_of_shards(table, begin, 1)
+        if begin > end:
+            lower = new_shard()
+            shard_divide(shard.clone(), end, lower, new_shard())
+            shard = lower
+        found.append(shard)
+        ends.append(begin)
+    return found
+
+
+def _entry_bytes(key: bytes, old: object) -> int:
+    return ENTRY_BYTES + len(key) + (len(old) if isinstance(old, bytes) else 0)
+
+
+class FrozenTable(TableGuard):
+    """A table as it was when this object was created.  Call `close` at the end.
+
+    It is read in the order of positions, which splits and merges of shards do not change.
+    """
+
+    def __init__(self, table: Table, held: HeldBytes) -> None:
+        self.table: Table = table
+        self.size: int = table.size()
+        #: All keys before this position were read.
+        self.position: int = 0 if table.size() > 0 else END
+        self._held: HeldBytes = held
+        self._held_here: int = 0
+        self._old: Table = Table()  # key that changed before it was read -> its old value, or ABSENT
+        add_guard(table, self)
+
+    def is_unread(self, key: bytes) -> bool:
+        """Whether `key` was neither read nor kept."""
+        return position_of(key) >= self.position and not self._old.contains(key)
+
+    def before_change(self, table: object, key: bytes) -> None:
+        if self.is_unread(key):
+            value = self.table.peek(key)
+            self.keep(key, ABSENT if value is None else value)
+
+    def keep(self, key: bytes, old: object) -> None:
+        """Let `read` return `old` for this unread key; with ABSENT, leave the key out."""
+        self._old.set(key, old)
+        self._count(_entry_bytes(key, old))
+
+    def _count(self, size: int) -> None:
+        self._held_here += size
+        self._held.count += size
+
+    def changed_among(self, keys: list[bytes]) -> list[bytes]:
+        """Those of `keys` for which something is kept."""
+        return self._old.choose(keys, wanted=True) if self._old.size() > 0 else []
+
+    def read(self, count: int, changed: list[tuple[bytes, object]]) -> list[Shard]:
+        """About `count` more shards, valid until the table changes; old entries are appended to `changed`."""
+        end = end_of_shards(self.table, self.position, count)
+        if self._old.size() > 0:
+            end = min(end, end_of_shards(self._old, self.position, count))
+        ends: list[int] = []
+        shards = _shards_between(self.table, self.position, end, ends)
+        keys = self._take_old(end, changed)
+        if keys:
+            shards = [shard.clone() for shard in shards]
+            for key in keys:
+                shards[bisect_right(ends, position_of(key))].take(key)
+        return shards
+
+    def read_changed(self, count: int) -> list[tuple[bytes, object]]:
+        """The old entries in the next `count` shards of them, for a reader that has seen all unchanged keys."""
+        changed: list[tuple[bytes, object]] = []
+        self._take_old(end_of_shards(self._old, self.position, count), changed)
+        return changed
+
+    def _take_old(self, end: int, changed: list[tuple[bytes, object]]) -> list[bytes]:
+        """Advance to `end`: append the old entries before it to `changed`, and return all keys that have changed."""
+        keys: list[bytes] = []
+        if self._old.size() > 0:
+            pairs = [pair for shard in _shards_between(self._old, self.position, end, []) for pair in shard.pairs()]
+            for key, old in pairs:
+                self._old.pop(key)
+                self._count(-_entry_bytes(key, old))
+                keys.append(key)
+                if old is not ABSENT:
+                    changed.append((key, old))
+        self.position = end
+        return keys
+
+    def close(self) -> None:
+        remove_guard(self.table, self)
+        self.position = END
+        self.table = Table()
+        self._old = Table()
+        self._count(-self._held_here)
+
+
+class FrozenBlocks(BlockGuard):
+    """Blocks as they were when this object was created, which takes over their list.  Call `close` at the end."""
+
+    def __init__(self, blocks: list[GuardedBlock], held: HeldBytes) -> None:
+        self.count: int = len(blocks)
+        blocks.reverse()
+        self._unread: list[GuardedBlock] = blocks  # the next one last
+        self._copies: dict[GuardedBlock, GuardedBlock] = {}
+        self._held: HeldBytes = held
+        alone: list[BlockGuard] = [self]
+        for block in blocks:
+            block.guards = alone if block.guards is None else [*block.guards, self]
+
+    def before_change(self, block: GuardedBlock) -> None:
+        twin = block.copy()
+        self._copies[block] = twin
+        self._held.count += BLOCK_BYTES + twin.stored_bytes()
+
+    def read(self) -> GuardedBlock:
+        """The next of the `count` blocks; valid until its value changes."""
+        block = self._unread.pop()
+        twin = self._copies.pop(block, None)
+        if twin is not None:
+            self._held.count -= BLOCK_BYTES + twin.stored_bytes()
+            return twin
+        guards = block.guards or []
+        block.guards = [each for each in guards if each is not self] if len(guards) > 1 else None
+        return block
+
+    def close(self) -> None:
+        while self._unread:
+            self.read()

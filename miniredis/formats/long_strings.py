@@ -1,0 +1,88 @@
+"""Write strings of any length as RDB data in short steps, for a snapshot without a fork.
+
+A long string is compressed piece by piece.  LZF has no header and its references only point back, so the pieces in a
+row are a valid stream.  Its length comes first, so pieces that do not fit a small cache are compressed twice.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Final
+
+from miniredis.datatypes.shards import value_records
+from miniredis.formats import lzf
+from miniredis.formats.module_items import MODULE_END, write_module_item
+from miniredis.formats.rdb_primitives import RdbSink
+
+#: The bytes that one step encodes.  Python compresses about a hundred times slower than C.
+STEP_BYTES: Final = 2 << 10 if value_records is None else 32 << 10
+CACHE_BYTES: Final = 256 << 10
+#: If so many pieces at the start of a string do not become shorter, it is not compressed.
+TRIED_PIECES: Final = 4
+LZF_STRING: Final = b"\xc3"
+
+
+def write_texts(texts: list[bytes], sink: RdbSink) -> Iterator[None]:
+    """As `RdbSink.write_strings`."""
+    if sum([len(text) for text in texts]) <= STEP_BYTES:
+        sink.write_strings(texts)
+        return
+    for text in texts:
+        yield from write_long_string(text, sink)
+        if sink.size >= STEP_BYTES:
+            yield
+
+
+def write_module_items_in_steps(items: list[tuple[int, object]], sink: RdbSink) -> Iterator[None]:
+    """As `write_module_items`."""
+    for kind, item in items:
+        if isinstance(item, bytes):
+            sink.write_length(kind)
+            yield from write_long_string(item, sink)
+        else:
+            write_module_item(kind, item, sink)
+        if sink.size >= STEP_BYTES:
+            yield
+    sink.write_length(MODULE_END)
+
+
+def write_long_string(text: bytes | bytearray, sink: RdbSink) -> Iterator[None]:
+    """As `RdbSink.write_string`."""
+    size = len(text)
+    if size <= STEP_BYTES:
+        sink.write_string(bytes(text))
+        return
+    cached: list[bytes] = []
+    packed_size = 0 if sink.compress else size
+    start = 0
+    while start < size and packed_size < size:
+        packed = _compress_piece(text, start)
+        packed_size += len(packed)
+        if packed_size <= CACHE_BYTES:
+            cached.append(packed)
+        start += STEP_BYTES
+        if start == TRIED_PIECES * STEP_BYTES and packed_size >= start:
+            packed_size = size
+        yield
+    is_compressed = packed_size < size
+    if is_compressed:
+        sink.write_bytes(LZF_STRING)
+        sink.write_length(packed_size)
+    sink.write_length(size)
+    for start in range(0, size, STEP_BYTES):
+        if not is_compressed:
+            sink.write_bytes(bytes(text[start : start + STEP_BYTES]))
+        elif start // STEP_BYTES < len(cached):
+            sink.write_bytes(cached[start // STEP_BYTES])
+        else:
+            sink.write_bytes(_compress_piece(text, start))
+        yield
+
+
+def _compress_piece(text: bytes | bytearray, start: int) -> bytes:
+    piece = bytes(text[start : start + STEP_BYTES])
+    packed = lzf.compress(piece)
+    if packed is not None:
+        return packed
+    runs = [piece[at : at + lzf.MAX_LITERALS] for at in range(0, len(piece), lzf.MAX_LITERALS)]
+    return b"".join([bytes([len(run) - 1]) + run for run in runs])

@@ -1,0 +1,295 @@
+"""The two forms in which a view (view.py) writes the data: an RDB file, or commands for the append-only file.
+
+A form takes all that is not in keys (functions, data of modules) when it is created, at the moment of the snapshot.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+
+from miniredis.datatypes.frozen import HeldBytes
+from miniredis.datatypes.layouts import learn_layouts
+from miniredis.datatypes.limits import EncodingLimits
+from miniredis.datatypes.shards import Shard, shard_records, value_records
+from miniredis.datatypes.streams.streams import StreamValue
+from miniredis.datatypes.table import Table
+from miniredis.datatypes.value import Value
+from miniredis.formats.aof import checksum_record, encode_command, timestamp_line
+from miniredis.formats.crc64 import crc64
+from miniredis.formats.large_values import large_value
+from miniredis.formats.long_strings import STEP_BYTES, write_module_items_in_steps
+from miniredis.formats.rdb_file import EXTENSION, OPCODE_AUX, TYPE_STRING, RdbWriter, write_key, write_module_head
+from miniredis.formats.rdb_primitives import RdbSink
+from miniredis.formats.rdb_versions import (
+    RDB_VERSION,
+    VALKEY_RDB_VERSION,
+    rdb_version_of,
+)
+from miniredis.formats.registry import TYPE_MODULE_2, CommandSink, LargeValue, ValueRegistry
+from miniredis.keyspace.keyspace import Keyspace
+from miniredis.keyspace.snapshot import KEPT_KEY, fitting_version, version_that_holds
+from miniredis.keyspace.usage import KeyUsage
+
+
+@dataclass
+class SavedKey:
+    """A key with what is saved beside its value; -1 stands for none."""
+
+    key: bytes
+    expiry_ms: int
+    idle_s: int
+    frequency: int
+    is_kept: bool
+
+
+class Form:
+    """Encodes keys into sinks, and frames these records as a file."""
+
+    def __init__(self, keyspace: Keyspace, compress: bool) -> None:
+        self.keyspace: Keyspace = keyspace
+        self.registry: ValueRegistry = keyspace.values
+        self.compress: bool = compress
+        #: Whether `inspect` must see the values before `head` is written.
+        self.inspects: bool = False
+
+    def inspect(self, value: object) -> None:
+        """Note a value that the file will contain."""
+
+    def head(self, sink: RdbSink) -> Iterator[None]:
+        raise AssertionError("a form has a head")
+
+    def select(self, index: int, keys: int, expiries: int) -> None:
+        """Continue the file with a database; `keys` is 0 if it was selected before."""
+        raise AssertionError("a form selects databases")
+
+    def write_shards(
+        self, shards: list[Shard], expires: Table, access: KeyUsage | None, sink: RdbSink,
+        others: list[tuple[bytes, object]],
+    ) -> int:  # fmt: skip
+        """Write the keys that C can write, and return their number; append the rest to `others`."""
+        for shard in shards:
+            others.extend(shard.pairs())
+        return 0
+
+    def large_value(self, value: object, held: HeldBytes) -> LargeValue | None:
+        raise AssertionError("a form writes large values")
+
+    def write(self, saved: SavedKey, value: object, sink: RdbSink) -> None:
+        """Write a key at once."""
+        raise AssertionError("a form writes keys")
+
+    def write_large(self, saved: SavedKey, value: object, large: LargeValue, sink: RdbSink) -> Iterator[None]:
+        """Write a key in steps; `value` is used only during this call."""
+        raise AssertionError("a form writes large values")
+
+    def tail(self, sink: RdbSink) -> Iterator[None]:
+        raise AssertionError("a form has a tail")
+
+    def frame(self, records: bytes) -> bytes:
+        """The next bytes of the file, which end with these records."""
+        raise AssertionError("a form frames records")
+
+    def finish(self) -> bytes:
+        """The last bytes of the file."""
+        return b""
+
+
+@dataclass
+class _ModuleData:
+    name: str
+    encoding: int
+    is_before_keys: bool
+    items: list[tuple[int, object]]
+
+
+class RdbForm(Form):
+    """An RDB file.  `version` is the wanted one, as for `SnapshotWriter`."""
+
+    def __init__(
+        self, keyspace: Keyspace, aux: list[tuple[bytes, bytes]], functions: list[bytes], version: int,
+        compress: bool, checksum: bool,
+    ) -> None:  # fmt: skip
+        super().__init__(keyspace, compress)
+        learn_layouts()
+        self._wanted: int = version
+        self._needed: int = RDB_VERSION
+        #: It may rise until the head is written.  What was encoded in a lower version is valid in the higher one.
+        self.version: int = fitting_version(version, self._needed)
+        self.inspects = True
+        if version >= VALKEY_RDB_VERSION and any(each.volatile_keys.size() > 0 for each in keyspace.databases):
+            # The exception: Valkey's format for fields with an expiry is valid in no version of Redis.
+            self.version = version_that_holds(keyspace, version)
+            self.inspects = False
+        self._checksum: bool = checksum
+        self._writer: RdbWriter = RdbWriter(self.registry, self.version, compress, checksum)
+        self._stream_type: int = 0
+        self._aux: list[tuple[bytes, bytes]] = aux
+        self._kept: list[tuple[int, list[bytes]]] = [(each.index, each.kept.keys()) for each in keyspace.databases]
+        self._functions: list[bytes] = functions[:]
+        self._module_data: list[_ModuleData] = [
+            _ModuleData(name, each.encoding(), each.is_before_keys(), each.save())
+            for name, each in self.registry.module_aux.items()
+        ]
+
+    def inspect(self, value: object) -> None:
+        if self.inspects and isinstance(value, Value):
+            needed = self.registry.version_for(value)
+            if value.has_expiries():
+                needed = max(needed, rdb_version_of(self.registry.codec(value).code_for(value)))
+            if needed > self._needed:
+                self._needed = needed
+                self.version = fitting_version(self._wanted, needed)
+
+    def head(self, sink: RdbSink) -> Iterator[None]:
+        self.inspects = False
+        self._writer = writer = RdbWriter(self.registry, self.version, self.compress, self._checksum)
+        self._stream_type = self.registry.code_in(StreamValue(EncodingLimits()), self.version)
+        for name, text in self._aux:
+            writer.aux(name, text)
+        for index, keys in self._kept:
+            while keys:
+                writer.aux(KEPT_KEY, b"%d %b" % (index, keys.pop()))
+                if writer.size() >= STEP_BYTES:
+                    yield
+        for code in self._functions:
+            writer.function(code)
+            yield
+        yield from self._write_module_data(sink, is_before_keys=True)
+
+    def tail(self, sink: RdbSink) -> Iterator[None]:
+        return self._write_module_data(sink, is_before_keys=False)
+
+    def _write_module_data(self, sink: RdbSink, is_before_keys: bool) -> Iterator[None]:
+        for data in self._module_data:
+            if data.is_before_keys == is_before_keys and data.items:
+                write_module_head(sink, data.name, data.encoding, is_before_keys)
+                yield from write_module_items_in_steps(data.items, sink)
+                data.items = []
+
+    def select(self, index: int, keys: int, expiries: int) -> None:
+        if keys > 0:
+            self._writer.database(index, keys, expiries)
+        else:
+            self._writer.select(index)
+
+    def write_shards(
+        self, shards: list[Shard], expires: Table, access: KeyUsage | None, sink: RdbSink,
+        others: list[tuple[bytes, object]],
+    ) -> int:  # fmt: skip
+        directory, shift = expires.layout()
+        used = None if access is None else access.for_records()
+        place = total = 0
+        while place < len(shards):
+            room = max(4 * STEP_BYTES - sink.size, 1)
+            records, place, keys = shard_records(
+                shards, place, directory, shift, self.compress, STEP_BYTES, others, self._stream_type, used, room
+            )
+            sink.write_bytes(records)
+            total += keys
+        return total
+
+    def large_value(self, value: object, held: HeldBytes) -> LargeValue | None:
+        return large_value(self.registry, value, self.version, held)
+
+    def write(self, saved: SavedKey, value: object, sink: RdbSink) -> None:
+        if isinstance(value, bytes):
+            _write_key(saved, TYPE_STRING, sink)
+            sink.write_string(value)
+            return
+        extension = self.registry.codec(value).extension(value)
+        if extension:
+            sink.write_byte(OPCODE_AUX)
+            sink.write_strings([EXTENSION, extension])
+        _write_key(saved, self.registry.code_in(value, self.version), sink)
+        part = None if value_records is None else value_records(value, 0, self.compress, STEP_BYTES)
+        if part is not None and part[1] < 0:
+            sink.write_bytes(part[0])
+        else:
+            self.registry.codec(value).save_in(value, self.version, sink)
+
+    def write_large(self, saved: SavedKey, value: object, large: LargeValue, sink: RdbSink) -> Iterator[None]:
+        return _save_large(saved, self.registry.code_in(value, self.version), large, sink)
+
+    def frame(self, records: bytes) -> bytes:
+        self._writer.records(records)
+        return self._writer.take()
+
+    def finish(self) -> bytes:
+        return self._writer.finish()
+
+
+def _write_key(saved: SavedKey, code: int, sink: RdbSink) -> None:
+    write_key(sink, code, saved.key, saved.expiry_ms, saved.idle_s, saved.frequency)
+
+
+def _save_large(saved: SavedKey, code: int, large: LargeValue, sink: RdbSink) -> Iterator[None]:
+    yield from large.save_extension(sink)
+    _write_key(saved, code, sink)
+    yield from large.save(sink)
+
+
+class _Commands(CommandSink):
+    def __init__(self, sink: RdbSink) -> None:
+        self._sink: RdbSink = sink
+
+    def command(self, arguments: list[bytes]) -> None:
+        self._sink.write_bytes(encode_command(arguments))
+
+
+class CommandForm(Form):
+    """Commands, with a checksum after each chunk if `checksums`, and the time `now_s` unless that is -1."""
+
+    def __init__(self, keyspace: Keyspace, functions: list[bytes], now_s: int, checksums: bool) -> None:
+        super().__init__(keyspace, compress=False)
+        self._checksums: bool = checksums
+        self._next: bytes = b"" if now_s < 0 else timestamp_line(now_s)  # precedes the next records
+        self._functions: list[bytes] = functions[:]
+        self._beside: list[list[bytes]] = [
+            command for aux in self.registry.module_aux.values() for command in aux.commands()
+        ]
+
+    def head(self, sink: RdbSink) -> Iterator[None]:
+        return _write_commands([[b"FUNCTION", b"LOAD", code] for code in self._functions], sink)
+
+    def tail(self, sink: RdbSink) -> Iterator[None]:
+        return _write_commands([[b"SELECT", b"0"], *self._beside] if self._beside else [], sink)
+
+    def select(self, index: int, keys: int, expiries: int) -> None:
+        self._next += encode_command([b"SELECT", b"%d" % index])
+
+    def large_value(self, value: object, held: HeldBytes) -> LargeValue | None:
+        if TYPE_MODULE_2 in self.registry.codec(value).codes():
+            return None  # usually one RESTORE
+        return large_value(self.registry, value, max(self.registry.version_for(value), RDB_VERSION), held)
+
+    def write(self, saved: SavedKey, value: object, sink: RdbSink) -> None:
+        commands = _Commands(sink)
+        self.registry.codec(value).replay(saved.key, value, commands)
+        _replay_beside(saved, commands)
+
+    def write_large(self, saved: SavedKey, value: object, large: LargeValue, sink: RdbSink) -> Iterator[None]:
+        return _replay_large(saved, large, _Commands(sink))
+
+    def frame(self, records: bytes) -> bytes:
+        text = self._next + records
+        self._next = b""
+        return text + checksum_record(crc64(text), len(text)) if text and self._checksums else text
+
+
+def _write_commands(commands: list[list[bytes]], sink: RdbSink) -> Iterator[None]:
+    for command in commands:
+        sink.write_bytes(encode_command(command))
+        yield
+
+
+def _replay_large(saved: SavedKey, large: LargeValue, sink: CommandSink) -> Iterator[None]:
+    yield from large.replay(saved.key, sink)
+    _replay_beside(saved, sink)
+
+
+def _replay_beside(saved: SavedKey, sink: CommandSink) -> None:
+    if saved.expiry_ms >= 0:
+        sink.command([b"PEXPIREAT", saved.key, b"%d" % saved.expiry_ms])
+    if saved.is_kept:
+        sink.command([b"BLESS", b"SET", saved.key, b"NO-EVICT"])

@@ -1,0 +1,398 @@
+"""A view of all databases as they were at one moment, written in short steps while commands change them.
+
+The view walks through each table in the order of positions.  Guards on the tables of keys, expiry times and marks
+(datatypes/guards.py) see every change, and every use of a value that can change in place.  If the walk has not reached
+that key, its record is encoded first and kept until it does.  A large value is frozen instead, and written next; see
+formats/large_values.py.  The view follows the tables, not the databases, so FLUSHDB and SWAPDB do not concern it.
+
+Dragonfly's snapshots and Valkey's forkless save also save an entry before its first change.  Both have a version number
+in each bucket or key for that; here the position of the walk and the kept records tell what was saved, so keys need no
+room for it.  And both make the writers of a large value wait until it is saved, which here only some types need.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable, Iterator
+from typing import Final, cast
+
+from miniredis.datatypes.frozen import ABSENT, END, FrozenTable, HeldBytes, add_guard, end_of_shards, remove_guard
+from miniredis.datatypes.guards import TableGuard
+from miniredis.datatypes.shards import shard_collections, value_records
+from miniredis.datatypes.table import Table
+from miniredis.datatypes.value import Value
+from miniredis.formats.long_strings import STEP_BYTES
+from miniredis.formats.rdb_primitives import RdbSink
+from miniredis.formats.registry import LargeValue
+from miniredis.keyspace.database import Database
+from miniredis.keyspace.keyspace import Keyspace
+from miniredis.keyspace.snapshot_forms import Form, SavedKey
+from miniredis.keyspace.usage import KeyUsage
+
+#: The shards that one step reads, and that it inspects for values which need a newer format.
+MAX_STEP_SHARDS: Final = 2 if value_records is None else 16
+INSPECTED_SHARDS: Final = 8 * MAX_STEP_SHARDS
+
+
+class _Entry:
+    """A key that was taken out of the walk and is not in the output yet."""
+
+    def __init__(self, database: _DatabaseView, saved: SavedKey, value: object, sink: RdbSink) -> None:
+        self.database: _DatabaseView = database
+        self.saved: SavedKey = saved
+        #: Set until the entry no longer depends on the value.
+        self.value: object = value
+        self.sink: RdbSink = sink
+        self.value_id: int = 0  # set while it is in `_unfinished`
+        self.is_begun: bool = False
+        self.is_awaited: bool = False
+        self.large: LargeValue | None = None
+        self.steps: Iterator[None] | None = None
+        #: Output of steps that ran before their turn.
+        self.early: deque[bytes] | None = None
+        self.held_bytes: int = 0
+
+
+class _DatabaseView(TableGuard):
+    """The tables that one database had."""
+
+    def __init__(self, view: KeyspaceView, database: Database) -> None:
+        self.view: KeyspaceView = view
+        self.index: int = database.index
+        self.keys: FrozenTable = FrozenTable(database.table, view.held)
+        remove_guard(database.table, self.keys)  # it keeps records, not values
+        self.expires: Table = database.expires
+        self.expiries: int = database.expires.size()
+        self.kept: Table = database.kept
+        self.volatile_keys: Table = database.volatile_keys
+        self.access: KeyUsage | None = database.access
+        self.was_selected: bool = False
+        for table in (database.table, self.expires, self.kept):
+            add_guard(table, self)
+
+    def before_change(self, table: object, key: bytes) -> None:
+        keys = self.keys
+        if (table is keys.table or table is self.expires or table is self.kept) and keys.is_unread(key):
+            self.view.keep(self, key, keys.table.peek(key))
+
+    def before_use(self, table: object, key: bytes, value: object) -> None:
+        if table is not self.expires and table is not self.kept:
+            self.view.before_use(self, table, key, value)
+
+    def saved_key(self, key: bytes) -> SavedKey:
+        when = self.expires.peek(key) if self.expires.size() > 0 else None
+        access = self.access
+        idle_s = access.idle_ms(key) // 1000 if access is not None and not access.counts else -1
+        frequency = access.frequency(key) if access is not None and access.counts else -1
+        is_kept = self.kept.size() > 0 and self.kept.contains(key)
+        return SavedKey(key, when if isinstance(when, int) else -1, idle_s, frequency, is_kept)
+
+    def end_walk(self) -> None:
+        """Drop the tables.  That of the keys keeps this guard, since MOVE may bring a value that is not written yet."""
+        remove_guard(self.expires, self)
+        remove_guard(self.kept, self)
+        self.keys.close()
+        self.expires = self.kept = self.volatile_keys = self.keys.table
+        self.access = None
+
+
+class KeyspaceView:
+    """Call `step` until `is_done`, and `close` in any case."""
+
+    def __init__(self, form: Form, is_reading: Callable[[], bool], max_counted: int) -> None:
+        """`is_reading` tells whether the code that runs now is a command that only reads.
+
+        A large value that waits for its turn counts as held with at most `max_counted` bytes: most of it may still be
+        shared with its key, and one huge value must not use up the room of all writers.
+        """
+        self._max_counted: int = max_counted
+        keyspace = form.keyspace
+        self._keyspace: Keyspace = keyspace
+        self._form: Form = form
+        self._is_reading: Callable[[], bool] = is_reading
+        self.held: HeldBytes = HeldBytes()
+        self.is_done: bool = False
+        #: What kept a value from being encoded during a command; `step` raises it.
+        self._defect: Exception | None = None
+        self.keys: int = 0
+        self.total_keys: int = keyspace.total_keys()
+        self._databases: list[_DatabaseView] = [_DatabaseView(self, each) for each in keyspace.databases]
+        self._selected: _DatabaseView | None = None
+        self._sink: RdbSink = RdbSink(form.compress)
+        self._scratch: RdbSink = RdbSink(form.compress)
+        self._queue: deque[_Entry] = deque()
+        self._current: _Entry | None = None
+        #: The entries that depend on a value that can change in place, by its identity: RENAME changes its key.
+        self._pinned: dict[int, _Entry] = {}
+        #: The identities of all values in steps; they may have been freed.
+        self._unfinished: set[int] = set()
+        self._framed: list[bytes] = []
+        self._is_inspecting: bool = form.inspects
+        self._steps: Iterator[None] | None = self._write_all()
+
+    # -- before changes
+
+    def before_use(self, database: _DatabaseView, table: object, key: bytes, value: object) -> None:
+        is_unread = table is database.keys.table and database.keys.is_unread(key)
+        if not is_unread and id(value) not in self._pinned:
+            return
+        if self._is_reading() and not (isinstance(value, Value) and value.changes_on_read()):
+            return
+        if is_unread:
+            self.keep(database, key, value)
+        entry = self._pinned.get(id(value))
+        if entry is not None:
+            self._release(entry, takes_all_steps=True)
+
+    def keep(self, database: _DatabaseView, key: bytes, value: object) -> None:
+        """Take an unread key out of the walk, with its present value or None."""
+        if value is None:
+            database.keys.keep(key, ABSENT)
+            return
+        try:
+            self._form.inspect(value)
+            entry = _Entry(database, database.saved_key(key), value, self._scratch)
+            self._begin(entry)
+        except Exception as defect:
+            self._fail(defect)
+            return
+        if entry.large is None:
+            database.keys.keep(key, self._scratch.take())
+            return
+        database.keys.keep(key, ABSENT)
+        self._hold(entry, entry.sink.size + min(entry.large.size_bytes, self._max_counted))
+        self._enqueue(entry)
+
+    def _begin(self, entry: _Entry) -> bool:
+        """Encode the entry, or return True if it needs further steps."""
+        value = entry.value
+        entry.is_begun = True
+        large = self._form.large_value(value, self.held)
+        if large is None:
+            self._form.write(entry.saved, value, entry.sink)
+            self._unpin(entry)
+            return False
+        entry.large = large
+        entry.value_id = id(value)
+        self._unfinished.add(entry.value_id)
+        entry.steps = self._form.write_large(entry.saved, value, large, entry.sink)
+        if not large.is_live:
+            self._unpin(entry)
+        return self._advance(entry)
+
+    def _advance(self, entry: _Entry) -> bool:
+        """Take one step of an entry; False if it has ended."""
+        if entry.steps is not None:
+            for _ in entry.steps:
+                return True
+        self._end(entry)
+        return False
+
+    def _end(self, entry: _Entry) -> None:
+        if entry.large is not None:
+            entry.large.close()
+            self._unfinished.discard(entry.value_id)
+        entry.large = entry.steps = None
+        self._unpin(entry)
+
+    def _release(self, entry: _Entry, takes_all_steps: bool) -> None:
+        """Begin a queued entry before its turn; with `takes_all_steps`, go on until it does not need its value."""
+        try:
+            if not entry.is_begun:
+                self._begin(entry)
+                self._hold(entry, entry.sink.size)
+            while takes_all_steps and entry.value is not None:
+                if entry.sink.size >= STEP_BYTES:
+                    chunk = entry.sink.take()
+                    entry.early = entry.early or deque()
+                    entry.early.append(chunk)
+                    self._hold(entry, len(chunk))
+                self._advance(entry)
+        except Exception as defect:
+            self._fail(defect)
+
+    def _hold(self, entry: _Entry, size: int) -> None:
+        entry.held_bytes += size
+        self.held.count += size
+
+    def _enqueue(self, entry: _Entry) -> None:
+        """The entry takes the scratch sink with it."""
+        self._scratch = RdbSink(self._form.compress)
+        self._queue.append(entry)
+        if entry.value is not None and not isinstance(entry.value, bytes):
+            self._pinned[id(entry.value)] = entry
+
+    def _unpin(self, entry: _Entry) -> None:
+        if entry.value is not None:
+            self._pinned.pop(id(entry.value), None)
+            entry.value = None
+
+    def _fail(self, defect: Exception) -> None:
+        """The command must not suffer from a value that cannot be saved."""
+        self.close()
+        self._defect = defect
+
+    # -- for commands that can wait
+
+    def would_hold(self, table: Table, key: bytes) -> bool:
+        """Whether a write of this key may add to the old data."""
+        return self._unread_in(table, key) is not None or id(table.peek(key)) in self._unfinished
+
+    def needs_value(self, table: Table, key: bytes) -> bool:
+        """Whether the value of this key is live and large, so that a change would take all its steps at once.
+
+        If so, it is written next.
+        """
+        value = table.peek(key)
+        if value is None or isinstance(value, bytes):
+            return False
+        database = self._unread_in(table, key)
+        if database is not None:
+            self.keep(database, key, value)
+        entry = self._pinned.get(id(value))
+        if entry is None:
+            return False
+        if not entry.is_begun:
+            self._release(entry, takes_all_steps=False)
+        if entry.value is None or self._defect is not None:
+            return False
+        if not entry.is_awaited and entry in self._queue:
+            entry.is_awaited = True
+            self._queue.remove(entry)
+            self._queue.appendleft(entry)
+        return True
+
+    def _unread_in(self, table: Table, key: bytes) -> _DatabaseView | None:
+        for guard in table.guards or []:
+            if isinstance(guard, _DatabaseView) and guard.view is self and guard.keys.table is table:
+                return guard if guard.keys.is_unread(key) else None
+        return None
+
+    # -- the walk
+
+    def step(self) -> bytes:
+        """The next bytes of the file, possibly none.  Raises whatever keeps a value from being encoded."""
+        if self._defect is not None:
+            raise self._defect
+        assert self._steps is not None
+        size = 0
+        for _ in self._steps:
+            if self._sink.size == size or self._sink.size >= STEP_BYTES or self._framed:
+                break
+            size = self._sink.size
+        self._frame()
+        if self.is_done:
+            self._framed.append(self._form.finish())
+        chunk = b"".join(self._framed)
+        self._framed = []
+        return chunk
+
+    def _frame(self) -> None:
+        if not self._is_inspecting:
+            self._framed.append(self._form.frame(self._sink.take()))
+
+    def _write_all(self) -> Iterator[None]:
+        if self._is_inspecting:
+            for database in self._databases:
+                yield from self._inspect(database)
+            self._is_inspecting = False
+        yield from self._form.head(self._sink)
+        for database in self._databases:
+            count = 1
+            while database.keys.position < END:
+                is_light = self._write_shards(database, count)
+                count = min(2 * count, MAX_STEP_SHARDS) if is_light else max(count // 2, 1)
+                yield
+                while self._queue:
+                    yield from self._write_entry(self._queue.popleft())
+            database.end_walk()
+        yield from self._form.tail(self._sink)
+        self.is_done = True
+
+    def _inspect(self, database: _DatabaseView) -> Iterator[None]:
+        """Show the form all values that may need a newer format; `keep` shows those that change meanwhile."""
+        position = database.keys.position
+        while position < END:
+            end = end_of_shards(database.keys.table, position, INSPECTED_SHARDS)
+            directory, shift = database.keys.table.layout()
+            for value in shard_collections(directory[position >> shift : end >> shift], 0, END)[0]:
+                self._form.inspect(value)
+            position = end
+            yield
+        # Hashes are not among these, although fields with an expiry need a newer format.
+        position = 0
+        while database.volatile_keys.size() > 0:
+            position, keys = database.volatile_keys.scan(position, 4 * INSPECTED_SHARDS)
+            for key in keys:
+                self._form.inspect(database.keys.table.peek(key))
+            yield
+            if position == 0:
+                break
+
+    def _select(self, database: _DatabaseView) -> None:
+        if database is not self._selected:
+            self._frame()
+            self._form.select(database.index, 0 if database.was_selected else database.keys.size, database.expiries)
+            self._selected = database
+            database.was_selected = True
+
+    def _write_shards(self, database: _DatabaseView, count: int) -> bool:
+        """Write the keys of the next shards, or queue them; return whether that was little work."""
+        self._select(database)
+        sink = self._sink
+        before = sink.size
+        changed: list[tuple[bytes, object]] = []
+        others: list[tuple[bytes, object]] = []
+        shards = database.keys.read(count, changed)
+        self.keys += len(changed) + self._form.write_shards(shards, database.expires, database.access, sink, others)
+        for _, record in changed:
+            sink.write_bytes(cast(bytes, record))
+        has_room = True
+        for key, value in others:
+            has_room = has_room and sink.size - before < STEP_BYTES
+            entry = _Entry(database, database.saved_key(key), value, self._scratch)
+            if has_room and not self._begin(entry):
+                sink.write_bytes(entry.sink.take())
+                self.keys += 1
+            else:
+                has_room = False
+                self._enqueue(entry)
+        return has_room and sink.size - before < STEP_BYTES // 2
+
+    def _write_entry(self, entry: _Entry) -> Iterator[None]:
+        self._current = entry
+        self._select(entry.database)
+        if not entry.is_begun:
+            self._begin(entry)
+        while True:
+            while entry.early is not None and len(entry.early) > 0:
+                chunk = entry.early.popleft()
+                self._hold(entry, -len(chunk))
+                self._sink.write_bytes(chunk)
+                yield
+            self._sink.write_bytes(entry.sink.take())
+            if entry.steps is None:
+                break
+            yield
+            self._advance(entry)
+        self._hold(entry, -entry.held_bytes)
+        self._current = None
+        self.keys += 1
+        yield
+
+    def close(self) -> None:
+        """Remove all guards and drop the old data."""
+        for entry in self._queue:
+            self._end(entry)
+        if self._current is not None:
+            self._end(self._current)
+        self._queue.clear()
+        for database in self._databases:
+            remove_guard(database.keys.table, database)
+            database.end_walk()
+        for each in self._keyspace.databases:
+            for guard in each.table.guards or []:
+                if isinstance(guard, _DatabaseView) and guard.view is self:
+                    remove_guard(each.table, guard)
+        self._databases = []
+        self._steps = self._selected = self._current = None
