@@ -4,6 +4,7 @@ r"""Measures snapshots, and the start from one, for each type of data, compared 
     seconds of SAVE and of loading the file / redis-server's, with the default compression
     the share of the process's memory that the child of a BGSAVE had to copy, in percent
     seconds from the start to the first PONG with that data, from an RDB file and from append-only files
+    a BGSAVE with and without a fork while 50 clients overwrite the data: longest waits, growth of memory, seconds
 
 Usage: bench/snapshots.py --server \
     'miniredis-server --port {port} --dir {dir} --save "" --enable-debug-command yes' [--types hashes]
@@ -14,6 +15,7 @@ from __future__ import annotations
 import argparse
 import re
 import statistics
+import subprocess
 import time
 from collections.abc import Callable, Iterator
 from functools import partial
@@ -183,15 +185,74 @@ def table(ours: str, peer: str, elements: int, rounds: int, types: list[str]) ->
     return grid(["ours (redis)", *mine], lines)
 
 
+#: Data, and a write for redis-benchmark that changes it without making it larger.
+UNDER_LOAD: dict[str, tuple[Command, Command]] = {
+    "strings": (["SET", "key:{:012d}", "x" * 100], ["SET", "key:__rand_int__", "y" * 100]),
+    "one hash": (["HSET", "key", "{:012d}", "x" * 20], ["HSET", "key", "__rand_int__", "y" * 20]),
+    "one sorted set": (["ZADD", "key", "{}", "{:012d}"], ["ZADD", "key", "__rand_int__", "__rand_int__"]),
+    "one list": (["RPUSH", "key", "{:040d}"], ["LMOVE", "key", "key", "LEFT", "RIGHT"]),
+}
+
+
+def save_under_load(port: int, client: Client, write: Command, elements: int, policy: str) -> dict[str, float]:
+    """One more client alternates between a read and that write."""
+    client("CONFIG", "SET", "forkless-policy", policy)
+    words = ["redis-benchmark", "-p", str(port), "-c", "50", "-P", "16", "-r", str(elements), "-l", "-q", *write]
+    with subprocess.Popen(words, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as load:
+        try:
+            time.sleep(0.5)
+            peak = before = figure(client, "memory", "used_memory_rss")
+            began = time.monotonic()
+            waits: dict[str, list[float]] = {"read": [], "write": []}
+            client("BGSAVE")
+            waits["read"].append(time.monotonic() - began)  # a fork blocks all clients
+            while figure(client, "persistence", "rdb_bgsave_in_progress"):
+                peak = max(peak, figure(client, "memory", "used_memory_rss"))
+                for turn in range(10):
+                    number = f"{(len(waits['write']) * 7919 + turn) % elements:012d}"
+                    own = [word.replace("__rand_int__", number) for word in write]
+                    for kind, command in (("read", ["EXISTS", "key"]), ("write", own)):
+                        sent = time.monotonic()
+                        client(*command)
+                        waits[kind].append(time.monotonic() - sent)
+            seconds = time.monotonic() - began
+        finally:
+            load.terminate()
+    if policy == "require-fork":
+        peak += figure(client, "persistence", "rdb_last_cow_size")
+    return {
+        "worst read, ms": 1000 * max(waits["read"]),
+        "worst write, ms": 1000 * max(waits["write"], default=0),
+        "more memory, %": 100 * (peak - before) / before,
+        "BGSAVE, s": seconds,
+    }
+
+
+def load_table(ours: str, elements: int) -> str:
+    """A line for each kind of data; a cell has the figure without a fork, and that with one in brackets."""
+    lines = []
+    for name, (making, write) in UNDER_LOAD.items():
+        with new_folder() as folder, running(ours, folder) as server:
+            fill(server.client, ([word.format(number) for word in making] for number in range(elements)))
+            forkless, forked = (
+                save_under_load(server.port, server.client, write, elements, policy)
+                for policy in ("prefer-forkless", "require-fork")
+            )
+        lines.append([name, *[f"{forkless[each]:.1f} ({forked[each]:.1f})" for each in forkless]])
+    return grid(["forkless (fork)", *forkless], lines)
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--server", required=True)
     parser.add_argument("--beside", default=REDIS, help="the command of the other server")
     parser.add_argument("--keys", type=int, default=ELEMENTS, help="strings, or elements of all collections")
     parser.add_argument("--rounds", type=int, default=3)
-    parser.add_argument("--types", nargs="*", default=list(TYPES))
+    parser.add_argument("--types", nargs="*", default=list(TYPES), help="none: only the BGSAVE under load")
     words = parser.parse_args()
-    print(table(words.server, words.beside, words.keys, words.rounds, words.types))
+    if words.types:
+        print(table(words.server, words.beside, words.keys, words.rounds, words.types))
+    print(load_table(words.server, words.keys))
 
 
 if __name__ == "__main__":

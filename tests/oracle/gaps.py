@@ -93,7 +93,7 @@ DIFFERENT: Final[dict[str, str]] = {
     ),
     "It is refused in a transaction or a script, because it waits for another server.  It sends values in a"
     " format that the other server can read; Redis and Valkey always send their own.": "migrate",
-    "It is also refused if there is too little free memory for the pages that the child process may copy.": (
+    "If there is too little free memory for the pages that a child process may copy, it works without a fork.": (
         "bgsave bgrewriteaof"
     ),
     "Between nodes of miniredis the messages differ from Valkey's.": (
