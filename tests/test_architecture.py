@@ -44,6 +44,7 @@ ORDER = (
     "app",
     "client",
     "benchmark",
+    "transfer",
     "testing",
 )
 INNER = ORDER[ORDER.index("native") : ORDER.index("scripting") + 1]
