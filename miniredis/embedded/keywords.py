@@ -47,6 +47,7 @@ def _word(keyword: str, value: object) -> str:
     if isinstance(value, os.PathLike):
         return os.path.abspath(os.fsdecode(value))  # the server's current folder is not the application's
     if isinstance(value, str):
+        value.encode("utf-8", "surrogateescape")  # raises here what the server could not report
         return value
     if isinstance(value, int | float):
         return str(value)

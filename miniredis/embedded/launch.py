@@ -84,8 +84,20 @@ def _interpreter(folder: Folder) -> str:
 
 def _environment(launched: channel.Launch) -> dict[str, str]:
     environment = {name: value for name, value in os.environ.items() if name not in NOT_INHERITED}
-    # The server must find this copy of miniredis, and the application's modules for `loadmodule`.
-    places = [os.path.abspath(place) for place in sys.path if isinstance(place, str)]
-    environment["PYTHONPATH"] = os.pathsep.join([*places, ROOT])
+    environment["PYTHONPATH"] = os.pathsep.join(_module_path())
     environment[channel.LAUNCH_VARIABLE] = channel.encode(launched)
     return environment
+
+
+def _module_path() -> list[str]:
+    """The server must find this copy of miniredis, and the application's modules for `loadmodule`.
+
+    The application's own folders come last: its `queue.py` or `attr.py` must not replace a module of the server.
+    """
+    try:
+        current = os.getcwd()
+    except OSError:  # it was deleted
+        current = ROOT
+    places = [os.path.normpath(os.path.join(current, place)) for place in sys.path if isinstance(place, str)]
+    own = {current, *([] if sys.flags.safe_path else places[:1])} - {ROOT}
+    return [*sorted(places, key=lambda place: place in own), ROOT]

@@ -193,6 +193,12 @@ class Persistence(Rewriting):
         """Count the loaded commands as growth: a log to which each of many starts adds a little is rewritten, too."""
         self.size_after_rewrite = self._base_size()
 
+    def is_snapshot_current(self) -> bool:
+        """Whether the RDB file is known to have all data."""
+        with suppress(OSError):
+            return self.log is not None and self.log.flush() and self._start_files.is_snapshot_current()
+        return False
+
     def _base_size(self) -> int:
         base = self.files.manifest.base
         if base is None:

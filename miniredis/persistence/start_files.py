@@ -95,6 +95,11 @@ class StartFiles:
             )
         return files
 
+    def is_snapshot_current(self) -> bool:
+        """Whether the RDB file was written while the log was on, and the log has not changed since.  Raises OSError."""
+        path = self.snapshots.path()
+        return self.disk.is_file(path) and self._log_state(path) == (b"on", self.log_files.state())
+
     def _is_behind_embedded_log(self, path: str) -> bool:
         """Whether the folder is one of `miniredis.open`, and its log has grown since this RDB file was written."""
         if not self.disk.exists(os.path.join(os.path.dirname(path), PRIVATE_FOLDER)) or not self.disk.is_file(path):

@@ -47,8 +47,10 @@ def test_data_stays_and_the_last_close_ends_the_server(tmp_path: Path, monkeypat
     with pytest.raises(redis.ConnectionError, match="is closed"):
         client.ping()
     assert repr(db).endswith("closed>")
+    snapshot = (folder / "dump.rdb").stat()
     with miniredis.open(folder) as db:
         assert db.client().get("greeting") == b"hello"
+    assert os.path.samestat((folder / "dump.rdb").stat(), snapshot), "nothing has changed"
 
 
 def test_all_clients_see_one_database(shared: miniredis.Database) -> None:
@@ -155,10 +157,19 @@ def test_a_later_keyword_takes_effect_unless_another_user_gave_another_value(sha
         assert shared.client().config_get("maxmemory", "hz") == {"maxmemory": "0", "hz": "10"}
 
 
+def test_a_keyword_holds_after_open_whatever_config_set_did(shared: miniredis.Database) -> None:
+    client = shared.client()
+    miniredis.open(shared.path, appendfsync="everysec").close()
+    client.config_set("appendfsync", "no")
+    with miniredis.open(shared.path, appendfsync="everysec"):
+        assert client.config_get("appendfsync") == {"appendfsync": "everysec"}
+
+
 @pytest.mark.parametrize(
     ("keywords", "cause"),
     [
         ({"databases": 32}, "already open, and databases cannot be set now"),
+        ({"requirepass": "new"}, "would make its URL invalid"),
         ({"maxmemroy": 1}, "Did you mean maxmemory"),
         ({"appendfsync": "often"}, "appendfsync often: argument"),
     ],
@@ -290,6 +301,18 @@ with miniredis.open(sys.argv[1]) as db:
 @pytest.mark.slow
 def test_the_process_of_the_application_stays_as_it_was(tmp_path: Path) -> None:
     assert output_of(GUEST, tmp_path) == "no children\n"
+
+
+@pytest.mark.slow
+def test_the_server_loads_modules_of_the_application_but_none_instead_of_its_own(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (tmp_path / "attr.py").write_text("raise SystemExit('this is not the library')")
+    (tmp_path / "own.py").write_text("from miniredis.testing.fault_module import module")
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.syspath_prepend(tmp_path)
+    with miniredis.open("data", loadmodule="own") as db, miniredis.open("data", loadmodule="own"):
+        assert db.client().execute_command("FAULT", "LIST") == []
 
 
 def test_the_package_has_no_other_lazy_names() -> None:

@@ -27,7 +27,7 @@ from embedded.processes import (
     start_program,
 )
 
-from oracle.servers import ServerProcess
+from oracle.servers import ServerProcess, redis8_server
 
 pytestmark = pytest.mark.slow
 
@@ -209,6 +209,17 @@ def test_a_log_that_grows_over_many_starts_is_rewritten(tmp_path: Path) -> None:
             db.client().set("key", b"x" * 10_000)
     with miniredis.open(tmp_path, auto_aof_rewrite_min_size=100_000) as db:
         eventually(lambda: db.client().info("persistence")["aof_current_size"] < 100_000)
+
+
+def test_redis_loads_the_snapshot_of_the_last_close(tmp_path: Path) -> None:
+    for value in ("first", "second"):
+        with miniredis.open(tmp_path) as db:
+            db.client().set("key", value)
+    server = redis8_server("--dir", str(tmp_path))
+    try:
+        assert server.connect()(b"GET", b"key") == b"$6\r\nsecond\r\n"
+    finally:
+        server.remove()
 
 
 def test_an_ordinary_server_and_open_exclude_each_other_and_share_the_data(tmp_path: Path) -> None:

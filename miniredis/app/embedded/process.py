@@ -70,10 +70,16 @@ class EmbeddedProcess(ServerProcess):
             super().startService()
         except SystemExit:
             self._die("")
+        except Exception as defect:
+            self.server.engine.log_failure("the start failed", defect)
+            self._die(repr(defect))
 
     def _note_warning(self, event: LogEvent) -> None:
         if event.get("redis_level") == "warning" and event["text"] != build_warning():
             self._warnings.append(event["text"])
+        elif "log_failure" in event and "redis_level" not in event:
+            # The reactor has caught it, for instance a MemoryError in a step of the load; no further step would follow.
+            self.reactor.callLater(0, self._die, f"{event['log_failure'].value!r}; {LOG_FILE} has the traceback")
 
     def _ready(self) -> None:
         """Clients are accepted only now: they wait for the data instead of getting LOADING errors."""
@@ -131,6 +137,9 @@ class EmbeddedProcess(ServerProcess):
         super()._die(reason, status)
 
     def stopService(self) -> Deferred[None]:
+        self.server.answer_rest()
+        if self._is_unused and self.server.persistence.persistence.is_snapshot_current():
+            self.server.prepare_stop(save=False)  # a program that only reads need not wait for a snapshot
         stopped = super().stopService()
         if not self.server.persistence.is_stopped:
             self._die("")  # it could not save, and has logged why; its thread would keep the process alive

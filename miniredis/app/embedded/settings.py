@@ -12,7 +12,7 @@ from contextlib import suppress
 from typing import Final
 
 from miniredis.app.programs.help import hint_for
-from miniredis.config.config import Config, SetFailed
+from miniredis.config.config import NAMED, Config, SetFailed
 from miniredis.config.reader import ConfigError, Line, printable
 from miniredis.embedded.channel import LOOPBACK, Launch
 from miniredis.embedded.folder import LOG_FILE, Folder
@@ -61,6 +61,8 @@ class Settings:
                 if _value(name, wanted) != _value(name, other):
                     raise Unusable(f"it is already open with another value of {name}{_shown(name, other)}")
         changes = [(name.encode(), _text(wanted[name])) for name in wanted if not self._is_in_effect(name, wanted)]
+        if any(name == b"requirepass" for name, _ in changes):
+            raise Unusable("it is already open, and another requirepass would make its URL invalid")
         try:
             self.config.set_many(changes, local=True)
         except SetFailed as problem:
@@ -72,10 +74,12 @@ class Settings:
     def _is_in_effect(self, name: str, wanted: Directives) -> bool:
         if self.secret and (name, wanted[name]) == ("requirepass", [[""]]):
             return True  # a loopback port always has a password
-        if name in self.keywords:
-            return _value(name, wanted) == _value(name, self.keywords)
-        value = _value(name, wanted)
-        return self.config.find(name) is not None and value == self.config.value(name)
+        value, directive = _value(name, wanted), self.config.find(name)
+        if directive is not None and value == self.config.value(name):
+            return True
+        # CONFIG SET may have changed the others since.  Those of modules can only be compared as they were given.
+        may_have_changed = name in NAMED and not (NAMED[name].fixed or NAMED[name].file_only)
+        return not may_have_changed and name in self.keywords and value == _value(name, self.keywords)
 
     def keep(self) -> None:
         """Store the keywords for the next server.  If that fails, each process gives its own again when it returns."""
