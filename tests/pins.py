@@ -19,6 +19,7 @@ CONSTRAINTS = ROOT / "tests" / "constraints.txt"
 CLIENTS = ROOT / "tests" / "system" / "clients"
 #: The environment of a system test -> the packages in it.
 ENVIRONMENTS = {
+    "applications": ["django", "fastapi", "gunicorn", "pydocket", "uvicorn"],
     "arq": ["arq"],
     "celery": ["celery[redis]"],
     "channels-redis": ["channels-redis[cryptography]"],

@@ -55,7 +55,7 @@ def pytest_words(folder: Path) -> list[str]:
 
 
 def test_every_example_is_tested() -> None:
-    here = Path(__file__).read_text()
+    here = Path(__file__).read_text() + (ROOT / "tests" / "system" / "test_embedded_users.py").read_text()
     assert [path.name for path in EXAMPLES.rglob("*.py") if path.name not in here] == []
 
 
@@ -79,6 +79,13 @@ def test_the_web_application_counts_visits(session: Session) -> None:
     pages = [urlopen(f"http://127.0.0.1:{web_port}/start", timeout=10).read() for _ in range(2)]
     assert pages == [b"visits: 1\n", b"visits: 2\n"]
     assert session.shown_by("redis-cli get visits:/start") == '"2"\n'
+
+
+@pytest.mark.slow
+def test_the_word_count_adds_up_over_processes(tmp_path: Path) -> None:
+    (tmp_path / "text").write_text("to be or not to be to")
+    shown = run(str(EXAMPLES / "application" / "word_count.py"), *["text"] * 5, folder=tmp_path)
+    assert shown == "to 15\nbe 10\nor 5\n"
 
 
 def test_the_module_keeps_histograms(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -1,0 +1,17 @@
+"""Celery without a broker to set up: run `celery -A celery_tasks worker`, and beside it `python celery_tasks.py`."""
+
+from celery import Celery
+
+import miniredis
+
+db = miniredis.open("data/app")
+app = Celery("celery_tasks", broker=db.url, backend=db.url)
+
+
+@app.task
+def add(a: int, b: int) -> int:
+    return a + b
+
+
+if __name__ == "__main__":
+    print(add.delay(2, 3).get(timeout=60))

@@ -1,0 +1,14 @@
+"""Celery's prefork worker takes tasks from before and after the kill of the server."""
+
+import sys
+
+from celery_tasks import add
+from killing import kill_server, running
+
+waiting = [add.delay(number, 1) for number in range(5)]
+kill_server()
+with running(sys.executable, "-m", "celery", "-A", "celery_tasks", "worker", "-c", "2", "--without-mingle"):
+    assert [result.get(timeout=60) for result in waiting] == [1, 2, 3, 4, 5]
+    kill_server()
+    assert add.delay(2, 3).get(timeout=60) == 5
+print("all well")

@@ -1,0 +1,48 @@
+"""Kills the server of a database in the middle of a program's work."""
+
+from __future__ import annotations
+
+import os
+import signal
+import subprocess
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
+
+import redis
+
+import miniredis
+
+
+def eventually(condition: Callable[[], object]) -> None:
+    for _ in range(3000):
+        if condition():
+            return
+        time.sleep(0.02)
+    raise AssertionError("it did not happen")
+
+
+def kill_server() -> None:
+    """Returns when the next one answers."""
+    with miniredis.open("data/app") as db:
+        client = db.client()
+        pid = client.info()["process_id"]
+        os.kill(pid, signal.SIGKILL)
+
+        def has_restarted() -> bool:
+            with suppress(redis.ConnectionError):
+                return bool(client.info()["process_id"] != pid)
+            return False
+
+        eventually(has_restarted)
+
+
+@contextmanager
+def running(*command: str) -> Iterator[subprocess.Popen[bytes]]:
+    """A program with all its workers, which are killed afterwards."""
+    with subprocess.Popen(command, start_new_session=True) as process:
+        try:
+            yield process
+        finally:
+            with suppress(ProcessLookupError):
+                os.killpg(process.pid, signal.SIGKILL)

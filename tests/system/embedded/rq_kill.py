@@ -1,0 +1,14 @@
+"""RQ's worker, which forks for each job, takes jobs from before and after the kill of the server."""
+
+import sys
+
+import rq_jobs
+from killing import kill_server, running
+
+first = rq_jobs.queue.enqueue("math.factorial", 5)
+kill_server()
+with running(sys.executable, rq_jobs.__file__, "work"):
+    assert first.latest_result(timeout=60).return_value == 120
+    kill_server()
+    assert rq_jobs.queue.enqueue("math.factorial", 4).latest_result(timeout=60).return_value == 24
+print("all well")

@@ -1,0 +1,78 @@
+"""Unmodified packages on `miniredis.open`, each with a kill in the middle, and a Node suite on `miniredis --test`.
+
+The applications are those of examples/application.  The programs in embedded/ use them, and end with "all well".
+"""
+
+from __future__ import annotations
+
+import os
+import shutil
+import subprocess
+import time
+from pathlib import Path
+
+import pytest
+
+from system.conftest import ENVIRONMENT, ROOT, program
+from system.environments import node_environment, python_environment
+
+PROGRAMS = Path(__file__).with_name("embedded")
+EXAMPLES = ROOT / "examples"
+
+GUNICORN = "web_workers.py gunicorn django_visits:app --bind 127.0.0.1:{port} --workers 2 --max-requests 10"
+#: The example -> its environment, and the program that uses it.
+APPLICATIONS = {
+    "fastapi_visits.py": ("applications", "web_workers.py uvicorn fastapi_visits:app --port {port} --workers 2"),
+    "django_visits.py": ("applications", f"{GUNICORN} --preload"),
+    "django_visits.py without preload": ("applications", GUNICORN.replace("10", "25")),
+    "docket_tasks.py": ("applications", "docket_kill.py"),
+    "celery_tasks.py": ("celery", "celery_kill.py"),
+    "rq_jobs.py": ("rq", "rq_kill.py"),
+    "redisvl_films.py": ("redisvl", "redisvl_kill.py"),
+    "langgraph_notes.py": ("langgraph", "langgraph_kill.py"),
+}
+
+
+def run(environment: str, command: str, folder: Path) -> None:
+    """Run a program in the Python with the wheel, with the packages of an environment; nothing may keep running."""
+    packages = next(python_environment(environment).parent.glob("lib/python*/site-packages"))
+    name, *words = command.split()
+    done = subprocess.run(
+        [program("python"), str(PROGRAMS / name), *words],
+        cwd=folder,
+        env={**os.environ, "HOME": str(folder), "PYTHONPATH": f"{packages}:{EXAMPLES / 'application'}"},
+        capture_output=True,
+        text=True,
+        timeout=200,
+    )
+    assert done.returncode == 0 and done.stdout.endswith("all well\n"), done.stdout[-5000:] + done.stderr[-5000:]
+    deadline = time.monotonic() + 30
+    while f"{folder.resolve()}/data" in subprocess.check_output(["ps", "-A", "-ww", "-o", "args"], text=True):
+        assert time.monotonic() < deadline, "the server still runs"
+        time.sleep(0.05)
+
+
+@pytest.mark.timeout(300)  # the first run installs
+@pytest.mark.parametrize("name", APPLICATIONS)
+def test_an_application_goes_on_after_a_kill(name: str, tmp_path: Path) -> None:
+    run(*APPLICATIONS[name], tmp_path)
+
+
+@pytest.mark.parametrize("environment", ["redis-4", "redis-5", "redis-6", "redis-7"])
+def test_clients_work_with_older_major_versions_of_redis_py(environment: str, tmp_path: Path) -> None:
+    run(environment, "clients_kill.py", tmp_path)
+
+
+@pytest.mark.timeout(300)
+def test_a_suite_for_node_controls_clock_and_faults(tmp_path: Path) -> None:
+    shutil.copy(EXAMPLES / "testing" / "session.test.js", tmp_path)
+    (tmp_path / "node_modules").symlink_to(node_environment() / "node_modules")
+    done = subprocess.run(
+        ["node", "--test", "session.test.js"],
+        cwd=tmp_path,
+        env={**os.environ, "PATH": f"{ENVIRONMENT / 'bin'}:{os.environ['PATH']}"},
+        capture_output=True,
+        text=True,
+        timeout=100,
+    )
+    assert done.returncode == 0 and "end after half an hour" in done.stdout, done.stdout + done.stderr
