@@ -32,10 +32,10 @@ reactor.addSystemEventTrigger("before", "shutdown", server.stop)
 #: Blocks that install the package: (page, first line).  Only tests/system/test_documents.py runs them.
 INSTALLING = {
     ("README.rst", "$ make run"),
-    ("README.rst", "$ . .venv/bin/activate; pip install redis; mkdir ~/try; cd ~/try"),
+    ("README.rst", "$ . .venv/bin/activate; mkdir ~/try; cd ~/try"),
     ("QUICKSTART.rst", "$ python3 -m venv ~/miniredis"),
     ("tutorial.rst", "$ python3 -m venv ~/miniredis"),
-    ("testing.rst", "$ pip install pytest redis valkey"),
+    ("testing.rst", "$ pip install pytest valkey"),
     ("search.rst", "$ pip install redis huggingface_hub onnxruntime tokenizers"),
 }
 #: A command that is left out of blocks that run, because it would run the test that runs it.
@@ -43,6 +43,7 @@ OWN_TESTS = "make test"
 #: Blocks that no test runs: (page, first line) -> why.
 NOT_RUN = {
     ("development.rst", "$ make lint"): "they run the tests that would run them",
+    ("testing.rst", "$ miniredis --test --frozen"): "runs until it is stopped; tests/testing/test_program.py starts it",
     ("development.rst", "$ make news"): "changes the news and this tree",
     ("manual.rst", "$ python3 -m venv /opt/miniredis"): "changes the machine; test_units.py starts the units",
     (

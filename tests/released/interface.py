@@ -28,6 +28,7 @@ def describe(own_only: bool = False) -> dict[str, list[str] | None]:
     """
     from miniredis import testing
     from miniredis.app.assembly import COMMAND_GROUPS
+    from miniredis.app.programs.subcommands import SUBCOMMANDS
     from miniredis.config.directives import all_directives
     from miniredis.modules.builtin import BUILT_IN
 
@@ -42,6 +43,10 @@ def describe(own_only: bool = False) -> dict[str, list[str] | None]:
         for name in sorted(names):
             if not name.startswith("_"):
                 _describe(found, f"{module_name}.{name}", getattr(module, name))
+    for name in ("open", "Database", "OpenError"):
+        _describe(found, f"miniredis.{name}", getattr(importlib.import_module("miniredis"), name))
+    for name in SUBCOMMANDS:
+        found[f"subcommand {name}"] = None
     for name in testing.PLACES:
         if re.search("Fake.*(Redis|Valkey|Connection)", name):
             found[f"miniredis.testing.{name}"] = None  # their interface is that of redis-py and valkey-py

@@ -61,6 +61,11 @@ def test_released_tests_with_the_names_of_fakeredis_pass(session: Session) -> No
     assert "8 passed" in session.shown_by("pytest -q test_with_the_fakes.py")
 
 
+def test_a_released_program_with_open_works(session: Session) -> None:
+    assert session.shown_by("python open_calls.py") == "done\n"
+    assert session.shown_by("miniredis shell -n 1 data/app get greeting") == "hello\n"
+
+
 def test_a_released_search_program_works(session: Session) -> None:
     session.start('miniredis-server --port 6379 --save "" --search-default-dialect 2')
     assert session.shown_by("python search_calls.py redis://127.0.0.1:6379") == "done\n"
