@@ -16,14 +16,13 @@ from miniredis.modules.json.path import Path
 from miniredis.modules.json.text import (
     DEEPEST,
     Json,
-    JsonValue,
-    copy_of,
     depth_of,
     parse,
     serialize,
     serialize_spaced,
     type_of,
 )
+from miniredis.modules.json.value import JsonValue
 from miniredis.resp.errors import ReplyError
 from miniredis.testing.memory import MemoryClient
 from modules import released_values
@@ -133,13 +132,14 @@ def test_length_and_visits_of_a_path_are_limited(monkeypatch: pytest.MonkeyPatch
     assert client.call(b"JSON.GET", b"d", b"$.\xff").startswith(b"-Error occurred on position")
     assert b"nests deeper" in client.call(b"JSON.GET", b"d", b"$[?" + b"(" * 5000 + b"@.a" + b")" * 5001)
     monkeypatch.setattr(query, "FREE_VISITS", 2)
-    assert len(Path(b"$[*]").find([1, 2, 3, 4, 5])) == 5
+    assert len(Path(b"($[*])").find([1, 2, 3, 4, 5])) == 5
     monkeypatch.setattr(query, "MAX_VISITS", 3)
     with pytest.raises(ReplyError, match="looks at more"):
-        Path(b"$[*]").find([1, 2, 3, 4, 5])
-    for number in range(300):
-        Path(b"$.p%d" % number).find({})
-    assert len(json_path._cache) <= json_path.MAX_CACHED
+        Path(b"($[*])").find([1, 2, 3, 4, 5])
+    for number in range(json_path.MAX_CACHED + 50):
+        json_path.path_of(b"$.p%d" % number).find({})
+    long = b"$" + b".a" * json_path.LONGEST_CACHED
+    assert len(json_path._paths) <= json_path.MAX_CACHED and json_path.path_of(long) is not json_path.path_of(long)
 
 
 def test_a_write_to_many_places_cannot_exceed_the_size_limit(client: MemoryClient):
@@ -341,9 +341,10 @@ def test_the_size_of_a_document_follows_each_change_without_measuring_all(client
     call(client, 'JSON.SET d $ {"a":"b","l":[1,"two",{"x":"y"}],"o":{"x":[1,2]}}')
     value = client.session.context.db.peek(b"d")
     assert isinstance(value, JsonValue)
+    value.unpack()
     before = value.memory()
     assert not call(client, "JSON." + command).startswith(b"-")
-    assert value.memory() == JsonValue(copy_of(value.root)).memory() != before
+    assert value.memory() == value.copy().memory() != before
 
 
 def test_json_paths_support_filters_slices_and_functions(client: MemoryClient):

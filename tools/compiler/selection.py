@@ -20,6 +20,7 @@ COMPILED = """
     persistence.aof_log
     replication.backlog replication.replica replication.stream
     modules.by_release modules.values
+    modules.json.commands modules.json.documents modules.json.path modules.json.reading modules.json.value
     modules.search.base.* modules.search.analysis.* modules.search.expr.* modules.search.index.*
     modules.search.query.* modules.search.execution.* modules.search.aggregation.*
     modules.search.ft.catalog modules.search.ft.commands.queries modules.search.ft.formatting

@@ -7,7 +7,7 @@ from miniredis.modules.json.arrays import arrays
 from miniredis.modules.json.commands import documents
 from miniredis.modules.json.reading import reading
 from miniredis.modules.json.scalars import scalars
-from miniredis.modules.json.text import JsonValue
+from miniredis.modules.json.value import JsonValue
 
 __all__ = ["module"]
 

@@ -19,7 +19,7 @@ from miniredis.modules.json.documents import (
     wrong_node,
 )
 from miniredis.modules.json.operators import same
-from miniredis.modules.json.path import Path
+from miniredis.modules.json.path import path_of
 from miniredis.modules.json.replies import FORMAT_STRINGS, expanded, parse_format
 from miniredis.modules.json.text import DEEPEST, Json, copy_of, depth_of, parse, serialize, too_deep, type_of
 from miniredis.resp.errors import ReplyError, error, wrong_number_of_arguments
@@ -38,7 +38,7 @@ def _items(place: Place) -> list[Json]:
 
 
 def _demand_depth(place: Place, nodes: list[Json]) -> None:
-    if place.depth + 1 + max([depth_of(node) for node in nodes]) > DEEPEST:
+    if place.depth + depth_of(nodes) > DEEPEST:
         raise too_deep()
 
 
@@ -53,7 +53,7 @@ def _demand_depth(place: Place, nodes: list[Json]) -> None:
     acl="only json write",
 )
 def json_arrappend(ctx: Context, argv: list[bytes]) -> object:
-    path = Path(argv[2])
+    path = path_of(argv[2])
     if len(argv) < 4:
         raise wrong_number_of_arguments(b"json.arrappend")
     nodes = [parse(text) for text in argv[3:]]
@@ -66,7 +66,7 @@ def json_arrappend(ctx: Context, argv: list[bytes]) -> object:
     def append(place: Place) -> object:
         _demand_depth(place, nodes)
         items = _items(place)
-        items += [copy_of(node) for node in nodes]
+        items += map(copy_of, nodes)
         place.document.resized(nodes, [])
         return len(items)
 
@@ -84,7 +84,7 @@ def json_arrappend(ctx: Context, argv: list[bytes]) -> object:
     acl="only json write",
 )
 def json_arrinsert(ctx: Context, argv: list[bytes]) -> object:
-    path = Path(argv[2])
+    path = path_of(argv[2])
     index = index_of(argv[3])
     nodes = [parse(text) for text in argv[4:]]
     change = Change(ctx, argv[1], path, ARRAY, b"json.arrinsert", list if index == 0 else None)
@@ -114,13 +114,13 @@ def json_arrinsert(ctx: Context, argv: list[bytes]) -> object:
     acl="only json read",
 )
 def json_arrlen(ctx: Context, argv: list[bytes]) -> object:
-    path = Path(argv[2] if len(argv) > 2 else b".")
+    path = path_of(argv[2] if len(argv) > 2 else b".")
     document = read_document(ctx, argv[1])
     if document is None:
         if path.is_legacy:
             return None
         raise no_document()
-    lengths: list[object] = [len(node) if isinstance(node, list) else None for node in path.values(document.root)]
+    lengths: list[object] = [len(node) if isinstance(node, list) else None for node in path.values(document)]
     if not path.is_legacy:
         return lengths
     if not lengths:
@@ -153,7 +153,7 @@ def _index_in(node: Json, wanted: Json, start: int, stop: int) -> int:
     acl="only json read",
 )
 def json_arrindex(ctx: Context, argv: list[bytes]) -> object:
-    path = Path(argv[2])
+    path = path_of(argv[2])
     start = index_of(argv[4]) if len(argv) > 4 else 0
     stop = index_of(argv[5]) if len(argv) > 5 else 0
     if len(argv) > 6:
@@ -162,7 +162,7 @@ def json_arrindex(ctx: Context, argv: list[bytes]) -> object:
     wanted = parse(argv[3], b"ERR ", is_whole=True)
     if document is None:
         raise no_such_path(path.text)
-    found = path.values(document.root)
+    found = path.values(document)
     if not path.is_legacy:
         return [_index_in(node, wanted, start, stop) if isinstance(node, list) else None for node in found]
     if not found:
@@ -189,7 +189,7 @@ def json_arrpop(ctx: Context, argv: list[bytes]) -> object:
         if ctx.resp == 2:
             raise error(b"FORMAT argument is not supported on RESP2")
         words = words[2:]
-    path = Path(words[0] if words else b".")
+    path = path_of(words[0] if words else b".")
     index = parse_int64(words[1]) if len(words) > 1 else None
     if index is None:
         index = -1 if words else LAST
@@ -221,7 +221,7 @@ def json_arrpop(ctx: Context, argv: list[bytes]) -> object:
     acl="only json write",
 )
 def json_arrtrim(ctx: Context, argv: list[bytes]) -> object:
-    path = Path(argv[2])
+    path = path_of(argv[2])
     start, stop = index_of(argv[3]), index_of(argv[4])
     change = Change(ctx, argv[1], path, ARRAY, b"json.arrtrim")
     if path.is_legacy:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from math import isfinite
 from struct import unpack_from
 from typing import Final
 
@@ -49,7 +50,8 @@ class _Reader:
 
     def _value(self, kind: int, depth: int) -> Json:
         if kind == DOUBLE:
-            return float(unpack_from("<d", self._take(8))[0])
+            number = float(unpack_from("<d", self._take(8))[0])
+            return number if isfinite(number) else None  # a file with NaN in a document could not be loaded
         if kind == STRING:
             return self._take(self._int32())[:-1].decode("utf-8", "replace")
         if kind in (DOCUMENT, ARRAY):

@@ -9,8 +9,10 @@ from __future__ import annotations
 from functools import cmp_to_key
 from typing import Final
 
+from miniredis.commands.context import Context
+from miniredis.commands.declaration import CommandGroup
 from miniredis.commands.key_specs import CHANGE_KEY
-from miniredis.modules.api import NOTIFY_MODULE, CommandGroup, Context
+from miniredis.keyspace.effects import NOTIFY_MODULE
 from miniredis.modules.json.bson import parse_bson
 from miniredis.modules.json.creation import Missing, creates_paths, find_or_plan, names_at_end
 from miniredis.modules.json.documents import (
@@ -18,13 +20,17 @@ from miniredis.modules.json.documents import (
     demand_room,
     edited,
     no_document,
+    packed_place,
+    place_at,
     remove_name,
+    tree_of,
     write_document,
 )
 from miniredis.modules.json.half_floats import CONVERSIONS, with_floats
-from miniredis.modules.json.path import Path
-from miniredis.modules.json.query import Names, Walk
-from miniredis.modules.json.text import DEEPEST, DEEPEST_STORED, Json, JsonValue, copy_of, depth_of, parse, too_deep
+from miniredis.modules.json.packing import Keys, locate, pack
+from miniredis.modules.json.path import Path, path_of
+from miniredis.modules.json.text import DEEPEST, DEEPEST_STORED, Json, copy_of, depth_of, parse, serialize, too_deep
+from miniredis.modules.json.value import MAX_GROWN_BYTES, JsonValue
 from miniredis.resp.errors import ReplyError, error, syntax_error, wrong_number_of_arguments
 from miniredis.resp.replies import OK
 
@@ -67,57 +73,69 @@ class _Options:
         node = parse_bson(text) if self._form == b"BSON" else parse(text, deepest=deepest)
         return with_floats(node, self.floats, text) if self.floats else node
 
+    def packed(self, text: bytes, depth: int) -> bytes:
+        """The value in packed form, for a place at this depth; empty if it has none."""
+        return b"" if self.floats or self._form == b"BSON" or depth > DEEPEST else pack(text, DEEPEST - depth)
+
+
+NO_OPTIONS: Final = _Options([], ())
+
 
 #: Where to write a value: the keys of a node to replace and None, or the keys of an object and a name to add to it.
-_Target = tuple[list[str | int], str | None]
+_Target = tuple[Keys, str | None]
 
 
-def _targets(document: JsonValue, path: Path, condition: bytes) -> list[_Target]:
+def _targets(root: Json, path: Path, condition: bytes) -> list[_Target]:
     """The nodes at the path, or the objects to which its last name can be added; empty if NX or XX is not met."""
-    if condition != b"NX":
-        found = path.find(document.root)
-        if found:
-            return [(match.keys(), None) for match in found]
+    places: list[Keys] = []
+    if condition != b"NX" and path.find(root, places):
+        return [(keys, None) for keys in places]
     if condition == b"XX":
         return []
     if not path.is_static():
         raise ReplyError(b"Err wrong static path")
-    last = path.steps[-1]
-    if isinstance(last, Names):
-        owners = Walk(document.root).find(path.steps[:-1], document.root)
-        return [(match.keys(), last.names[0]) for match in owners]
-    if not path.find(document.root):
+    name = path.last_name()
+    if name is not None:
+        return [(keys, name) for keys in path.owners(root)]
+    if not path.find(root):
         raise error(b"array index out of range")
     return []
 
 
 def _demand_depth(targets: list[_Target], node: Json) -> None:
     depth = depth_of(node)
-    if any(len(keys) + (name is not None) + depth > DEEPEST for keys, name in targets):
-        raise too_deep()
+    for keys, name in targets:
+        if len(keys) + (0 if name is None else 1) + depth > DEEPEST:
+            raise too_deep()
 
 
 def _put(document: JsonValue, targets: list[_Target], node: Json, merges: bool = False) -> bool:
     """Write the value to the targets, or merge it into them; return whether anything changed."""
     changed = False
     for number, (keys, name) in enumerate(targets):
-        try:
-            place = Place(document, keys)
-        except LookupError:
+        place = place_at(document, keys)
+        if place is None:
             continue  # an earlier target contained this one and was replaced
         # Each target gets its own copy, so that later changes affect only one.
         value = copy_of(node) if number else node
         if name is None:
-            if merges and isinstance(value, dict) and isinstance(place.node, dict):
-                _merge(document, place.node, value)
+            if merges:
+                _merge_at(place, value)
             else:
-                place.put(_without_nulls(value) if merges else value)
+                place.put(value)
             changed = True
         elif isinstance(place.node, dict) and name not in place.node:
             place.node[name] = value
             document.resized({name: value}, {})
             changed = True
     return changed
+
+
+def _may_create(ctx: Context, root: Json, path: Path, condition: bytes) -> bool:
+    """Whether objects on the path may be missing, and are to be created then."""
+    if condition == b"XX" or (path.is_definite and (path.is_root() or path.owners(root))):
+        return False
+    return creates_paths(ctx, path)
 
 
 def _write(
@@ -127,24 +145,41 @@ def _write(
 
     `size` is the length of its text.
     """
+    root = tree_of(ctx, document)
     missing: list[Missing] = []
     targets: list[_Target] = []
-    places = find_or_plan(path, document.root) if condition != b"XX" and creates_paths(ctx, path) else []
+    places = find_or_plan(path, root) if _may_create(ctx, root, path, condition) else []
     for place in places:
         if isinstance(place, Missing):
             missing.append(place)
         elif condition != b"NX":
             targets.append((place.keys(), None))
     if not places:
-        targets = _targets(document, path, condition)
+        targets = _targets(root, path, condition)
     _demand_depth(targets, node)
     if missing and max([place.depth() for place in missing]) + depth_of(node) > DEEPEST:
         raise too_deep()
     demand_room(ctx, len(targets) + len(missing), size)
-    for place in missing:
-        place.create(copy_of(node))
+    for absent in missing:
+        absent.create(copy_of(node))
         document.forget_size()
     return _put(document, targets, node, merges) or bool(missing)
+
+
+def _write_packed(document: JsonValue, path: Path, condition: bytes, value: bytes) -> bool | None:
+    """As `_write`, for a packed document and value and a definite path; None if the path needs `_write`."""
+    start, end = locate(document.packed, path.head)
+    if condition == (b"NX" if end else b"XX"):
+        return False
+    if end:
+        document.splice(start, end, value)
+        return True
+    name = path.last_name()
+    start, end = locate(document.packed, path.head[:-1])
+    if name is None or not end or document.packed[start] != ord("{"):
+        return None
+    document.splice(end - 1, end - 1, b"".join([b"," if end - start > 2 else b"", serialize(name), b":", value]))
+    return True
 
 
 def _new_document(ctx: Context, path: Path) -> JsonValue:
@@ -152,6 +187,13 @@ def _new_document(ctx: Context, path: Path) -> JsonValue:
     if not creates_paths(ctx, path) or len(names_at_end(path)) != len(path.steps):
         raise error(NOT_AT_ROOT)
     return JsonValue({})
+
+
+def _merge_at(place: Place, patch: Json) -> None:
+    if isinstance(patch, dict) and isinstance(place.node, dict):
+        _merge(place.document, place.node, patch)
+    else:
+        place.put(_without_nulls(patch))
 
 
 def _merge(document: JsonValue, target: dict[str, Json], patch: dict[str, Json]) -> None:
@@ -187,20 +229,28 @@ def _without_nulls(patch: Json) -> Json:
 )
 def json_set(ctx: Context, argv: list[bytes]) -> object:
     key = argv[1]
-    options = _Options(argv[4:], (b"NX", b"XX", b"FPHA", b"FORMAT"))
+    options = _Options(argv[4:], (b"NX", b"XX", b"FPHA", b"FORMAT")) if len(argv) > 4 else NO_OPTIONS
     document = write_document(ctx, key)
-    node = options.value_of(ctx, argv[3])
-    if document is None and options.condition == b"XX":
-        return None
-    path = Path(argv[2])
+    path = path_of(argv[2])
     if path.is_root():
-        if document is not None and options.condition == b"NX":
+        packed = options.packed(argv[3], 0)
+        node = None if packed else options.value_of(ctx, argv[3])
+        if options.condition == (b"XX" if document is None else b"NX"):
             return None
         document = document or JsonValue(None)
-        document.replace_root(node)
+        document.replace(node, packed)
     else:
-        document = document or _new_document(ctx, path)
-        if not _write(ctx, document, path, options.condition, node, len(argv[3])):
+        changed: bool | None = None
+        if document is not None and document.packed and path.is_definite:
+            packed = options.packed(argv[3], len(path.head))
+            changed = _write_packed(document, path, options.condition, packed) if packed else None
+        if changed is None:
+            node = options.value_of(ctx, argv[3])
+            if document is None and options.condition == b"XX":
+                return None
+            document = document or _new_document(ctx, path)
+            changed = _write(ctx, document, path, options.condition, node, len(argv[3]))
+        if document is None or not changed:
             return None
     edited(ctx, key, document, b"json.set")
     return OK
@@ -219,26 +269,32 @@ def json_set(ctx: Context, argv: list[bytes]) -> object:
 def json_mset(ctx: Context, argv: list[bytes]) -> object:
     if creates_paths(ctx):
         return _mset_creating_paths(ctx, argv)
-    asked: list[tuple[bytes, list[_Target] | None, Json]] = []
+    asked: list[tuple[bytes, list[_Target] | None, JsonValue]] = []
     # Check all arguments before the first change.
     for at in range(1, len(argv), 3):
         document = write_document(ctx, argv[at])
         if at + 2 >= len(argv):
             raise wrong_number_of_arguments(b"json.mset")
-        path = Path(argv[at + 1])
-        if not path.is_root() and document is None:
+        path, text = path_of(argv[at + 1]), argv[at + 2]
+        if path.is_root():
+            packed = pack(text, DEEPEST)
+            asked.append((argv[at], None, JsonValue(None if packed else parse(text), packed)))
+            continue
+        if document is None:
             raise error(NOT_AT_ROOT)
-        targets = _targets(document, path, b"") if document is not None and not path.is_root() else None
-        node = parse(argv[at + 2])
-        _demand_depth(targets or [], node)
-        demand_room(ctx, len(targets or []), len(argv[at + 2]))
-        asked.append((argv[at], targets, node))
-    for key, targets, node in asked:
+        places = _targets(tree_of(ctx, document), path, b"")
+        node = parse(text)
+        _demand_depth(places, node)
+        demand_room(ctx, len(places), len(text))
+        asked.append((argv[at], places, JsonValue(node)))
+    for key, targets, value in asked:
         document = write_document(ctx, key) or JsonValue(None)
         if targets is None:
-            document.replace_root(node)
-        elif not _put(document, targets, node):
-            continue
+            document.replace(value.tree, value.packed)
+        else:
+            tree_of(ctx, document)  # an earlier value of the command may have replaced it
+            if not _put(document, targets, value.tree):
+                continue
         edited(ctx, key, document, b"json.mset")
     return OK
 
@@ -249,15 +305,18 @@ def _mset_creating_paths(ctx: Context, argv: list[bytes]) -> object:
         raise wrong_number_of_arguments(b"json.mset")
     changed: dict[bytes, JsonValue] = {}
     for at in range(1, len(argv), 3):
-        key, path, node = argv[at], Path(argv[at + 1]), parse(argv[at + 2])
+        key, path, node = argv[at], path_of(argv[at + 1]), parse(argv[at + 2])
         document = changed.get(key)
         if document is None:
             # All changes are made in copies, so that an error in a later one changes nothing.
             stored = write_document(ctx, key)
-            document = JsonValue(None) if stored is None and path.is_root() else stored and stored.copy()
+            if stored is not None:
+                document = JsonValue(copy_of(stored.root))
+            elif path.is_root():
+                document = JsonValue(None)
         document = document or _new_document(ctx, path)
         if path.is_root():
-            document.replace_root(node)
+            document.replace(node)
         elif not _write(ctx, document, path, b"", node, len(argv[at + 2])):
             continue
         changed[key] = document
@@ -278,11 +337,16 @@ def _mset_creating_paths(ctx: Context, argv: list[bytes]) -> object:
 )
 def json_merge(ctx: Context, argv: list[bytes]) -> object:
     key = argv[1]
-    options = _Options(argv[4:], (b"FORMAT",))
+    options = _Options(argv[4:], (b"FORMAT",)) if len(argv) > 4 else NO_OPTIONS
     document = write_document(ctx, key)
     patch = options.value_of(ctx, argv[3])
-    path = Path(argv[2])
-    if document is None and path.is_root():
+    path = path_of(argv[2])
+    place = packed_place(document, path.head) if document is not None and path.is_definite else None
+    if place is not None and place.depth + depth_of(patch) <= DEEPEST and len(argv[3]) <= MAX_GROWN_BYTES:
+        _merge_at(place, patch)
+        place.finish()
+        document = place.document
+    elif document is None and path.is_root():
         document = JsonValue(patch)
     else:
         document = document or _new_document(ctx, path)
@@ -292,7 +356,7 @@ def json_merge(ctx: Context, argv: list[bytes]) -> object:
     return OK
 
 
-def _compared(one: list[str | int], other: list[str | int]) -> int:
+def _compared(one: Keys, other: Keys) -> int:
     """Compare two paths for the order of deletions.
 
     Inner nodes come before their containers, and the last elements of an array first.
@@ -306,8 +370,31 @@ def _compared(one: list[str | int], other: list[str | int]) -> int:
     return len(other) - len(one)
 
 
+def _outermost(places: list[Keys]) -> list[Keys]:
+    """The nodes to delete, in their order: neither the root, nor those inside another one."""
+    unique = {tuple(keys) for keys in places}
+    outer = [list(keys) for keys in unique if keys and not any(keys[:end] in unique for end in range(len(keys)))]
+    return sorted(outer, key=cmp_to_key(_compared))
+
+
+def _delete_packed(document: JsonValue, path: Path) -> int | None:
+    """Delete the node at a definite path of a packed document and count it; None if that must be unpacked."""
+    if not locate(document.packed, path.head)[1]:
+        return 0
+    owner = packed_place(document, path.head[:-1])
+    if owner is None:
+        return None
+    node, key = owner.node, path.head[-1]
+    if isinstance(node, dict):
+        remove_name(document, node, str(key))
+    elif isinstance(node, list):
+        del node[max(int(key), -len(node))]
+    owner.finish()
+    return 1
+
+
 def _delete(ctx: Context, argv: list[bytes]) -> object:
-    path = Path(argv[2] if len(argv) > 2 else b".")
+    path = path_of(argv[2] if len(argv) > 2 else b".")
     document = write_document(ctx, argv[1])
     if document is None:
         return 0
@@ -315,14 +402,20 @@ def _delete(ctx: Context, argv: list[bytes]) -> object:
         ctx.db.remove(argv[1])
         ctx.changed(NOTIFY_MODULE, b"json.del", argv[1])
         return 1
-    unique = {tuple(match.keys()) for match in path.find(document.root)}
-    # Nodes inside another deleted node are not counted.  A filter that matches the root deletes nothing, as in Redis.
-    outer = [list(keys) for keys in unique if keys and not any(keys[:end] in unique for end in range(len(keys)))]
-    for keys in sorted(outer, key=cmp_to_key(_compared)):
-        Place(document, keys).remove()
-    if outer:
+    count = _delete_packed(document, path) if document.packed and path.is_definite else None
+    if count is None:
+        places: list[Keys] = []
+        path.find(tree_of(ctx, document), places)
+        # A filter that matches the root deletes nothing, as in Redis.
+        places = places if len(places) == 1 and places[0] else _outermost(places)
+        count = len(places)
+        for keys in places:
+            place = place_at(document, keys)
+            assert place is not None
+            place.remove()
+    if count:
         edited(ctx, argv[1], document, b"json.del")
-    return len(outer)
+    return count
 
 
 for _name in ("JSON.DEL", "JSON.FORGET"):
@@ -354,17 +447,15 @@ def _is_full(node: Json) -> bool:
     acl="only json write",
 )
 def json_clear(ctx: Context, argv: list[bytes]) -> object:
-    path = Path(argv[2] if len(argv) > 2 else b".")
+    path = path_of(argv[2] if len(argv) > 2 else b".")
     document = write_document(ctx, argv[1])
     if document is None:
         raise no_document()
     cleared = 0
-    for match in path.find(document.root):
-        if not _is_full(match.node):
-            continue
-        try:
-            place = Place(document, match.keys())
-        except LookupError:
+    places: list[Keys] = []
+    for number, node in enumerate(path.find(tree_of(ctx, document), places)):
+        place = place_at(document, places[number]) if _is_full(node) else None
+        if place is None:
             continue
         place.put({} if isinstance(place.node, dict) else [] if isinstance(place.node, list) else 0)
         cleared += 1

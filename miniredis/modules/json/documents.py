@@ -5,17 +5,21 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final
 
-from miniredis.modules.api import NOTIFY_MODULE, Context
+from miniredis.commands.context import Context
+from miniredis.keyspace.effects import NOTIFY_MODULE
 from miniredis.modules.json.creation import Missing, creates_paths, find_or_plan
+from miniredis.modules.json.packing import Keys, locate
 from miniredis.modules.json.path import Path
-from miniredis.modules.json.query import Match
-from miniredis.modules.json.text import DEEPEST, Json, JsonValue, depth_of, too_deep, type_of
+from miniredis.modules.json.text import DEEPEST, DEEPEST_STORED, Json, decode, depth_of, serialize, too_deep, type_of
+from miniredis.modules.json.value import JsonValue
 from miniredis.resp.errors import ReplyError, error
 from miniredis.resp.numbers import parse_int64
 
 #: Removing a name from an object with at most this many names moves the last name into its place, as Redis does.
 #: Larger objects keep their order.
 SMALL_OBJECT: Final = 256
+#: A change converts a node of a packed document to objects and back; for a longer node it unpacks the document.
+MAX_CONVERTED_BYTES: Final = 256
 
 
 def _document(value: object) -> JsonValue | None:
@@ -30,6 +34,15 @@ def read_document(ctx: Context, key: bytes) -> JsonValue | None:
 
 def write_document(ctx: Context, key: bytes) -> JsonValue | None:
     return _document(ctx.db.lookup_write(key))
+
+
+def tree_of(ctx: Context, document: JsonValue) -> Json:
+    """The root of a stored document, for a change in place."""
+    if document.packed:
+        document.unpack()
+        if ctx.db.memory.active:  # even if the command then changes nothing
+            ctx.db.recount(document)
+    return document.tree
 
 
 # -- errors
@@ -68,31 +81,23 @@ def index_of(text: bytes) -> int:
 class Place:
     """A node of a document that can be replaced or removed.  `container` is None for the root."""
 
-    __slots__ = ("container", "depth", "document", "key", "node")
-
-    def __init__(self, document: JsonValue, keys: list[str | int]) -> None:
-        """Find the node by its keys.  Raises LookupError if it does not exist."""
+    def __init__(self, document: JsonValue, node: Json, depth: int) -> None:
         self.document = document
-        self.depth = len(keys)
+        self.node = node
+        self.depth = depth
         self.container: dict[str, Json] | list[Json] | None = None
         self.key: str | int = ""
-        node = document.root
-        for key in keys:
-            if isinstance(node, dict) and isinstance(key, str) or isinstance(node, list) and isinstance(key, int):
-                self.container = node
-                node = node[key]  # type: ignore[index]  # checked in the condition
-            else:
-                raise LookupError
-            self.key = key
-        self.node = node
 
     def put(self, node: Json) -> None:
         """Replace the node."""
-        if self.container is None:
-            self.document.replace_root(node)
+        container, key = self.container, self.key
+        self.document.resized(node, self.node)
+        if isinstance(container, dict):
+            container[str(key)] = node
+        elif container is not None:
+            container[int(key)] = node
         else:
-            self.document.resized(node, self.node)
-            self.container[self.key] = node  # type: ignore[index]  # the key was found in this container
+            self.document.replace(node)
         self.node = node
 
     def remove(self) -> None:
@@ -101,20 +106,59 @@ class Place:
         elif isinstance(self.container, list):
             self.document.resized([], [self.container.pop(int(self.key))])
 
+    def finish(self) -> None:
+        """Call this after a change of the node."""
+
+
+class PackedPlace(Place):
+    """A copy of a node of a packed document, which `finish` writes back."""
+
+    def __init__(self, document: JsonValue, start: int, end: int, depth: int) -> None:
+        super().__init__(document, decode(document.packed[start:end], DEEPEST_STORED), depth)
+        self._start = start
+        self._end = end
+
+    def put(self, node: Json) -> None:
+        self.node = node
+
+    def finish(self) -> None:
+        self.document.splice(self._start, self._end, serialize(self.node))
+
+
+def place_at(document: JsonValue, keys: Keys) -> Place | None:
+    """The node with these keys in a document that is not packed, if it still exists."""
+    place = Place(document, document.tree, len(keys))
+    for key in keys:
+        node = place.node
+        if isinstance(node, dict) and isinstance(key, str) and key in node:
+            place.node = node[key]
+        elif isinstance(node, list) and isinstance(key, int) and key < len(node):
+            place.node = node[int(key)]
+        else:
+            return None
+        place.container, place.key = node, key
+    return place
+
+
+def packed_place(document: JsonValue, keys: Keys) -> Place | None:
+    """The node with these keys, if it exists and can be changed in a packed document."""
+    if not document.packed:
+        return None
+    start, end = locate(document.packed, keys)
+    return PackedPlace(document, start, end, len(keys)) if 0 < end <= start + MAX_CONVERTED_BYTES else None
+
 
 def remove_name(document: JsonValue, node: dict[str, Json], name: str) -> None:
     document.resized({}, {name: node[name]})
-    if len(node) <= SMALL_OBJECT:
-        names = list(node)
-        last = names[-1]
-        if last != name:
-            moved = names.index(name)
-            values = [node[each] for each in names]
-            names[moved], values[moved] = last, values[-1]
-            node.clear()
-            node.update(zip(names[:-1], values[:-1], strict=True))
-            return
-    del node[name]
+    if len(node) > SMALL_OBJECT:
+        del node[name]
+        return
+    # A dict only appends, so take out all names from this one on, and put them back with the last one first.
+    taken = [node.popitem()]
+    while taken[-1][0] != name:
+        taken.append(node.popitem())
+    taken.pop()
+    node.update(taken[:1] + taken[:0:-1])
 
 
 def edited(ctx: Context, key: bytes, document: JsonValue, event: bytes) -> None:
@@ -162,25 +206,37 @@ class Change:
             raise no_document()
         self._document = document
         self._missing: list[tuple[Missing, Json]] = []
-        if start is None or not creates_paths(ctx, path):
-            self.found = path.find(document.root)
+        self._places: list[Keys] = []
+        self._packed = packed_place(document, path.head) if path.is_definite else None
+        #: The nodes at the path.
+        self.found: list[Json] = []
+        if self._packed is not None:
+            self.found.append(self._packed.node)
             return
-        self.found = []
-        for place in find_or_plan(path, document.root):
+        root = tree_of(ctx, document)
+        self.found = path.find(root, self._places)
+        if start is not None and not (self.found and path.is_definite) and creates_paths(ctx, path):
+            self._plan_creation(root, start)
+
+    def _plan_creation(self, root: Json, start: Callable[[], Json]) -> None:
+        self.found, self._places = [], []
+        for place in find_or_plan(self._path, root):
             if isinstance(place, Missing):
                 value = start()
                 self._missing.append((place, value))
                 place = place.match(value)
-            self.found.append(place)
+            self.found.append(place.node)
+            self._places.append(place.keys())
 
     def demand_depth(self, nodes: list[Json]) -> None:
         """Raise an error if one of the nodes would be too deep in an array that has yet to be created."""
-        depth = 1 + max([depth_of(node) for node in nodes])
-        if any(place.depth() + depth > DEEPEST for place, _ in self._missing):
-            raise too_deep()
+        for place, _ in self._missing:
+            if place.depth() + depth_of(nodes) > DEEPEST:
+                raise too_deep()
 
     def places(self) -> int:
-        return sum([self._kind.fits(match.node) for match in self.found])
+        fits = self._kind.fits
+        return sum(1 for node in self.found if fits(node))
 
     def demand_one(self, shown: bytes) -> None:
         """Raise an error if the path finds no node of this kind."""
@@ -198,14 +254,16 @@ class Change:
             place_to_create.create(value)
             self._document.forget_size()
         has_changed = bool(self._missing)
+        fits = self._kind.fits
         try:
-            for match in self.found:
-                if not self._kind.fits(match.node):
+            for number, node in enumerate(self.found):
+                if not fits(node):
                     replies.append(None)
                     continue
-                place = self._find_again(match)
-                if place is not None:
+                place = self._packed or place_at(self._document, self._places[number])
+                if place is not None and (place.node is node or fits(place.node)):
                     replies.append(change(place))
+                    place.finish()
                     has_changed = True
                 elif gone is not None:
                     replies.append(gone())
@@ -217,34 +275,32 @@ class Change:
                 edited(self._ctx, self._key, self._document, self._event)
         return replies
 
-    def _find_again(self, match: Match) -> Place | None:
-        try:
-            place = Place(self._document, match.keys())
-        except LookupError:
-            return None
-        return place if self._kind.fits(place.node) else None
-
     def reply(self, replies: list[object]) -> object:
         """All replies; for a legacy path the last reply about a node of this kind."""
         if not self._path.is_legacy:
             return replies
-        return [reply for reply, match in zip(replies, self.found, strict=True) if self._kind.fits(match.node)][-1]
+        return [replies[number] for number, node in enumerate(self.found) if self._kind.fits(node)][-1]
 
 
 def answer_each(
-    ctx: Context, key: bytes, path: Path, kind: Kind, look: Callable[[Json], object], missing: ReplyError | None = None
+    ctx: Context,
+    key: bytes,
+    path: Path,
+    kind: Kind,
+    look: Callable[[Json], object],
+    missing: Callable[[], ReplyError] = no_document,
 ) -> object:
     """The reply of a command that reads: `look(node)` for each node of the kind, null for others.
 
-    A legacy path gives the reply for its first node only.  `missing` is the error for a JSONPath if the key does not
+    A legacy path gives the reply for its first node only.  `missing` gives the error for a JSONPath if the key does not
     exist.
     """
     document = read_document(ctx, key)
     if document is None:
         if path.is_legacy:
             return None
-        raise missing or no_document()
-    found = path.values(document.root)
+        raise missing()
+    found = path.values(document)
     if not path.is_legacy:
         return [look(node) if kind.fits(node) else None for node in found]
     if not found:

@@ -12,18 +12,18 @@ from math import isfinite
 from typing import Any, Final
 
 from miniredis.modules.api import NOTIFY_MODULE, Context
-from miniredis.modules.json.documents import edited, no_document, write_document
+from miniredis.modules.json.documents import edited, no_document, tree_of, write_document
 from miniredis.modules.json.first_release_paths import Place, Step, find, parse_path
 from miniredis.modules.json.text import (
     DEEPEST_STORED,
     MAX_INTEGER,
     MIN_INTEGER,
     Json,
-    JsonValue,
     copy_of,
     depth_of,
     parse,
 )
+from miniredis.modules.json.value import JsonValue
 from miniredis.resp.replies import OK
 
 
@@ -41,17 +41,18 @@ class _Edit:
         if document is None and (self.steps or not creates):
             raise no_document()
         self.document = document or JsonValue(None)
-        self.places = find(self.steps, self.document.root, self.document.root)
+        root = tree_of(ctx, self.document)
+        self.places = find(self.steps, root, root)
 
     def put(self, place: Place, node: Json) -> None:
         if place.container is None:
-            self.document.root = node
+            self.document.replace(node)
         else:
             place.container[place.key] = node  # type: ignore[index]  # the key was found in this container
 
     def add_name(self, node: Json) -> None:
         """Add the last name of a path that found nothing to all objects that the rest of it finds."""
-        last, root = self.steps[-1], self.document.root
+        last, root = self.steps[-1], self.document.tree
         if len(last.names) == 1 and not last.descends:
             for owner in find(self.steps[:-1], root, root):
                 if isinstance(owner.node, dict):

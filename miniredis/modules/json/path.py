@@ -1,144 +1,167 @@
-"""Paths into JSON documents: JSONPath, which begins with $, and the legacy syntax, which does not."""
+"""Paths into JSON documents: JSONPath, which begins with $, and the legacy syntax, which does not.
+
+The usual paths have a *plan*, which native/json/json_paths.c makes and follows.  path_parser.py and `Walk` handle all
+paths, and are asked for the others.
+"""
 
 from __future__ import annotations
 
-import re
-from typing import Final, NamedTuple
+from typing import Final
 
-from miniredis.modules.json.path_errors import describe_path_error
-from miniredis.modules.json.path_parser import NotAPath, PathParser
-from miniredis.modules.json.query import Indexes, Match, Names, Operand, Step, Walk
-from miniredis.modules.json.text import Json
+from miniredis.modules.json.packing import Keys, locate
+from miniredis.modules.json.path_parser import LONGEST_PATH, ParsedPath, not_a_path, parse_path, plan_of
+from miniredis.modules.json.query import FREE_OPERATIONS, Indexes, Names, Step, Walk, most_operations, select
+from miniredis.modules.json.text import DEEPEST_STORED, Json, decode, serialize
+from miniredis.modules.json.value import JsonValue
 from miniredis.resp.errors import ReplyError
 
-LONGEST_PATH: Final = 1 << 16
-MAX_CACHED: Final = 256
-#: Common paths, which are parsed without `PathParser`.
-SIMPLE: Final = re.compile(r"\$(?:\.[A-Za-z_]\w*|\[-?[0-9]{1,9}\])*", re.ASCII)
-SIMPLE_STEP: Final = re.compile(r"\.(\w+)|\[(-?[0-9]+)\]", re.ASCII)
+MAX_CACHED: Final = 1024
+LONGEST_CACHED: Final = 512
 
 
 class Path:
-    """A path of a request, parsed when first used; errors are raised only then.
-
-    `is_legacy`: the text has the legacy syntax, so commands reply about one node and not about all.  `full`: the path
-    as a JSONPath.
-    """
+    """A path of a request.  Its errors are raised only when it is used.  `full` is the path as a JSONPath."""
 
     def __init__(self, text: bytes, allows_expressions: bool = False) -> None:
         self.text = text
         self.full = full_path(text)
-        self._parsed: _ParsedPath | None = None
+        self._parsed: ParsedPath | None = None
         self._allows_expressions = allows_expressions
+        self._plan = plan_of(self.full) if len(text) < LONGEST_PATH else None
+        #: The names and indexes with which the plan begins.
+        self.head: Keys = []
+        for step in self._plan or []:
+            if not isinstance(step, (str, int)):
+                break
+            self.head.append(step)
+        #: Whether `head` is the whole path.
+        self.is_definite = self._plan is not None and len(self._plan) == len(self.head)
 
     @property
     def is_legacy(self) -> bool:
-        return self.text != self.full and not (self._allows_expressions and self._parsed_path().is_expression)
+        """Whether the text has the legacy syntax, so that commands reply about one node and not about all."""
+        if self.text is self.full:
+            return False
+        return self._plan is not None or not (self._allows_expressions and self._parsed_path().is_expression)
 
     def is_valid(self) -> bool:
         try:
-            return self._parsed_path() is not None
+            return self._plan is not None or self._parsed_path() is not None
         except ReplyError:
             return False
 
     def is_root(self) -> bool:
-        return self.full == b"$" or (self.text.startswith(b"(") and self.is_valid() and not self.steps)
-
-    def find(self, root: Json) -> list[Match]:
-        """All matching nodes, in document order."""
-        return Walk(root).find(self.steps, root)
-
-    def values(self, root: Json) -> list[Json]:
-        """The values at the path, or the results of the expression."""
-        computed = self._parsed_path().projection
-        if computed is not None:
-            return computed(Walk(root), root) or []
-        return [match.node for match in self.find(root)]
-
-    @property
-    def steps(self) -> list[Step]:
-        return self._parsed_path().steps
+        if self._plan is not None:
+            return not self._plan
+        return self.text.startswith(b"(") and self.is_valid() and not self.steps
 
     def is_static(self) -> bool:
         """Whether the path can match one node at most."""
+        if self._plan is not None:
+            return self.is_definite
         return all(
             (isinstance(step, Names) and len(step.names) == 1) or (isinstance(step, Indexes) and len(step.indexes) == 1)
             for step in self.steps
         )
 
-    def _parsed_path(self) -> _ParsedPath:
+    def find(self, root: Json, places: list[Keys] | None = None) -> list[Json]:
+        """All matching nodes, in document order; `places` must be empty, and gets the keys of each."""
+        if self._plan is not None:
+            nodes = select(self._plan, root, FREE_OPERATIONS, places)
+            if nodes is None:
+                nodes = select(self._plan, root, most_operations(root), places)
+            if nodes is not None:
+                return nodes
+        matches = Walk(root).find(self.steps, root)
+        if places is not None:
+            places += [match.keys() for match in matches]
+        return [match.node for match in matches]
+
+    def find_in(self, document: JsonValue) -> list[Json]:
+        """As `find`; of a packed document it parses only the part in which the nodes can be."""
+        if document.packed and self._plan is not None:
+            start, end = locate(document.packed, self.head)
+            if not end:
+                return []
+            part = decode(document.packed[start:end], DEEPEST_STORED)
+            nodes = [part] if self.is_definite else select(self._plan[len(self.head) :], part, FREE_OPERATIONS, None)
+            if nodes is not None:
+                return nodes
+        return self.find(document.root)
+
+    def values(self, document: JsonValue) -> list[Json]:
+        """The values at the path, or the results of the expression."""
+        computed = self._parsed_path().projection if self._plan is None else None
+        if computed is None:
+            return self.find_in(document)
+        root = document.root
+        return computed(Walk(root), root) or []
+
+    def json_text(self, document: JsonValue) -> bytes | None:
+        """The array of all values; for a legacy path the first value, or None if there is none."""
+        if document.packed and self.is_definite:
+            start, end = locate(document.packed, self.head)
+            part = document.packed[start:end]
+            return (part or None) if self.is_legacy else b"".join([b"[", part, b"]"])
+        nodes = self.values(document)
+        if not self.is_legacy:
+            return serialize(nodes)
+        return serialize(nodes[0]) if nodes else None
+
+    def last_name(self) -> str | None:
+        """The name with which a static path below the root ends; None for an index."""
+        if self.is_definite:
+            key = self.head[-1]
+            return key if isinstance(key, str) else None
+        last = self.steps[-1]
+        return last.names[0] if isinstance(last, Names) else None
+
+    def owners(self, root: Json) -> list[Keys]:
+        """The keys of the node at a static path without its last step, if there is one."""
+        places: list[Keys] = []
+        if self._plan is not None and select(self._plan[:-1], root, FREE_OPERATIONS, places) is not None:
+            return places
+        return [match.keys() for match in Walk(root).find(self.steps[:-1], root)]
+
+    @property
+    def steps(self) -> list[Step]:
+        return self._parsed_path().steps
+
+    def _parsed_path(self) -> ParsedPath:
         if self._parsed is None:
-            parsed = _cache.get(self.text)
-            if parsed is None:
-                parsed = _parse(self.text, self.full)
-                if len(_cache) >= MAX_CACHED:
-                    _cache.pop(next(iter(_cache)))
-                _cache[self.text] = parsed
+            parsed = parse_path(self.text, self.full)
             if parsed.projection is not None and not self._allows_expressions:
                 raise not_a_path(self.full)
             self._parsed = parsed
         return self._parsed
 
 
-class _ParsedPath(NamedTuple):
-    """A parsed path or expression."""
-
-    steps: list[Step]
-    #: Set if the text computes values instead of selecting nodes.
-    projection: Operand | None = None
-    #: The text is an expression, so it is not a legacy path although it does not begin like a JSONPath.
-    is_expression: bool = False
+_paths: Final[dict[bytes, Path]] = {}
+_expressions: Final[dict[bytes, Path]] = {}
 
 
-_cache: dict[bytes, _ParsedPath] = {}
+def _cached(cache: dict[bytes, Path], path: Path) -> Path:
+    if len(path.text) <= LONGEST_CACHED:
+        if len(cache) >= MAX_CACHED:
+            cache.clear()
+        cache[path.text] = path
+    return path
 
 
 def path_of(text: bytes) -> Path:
-    """The path of a text, for other modules: search uses JSON paths too."""
-    return Path(text)
+    """A path that selects nodes."""
+    return _paths.get(text) or _cached(_paths, Path(text))
+
+
+def expression_of(text: bytes) -> Path:
+    """A path that may also compute values."""
+    return _expressions.get(text) or _cached(_expressions, Path(text, allows_expressions=True))
 
 
 def full_path(text: bytes) -> bytes:
-    """Convert a legacy path to a JSONPath."""
-    if text.startswith(b"$") and text[1:2] in (b"", b".", b"["):
+    """Convert a legacy path to a JSONPath; a JSONPath is returned itself."""
+    if text.startswith((b"$.", b"$[")) or text == b"$":
         return text
     if text == b".":
         return b"$"
     return b"$" + text if text.startswith(b".") else b"$." + text
-
-
-def not_a_path(full: bytes) -> ReplyError:
-    shown = describe_path_error(full.decode("utf-8", "replace")).encode()
-    return ReplyError(shown.replace(b"\r", b" ").replace(b"\n", b" "))
-
-
-def _parse(text: bytes, full: bytes) -> _ParsedPath:
-    try:
-        words = full.decode()
-        if len(words) > LONGEST_PATH:
-            raise NotAPath
-        if SIMPLE.fullmatch(words):
-            return _ParsedPath([_simple_step(found) for found in SIMPLE_STEP.finditer(words)])
-        steps = _plain_steps(words)
-        if steps is not None:
-            return _ParsedPath(steps)
-        part = PathParser(text.decode()).expression()
-        if part.steps is None:
-            return _ParsedPath([], part.operand, is_expression=True)
-        if not text.startswith(b"("):
-            raise NotAPath  # without parentheses, `_plain_steps` would have accepted it
-        return _ParsedPath(part.steps, None, is_expression=True)
-    except (NotAPath, UnicodeDecodeError):
-        raise not_a_path(full) from None
-
-
-def _plain_steps(words: str) -> list[Step] | None:
-    try:
-        return PathParser(words).path()
-    except NotAPath:
-        return None
-
-
-def _simple_step(found: re.Match[str]) -> Step:
-    name, index = found.groups()
-    return Names([name]) if name is not None else Indexes([int(index)])

@@ -8,11 +8,13 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 from math import isfinite
-from typing import Final, NoReturn
+from typing import Final, NamedTuple, NoReturn
 
 from miniredis.modules.json.functions import FUNCTIONS, TESTS, call
 from miniredis.modules.json.operators import NEGATIONS, RELATIONS, calculation, comparison
+from miniredis.modules.json.path_errors import describe_path_error
 from miniredis.modules.json.query import (
     OPERATIONS_PER_VISIT,
     Condition,
@@ -30,8 +32,10 @@ from miniredis.modules.json.query import (
     steps_operand,
 )
 from miniredis.modules.json.text import Json
-from miniredis.resp.errors import error
+from miniredis.native import from_native
+from miniredis.resp.errors import ReplyError, error
 
+LONGEST_PATH: Final = 1 << 16
 #: The limits for nested brackets, parentheses and negations, and for all arithmetic operators and function calls.
 #: Parsing and evaluation are recursive, and within these they stay below Python's limit for that.
 MAX_NESTED: Final = 64
@@ -44,6 +48,9 @@ FUNCTION: Final = re.compile(r"([A-Za-z][A-Za-z0-9_]*)\(")
 WORD: Final = re.compile(r"(subsetof|noneof|anyof|sizeof|size|empty|nin|in)(?![A-Za-z0-9_])")
 SYMBOL: Final = re.compile(r">=|>|<=|<|==|!=|=~")
 STRING: Final = re.compile(r'"((?:[^"\\]|\\["\\])*)"|' + r"'((?:[^'\\]|\\['\\])*)'", re.DOTALL)
+#: Common paths, which are parsed without `PathParser`.
+SIMPLE: Final = re.compile(rb"\$(?:\.[A-Za-z_]\w*|\[-?[0-9]{1,9}\])*")
+SIMPLE_STEP: Final = re.compile(rb"\.(\w+)|\[(-?[0-9]+)\]")
 CONSTANTS: Final[dict[str, Json]] = {"true": True, "false": False, "null": None}
 
 
@@ -421,3 +428,52 @@ class PathParser:
             self._demand(":")
             found[name] = self._literal()
         return found
+
+
+class ParsedPath(NamedTuple):
+    """A parsed path or expression."""
+
+    steps: list[Step]
+    #: Set if the text computes values instead of selecting nodes.
+    projection: Operand | None = None
+    #: The text is an expression, so it is not a legacy path although it does not begin like a JSONPath.
+    is_expression: bool = False
+
+
+def not_a_path(full: bytes) -> ReplyError:
+    shown = describe_path_error(full.decode("utf-8", "replace")).encode()
+    return ReplyError(shown.replace(b"\r", b" ").replace(b"\n", b" "))
+
+
+def parse_path(text: bytes, full: bytes) -> ParsedPath:
+    """Parse the text of a request; `full` is its form as a JSONPath."""
+    try:
+        words = full.decode()
+        if len(words) > LONGEST_PATH:
+            raise NotAPath
+        if SIMPLE.fullmatch(full):
+            return ParsedPath([Names([key]) if isinstance(key, str) else Indexes([key]) for key in _simple_keys(full)])
+        with suppress(NotAPath):
+            steps = PathParser(words).path()
+            if steps is not None:
+                return ParsedPath(steps)
+        part = PathParser(text.decode()).expression()
+        if part.steps is None:
+            return ParsedPath([], part.operand, is_expression=True)
+        if not text.startswith(b"("):
+            raise NotAPath  # without parentheses, it would have been accepted as a path
+        return ParsedPath(part.steps, None, is_expression=True)
+    except (NotAPath, UnicodeDecodeError):
+        raise not_a_path(full) from None
+
+
+def _simple_keys(full: bytes) -> list[str | int]:
+    return [name.decode() if name else int(index) for name, index in SIMPLE_STEP.findall(full)]
+
+
+def python_plan_of(full: bytes) -> list[object] | None:
+    """The steps of a JSONPath for `select`, or None.  Those are names and indexes; the version in C has more kinds."""
+    return [*_simple_keys(full)] if SIMPLE.fullmatch(full) else None
+
+
+plan_of: Final[Callable[[bytes], list[object] | None]] = from_native("json_paths", "plan_of", python_plan_of)

@@ -8,7 +8,9 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import Final
 
+from miniredis.modules.json.packing import Keys
 from miniredis.modules.json.text import Json, measure
+from miniredis.native import from_native
 from miniredis.resp.errors import error
 
 #: A path may visit this many nodes, and one more for every BYTES_PER_VISIT of the document, up to MAX_VISITS.  So a
@@ -18,6 +20,13 @@ BYTES_PER_VISIT: Final = 2
 MAX_VISITS: Final = 2_000_000
 #: Smaller work counts too, so many operations as one visit: comparing two values, adding a number, testing a letter.
 OPERATIONS_PER_VISIT: Final = 16
+FREE_OPERATIONS: Final = FREE_VISITS * OPERATIONS_PER_VISIT
+
+
+def most_operations(root: Json) -> int:
+    """The limit for a path in this document."""
+    size = measure(root, MAX_VISITS * BYTES_PER_VISIT)
+    return min(FREE_VISITS + size // BYTES_PER_VISIT, MAX_VISITS) * OPERATIONS_PER_VISIT
 
 
 class Match:
@@ -30,9 +39,9 @@ class Match:
         self.key = key
         self.node = node
 
-    def keys(self) -> list[str | int]:
+    def keys(self) -> Keys:
         """The keys from the root to this node."""
-        found: list[str | int] = []
+        found: Keys = []
         place = self
         while place.parent is not None:
             found.append(place.key)
@@ -66,8 +75,7 @@ class Walk:
         if self._operations_left >= 0:
             return
         if not self._most_visits:
-            size = measure(self.root, MAX_VISITS * BYTES_PER_VISIT)
-            self._most_visits = min(FREE_VISITS + size // BYTES_PER_VISIT, MAX_VISITS)
+            self._most_visits = most_operations(self.root) // OPERATIONS_PER_VISIT
             self._operations_left += (self._most_visits - FREE_VISITS) * OPERATIONS_PER_VISIT
         if self._operations_left < 0:
             raise error(b"the path looks at more than %d places" % self._most_visits)
@@ -217,3 +225,29 @@ def constant_operand(operand: Operand) -> Operand:
         return walk.constants[operand]
 
     return values
+
+
+def python_select(plan: list[object], root: Json, operations: int, places: list[Keys] | None) -> list[Json] | None:
+    """The nodes that a plan from `plan_of` finds; `places` gets their keys.
+
+    The version in C returns None if it needs more operations, or cannot decide a condition.
+    """
+    node = root
+    keys: Keys = []
+    for step in plan:
+        if isinstance(step, str) and isinstance(node, dict) and step in node:
+            keys.append(step)
+            node = node[step]
+        elif isinstance(step, int) and isinstance(node, list) and (index := absolute(step, len(node))) < len(node):
+            keys.append(index)
+            node = node[index]
+        else:
+            return []
+    if places is not None:
+        places.append(keys)
+    return [node]
+
+
+select: Final[Callable[[list[object], Json, int, list[Keys] | None], list[Json] | None]] = from_native(
+    "json_paths", "select", python_select
+)

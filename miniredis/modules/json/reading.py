@@ -4,12 +4,14 @@ from __future__ import annotations
 
 from typing import Final
 
+from miniredis.commands.context import Context
+from miniredis.commands.declaration import CommandGroup
 from miniredis.commands.key_specs import READ_KEY
-from miniredis.modules.api import CommandGroup, Context
 from miniredis.modules.json.documents import no_such_path, read_document
-from miniredis.modules.json.path import Path
+from miniredis.modules.json.path import Path, expression_of, path_of
 from miniredis.modules.json.replies import FORMAT_STRING, as_resp, expanded, parse_format
-from miniredis.modules.json.text import Json, JsonValue, measure, serialize, serialize_spaced, type_of
+from miniredis.modules.json.text import Json, measure, serialize, serialize_spaced, type_of
+from miniredis.modules.json.value import JsonValue
 from miniredis.resp.errors import ReplyError, error, wrong_number_of_arguments
 
 reading = CommandGroup("module")
@@ -19,8 +21,16 @@ GET_KEYS: Final = "index:1>range:last-2/step1/limit0[RO+access]"
 DEBUG_KEYS: Final = "kw:MEMORY@1>range:last0/step1/limit0[RO+access]"
 
 
-def _with_expressions(text: bytes) -> Path:
-    return Path(text, allows_expressions=True)
+def _is_path(word: bytes) -> bool:
+    """Whether the first letter shows that a word is no option."""
+    return len(word) > 0 and (word[0] == ord("$") or word[0] == ord("."))
+
+
+def _text_at(path: Path, document: JsonValue) -> bytes:
+    text = path.json_text(document)
+    if text is None:
+        raise no_such_path(path.full)
+    return text
 
 
 class _GetOptions:
@@ -32,7 +42,7 @@ class _GetOptions:
         paths: list[bytes] = []
         at = 0
         while at < len(words):
-            word = words[at].upper()
+            word = words[at] if _is_path(words[at]) else words[at].upper()
             at += 1
             if word == b"NOESCAPE":
                 continue
@@ -51,8 +61,11 @@ class _GetOptions:
         self.indent, self.newline, self.space = spacing[b"INDENT"], spacing[b"NEWLINE"], spacing[b"SPACE"]
         self.paths = paths or [b"."]
 
+    def is_spaced(self) -> bool:
+        return bool(self.indent or self.newline or self.space)
+
     def write(self, node: Json) -> bytes:
-        if self.indent or self.newline or self.space:
+        if self.is_spaced():
             return serialize_spaced(node, self.indent, self.newline, self.space)
         return serialize(node)
 
@@ -61,7 +74,7 @@ class _GetOptions:
         replies: list[object] = []
         for text in self.paths:
             try:
-                found = Path(text, allows_expressions=True).values(document.root)
+                found = expression_of(text).values(document)
             except ReplyError:
                 found = []
             replies.append([expanded(node, self.form == b"EXPAND", self.write) for node in found])
@@ -69,11 +82,11 @@ class _GetOptions:
 
     def paths_object(self, document: JsonValue) -> bytes:
         """One object with the values of each path, as JSON text."""
-        understood = [path for path in map(_with_expressions, self.paths) if path.is_valid()]  # skips invalid paths
+        understood = [path for path in map(expression_of, self.paths) if path.is_valid()]  # skips invalid paths
         is_legacy = all(path.is_legacy for path in understood)
         found: dict[str, Json] = {}
         for path in understood:
-            nodes = path.values(document.root)
+            nodes = path.values(document)
             if is_legacy and not nodes:
                 raise no_such_path(path.text)
             found[path.text.decode()] = nodes[0] if is_legacy else nodes
@@ -92,6 +105,11 @@ class _GetOptions:
     acl="only json read",
 )
 def json_get(ctx: Context, argv: list[bytes]) -> object:
+    if len(argv) == 2 or (len(argv) == 3 and _is_path(argv[2])):
+        document = read_document(ctx, argv[1])
+        if document is None:
+            return None
+        return document.text() if len(argv) == 2 else _text_at(expression_of(argv[2]), document)
     options = _GetOptions(argv[2:], ctx.resp)
     document = read_document(ctx, argv[1])
     if document is None:
@@ -100,8 +118,10 @@ def json_get(ctx: Context, argv: list[bytes]) -> object:
         return options.expand(document)
     if len(options.paths) > 1:
         return options.paths_object(document)
-    path = Path(options.paths[0], allows_expressions=True)
-    nodes = path.values(document.root)
+    path = expression_of(options.paths[0])
+    if not options.is_spaced():
+        return _text_at(path, document)
+    nodes = path.values(document)
     if path.is_legacy and not nodes:
         raise no_such_path(path.full)
     return options.write(nodes[0] if path.is_legacy else nodes)
@@ -117,22 +137,19 @@ def json_get(ctx: Context, argv: list[bytes]) -> object:
     acl="only json read",
 )
 def json_mget(ctx: Context, argv: list[bytes]) -> object:
-    return [_one_of_several(ctx, key, argv[-1]) for key in argv[1:-1]]
+    path = expression_of(argv[-1])
+    return [_one_of_several(ctx, key, path) for key in argv[1:-1]]
 
 
-def _one_of_several(ctx: Context, key: bytes, text: bytes) -> object:
+def _one_of_several(ctx: Context, key: bytes, path: Path) -> object:
     """The values of one key; null if the key has no document or the path is invalid."""
     document = ctx.db.lookup(key)
     if not isinstance(document, JsonValue):
         return None
     try:
-        path = Path(text, allows_expressions=True)
-        nodes = path.values(document.root)
+        return path.json_text(document)
     except ReplyError:
         return None
-    if path.is_legacy:
-        return serialize(nodes[0]) if nodes else None
-    return serialize(nodes)
 
 
 @reading.command(
@@ -148,10 +165,10 @@ def json_type(ctx: Context, argv: list[bytes]) -> object:
     document = read_document(ctx, argv[1])
     reply: object = None
     if document is not None:
-        path = Path(text)
+        path = path_of(text)
         if path.is_legacy and not path.is_valid():
             return [None] if ctx.resp == 3 else None
-        types: list[object] = [type_of(node) for node in path.values(document.root)]
+        types: list[object] = [type_of(node) for node in path.values(document)]
         reply = (types[0] if types else None) if path.is_legacy else types
     return [reply] if ctx.resp == 3 else reply
 
@@ -169,11 +186,17 @@ def json_resp(ctx: Context, argv: list[bytes]) -> object:
     document = read_document(ctx, argv[1])
     if document is None:
         return None
-    path = Path(argv[2] if len(argv) > 2 else b".", allows_expressions=True)
-    found = [as_resp(node) for node in path.values(document.root)]
+    path = expression_of(argv[2] if len(argv) > 2 else b".")
+    found = [as_resp(node) for node in path.values(document)]
     if path.is_legacy and not found:
         raise no_such_path(path.full)
     return found[0] if path.is_legacy else found
+
+
+def _size_of(node: Json, document: JsonValue, path: Path) -> int:
+    if path.is_root():
+        return document.memory()
+    return len(serialize(node)) if document.packed else measure(node)
 
 
 @reading.command(
@@ -194,11 +217,11 @@ def json_debug(ctx: Context, argv: list[bytes]) -> object:
         raise error(b"unknown subcommand - try `JSON.DEBUG HELP`")
     if len(argv) < 3:
         raise wrong_number_of_arguments(b"json.debug")
-    path = Path(argv[3] if len(argv) > 3 else b".")
+    path = path_of(argv[3] if len(argv) > 3 else b".")
     document = read_document(ctx, argv[2])
     if document is None:
         return 0 if path.is_legacy else []
-    sizes: list[object] = [measure(node) for node in path.values(document.root)]
+    sizes: list[object] = [_size_of(node, document, path) for node in path.values(document)]
     if path.is_legacy and not sizes:
         raise no_such_path(path.full)
     return sizes[0] if path.is_legacy else sizes

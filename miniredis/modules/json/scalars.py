@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from math import isfinite
+from operator import add, mul
 
 from miniredis.commands.key_specs import CHANGE_KEY, READ_KEY
 from miniredis.commands.strings.string_edits import length_limit
@@ -21,7 +22,8 @@ from miniredis.modules.json.documents import (
     read_document,
     wrong_node,
 )
-from miniredis.modules.json.path import Path
+from miniredis.modules.json.operators import size_of
+from miniredis.modules.json.path import path_of
 from miniredis.modules.json.replies import MAX_INTEGER, number_reply
 from miniredis.modules.json.text import Json, parse, serialize, type_of
 from miniredis.resp.errors import ReplyError, error
@@ -49,7 +51,7 @@ def _calculate(
     start: Callable[[], Json] | None = None,
 ) -> object:
     """Replace each number at the path with `work(number, argument)`; 64-bit integers stay integers."""
-    path = Path(argv[2])
+    path = path_of(argv[2])
     change = Change(ctx, argv[1], path, NUMBER, event, start)
     if path.is_legacy and ctx.resp == 2:
         change.demand_one(path.full)
@@ -92,7 +94,7 @@ def _calculate(
     acl="only json write",
 )
 def json_numincrby(ctx: Context, argv: list[bytes]) -> object:
-    return _calculate(ctx, argv, lambda one, other: one + other, b"json.numincrby", int)
+    return _calculate(ctx, argv, add, b"json.numincrby", int)
 
 
 @scalars.command(
@@ -104,7 +106,7 @@ def json_numincrby(ctx: Context, argv: list[bytes]) -> object:
     acl="only json write",
 )
 def json_nummultby(ctx: Context, argv: list[bytes]) -> object:
-    return _calculate(ctx, argv, lambda one, other: one * other, b"json.nummultby")
+    return _calculate(ctx, argv, mul, b"json.nummultby")
 
 
 @scalars.command(
@@ -129,7 +131,7 @@ def json_numpowby(ctx: Context, argv: list[bytes]) -> object:
     acl="only json write",
 )
 def json_strappend(ctx: Context, argv: list[bytes]) -> object:
-    path = Path(argv[2] if len(argv) > 3 else b".")
+    path = path_of(argv[2] if len(argv) > 3 else b".")
     text = argv[3] if len(argv) > 3 else argv[2]
     change = Change(ctx, argv[1], path, STRING, b"json.strappend", str)
     if path.is_legacy:
@@ -161,7 +163,7 @@ def json_strappend(ctx: Context, argv: list[bytes]) -> object:
     acl="only json read",
 )
 def json_strlen(ctx: Context, argv: list[bytes]) -> object:
-    path = Path(argv[2] if len(argv) > 2 else b".")
+    path = path_of(argv[2] if len(argv) > 2 else b".")
     return answer_each(ctx, argv[1], path, STRING, lambda node: len(str(node).encode()))
 
 
@@ -180,11 +182,11 @@ def _names(node: Json) -> object:
     acl="only json read",
 )
 def json_objkeys(ctx: Context, argv: list[bytes]) -> object:
-    path = Path(argv[2] if len(argv) > 2 else b".")
+    path = path_of(argv[2] if len(argv) > 2 else b".")
     if not path.is_legacy:
         return answer_each(ctx, argv[1], path, OBJECT, _names)
     document = read_document(ctx, argv[1])
-    found = path.values(document.root) if document is not None and path.is_valid() else []
+    found = path.values(document) if document is not None and path.is_valid() else []
     if not found:
         return None
     if not isinstance(found[0], dict):
@@ -201,12 +203,11 @@ def json_objkeys(ctx: Context, argv: list[bytes]) -> object:
     acl="only json read",
 )
 def json_objlen(ctx: Context, argv: list[bytes]) -> object:
-    path = Path(argv[2] if len(argv) > 2 else b".")
+    path = path_of(argv[2] if len(argv) > 2 else b".")
     if not path.is_legacy:
-        missing = no_such_path(path.full, OBJECT.complaint)
-        return answer_each(ctx, argv[1], path, OBJECT, lambda node: len(node) if isinstance(node, dict) else 0, missing)
+        return answer_each(ctx, argv[1], path, OBJECT, size_of, lambda: no_such_path(path.full, OBJECT.complaint))
     document = read_document(ctx, argv[1])
-    found = path.values(document.root) if document is not None and path.is_valid() else []
+    found = path.values(document) if document is not None and path.is_valid() else []
     if not found:
         return None
     if not isinstance(found[0], dict):
@@ -223,7 +224,7 @@ def json_objlen(ctx: Context, argv: list[bytes]) -> object:
     acl="only json write",
 )
 def json_toggle(ctx: Context, argv: list[bytes]) -> object:
-    path = Path(argv[2])
+    path = path_of(argv[2])
     change = Change(ctx, argv[1], path, BOOLEAN, b"json.toggle")
     if path.is_legacy:
         change.demand_one(path.full)

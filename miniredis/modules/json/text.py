@@ -1,21 +1,19 @@
-"""Parse and serialize JSON, and the value type for documents.
+"""Parse, serialize, copy and measure JSON.
 
 Numbers are signed or unsigned 64-bit integers, or doubles.  The nesting of documents is limited, so that code may
-process them recursively.
+process them recursively.  The functions named `python_*` have twins in native/json/json_text.c.
 """
 
 from __future__ import annotations
 
 import re
+from collections.abc import Callable
 from json import JSONDecoder, JSONEncoder
 from math import isfinite
 from typing import Final, TypeAlias
 
-from miniredis.formats.errors import FormatError
-from miniredis.modules.items import ItemReader, ItemWriter
-from miniredis.modules.json.old_format import OLD_ENCODING, old_document_text
 from miniredis.modules.json.parse_errors import DEPTH_LIMIT, describe_json_error
-from miniredis.modules.values import OBJECT_BYTES, ModuleValue
+from miniredis.native import from_native
 from miniredis.resp.errors import ReplyError, error
 
 Json: TypeAlias = "dict[str, Json] | list[Json] | str | int | float | bool | None"
@@ -64,7 +62,7 @@ BLANKS: Final = " \t\n\r"
 NUMBER_CHARACTERS: Final = frozenset(".eE0123456789")
 
 
-def depth_of(document: Json) -> int:
+def python_depth_of(document: Json) -> int:
     """The nesting depth, computed without recursion."""
     deepest = 0
     waiting: list[tuple[Json, int]] = [(document, 1)]
@@ -80,27 +78,44 @@ def depth_of(document: Json) -> int:
     return deepest
 
 
+def _decode_first(text: bytes, deepest: int) -> tuple[Json, str]:
+    """The first value of a text, and what follows it.  Raises ValueError."""
+    words = text.decode().lstrip(BLANKS)
+    try:
+        document, end = DECODER.raw_decode(words)
+    except RecursionError as problem:
+        raise ValueError(str(problem)) from None
+    if text.count(b"[") + text.count(b"{") > deepest and python_depth_of(document) > deepest:
+        raise ValueError("recursion limit exceeded")
+    if b"\\u" in text:
+        python_serialize(document)  # raises an error for half of a surrogate pair
+    return document, words[end:]
+
+
+def python_decode(text: bytes, deepest: int) -> Json:
+    """Parse a text that is one JSON value.  Raises ValueError."""
+    document, rest = _decode_first(text, deepest)
+    if rest.strip(BLANKS):
+        raise ValueError("more than a value")
+    return document
+
+
 def parse(text: bytes, code: bytes = b"", is_whole: bool = False, deepest: int = DEEPEST) -> Json:
-    """Parse a JSON text.  Raises an error reply that begins with `code`.
+    """Parse a JSON text of a client.  Raises an error reply that begins with `code`.
 
     Text after the value is ignored unless `is_whole` is set, as in Redis.
     """
     try:
-        words = text.decode().lstrip(BLANKS)
-        found, end = DECODER.raw_decode(words)
-        document: Json = found
-        rest = words[end:]
-        if rest and (
-            isinstance(document, (int, float)) and rest[0] in NUMBER_CHARACTERS or is_whole and rest.strip(BLANKS)
-        ):
+        return decode(text, deepest)
+    except ValueError:
+        pass
+    try:
+        document, rest = _decode_first(text, deepest)
+        if isinstance(document, (int, float)) and rest[:1] in NUMBER_CHARACTERS or is_whole and rest.strip(BLANKS):
             raise ValueError("more than a value")
-        if b"\\u" in text:
-            serialize(document)  # raises an error for half of a surrogate pair
-    except (ValueError, RecursionError) as problem:
+    except ValueError as problem:
         reason = describe_json_error(text, is_whole) or str(problem)
         raise ReplyError(code + one_line(reason)) from None
-    if text.count(b"[") + text.count(b"{") > deepest and depth_of(document) > deepest:
-        raise ReplyError(code + one_line(describe_json_error(text, is_whole)))
     return document
 
 
@@ -112,7 +127,7 @@ def too_deep() -> ReplyError:
     return error(b"the document would nest deeper than %d" % DEEPEST)
 
 
-def serialize(document: Json) -> bytes:
+def python_serialize(document: Json) -> bytes:
     """The most compact JSON text."""
     text = ENCODER.encode(document)
     if EXPONENT.search(text):
@@ -177,16 +192,16 @@ def _write_spaced(node: Json, parts: list[bytes], newline: bytes, indent: bytes,
     parts.append(newline + indent * (depth - 1) + (b"}" if is_object else b"]"))
 
 
-def copy_of(document: Json) -> Json:
+def python_copy_of(document: Json) -> Json:
     """A deep copy; the recursion is safe because the nesting is limited."""
     if isinstance(document, dict):
-        return {name: copy_of(child) for name, child in document.items()}
+        return {name: python_copy_of(child) for name, child in document.items()}
     if isinstance(document, list):
-        return [copy_of(child) for child in document]
+        return [python_copy_of(child) for child in document]
     return document
 
 
-def measure(document: Json, most_bytes: int = 1 << 62) -> int:
+def python_measure(document: Json, most_bytes: int = 1 << 62) -> int:
     """The approximate size in bytes; it stops counting above `most_bytes`."""
     size = 0
     waiting: list[Json] = [document]
@@ -204,66 +219,6 @@ def measure(document: Json, most_bytes: int = 1 << 62) -> int:
     return size
 
 
-class JsonValue(ModuleValue):
-    """A document.  RDB data has the type name and encoding of RedisJSON 2: one JSON string."""
-
-    TYPE = "ReJSON-RL"
-    CHANGES_ON_READ = False
-    ENCODING = 3
-    OLDEST_ENCODING = 2
-    OTHER_ENCODINGS = (OLD_ENCODING,)
-
-    def __init__(self, root: Json) -> None:
-        self.root = root
-        #: The size is measured when it is first needed, and then follows each change; -1 until then.
-        self._bytes = -1
-
-    def is_document(self) -> bool:
-        return True
-
-    def memory(self) -> int:
-        if self._bytes < 0:
-            self._bytes = measure(self.root)
-        return OBJECT_BYTES + self._bytes
-
-    def replace_root(self, root: Json) -> None:
-        self.root = root
-        self.forget_size()
-
-    def forget_size(self) -> None:
-        """Measure the document again when its size is next needed."""
-        self._bytes = -1
-
-    def resized(self, added: Json, removed: Json) -> None:
-        """Note that a change added as much as `added` has more than `removed`, for instance [1, 2] and []."""
-        if self._bytes >= 0:
-            self._bytes += measure(added) - measure(removed)
-
-    def copy(self) -> JsonValue:
-        return JsonValue(copy_of(self.root))
-
-    def save(self, items: ItemWriter) -> None:
-        items.string(serialize(self.root))
-
-    @classmethod
-    def load(cls, items: ItemReader, encoding: int) -> JsonValue:
-        text = old_document_text(items) if encoding == OLD_ENCODING else items.string()
-        if encoding == 2 and items.unsigned():
-            # Two index names that older RediSearch versions stored; they are no longer used.
-            items.string()
-            items.string()
-        try:
-            return cls(parse(text, deepest=DEEPEST_STORED))
-        except ReplyError as problem:
-            raise FormatError(problem.message.decode("latin-1")) from problem
-
-    def replay(self, key: bytes) -> list[list[bytes]]:
-        return [[b"JSON.SET", key, b"$", serialize(self.root)]]
-
-    def free_effort(self) -> int:
-        return max(self._bytes // NAME_BYTES, len(self.root)) if isinstance(self.root, (dict, list)) else 1
-
-
 def type_of(node: Json) -> bytes:
     """The type name that JSON.TYPE replies."""
     if node is None:
@@ -277,3 +232,10 @@ def type_of(node: Json) -> bytes:
     if isinstance(node, str):
         return b"string"
     return b"array" if isinstance(node, list) else b"object"
+
+
+decode: Final[Callable[[bytes, int], Json]] = from_native("json_text", "decode", python_decode)
+serialize: Final[Callable[[Json], bytes]] = from_native("json_text", "serialize", python_serialize)
+depth_of: Final[Callable[[Json], int]] = from_native("json_text", "depth_of", python_depth_of)
+copy_of: Final[Callable[[Json], Json]] = from_native("json_text", "copy_of", python_copy_of)
+measure: Final[Callable[..., int]] = from_native("json_text", "measure", python_measure)

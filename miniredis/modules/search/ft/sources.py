@@ -98,7 +98,7 @@ class JsonSource(Source):
     def _find(self, path: bytes) -> list[Json]:
         from miniredis.modules.json.path import path_of
 
-        found = [match.node for match in path_of(path).find(self._root)]
+        found = path_of(path).find(self._root)
         if not found and path.startswith(b"$") and path[1:2].isalpha():
             return self._find(b"$." + path[1:])  # RediSearch reads `$name` as `$.name`
         return found
@@ -283,6 +283,6 @@ def source_to_return(database: Database, definition: Definition, key: bytes, dia
 
 
 def _json_source(value: object, dialect: int) -> Source | None:
-    from miniredis.modules.json.text import JsonValue
+    from miniredis.modules.json.value import JsonValue
 
     return JsonSource(value.root, dialect) if isinstance(value, JsonValue) else None

@@ -1,0 +1,84 @@
+"""Packed documents: a document with few values is stored as its most compact JSON text.
+
+That takes a fifth of the memory of Python's objects, and a client that reads or writes whole documents causes no
+conversion.  A node is found by scanning the text, so the number of values is limited.  Doubles in arrays do not count:
+the scan skips an embedding at once.  The twins of these functions are in native/json/json_packing.h.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from json import JSONDecoder
+from typing import Final, TypeAlias
+
+from miniredis.modules.json.text import Json, decode, serialize
+from miniredis.native import from_native
+
+#: The names and indexes that lead to a node.
+Keys: TypeAlias = list[str | int]
+
+MAX_PACKED_VALUES: Final = 128
+MAX_PACKED_BYTES: Final = 1 << 16
+SCANNER: Final = JSONDecoder()
+
+
+def _count_values(node: Json) -> int:
+    if isinstance(node, dict):
+        return 1 + sum(map(_count_values, node.values()))
+    if isinstance(node, list):
+        return 1 + sum([_count_values(child) for child in node if not isinstance(child, float)])
+    return 1
+
+
+def python_pack(text: bytes, deepest: int) -> bytes:
+    """The packed form of a JSON text; empty if the text is invalid, too deep or too large for that.
+
+    The version in C does not pack an object that repeats a name either.
+    """
+    if len(text) > MAX_PACKED_BYTES:
+        return b""
+    try:
+        node = decode(text, deepest)
+    except ValueError:
+        return b""
+    return serialize(node) if _count_values(node) <= MAX_PACKED_VALUES else b""
+
+
+def _end_of(words: str, start: int) -> int:
+    return SCANNER.raw_decode(words, start)[1]
+
+
+def _member(words: str, at: int, name: str) -> int:
+    """The start of a value in the object that begins at `at`, or 0."""
+    wanted = serialize(name).decode("latin-1") + ":"
+    while words.startswith(('{"', ',"'), at):
+        if words.startswith(wanted, at + 1):
+            return at + 1 + len(wanted)
+        at = _end_of(words, _end_of(words, at + 1) + 1)
+    return 0
+
+
+def _element(words: str, at: int, index: int) -> int:
+    """The start of a value in the array that begins at `at`, or 0."""
+    starts: list[int] = []
+    while words[at] in "[," and words[at + 1] != "]" and not 0 <= index < len(starts):
+        starts.append(at + 1)
+        at = _end_of(words, at + 1)
+    return starts[max(index, -len(starts))] if starts and index < len(starts) else 0
+
+
+def python_locate(text: bytes, keys: Keys) -> tuple[int, int]:
+    """The start and end of a node in a packed document; (0, 0) if it has no such node."""
+    if not keys:
+        return 0, len(text)
+    words = text.decode("latin-1")  # one letter for each byte
+    at = 0
+    for key in keys:
+        at = _member(words, at, key) if isinstance(key, str) else _element(words, at, key)
+        if not at:
+            return 0, 0
+    return at, _end_of(words, at)
+
+
+pack: Final[Callable[[bytes, int], bytes]] = from_native("json_text", "pack", python_pack)
+locate: Final[Callable[[bytes, Keys], tuple[int, int]]] = from_native("json_text", "locate", python_locate)

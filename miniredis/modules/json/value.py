@@ -1,0 +1,108 @@
+"""The value type for documents."""
+
+from __future__ import annotations
+
+from typing import ClassVar, Final
+
+from mypy_extensions import mypyc_attr
+
+from miniredis.formats.errors import FormatError
+from miniredis.modules.items import ItemReader, ItemWriter
+from miniredis.modules.json.old_format import OLD_ENCODING, old_document_text
+from miniredis.modules.json.packing import MAX_PACKED_BYTES, pack
+from miniredis.modules.json.text import DEEPEST_STORED, NAME_BYTES, Json, copy_of, decode, measure, parse, serialize
+from miniredis.modules.values import ModuleValue
+from miniredis.resp.errors import ReplyError
+
+#: This object, and the header of its text.
+DOCUMENT_BYTES: Final = 104
+#: A longer packed document is unpacked when it gets more values.
+MAX_GROWN_BYTES: Final = 2048
+
+
+@mypyc_attr(acyclic=True)
+class JsonValue(ModuleValue):
+    """A document.  RDB data has the type name and encoding of RedisJSON 2: one JSON string."""
+
+    TYPE: ClassVar[str] = "ReJSON-RL"
+    CHANGES_ON_READ: ClassVar[bool] = False
+    ENCODING: ClassVar[int] = 3
+    OLDEST_ENCODING: ClassVar[int] = 2
+    OTHER_ENCODINGS: ClassVar[tuple[int, ...]] = (OLD_ENCODING,)
+
+    def __init__(self, tree: Json, packed: bytes = b"") -> None:
+        #: The text of a packed document (packing.py); if it is empty, `tree` has the document.
+        self.packed = packed
+        self.tree = tree
+        #: The size of the tree is measured when it is first needed, and then follows each change; -1 until then.
+        self._bytes = -1
+
+    @property
+    def root(self) -> Json:
+        """The document, only for reading: a packed one is parsed each time."""
+        return decode(self.packed, DEEPEST_STORED) if self.packed else self.tree
+
+    def text(self) -> bytes:
+        return self.packed or serialize(self.tree)
+
+    def is_document(self) -> bool:
+        return True
+
+    def memory(self) -> int:
+        if self.packed:
+            return DOCUMENT_BYTES + len(self.packed)
+        if self._bytes < 0:
+            self._bytes = measure(self.tree)
+        return DOCUMENT_BYTES + self._bytes
+
+    def replace(self, tree: Json, packed: bytes = b"") -> None:
+        self.packed = packed
+        self.tree = tree
+        self._bytes = -1
+
+    def unpack(self) -> None:
+        if self.packed:
+            self.replace(self.root)
+
+    def splice(self, start: int, end: int, part: bytes) -> None:
+        """Replace a part of a packed document."""
+        old = self.packed
+        self.packed = b"".join([old[:start], part, old[end:]])
+        size = len(self.packed)
+        if size > MAX_GROWN_BYTES and (size > MAX_PACKED_BYTES or part.count(b",") > old.count(b",", start, end)):
+            self.unpack()
+
+    def forget_size(self) -> None:
+        """Measure the document again when its size is next needed."""
+        self._bytes = -1
+
+    def resized(self, added: Json, removed: Json) -> None:
+        """Note that a change added as much as `added` has more than `removed`, for instance [1, 2] and []."""
+        if self._bytes >= 0:
+            self._bytes += measure(added) - measure(removed)
+
+    def copy(self) -> JsonValue:
+        return JsonValue(copy_of(self.tree), self.packed)
+
+    def save(self, items: ItemWriter) -> None:
+        items.string(self.text())
+
+    @classmethod
+    def load(cls, items: ItemReader, encoding: int) -> JsonValue:
+        text = old_document_text(items) if encoding == OLD_ENCODING else items.string()
+        if encoding == 2 and items.unsigned():
+            # Two index names that older RediSearch versions stored; they are no longer used.
+            items.string()
+            items.string()
+        packed = pack(text, DEEPEST_STORED)
+        try:
+            return JsonValue(None if packed else parse(text, deepest=DEEPEST_STORED), packed)
+        except ReplyError as problem:
+            raise FormatError(problem.message.decode("latin-1")) from problem
+
+    def replay(self, key: bytes) -> list[list[bytes]]:
+        return [[b"JSON.SET", key, b"$", self.text()]]
+
+    def free_effort(self) -> int:
+        tree = self.tree
+        return max(self._bytes // NAME_BYTES, len(tree)) if isinstance(tree, (dict, list)) else 1

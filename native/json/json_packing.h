@@ -1,0 +1,243 @@
+/* Packed documents, which miniredis/modules/json/packing.py describes; part of json_text.c.
+ *
+ * `pack_value` translates JSON to the text that `add_node` would write for it, and creates no objects.  `find_child`
+ * searches such a text.
+ */
+
+#define MAX_PACKED_VALUES 128
+#define MAX_PACKED_BYTES (1 << 16)
+#define UNIQUE_DIGITS 15 /* two numbers with at most so many digits are never read as the same normal double */
+
+typedef struct {
+    Reader reader;
+    int values; /* so far, without doubles */
+    int name_count;
+    struct {
+        size_t start, size;
+    } names[MAX_PACKED_VALUES]; /* in the output, of the objects that are open */
+} Packer;
+
+/* The position after a valid character of UTF-8 outside ASCII (RFC 3629), or NULL. */
+static const char *
+after_utf8(const char *text)
+{
+    const unsigned char *at = (const unsigned char *)text;
+    int more = (at[0] >= 0xC2) + (at[0] >= 0xE0) + (at[0] >= 0xF0), index;
+    int least = at[0] == 0xE0 ? 0xA0 : at[0] == 0xF0 ? 0x90 : 0x80;
+    int most = at[0] == 0xED ? 0x9F : at[0] == 0xF4 ? 0x8F : 0xBF;
+    if (more == 0 || at[0] > 0xF4 || at[1] < least || at[1] > most)
+        return NULL;
+    for (index = 2; index <= more; index++)
+        if ((at[index] & 0xC0) != 0x80)
+            return NULL;
+    return text + 1 + more;
+}
+
+static int
+pack_string(Reader *reader)
+{
+    const char *first = reader->at, *at = first + 1;
+    for (;;) {
+        uint32_t code;
+        at = plain_end(at, reader->end);
+        if (*at == '"') {
+            reader->at = at + 1;
+            return add_bytes(&scratch, first, (size_t)(reader->at - first));
+        }
+        if (*at == '\\') {
+            if (!add_bytes(&scratch, first, (size_t)(at - first)) || (first = at = read_escape(at, &code)) == NULL
+                || !add_character(&scratch, code))
+                return 0;
+        }
+        else
+            do
+                if ((at = after_utf8(at)) == NULL)
+                    return 0;
+            while (*at & 0x80);
+    }
+}
+
+static int
+pack_number(Packer *packer)
+{
+    const char *text = packer->reader.at;
+    Number number;
+    double value;
+    if ((packer->reader.at = read_number(text, &number)) == NULL || !reserve(&scratch, NUMBER_TEXT))
+        return 0;
+    if (is_integer(&number, text)) {
+        text += number.is_negative && number.count == 0;
+        return ++packer->values <= MAX_PACKED_VALUES && add_bytes(&scratch, text, (size_t)(packer->reader.at - text));
+    }
+    if (number.count == 0 || number.count > UNIQUE_DIGITS || abs(number.value.exponent) > 290)
+        return finite_double(&number, text, &value) && add_double(&scratch, value);
+    if (number.is_negative)
+        *scratch.at++ = '-';
+    scratch.at = put_decimal(scratch.at, without_zeros(number.value));
+    return 1;
+}
+
+/* Fails for a name that its object, whose names begin at `first`, has already. */
+static int
+pack_name(Packer *packer, int first)
+{
+    size_t start = output_size(&scratch), size;
+    packer->reader.at = after_blanks(packer->reader.at);
+    if (packer->name_count == MAX_PACKED_VALUES || *packer->reader.at != '"' || !pack_string(&packer->reader))
+        return 0;
+    size = output_size(&scratch) - start;
+    for (; first < packer->name_count; first++) {
+        const char *other = scratch.start + packer->names[first].start, *name = scratch.start + start;
+        if (packer->names[first].size == size && other[size - 2] == name[size - 2] && memcmp(other, name, size) == 0)
+            return 0;
+    }
+    packer->names[packer->name_count].start = start;
+    packer->names[packer->name_count++].size = size;
+    return takes(&packer->reader, ':') && add_byte(&scratch, ':');
+}
+
+static int pack_value(Packer *packer, int is_member);
+
+static int
+pack_container(Packer *packer)
+{
+    Reader *reader = &packer->reader;
+    char opening = *reader->at++, closing = opening == '[' ? ']' : '}';
+    int first_name = packer->name_count;
+    if (--reader->levels < 0 || !add_byte(&scratch, opening))
+        return 0;
+    if (!takes(reader, closing)) {
+        do
+            if ((opening == '{' && !pack_name(packer, first_name)) || !pack_value(packer, opening == '{'))
+                return 0;
+        while (takes(reader, ',') && add_byte(&scratch, ','));
+        if (reader->at[-1] == ',' || !takes(reader, closing))
+            return 0;
+    }
+    reader->levels++;
+    packer->name_count = first_name;
+    return add_byte(&scratch, closing);
+}
+
+static int
+pack_value(Packer *packer, int is_member)
+{
+    Reader *reader = &packer->reader;
+    const char *first = reader->at = after_blanks(reader->at);
+    if (*first == '-' || is_digit(*first)) {
+        int values = packer->values;
+        return pack_number(packer) && (!is_member || (packer->values = values + 1) <= MAX_PACKED_VALUES);
+    }
+    if (++packer->values > MAX_PACKED_VALUES)
+        return 0;
+    if (*first == '"')
+        return pack_string(reader);
+    if (*first == '[' || *first == '{')
+        return pack_container(packer);
+    reader->at = after_word(first, *first == 't' ? "true" : *first == 'f' ? "false" : "null");
+    return reader->at != NULL && add_bytes(&scratch, first, (size_t)(reader->at - first));
+}
+
+/* -- searching; in a text that is not packed JSON the results are wrong, but not beyond `end` */
+
+static inline const char *
+after_string(const char *at, const char *end)
+{
+    const char *near = end - at > 24 ? at + 24 : end;
+    for (at++; at < end; at++) {
+        if (at >= near) { /* a long string */
+            const char *quote = memchr(at, '"', (size_t)(end - at));
+            if (quote != NULL && quote[-1] != '\\')
+                return quote + 1;
+            near = end;
+        }
+        if (*at == '"')
+            return at + 1;
+        at += *at == '\\' && at + 1 < end;
+    }
+    return end;
+}
+
+/* The closing bracket of an array that has only numbers, such as an embedding; else `at`, its opening bracket. */
+static const char *
+end_of_numbers(const char *at, const char *end)
+{
+    const char *closing = memchr(at, ']', (size_t)(end - at));
+    size_t size = closing == NULL ? 0 : (size_t)(closing - at - 1);
+    return closing == NULL || memchr(at + 1, '"', size) || memchr(at + 1, '[', size) ? at : closing;
+}
+
+static const char *
+after_value(const char *at, const char *end)
+{
+    int depth = 0;
+    while (at < end) {
+        char letter = *at;
+        if (letter == '"') {
+            at = after_string(at, end);
+            continue;
+        }
+        if (letter == '[' && (at[1] == '-' || is_digit(at[1]))) {
+            at = end_of_numbers(at, end);
+            depth += *at == '[';
+        }
+        else if (letter == '[' || letter == '{')
+            depth++;
+        else if (letter == ']' || letter == '}' ? --depth < 0 : letter == ',' && depth == 0)
+            break;
+        at++;
+    }
+    return at;
+}
+
+/* The start of the value with a name, which `scratch` has in quotes, or NULL. */
+static const char *
+find_member(const char *at, const char *end)
+{
+    size_t size = output_size(&scratch);
+    if (*at != '{')
+        return NULL;
+    do {
+        at++;
+        if ((size_t)(end - at) > size && at[1] == scratch.start[1] && memcmp(at, scratch.start, size) == 0)
+            return at + size + 1;
+        at = after_value(at, end);
+    } while (*at == ',');
+    return NULL;
+}
+
+static const char *
+find_element(const char *at, const char *end, Py_ssize_t index)
+{
+    if (*at++ != '[' || *at == ']')
+        return NULL;
+    if (index < 0) {
+        Py_ssize_t count = 1;
+        const char *next;
+        for (next = after_value(at, end); *next == ','; count++)
+            next = after_value(next + 1, end);
+        index = absolute(index, count);
+    }
+    for (; index > 0; index--) {
+        at = after_value(at, end);
+        if (*at++ != ',')
+            return NULL;
+    }
+    return at;
+}
+
+/* The start of the child with a name or index; NULL if there is none, or with an exception. */
+static const char *
+find_child(const char *at, const char *end, PyObject *key)
+{
+    if (PyLong_Check(key)) {
+        Py_ssize_t index = PyLong_AsSsize_t(key);
+        return index == -1 && PyErr_Occurred() ? NULL : find_element(at, end, index);
+    }
+    scratch.at = scratch.start;
+    if (add_string(&scratch, key))
+        return find_member(at, end);
+    if (!PyErr_Occurred())
+        PyErr_NoMemory();
+    return NULL;
+}

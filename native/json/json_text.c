@@ -1,0 +1,224 @@
+/* Parses, writes, packs, copies and measures JSON documents; the twins are in miniredis/modules/json/text.py and
+ * packing.py.
+ */
+
+#define PY_SSIZE_T_CLEAN
+#include <Python.h>
+#include <math.h>
+
+#include "../common/digits.h"
+#include "../common/json_tokens.h"
+#include "json_nodes.h"
+
+/* Documents have at most 128 levels, and the results of expressions some hundred more. */
+#define MAX_DEPTH 600
+#define NODE_BYTES 32
+#define ELEMENT_BYTES 8
+#define NAME_BYTES 64
+
+/* No Python code runs while it holds something, so all calls can share it. */
+static Output scratch = {.most = PY_SSIZE_T_MAX / 2};
+
+static int
+is_too_deep(int depth)
+{
+    if (depth > MAX_DEPTH)
+        PyErr_SetString(PyExc_RecursionError, "the document nests too deeply");
+    return depth > MAX_DEPTH;
+}
+
+#include "json_reading.h"
+#include "json_writing.h"
+#include "json_packing.h"
+
+/* Begin to read for the arguments (text: bytes, deepest: int); 0 with an exception. */
+static int
+start_reading(Reader *reader, PyObject *const *args, Py_ssize_t nargs)
+{
+    Py_ssize_t deepest;
+    if (nargs != 2 || !PyBytes_Check(args[0])) {
+        PyErr_SetString(PyExc_TypeError, "the arguments are bytes and a depth");
+        return 0;
+    }
+    deepest = PyLong_AsSsize_t(args[1]);
+    reader->at = PyBytes_AS_STRING(args[0]);
+    reader->end = reader->at + PyBytes_GET_SIZE(args[0]);
+    reader->levels = (int)Py_MAX(0, Py_MIN(deepest, MAX_DEPTH));
+    return deepest != -1 || !PyErr_Occurred();
+}
+
+static PyObject *
+take_scratch(void)
+{
+    PyObject *text = PyBytes_FromStringAndSize(scratch.start, (Py_ssize_t)output_size(&scratch));
+    clear_output(&scratch);
+    return text;
+}
+
+static PyObject *
+decode(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
+{
+    Reader reader;
+    PyObject *node;
+    if (!start_reading(&reader, args, nargs))
+        return NULL;
+    node = parse_value(&reader);
+    clear_output(&scratch);
+    if (node != NULL && after_blanks(reader.at) != reader.end)
+        Py_CLEAR(node);
+    if (node == NULL && !PyErr_Occurred())
+        PyErr_SetString(PyExc_ValueError, "invalid JSON");
+    return node;
+}
+
+static PyObject *
+serialize(PyObject *module, PyObject *node)
+{
+    scratch.at = scratch.start;
+    if (add_node(&scratch, node, 0))
+        return take_scratch();
+    clear_output(&scratch);
+    return PyErr_Occurred() ? NULL : PyErr_NoMemory();
+}
+
+static PyObject *
+pack(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
+{
+    Packer packer;
+    if (!start_reading(&packer.reader, args, nargs))
+        return NULL;
+    packer.values = packer.name_count = 0;
+    scratch.at = scratch.start;
+    if (PyBytes_GET_SIZE(args[0]) <= MAX_PACKED_BYTES && pack_value(&packer, 0)
+        && after_blanks(packer.reader.at) == packer.reader.end)
+        return take_scratch();
+    clear_output(&scratch);
+    return PyErr_Occurred() ? NULL : PyBytes_FromStringAndSize("", 0);
+}
+
+static PyObject *
+locate(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
+{
+    const char *text, *at, *end;
+    PyObject *start, *stop, *span;
+    Py_ssize_t index, count;
+    if (nargs != 2 || !PyBytes_Check(args[0]) || !PyList_Check(args[1])) {
+        PyErr_SetString(PyExc_TypeError, "the arguments are bytes and a list of keys");
+        return NULL;
+    }
+    at = text = PyBytes_AS_STRING(args[0]);
+    end = text + PyBytes_GET_SIZE(args[0]);
+    count = PyList_GET_SIZE(args[1]);
+    for (index = 0; at != NULL && index < count; index++)
+        at = find_child(at, end, PyList_GET_ITEM(args[1], index));
+    if (at == NULL && PyErr_Occurred())
+        return NULL;
+    start = PyLong_FromSsize_t(at == NULL ? 0 : at - text);
+    stop = PyLong_FromSsize_t(at == NULL ? 0 : (count == 0 ? end : after_value(at, end)) - text);
+    span = start == NULL || stop == NULL ? NULL : PyTuple_Pack(2, start, stop);
+    Py_XDECREF(start);
+    Py_XDECREF(stop);
+    return span;
+}
+
+/* -- trees; these functions return -1 or NULL with an exception */
+
+static int
+depth_below(PyObject *node, int depth)
+{
+    PyObject *name, *child;
+    Py_ssize_t at = 0;
+    int deepest = depth + 1;
+    if (is_too_deep(depth))
+        return -1;
+    while (next_child(node, &at, &name, &child)) {
+        int found = is_container(child) ? depth_below(child, depth + 1) : 0;
+        if (found < 0)
+            return -1;
+        deepest = Py_MAX(deepest, found);
+    }
+    return deepest;
+}
+
+static PyObject *
+depth_of(PyObject *module, PyObject *node)
+{
+    int depth = is_container(node) ? depth_below(node, 0) : 0;
+    return depth < 0 ? NULL : PyLong_FromLong(depth);
+}
+
+static long long
+size_with(PyObject *node, long long size, long long most, int depth)
+{
+    PyObject *name, *child;
+    Py_ssize_t at = 0;
+    size += NODE_BYTES + (PyUnicode_Check(node) ? PyUnicode_GET_LENGTH(node) : 0);
+    if (is_too_deep(depth))
+        return -1;
+    while (size >= 0 && size <= most && next_child(node, &at, &name, &child)) {
+        size += name != NULL && PyUnicode_Check(name) ? NAME_BYTES + PyUnicode_GET_LENGTH(name) : ELEMENT_BYTES;
+        size = size_with(child, size, most, depth + 1);
+    }
+    return size;
+}
+
+static PyObject *
+measure(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
+{
+    long long size, most = nargs == 2 ? PyLong_AsLongLong(args[1]) : LLONG_MAX;
+    if (nargs < 1 || nargs > 2)
+        PyErr_SetString(PyExc_TypeError, "the arguments are a document and perhaps a limit");
+    size = PyErr_Occurred() ? -1 : size_with(args[0], 0, most, 0);
+    return size < 0 ? NULL : PyLong_FromLongLong(size);
+}
+
+static PyObject *
+copy_below(PyObject *node, int depth)
+{
+    PyObject *copy, *name, *child;
+    Py_ssize_t at = 0;
+    if (is_too_deep(depth))
+        return NULL;
+    copy = PyDict_Check(node) ? PyDict_Copy(node) : PyList_GetSlice(node, 0, PY_SSIZE_T_MAX);
+    while (copy != NULL && next_child(node, &at, &name, &child)) {
+        if (!is_container(child))
+            continue;
+        child = copy_below(child, depth + 1);
+        if (child == NULL
+            || (name != NULL ? PyDict_SetItem(copy, name, child) : PyList_SetItem(copy, at - 1, Py_NewRef(child))) < 0)
+            Py_CLEAR(copy);
+        Py_XDECREF(child);
+    }
+    return copy;
+}
+
+static PyObject *
+copy_of(PyObject *module, PyObject *node)
+{
+    return is_container(node) ? copy_below(node, 0) : Py_NewRef(node);
+}
+
+#define FAST(function) (PyCFunction)(void (*)(void))function, METH_FASTCALL
+
+static PyMethodDef methods[] = {
+    {"decode", FAST(decode), "Parse a text that is one valid JSON value."},
+    {"serialize", serialize, METH_O, "The most compact JSON text."},
+    {"pack", FAST(pack), "The packed form of a JSON text; empty if it has none."},
+    {"locate", FAST(locate), "The start and end of a node in a packed document."},
+    {"depth_of", depth_of, METH_O, "The nesting depth."},
+    {"measure", FAST(measure), "The approximate size in bytes."},
+    {"copy_of", copy_of, METH_O, "A deep copy."},
+    {NULL, NULL, 0, NULL},
+};
+
+static struct PyModuleDef module = {
+    PyModuleDef_HEAD_INIT, "_json_text", "JSON documents in C; see miniredis/modules/json/text.py.",
+    -1, methods, NULL, NULL, NULL, NULL,
+};
+
+PyMODINIT_FUNC
+PyInit__json_text(void)
+{
+    prepare_decimals();
+    return PyModule_Create(&module);
+}

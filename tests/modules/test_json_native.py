@@ -1,0 +1,116 @@
+"""The JSON functions in C give the results of their twins in Python."""
+
+from __future__ import annotations
+
+from decimal import Decimal
+from math import inf, nextafter
+from random import Random
+from types import ModuleType
+
+import pytest
+
+from fuzz.loop import mutate
+from miniredis.modules.json import packing, text
+from modules import json_samples as samples
+from native_build import build_native
+
+
+@pytest.fixture(scope="module")
+def json_text(tmp_path_factory: pytest.TempPathFactory) -> ModuleType:
+    return build_native("json_text", tmp_path_factory.mktemp("native"))
+
+
+@pytest.fixture(scope="module")
+def json_paths(tmp_path_factory: pytest.TempPathFactory) -> ModuleType:
+    return build_native("json_paths", tmp_path_factory.mktemp("native"))
+
+
+def test_documents_and_damaged_texts_are_read_and_written_alike(json_text: ModuleType) -> None:
+    random = Random(1)
+    words = [
+        b"\\u",
+        b"\\ud83d",
+        b"\\udc00",
+        b"e",
+        b"-",
+        b".",
+        b"0",
+        b",",
+        b'"a":1,',
+        b"\xed\xa0\x80",
+        b"\xf4\x90\x80\x80",
+    ]
+    for _ in range(1500):
+        data = samples.written(random, samples.document(random))
+        assert samples.compare_texts(json_text, data)
+        samples.compare_texts(json_text, data, deepest=2)
+        samples.compare_texts(json_text, mutate(random, data, [data], words))
+
+
+def test_doubles_are_read_exactly_and_written_with_the_fewest_digits(json_text: ModuleType) -> None:
+    random = Random(2)
+    numbers = [samples.double(random) for _ in range(8000)] + [2.0**power for power in range(-1074, 1024)]
+    for number in numbers:
+        assert json_text.serialize(number) == text.written_double(number).encode()
+        tie = (Decimal(number) + Decimal(nextafter(number, inf))) / 2
+        for form in (repr(number), f"{number:.14e}", f"{number:.18e}", f"{tie:.18e}", f"{tie:e}"):
+            if abs(float(form)) < inf:
+                assert repr(json_text.decode(form.encode(), 1)) == repr(float(form))
+                assert json_text.pack(form.encode(), 1) == text.written_double(float(form)).encode()
+
+
+@pytest.mark.parametrize(
+    "data",
+    [
+        b"-0", b"-0.0", b"0e0", b"1E+2", b"1.50", b"1e-400", b"1e309", b"0e999999999999", b"9007199254740993.0",
+        b"18446744073709551615", b"18446744073709551616", b"-9223372036854775809", b"0." + b"0" * 200_000 + b"1e200001",
+        b'{"a":1,"b":{"a":2},"\\u0061":3}', b"[1,]", b"[1}", b"1\0", b'"\\/\\u00E9"', b'"\xc0\x80"', b'"\xe0\x9f\x80"',
+        b"[" * 127 + b"]" * 127, b"[" * 128 + b"]" * 128, b"[" + b"1," * 126 + b"1]", b"[" + b"1," * 127 + b"1]",
+        b"[" + b"0.5," * 5000 + b"1]", b'"' + b"x" * packing.MAX_PACKED_BYTES * 3 + b'"',
+        b"{" + b"".join(b'"%d":0.5,' % number for number in range(127)) + b'"z":0.5}',
+    ],
+    ids=lambda data: repr(data[:24]),
+)  # fmt: skip
+def test_texts_at_the_limits_are_read_alike(json_text: ModuleType, data: bytes) -> None:
+    samples.compare_texts(json_text, data)
+
+
+def test_paths_find_the_same_nodes_with_the_same_work(json_paths: ModuleType, json_text: ModuleType) -> None:
+    random = Random(3)
+    found = 0
+    for _ in range(1500):
+        root = samples.document(random)
+        path = samples.path(random)
+        assert json_paths.plan_of(path) is not None, path
+        found += samples.compare_paths(json_paths, json_text, path, root)
+        assert samples.compare_paths(json_paths, json_text, samples.definite_path(random), root)
+        samples.compare_paths(json_paths, json_text, mutate(random, path, [path], [b" ", b".", b"(", b"@", b"-"]), root)
+    assert found > 1400
+
+
+def test_a_copy_shares_no_container(json_text: ModuleType) -> None:
+    node = {"a": [[1], {"b": []}]}
+    copy = json_text.copy_of(node)
+    copy["a"][0].append(2)
+    copy["a"][1]["b"].append(3)
+    assert node == {"a": [[1], {"b": []}]}
+
+
+def test_documents_share_their_names(json_text: ModuleType) -> None:
+    (one,), (other,) = json_text.decode(b'{"some name":1}', 9), json_text.decode(b'{"some name":2}', 9)
+    assert one is other
+
+
+def test_what_is_no_document_is_refused(json_text: ModuleType, json_paths: ModuleType) -> None:
+    endless: list[object] = []
+    endless.append(endless)
+    for function in (json_text.serialize, json_text.measure, json_text.depth_of, json_text.copy_of):
+        with pytest.raises(RecursionError):
+            function(endless)
+    for node, problem in ((b"x", TypeError), ({1: 2}, TypeError), (inf, ValueError), ("\ud800", UnicodeError)):
+        with pytest.raises(problem):
+            json_text.serialize(node)
+    assert json_paths.select(json_paths.plan_of(b"$..a"), endless, 10_000, None) is None
+    for function in (json_text.decode, json_text.pack, json_text.locate, json_paths.select):
+        with pytest.raises(TypeError):
+            function("1", 1)

@@ -1,0 +1,99 @@
+"""Packed documents behave like all others, and need less memory."""
+
+from __future__ import annotations
+
+import json
+import struct
+from random import Random
+
+import pytest
+
+from miniredis.config.config import Config
+from miniredis.config.reader import read_lines
+from miniredis.modules.json.packing import MAX_PACKED_VALUES
+from miniredis.modules.json.value import MAX_GROWN_BYTES, JsonValue
+from miniredis.testing.memory import MemoryClient, MemoryServer
+from modules import json_samples as samples
+from modules.servers import call, serving
+
+JSON = b"miniredis.modules.json"
+COMMANDS = (
+    "SET P V", "SET P V", "SET P V NX", "SET P V XX", "MSET P V k $.a V", "MERGE P V", "DEL P", "CLEAR P", "GET P",
+    "GET P P", "GET SPACE _ P", "MGET P", "TYPE P", "NUMINCRBY P 2", "NUMMULTBY P 0.5", 'STRAPPEND P "\\n"', "TOGGLE P",
+    "ARRAPPEND P V V", "ARRINSERT P 1 V", "ARRPOP P", "ARRTRIM P 1 2", "ARRLEN P", "OBJKEYS P", "GET",
+)  # fmt: skip
+
+
+def connected(creates: bytes) -> MemoryClient:
+    config = Config()
+    config.load(read_lines(b"json-auto-create-deep-paths " + creates))
+    return MemoryServer(config).connect()
+
+
+def stored(client: MemoryClient) -> JsonValue:
+    value = client.session.context.db.peek(b"k")
+    assert isinstance(value, JsonValue)
+    return value
+
+
+def argument(random: Random, word: str) -> bytes:
+    if word == "V":
+        return samples.written(random, samples.document(random, 1))
+    if word != "P":
+        return word.encode()
+    path = samples.path(random) if random.random() < 0.15 else samples.definite_path(random)
+    return path[1:] if random.random() < 0.2 else path
+
+
+@pytest.mark.parametrize("creates", [b"no", b"yes"])
+def test_each_command_does_the_same_with_a_packed_document(creates: bytes) -> None:
+    random = Random(creates)
+    packed, unpacked = connected(creates), connected(creates)
+    for _ in range(1200):
+        text = samples.written(random, {name: samples.document(random, 2) for name in samples.NAMES[:4]})
+        name, *words = random.choice(COMMANDS).split()
+        command = [f"JSON.{name}".encode(), b"k", *[argument(random, word) for word in words]]
+        for client in (packed, unpacked):
+            client.call(b"JSON.SET", b"k", b"$", text)
+        assert stored(packed).packed
+        stored(unpacked).unpack()
+        assert packed.call(*command) == unpacked.call(*command), (text, command)
+        assert call(packed, "JSON.GET k") == call(unpacked, "JSON.GET k"), (text, command)
+
+
+@pytest.mark.parametrize(
+    "command",
+    [
+        "GET k $..b", "SET k $.o.b 2", "SET k $.new [1]", "NUMINCRBY k .n 1", "ARRAPPEND k $.l 2", "MERGE k $.o {}",
+        "DEL k $.l[0]", "DEL k $.none",
+    ],
+)  # fmt: skip
+def test_a_document_with_an_embedding_stays_packed(command: str) -> None:
+    _, client = serving(JSON)
+    client.call(b"JSON.SET", b"k", b"$", json.dumps({"n": 1, "l": [1], "o": {"b": 1}, "v": [0.25] * 300}).encode())
+    assert not call(client, "JSON." + command).startswith(b"-")
+    assert stored(client).packed and stored(client).memory() < MAX_GROWN_BYTES
+
+
+def test_a_document_with_many_values_is_not_packed() -> None:
+    _, client = serving(JSON)
+    client.call(b"JSON.SET", b"k", b"$", json.dumps([1] * MAX_PACKED_VALUES).encode())
+    assert not stored(client).packed
+    call(client, "JSON.SET k $ {}")
+    for number in range(MAX_GROWN_BYTES // 8):
+        call(client, f"JSON.SET k $.name{number} 1")
+    assert not stored(client).packed and call(client, "JSON.OBJLEN k") == b":%d\r\n" % (MAX_GROWN_BYTES // 8)
+
+
+def test_unpacking_is_counted_even_if_the_command_changes_nothing() -> None:
+    server, client = serving(JSON, maxmemory=b"100mb")
+    client.call(b"JSON.SET", b"k", b"$", json.dumps([{"a": 1}] * 50).encode())
+    before = server.engine.keyspace.memory.used
+    assert call(client, "JSON.DEL k $..none") == b":0\r\n"
+    assert server.engine.keyspace.memory.used > before + 5000
+
+
+def test_a_bson_double_that_json_lacks_becomes_null() -> None:
+    _, client = serving(JSON)
+    client.call(b"JSON.SET", b"k", b"$", b"\0\0\0\0\1a\0" + struct.pack("<d", float("nan")) + b"\0", b"FORMAT", b"BSON")
+    assert call(client, "JSON.GET k") == b"$4\r\nnull\r\n"
