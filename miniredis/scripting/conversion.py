@@ -25,7 +25,7 @@ from miniredis.resp.replies import (
     Status,
     Verbatim,
 )
-from miniredis.scripting.host import FAILURE, STATUS, TABLE
+from miniredis.scripting.host import ENCODED, FAILURE, STATUS, TABLE
 from miniredis.scripting.sandbox import ITEM_BYTES, Sandbox
 
 NO_MEMORY: Final = b"OOM script memory"
@@ -34,7 +34,7 @@ NO_MEMORY: Final = b"OOM script memory"
 def to_lua(sandbox: Sandbox, reply: object, resp: int) -> object:
     """Convert a reply for Lua: to a plain value, or to (value, STATUS, TABLE or FAILURE)."""
     if isinstance(reply, bytes):
-        if len(reply) > 4096 and not sandbox.has_room(len(reply)):
+        if len(reply) > 4096 and not sandbox.has_room_for_reply(len(reply)):
             return NO_MEMORY, FAILURE
         return reply
     if isinstance(reply, Preencoded):
@@ -54,14 +54,29 @@ def to_lua(sandbox: Sandbox, reply: object, resp: int) -> object:
     if isinstance(reply, list):
         size = flat_size(reply)
         if size >= 0:  # a list of strings, by far the most frequent case, needs no conversion
-            return (sandbox.flat_table(reply), TABLE) if sandbox.has_room(size) else (NO_MEMORY, FAILURE)
+            return (sandbox.flat_table(reply), TABLE) if sandbox.has_room_for_reply(size) else (NO_MEMORY, FAILURE)
+    if resp == 2:
+        if isinstance(reply, float):
+            return format_double(reply)
+        if isinstance(reply, MapReply):
+            return to_lua(sandbox, reply.flat, resp)
+        if sandbox.has_bridge() and (isinstance(reply, (EncodedItems, SetReply)) or type(reply) is list):
+            data = encode_reply(reply, resp)
+            if _fits_encoded(sandbox, data):
+                return data, ENCODED
     tree = Tree(resp)
     value = tree.value(reply)
-    if not sandbox.has_room(tree.size):
+    if not sandbox.has_room_for_reply(tree.size):
         return NO_MEMORY, FAILURE
-    if isinstance(value, list | dict):
+    if isinstance(value, (list, dict)):
         return sandbox.table(value), TABLE
     return value
+
+
+def _fits_encoded(sandbox: Sandbox, data: bytes) -> bool:
+    """Whether there is surely room for the values of an encoded reply; each of them has at least four bytes there."""
+    size = len(data) * (ITEM_BYTES // 4)
+    return size < sandbox.max_memory // 4 and sandbox.has_room_for_reply(size)
 
 
 def flat_size(items: list[object]) -> int:
@@ -77,6 +92,8 @@ def flat_size(items: list[object]) -> int:
 def encoded_to_lua(sandbox: Sandbox, data: bytes, resp: int) -> object:
     """As `to_lua`, for a reply that is already encoded."""
     first = data[0] if data else 0
+    if resp == 2 and first != 0 and first != 45 and sandbox.has_bridge() and _fits_encoded(sandbox, data):  # 45: -
+        return data, ENCODED
     if first == 43:  # +
         return data[1:-2], STATUS
     if first == 58:  # :
@@ -166,7 +183,7 @@ class Tree:
         return self._rare(reply)
 
     def _rare(self, reply: object) -> object:
-        if isinstance(reply, float | Double):
+        if isinstance(reply, (float, Double)):
             digits = reply.digits if isinstance(reply, Double) else format_double(reply)
             return {b"double": float(digits)} if self.resp == 3 else self.value(digits)
         if isinstance(reply, MapReply):

@@ -11,6 +11,8 @@ STATUS: Final = 1
 TABLE: Final = 2
 FAILURE: Final = 3
 EXHAUSTED: Final = 4
+#: A reply in RESP2, which only the bridge in C can take.
+ENCODED: Final = 5
 
 
 class ScriptFailure(Exception):

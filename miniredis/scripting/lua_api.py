@@ -1,4 +1,4 @@
-"""Lua code: the `redis`, `bit` and `struct` tables; `bit` and `struct` call functions of the host.
+"""Lua code: the `redis`, `bit` and `struct` tables; `bit` and `struct` call functions in C or of the host.
 
 Functions of the host never raise exceptions; they return a value, or a value and its kind.
 """
@@ -48,7 +48,7 @@ end
 local function is_text(count, value) return count == 1 and type(value) == "string" end
 
 local api = {
-  call = tools.call or call, pcall = tools.pcall or pcall,
+  call = tools.native.call or call, pcall = tools.native.pcall or pcall,
   LOG_DEBUG = 0, LOG_VERBOSE = 1, LOG_NOTICE = 2, LOG_WARNING = 3,
   REPL_NONE = 0, REPL_AOF = 1, REPL_SLAVE = 2, REPL_REPLICA = 2, REPL_ALL = 3,
   REDIS_VERSION = host.version, REDIS_VERSION_NUM = host.version_number,
@@ -192,7 +192,12 @@ base.bit = {}
 for _, name in next, {
   "tobit", "bnot", "band", "bor", "bxor", "lshift", "rshift", "arshift", "rol", "ror", "bswap", "tohex",
 } do
-  base.bit[name] = function(...) return value_of(host_bit(name, ...)) end
+  local usual = tools.native[name]
+  base.bit[name] = function(...)
+    local bits = usual and usual(...)
+    if bits then return bits end
+    return value_of(host_bit(name, ...))
+  end
 end
 -- The host returns the next position before the values, or false and an error.  Scripts get the position last.
 local function values_of(position, ...)
@@ -204,10 +209,19 @@ local function values_of(position, ...)
   values[count + 1] = position
   return unpack(values, 1, count + 1)
 end
+local usual_pack, usual_unpack = tools.native.struct_pack, tools.native.struct_unpack
 base.struct = {
-  pack = function(...) return value_of(host_pack(...)) end,
+  pack = function(...)
+    local packed = usual_pack and usual_pack(...)
+    if packed then return packed end
+    return value_of(host_pack(...))
+  end,
   size = function(...) return value_of(host_size(...)) end,
-  unpack = function(...) return values_of(host_unpack(...)) end,
+  unpack = function(...)
+    -- A second call costs less than a table for the results of the first.
+    if usual_unpack and usual_unpack(...) then return usual_unpack(...) end
+    return values_of(host_unpack(...))
+  end,
 }
 return api, loading_api, functions
 """

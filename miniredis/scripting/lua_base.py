@@ -34,10 +34,11 @@ local concat, byte, dump, gsub = table.concat, string.byte, string.dump, string.
 local pairs, ipairs, next, tostring, tonumber = pairs, ipairs, next, tostring, tonumber
 local collectgarbage = collectgarbage
 local as_function = python.as_function
--- If native/scripting/lua_bridge.c was built, it makes the calls between Lua and Python.
-local is_over, touch, redis_call, redis_pcall, enter_by = as_function(host.is_over), function() end
+-- If native/scripting/lua_bridge.c was built, it makes the calls between Lua and Python, and has the usual cases of
+-- some library functions.  These return nothing in other cases.
 local attach = host.bridge and package.loadlib(host.bridge_library, "attach_bridge")
-if attach then redis_call, redis_pcall, is_over, touch, enter_by = attach(host.bridge) end
+local native = attach and attach(host.bridge) or {}
+local is_over, touch = native.is_over or as_function(host.is_over), native.touch or function() end
 
 local SCRIPT, LIBRARY = "@user_script", "@user_function"
 local READONLY = "Attempt to modify a readonly table"
@@ -274,8 +275,7 @@ local encode = make_encoder(state, host.shown_double)
 local pack = as_function(host.pack)
 local tools = {
   as_function = as_function, bad_argument = bad_argument, freeze = freeze, contents_of = contents_of, copy = copy,
-  newproxy = newproxy, getmetatable = getmetatable, stop = stop, EXHAUSTED = 4, touch = touch,
-  call = redis_call, pcall = redis_pcall,
+  newproxy = newproxy, getmetatable = getmetatable, stop = stop, EXHAUSTED = 4, touch = touch, native = native,
 }
 
 -- Raise errors of a library function at the line that called it, as functions in C do.
@@ -283,8 +283,14 @@ local function results_or_failure(ok, ...)
   if ok then return ... end
   raise(without_place((...)), 3)
 end
-local function guarded(f)
-  return function(...) return results_or_failure(raw_pcall(f, ...)) end
+-- `usual` is tried first, if there is one.
+local function guarded(f, usual)
+  if not usual then return function(...) return results_or_failure(raw_pcall(f, ...)) end end
+  return function(...)
+    local result = usual(...)
+    if result ~= nil then return result end
+    return results_or_failure(raw_pcall(f, ...))
+  end
 end
 tools.guarded = guarded
 local reset_json
@@ -431,7 +437,7 @@ function program.reset()
 end
 
 function program.collect() collectgarbage("collect") end
-if enter_by then enter_by(prepared, functions, base, state, located, outcome, stop) end
+if native.enter_by then native.enter_by(prepared, functions, base, state, located, outcome, stop) end
 sethook(hook, "", HOOK_INSTRUCTIONS)
 return program
 """

@@ -1,7 +1,7 @@
 """Lua code: the cjson library as in Redis (lua-cjson 2.1).
 
 Encoding uses raw access and never calls metamethods; depth and sparse arrays have the same limits.  Settings that a
-script changes are reset before the next one.
+script changes are reset before the next one.  native/scripting/lua_cjson.h has the usual cases in C.
 """
 
 from __future__ import annotations
@@ -41,11 +41,15 @@ local function utf8(code)
               0x80 + floor(code / 0x40) % 0x40, 0x80 + code % 0x40)
 end
 
+-- The settings that the functions in C read too, as indexes in `limits`.
+local RATIO, SAFE, ENCODE_DEPTH, DECODE_DEPTH, PRECISION = 1, 2, 3, 4, 5
+
 local function new()
-  local convert, ratio, safe = false, 2, 10
-  local encode_depth, decode_depth, precision, keep_buffer = 1000, 1000, 14, true
-  local encode_invalid, decode_invalid = false, true
+  local convert, keep_buffer, encode_invalid, decode_invalid = false, true, false, true
+  local limits = {2, 10, 1000, 1000, 14}
   local number_format = "%.14g"
+  local usual_encode, usual_decode
+  if tools.native.json then usual_encode, usual_decode = tools.native.json(null, limits) end
 
   local function cannot(kind, why) raise("Cannot serialise " .. kind .. ": " .. why, 0) end
 
@@ -56,7 +60,7 @@ local function new()
       if key > max then max = key end
       items = items + 1
     end
-    if ratio > 0 and max > items * ratio and max > safe then
+    if limits[RATIO] > 0 and max > items * limits[RATIO] and max > limits[SAFE] then
       if not convert then cannot("table", "excessively sparse array") end
       return -1
     end
@@ -91,7 +95,7 @@ local function new()
       cannot(kind, "type not supported")
     end
     depth = depth + 1
-    if depth > encode_depth then
+    if depth > limits[ENCODE_DEPTH] then
       raise("Cannot serialise, excessive nesting (" .. depth .. ")", 0)
     end
     local length = array_length(value)
@@ -223,7 +227,7 @@ local function new()
   local value_at
 
   local function deeper(depth, position)
-    if depth > decode_depth then
+    if depth > limits[DECODE_DEPTH] then
       raise("Found too many nested data structures (" .. depth .. ") at character " .. position - 1, 0)
     end
   end
@@ -297,7 +301,7 @@ local function new()
     local out = {}
     append(out, 0, (...), 0)
     return concat(out)
-  end)
+  end, usual_encode)
   cjson.decode = tools.guarded(function(...)
     if select("#", ...) ~= 1 then raise("bad argument #1 to 'decode' (expected 1 argument)", 0) end
     local given = ...
@@ -312,7 +316,7 @@ local function new()
     if position <= size and byte(text, position) ~= 0 then unexpected("the end", position) end
     text = nil
     return value
-  end)
+  end, usual_decode)
 
   -- The functions for settings; each returns the new values.
   local function whole(name, value, number, least, most)
@@ -341,26 +345,26 @@ local function new()
   function cjson.encode_sparse_array(a, b, c)
     local wanted = option("encode_sparse_array", a)
     if wanted ~= nil then convert = wanted end
-    ratio = whole("encode_sparse_array", b, 2, 0, 2147483647) or ratio
-    safe = whole("encode_sparse_array", c, 3, 0, 2147483647) or safe
+    limits[RATIO] = whole("encode_sparse_array", b, 2, 0, 2147483647) or limits[RATIO]
+    limits[SAFE] = whole("encode_sparse_array", c, 3, 0, 2147483647) or limits[SAFE]
     touch()
-    return convert, ratio, safe
+    return convert, limits[RATIO], limits[SAFE]
   end
   function cjson.encode_max_depth(depth)
-    encode_depth = whole("encode_max_depth", depth, 1, 1, 2147483647) or encode_depth
+    limits[ENCODE_DEPTH] = whole("encode_max_depth", depth, 1, 1, 2147483647) or limits[ENCODE_DEPTH]
     touch()
-    return encode_depth
+    return limits[ENCODE_DEPTH]
   end
   function cjson.decode_max_depth(depth)
-    decode_depth = whole("decode_max_depth", depth, 1, 1, 2147483647) or decode_depth
+    limits[DECODE_DEPTH] = whole("decode_max_depth", depth, 1, 1, 2147483647) or limits[DECODE_DEPTH]
     touch()
-    return decode_depth
+    return limits[DECODE_DEPTH]
   end
   function cjson.encode_number_precision(digits)
-    precision = whole("encode_number_precision", digits, 1, 1, 14) or precision
-    number_format = "%." .. precision .. "g"
+    limits[PRECISION] = whole("encode_number_precision", digits, 1, 1, 14) or limits[PRECISION]
+    number_format = "%." .. limits[PRECISION] .. "g"
     touch()
-    return precision
+    return limits[PRECISION]
   end
   function cjson.encode_keep_buffer(value)
     local wanted = option("encode_keep_buffer", value)
@@ -380,9 +384,8 @@ local function new()
   local function reset()
     if not touched then return end
     touched = false
-    convert, ratio, safe = false, 2, 10
-    encode_depth, decode_depth, precision, keep_buffer = 1000, 1000, 14, true
-    encode_invalid, decode_invalid, number_format = false, true, "%.14g"
+    convert, keep_buffer, encode_invalid, decode_invalid, number_format = false, true, false, true, "%.14g"
+    limits[1], limits[2], limits[3], limits[4], limits[5] = 2, 10, 1000, 1000, 14
   end
   return cjson, reset
 end

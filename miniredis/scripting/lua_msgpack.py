@@ -1,4 +1,7 @@
-"""Lua code: the cmsgpack library as in Redis (lua-cmsgpack 0.4); the host encodes doubles."""
+"""Lua code: the cmsgpack library as in Redis (lua-cmsgpack 0.4); the host encodes doubles.
+
+native/scripting/lua_cmsgpack.h has the usual cases in C.
+"""
 
 from __future__ import annotations
 
@@ -10,6 +13,7 @@ local type, next, rawget, select, raise = type, next, rawget, select, error
 local tostring, tonumber, unpack = tostring, tonumber, unpack
 local concat, char, byte, sub, floor, huge = table.concat, string.char, string.byte, string.sub, math.floor, math.huge
 local to_float, from_float = tools.as_function(host.msgpack_float), tools.as_function(host.msgpack_number)
+local unpack_at = tools.native.unpack_at
 
 local DEEPEST = 16
 -- The maximum number of results; more could overflow Lua's stack.
@@ -199,7 +203,10 @@ local function decode(given, limit, offset, with_offset)
   while position <= size and count < limit do
     if count >= MAX_RESULTS then raise("too many values to unpack", 0) end
     count = count + 1
-    values[count], position = value_at(position, 0)
+    local value, after
+    if unpack_at then value, after = unpack_at(text, position) end
+    if not after then value, after = value_at(position, 0) end
+    values[count], position = value, after
   end
   text = nil
   if with_offset then return position > size and -1 or position - 1, unpack(values, 1, count) end
@@ -216,9 +223,12 @@ cmsgpack.pack = tools.guarded(function(...)
   local out, n = {}, 0
   for i = 1, count do n = append(out, n, (select(i, ...)), 0) end
   return concat(out)
-end)
+end, tools.native.pack)
 cmsgpack.unpack = tools.guarded(function(...)
   return decode(text_argument("unpack", ...), 0, 0, false)
+end, unpack_at and function(given)
+  local value, after = unpack_at(given, 1)
+  if after and after > #given then return value end
 end)
 local function offset_argument(name, number, value)
   if value == nil then return 0 end

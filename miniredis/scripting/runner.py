@@ -24,7 +24,7 @@ from miniredis.dispatch.rules import Rule
 from miniredis.dispatch.sinks import FOR_ALL
 from miniredis.resp.errors import ReplyError, error
 from miniredis.resp.numbers import INT64_MAX, INT64_MIN
-from miniredis.resp.replies import Preencoded
+from miniredis.resp.replies import EncodedItems, MapReply, Preencoded, SetReply, Status
 from miniredis.scripting.conversion import to_lua, words_of
 from miniredis.scripting.host import (
     FAILURE,
@@ -344,6 +344,8 @@ class ScriptRunner(ScriptHost):
             or isinstance(reply, int)
             or isinstance(reply, Preencoded)
             or isinstance(reply, list)
+            or isinstance(reply, float)
+            or isinstance(reply, (EncodedItems, MapReply, SetReply, Status))
             or not isinstance(reply, Deferred)
         ):
             return to_lua(self.sandbox, reply, session.context.resp)

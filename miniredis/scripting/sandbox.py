@@ -278,6 +278,13 @@ class Sandbox:
             return items
         return self.runtime.table_from(items, recursive=False)
 
+    def has_bridge(self) -> bool:
+        return self._enter is not None
+
+    def has_room_for_reply(self, size: int) -> bool:
+        """As `has_room`; the bridge has checked before the command that the reserve is free."""
+        return (size <= MARGIN // 4 and self._enter is not None) or self.has_room(size)
+
     def has_room(self, size: int) -> bool:
         """Whether `size` more bytes fit, if necessary after a garbage collection."""
         most = self.max_memory - MARGIN

@@ -13,12 +13,14 @@
 #define PY_SSIZE_T_CLEAN
 #include <Python.h>
 #include <dlfcn.h>
+#include <float.h>
 #include <math.h>
 #include <stddef.h>
 #include <string.h>
 #include <structmember.h>
 
-#include "../common/digits.h"
+#include "../common/double_text.h"
+#include "../common/json_tokens.h"
 
 /* -- declarations from lua.h of Lua 5.1 */
 
@@ -54,6 +56,9 @@ enum { LUA_TNIL, LUA_TBOOLEAN, LUA_TLIGHTUSERDATA, LUA_TNUMBER, LUA_TSTRING, LUA
     X(void, lua_rawgeti, (lua_State *, int, int))                                                                      \
     X(void, lua_rawseti, (lua_State *, int, int))                                                                      \
     X(void, lua_rawset, (lua_State *, int))                                                                            \
+    X(void, lua_setfield, (lua_State *, int, const char *))                                                            \
+    X(int, lua_next, (lua_State *, int))                                                                               \
+    X(int, lua_rawequal, (lua_State *, int, int))                                                                      \
     X(void, lua_call, (lua_State *, int, int))                                                                         \
     X(int, lua_pcall, (lua_State *, int, int, int))                                                                    \
     X(int, lua_error, (lua_State *))                                                                                   \
@@ -91,7 +96,13 @@ find_functions(const char *path)
 /* -- a bridge; each sandbox has one */
 
 /* Kinds of values from the host; see miniredis/scripting/host.py. */
-enum { STATUS = 1, TABLE, FAILURE, EXHAUSTED };
+enum { STATUS = 1, TABLE, FAILURE, EXHAUSTED, ENCODED };
+
+/* Deeper tables and longer results are left to code in Lua, which has a limit on its memory and can be interrupted. */
+#define MAX_LEVELS 100
+#define MAX_OUTPUT (8 << 20)
+/* Libraries convert so many bytes in about a millisecond. */
+#define BYTES_PER_CHECK (1 << 17)
 
 typedef struct {
     PyObject_HEAD
@@ -105,6 +116,8 @@ typedef struct {
     PyObject *memory_error, *lua_error;
     PyObject *reply;
     PyObject *name; /* of the last command; reused because its hash is cached */
+    size_t work;    /* bytes that libraries have converted since they asked `is_over` */
+    Output out;
 } Bridge;
 
 static int
@@ -140,6 +153,7 @@ Bridge_dealloc(Bridge *self)
 {
     PyObject_GC_UnTrack(self);
     Bridge_clear(self);
+    free(self->out.start);
     Py_TYPE(self)->tp_free((PyObject *)self);
 }
 
@@ -165,6 +179,7 @@ Bridge_init(Bridge *self, PyObject *args, PyObject *kwargs)
     self->memory_error = Py_NewRef(memory_error);
     self->lua_error = Py_NewRef(lua_error);
     self->most_kb = (int)(most_bytes >> 10);
+    self->out.most = MAX_OUTPUT;
     return 0;
 }
 
@@ -243,6 +258,8 @@ value_at(lua_State *L, int index)
     }
 }
 
+#include "lua_replies.h"
+
 /* -- from Lua to Python */
 
 /* The name of a command as bytes: a new reference, or NULL with an exception. */
@@ -274,6 +291,11 @@ words_of(lua_State *L, Bridge *self, int count, int *is_plain)
             if (is_whole(number) && fabs(number) < 1e17) {
                 char digits[INTEGER_TEXT];
                 word = PyBytes_FromStringAndSize(digits, put_signed(digits, (long long)number) - digits);
+            }
+            else if (isfinite(number)) {
+                char digits[DOUBLE_TEXT];
+                int size = double_text(number, digits);
+                word = size < 0 ? NULL : PyBytes_FromStringAndSize(digits, size);
             }
             else {
                 word = PyFloat_FromDouble(number);
@@ -309,6 +331,7 @@ fail(lua_State *L, const char *text, size_t size, int raises)
 }
 
 #define INTERNAL_ERROR "ERR internal error"
+#define MAX_ENCODED_LEVELS 1000
 
 /* Push the reply of the host in `self->reply`. */
 static int
@@ -330,7 +353,12 @@ give(lua_State *L, Bridge *self, int raises)
         lua_createtable(L, 0, 1);
         lua_pushlstring(L, "ok", 2);
     }
-    if (!push(L, reply)) {
+    if (kind == ENCODED && PyBytes_CheckExact(reply)) {
+        const char *data = PyBytes_AS_STRING(reply);
+        if (push_encoded(L, data, data + PyBytes_GET_SIZE(reply), MAX_ENCODED_LEVELS) == NULL)
+            return fail(L, INTERNAL_ERROR, sizeof(INTERNAL_ERROR) - 1, raises);
+    }
+    else if (!push(L, reply)) {
         PyErr_Clear();
         return fail(L, INTERNAL_ERROR, sizeof(INTERNAL_ERROR) - 1, raises);
     }
@@ -391,11 +419,10 @@ redis_pcall(lua_State *L)
     return answer(L, 0);
 }
 
-/* Whether the script must end; called regularly by Lua's hook.  Lets other Python threads run. */
+/* Whether the script must end.  Lets other Python threads run. */
 static int
-is_over(lua_State *L)
+must_end(Bridge *self)
 {
-    Bridge *self = lua_touserdata(L, UPVALUE(1));
     PyGILState_STATE state = PyGILState_UNLOCKED;
     int is_inside = self->is_inside, over;
     PyObject *said;
@@ -412,7 +439,14 @@ is_over(lua_State *L)
     Py_XDECREF(said);
     if (!is_inside)
         PyGILState_Release(state);
-    lua_pushboolean(L, over);
+    return over;
+}
+
+/* Called regularly by Lua's hook. */
+static int
+is_over(lua_State *L)
+{
+    lua_pushboolean(L, must_end(lua_touserdata(L, UPVALUE(1))));
     return 1;
 }
 
@@ -426,12 +460,46 @@ touch(lua_State *L)
     return 0;
 }
 
+/* -- libraries */
+
+/* Lua's hook counts only instructions, so a loop over large values would not be noticed for minutes. */
+static void
+count_work(lua_State *L, Bridge *self, size_t bytes)
+{
+    self->work += bytes;
+    if (self->work < BYTES_PER_CHECK)
+        return;
+    self->work = 0;
+    if (must_end(self) && lua_checkstack(L, 1)) {
+        lua_rawgeti(L, LUA_REGISTRYINDEX, self->stop);
+        lua_call(L, 0, 0); /* raises an error */
+    }
+}
+
+/* Return the output as a string if it is complete, else nothing. */
+static int
+give_output(lua_State *L, Bridge *self, int is_complete)
+{
+    size_t size = output_size(&self->out);
+    if (is_complete)
+        lua_pushlstring(L, self->out.start, size);
+    clear_output(&self->out);
+    count_work(L, self, size);
+    return is_complete;
+}
+
+#include "lua_bit.h"
+#include "lua_cjson.h"
+#include "lua_cmsgpack.h"
+#include "lua_struct.h"
+
 /* -- from Python to Lua */
 
 typedef struct {
     Bridge *bridge;
     PyObject *keys, *argv;
     int id, resp, is_function;
+    int is_encoded; /* the reply is in the bridge's output */
 } Visit;
 
 enum { PREPARED = 1, FUNCTIONS_BY_ID, BASE, STATE, LOCATED, OUTCOME, KEYS_NAME, ARGV_NAME };
@@ -445,35 +513,10 @@ set_number(lua_State *L, int table, const char *name, size_t size, int number)
 }
 
 #define ENCODED_REPLY 3 /* REPLY in miniredis/scripting/sandbox.py */
-#define LONGEST_STATUS 60
 
-/* If the table on the stack is a short status, {ok = text}, push what `outcome` returns for it; else return 0. */
-static int
-push_status(lua_State *L)
-{
-    char line[LONGEST_STATUS + 3];
-    const char *text;
-    size_t size;
-    lua_pushlstring(L, "err", 3);
-    lua_rawget(L, -2);
-    lua_pushlstring(L, "ok", 2);
-    lua_rawget(L, -3);
-    if (lua_type(L, -2) != LUA_TSTRING && lua_type(L, -1) == LUA_TSTRING) {
-        text = lua_tolstring(L, -1, &size);
-        if (size <= LONGEST_STATUS && memchr(text, '\r', size) == NULL && memchr(text, '\n', size) == NULL) {
-            line[0] = '+';
-            memcpy(line + 1, text, size);
-            memcpy(line + 1 + size, "\r\n", 2);
-            lua_pushlstring(L, line, size + 3);
-            lua_pushnumber(L, ENCODED_REPLY);
-            return 2;
-        }
-    }
-    lua_settop(L, -3);
-    return 0;
-}
-
-/* Run a script or function in a protected call; return a plain value, or the result of `outcome`. */
+/* Run a script or function in a protected call; return a plain value, nothing if it has encoded the
+ * reply, or the result of `outcome`.
+ */
 static int
 enter(lua_State *L)
 {
@@ -507,8 +550,13 @@ enter(lua_State *L)
     type = lua_type(L, -1);
     if (!failed && !self->is_touched && type <= LUA_TSTRING && type != LUA_TLIGHTUSERDATA)
         return 1;
-    if (!failed && !self->is_touched && type == LUA_TTABLE && push_status(L))
-        return 2;
+    if (!failed && !self->is_touched && type == LUA_TTABLE) {
+        clear_output(&self->out);
+        visit->is_encoded = add_reply(L, &self->out, visit->resp, MAX_LEVELS);
+        if (visit->is_encoded)
+            return 0;
+        lua_settop(L, 3);
+    }
     lua_pushvalue(L, UPVALUE(OUTCOME));
     lua_pushboolean(L, !failed);
     lua_pushvalue(L, -3);
@@ -539,6 +587,7 @@ Bridge_run(Bridge *self, PyObject *const *args, Py_ssize_t nargs)
     visit.keys = args[2];
     visit.argv = args[3];
     visit.is_function = args[4] == Py_True;
+    visit.is_encoded = 0;
     if (PyErr_Occurred())
         return NULL;
     if (PyList_GET_SIZE(visit.keys) + PyList_GET_SIZE(visit.argv) > 0 && is_exhausted(L, self)) {
@@ -556,6 +605,8 @@ Bridge_run(Bridge *self, PyObject *const *args, Py_ssize_t nargs)
     count = lua_gettop(L) - before;
     if (failed)
         PyErr_SetString(failed == LUA_ERRMEM ? self->memory_error : self->lua_error, "the script did not end by itself");
+    else if (visit.is_encoded)
+        result = Py_BuildValue("(y#i)", self->out.start, (Py_ssize_t)output_size(&self->out), ENCODED_REPLY);
     else if (count == 1)
         result = value_at(L, before + 1);
     else {
@@ -570,6 +621,7 @@ Bridge_run(Bridge *self, PyObject *const *args, Py_ssize_t nargs)
         }
     }
     lua_settop(L, before);
+    clear_output(&self->out);
     return result;
 }
 
@@ -588,22 +640,32 @@ enter_by(lua_State *L)
     return 0;
 }
 
-/* Lua: attach_bridge(address) -> call, pcall, is_over, touch, enter_by */
+/* Lua: attach_bridge(address) -> a table of functions */
 #define EXPORTED __attribute__((visibility("default")))
 EXPORTED int attach_bridge(lua_State *L);
 EXPORTED int
 attach_bridge(lua_State *L)
 {
-    static const lua_CFunction given[] = {redis_call, redis_pcall, is_over, touch, enter_by};
+    static const struct {
+        const char *name;
+        lua_CFunction function;
+    } given[] = {
+        {"call", redis_call},   {"pcall", redis_pcall},   {"is_over", is_over},   {"touch", touch},
+        {"enter_by", enter_by}, {"json", json_functions}, {"pack", msgpack_pack}, {"unpack_at", msgpack_unpack_at},
+        {"struct_pack", struct_pack}, {"struct_unpack", struct_unpack},
+    };
     Bridge *self = (Bridge *)(uintptr_t)lua_tonumber(L, 1);
     size_t index;
     self->L = L;
     keep_freed_blocks(L);
+    lua_createtable(L, 0, 0);
     for (index = 0; index < sizeof(given) / sizeof(*given); index++) {
         lua_pushlightuserdata(L, self);
-        lua_pushcclosure(L, given[index], 1);
+        lua_pushcclosure(L, given[index].function, 1);
+        lua_setfield(L, -2, given[index].name);
     }
-    return (int)index;
+    add_bit_functions(L);
+    return 1;
 }
 
 static PyObject *
@@ -664,6 +726,7 @@ PyMODINIT_FUNC
 PyInit__lua_bridge(void)
 {
     PyObject *made;
+    prepare_decimals();
     if (PyType_Ready(&BridgeType) < 0)
         return NULL;
     made = PyModule_Create(&module);

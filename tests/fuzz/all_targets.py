@@ -12,6 +12,6 @@ TARGETS: Final[dict[str, Target]] = {
     for target in (
         streams.REQUESTS, streams.REPLIES, values.RESTORE, streams.RDB, streams.AOF, texts.MANIFEST, texts.CONFIG,
         texts.ACL, texts.FRAMES, texts.BINARY_FRAMES, texts.NODES, texts.SENTINEL, texts.GLOB, texts.LUA, calls.CALLS,
-        documents.JSON,
+        documents.JSON, documents.LIBRARIES,
     )
 }  # fmt: skip

@@ -8,12 +8,14 @@ from __future__ import annotations
 import json
 import math
 import struct
+from random import Random
 
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from miniredis.formats.crc64 import crc64
+from scripting import library_samples
 
 from oracle.comparison import Peer
 from oracle.normalise import elements
@@ -806,6 +808,10 @@ def test_random_bit_operations_agree_with_redis(oracle: Peer, number: float, who
     if math.isfinite(number):
         calls.append(f"bit.tobit({literal})")
     oracle.compare(evals([f"return tostring({call})" for call in calls]))
+
+
+def test_seeded_calls_of_the_libraries_agree_with_redis(oracle: Peer) -> None:
+    oracle.compare([[b"EVAL", script, b"0", *argv] for script, argv in library_samples.calls(Random(2), 300)])
 
 
 def test_newer_scripting_features_agree_with_valkey(valkey_oracle: Peer) -> None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import gc
 import weakref
 from collections.abc import Callable
+from math import inf
 from types import ModuleType
 
 import pytest
@@ -49,8 +50,15 @@ def run(sandbox: Sandbox) -> Callable[..., object]:
 
 
 def test_the_bridge_converts_command_arguments(host: EchoingHost, run: Callable[..., object]) -> None:
-    run(b"redis.call('a', 1, -5, 2^53) redis.call('b', 1.5) redis.call('c', true, {}) redis.call()")
-    assert host.calls == [[b"a", b"1", b"-5", b"9007199254740992"], (b"b", 1.5), (b"c", None, None), ()]
+    run(b"redis.call('a', 1, -5, 2^53) redis.call('b', 1.5, 1e300)")
+    run(b"redis.call('b', 1/0) redis.call('c', true, {}) redis.call()")
+    assert host.calls == [
+        [b"a", b"1", b"-5", b"9007199254740992"],
+        [b"b", b"1.5", b"1e+300"],
+        (b"b", inf),
+        (b"c", None, None),
+        (),
+    ]
 
 
 def test_the_bridge_passes_keys_and_arguments(run: Callable[..., object]) -> None:
