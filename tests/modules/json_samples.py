@@ -93,7 +93,7 @@ def _result(function: Callable[..., object], *arguments: object) -> str:
 
 def compare_texts(native: Any, data: bytes, deepest: int = text.DEEPEST) -> bool:
     """Check the functions of json_text.c for any bytes; return whether those are JSON."""
-    expected = _result(text.python_decode, data, deepest)
+    expected = _result(text.decode_in_python, data, deepest)
     assert _result(native.decode, data, deepest) == expected, data
     packed = native.pack(data, deepest)
     if expected == "invalid":
@@ -101,10 +101,13 @@ def compare_texts(native: Any, data: bytes, deepest: int = text.DEEPEST) -> bool
         return False
     repeats: list[bool] = []
     json.loads(data, object_pairs_hook=lambda pairs: repeats.append(len(dict(pairs)) < len(pairs)))
-    assert packed == (b"" if any(repeats) else packing.python_pack(data, deepest)), data
+    assert packed == (b"" if any(repeats) else packing.pack_in_python(data, deepest)), data
     node = native.decode(data, deepest)
-    assert native.serialize(node) == text.python_serialize(node), data
-    assert (native.measure(node), native.depth_of(node)) == (text.python_measure(node), text.python_depth_of(node))
+    assert native.serialize(node) == text.serialize_in_python(node), data
+    assert (native.measure(node), native.depth_of(node)) == (
+        text.measure_in_python(node),
+        text.depth_of_in_python(node),
+    )
     assert repr(native.copy_of(node)) == expected
     return True
 
@@ -131,8 +134,8 @@ def compare_paths(native_paths: Any, native_text: Any, full: bytes, root: Any) -
     assert native_paths.select(plan, root, used, None) is not None, (full, root)
     assert native_paths.select(plan, root, used - 1, None) is None, (full, root)
     if all(isinstance(step, (str, int)) for step in plan):
-        packed = text.python_serialize(root)
+        packed = text.serialize_in_python(root)
         start, end = native_text.locate(packed, plan)
-        assert (start, end) == packing.python_locate(packed, plan), (full, packed)
-        assert packed[start:end] == b"".join(map(text.python_serialize, nodes)), (full, packed)
+        assert (start, end) == packing.locate_in_python(packed, plan), (full, packed)
+        assert packed[start:end] == b"".join(map(text.serialize_in_python, nodes)), (full, packed)
     return True

@@ -30,7 +30,7 @@ def _count_values(node: Json) -> int:
     return 1
 
 
-def python_pack(text: bytes, deepest: int) -> bytes:
+def pack_in_python(text: bytes, deepest: int) -> bytes:
     """The packed form of a JSON text; empty if the text is invalid, too deep or too large for that.
 
     The version in C does not pack an object that repeats a name either.
@@ -67,7 +67,7 @@ def _element(words: str, at: int, index: int) -> int:
     return starts[max(index, -len(starts))] if starts and index < len(starts) else 0
 
 
-def python_locate(text: bytes, keys: Keys) -> tuple[int, int]:
+def locate_in_python(text: bytes, keys: Keys) -> tuple[int, int]:
     """The start and end of a node in a packed document; (0, 0) if it has no such node."""
     if not keys:
         return 0, len(text)
@@ -80,5 +80,5 @@ def python_locate(text: bytes, keys: Keys) -> tuple[int, int]:
     return at, _end_of(words, at)
 
 
-pack: Final[Callable[[bytes, int], bytes]] = from_native("json_text", "pack", python_pack)
-locate: Final[Callable[[bytes, Keys], tuple[int, int]]] = from_native("json_text", "locate", python_locate)
+pack: Final[Callable[[bytes, int], bytes]] = from_native("json_text", "pack", pack_in_python)
+locate: Final[Callable[[bytes, Keys], tuple[int, int]]] = from_native("json_text", "locate", locate_in_python)

@@ -471,9 +471,9 @@ def _simple_keys(full: bytes) -> list[str | int]:
     return [name.decode() if name else int(index) for name, index in SIMPLE_STEP.findall(full)]
 
 
-def python_plan_of(full: bytes) -> list[object] | None:
+def plan_of_in_python(full: bytes) -> list[object] | None:
     """The steps of a JSONPath for `select`, or None.  Those are names and indexes; the version in C has more kinds."""
     return [*_simple_keys(full)] if SIMPLE.fullmatch(full) else None
 
 
-plan_of: Final[Callable[[bytes], list[object] | None]] = from_native("json_paths", "plan_of", python_plan_of)
+plan_of: Final[Callable[[bytes], list[object] | None]] = from_native("json_paths", "plan_of", plan_of_in_python)

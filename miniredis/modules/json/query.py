@@ -227,7 +227,7 @@ def constant_operand(operand: Operand) -> Operand:
     return values
 
 
-def python_select(plan: list[object], root: Json, operations: int, places: list[Keys] | None) -> list[Json] | None:
+def select_in_python(plan: list[object], root: Json, operations: int, places: list[Keys] | None) -> list[Json] | None:
     """The nodes that a plan from `plan_of` finds; `places` gets their keys.
 
     The version in C returns None if it needs more operations, or cannot decide a condition.
@@ -249,5 +249,5 @@ def python_select(plan: list[object], root: Json, operations: int, places: list[
 
 
 select: Final[Callable[[list[object], Json, int, list[Keys] | None], list[Json] | None]] = from_native(
-    "json_paths", "select", python_select
+    "json_paths", "select", select_in_python
 )

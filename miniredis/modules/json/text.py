@@ -1,7 +1,7 @@
 """Parse, serialize, copy and measure JSON.
 
 Numbers are signed or unsigned 64-bit integers, or doubles.  The nesting of documents is limited, so that code may
-process them recursively.  The functions named `python_*` have twins in native/json/json_text.c.
+process them recursively.  The functions named `*_in_python` have twins in native/json/json_text.c.
 """
 
 from __future__ import annotations
@@ -62,7 +62,7 @@ BLANKS: Final = " \t\n\r"
 NUMBER_CHARACTERS: Final = frozenset(".eE0123456789")
 
 
-def python_depth_of(document: Json) -> int:
+def depth_of_in_python(document: Json) -> int:
     """The nesting depth, computed without recursion."""
     deepest = 0
     waiting: list[tuple[Json, int]] = [(document, 1)]
@@ -85,14 +85,14 @@ def _decode_first(text: bytes, deepest: int) -> tuple[Json, str]:
         document, end = DECODER.raw_decode(words)
     except RecursionError as problem:
         raise ValueError(str(problem)) from None
-    if text.count(b"[") + text.count(b"{") > deepest and python_depth_of(document) > deepest:
+    if text.count(b"[") + text.count(b"{") > deepest and depth_of_in_python(document) > deepest:
         raise ValueError("recursion limit exceeded")
     if b"\\u" in text:
-        python_serialize(document)  # raises an error for half of a surrogate pair
+        serialize_in_python(document)  # raises an error for half of a surrogate pair
     return document, words[end:]
 
 
-def python_decode(text: bytes, deepest: int) -> Json:
+def decode_in_python(text: bytes, deepest: int) -> Json:
     """Parse a text that is one JSON value.  Raises ValueError."""
     document, rest = _decode_first(text, deepest)
     if rest.strip(BLANKS):
@@ -127,7 +127,7 @@ def too_deep() -> ReplyError:
     return error(b"the document would nest deeper than %d" % DEEPEST)
 
 
-def python_serialize(document: Json) -> bytes:
+def serialize_in_python(document: Json) -> bytes:
     """The most compact JSON text."""
     text = ENCODER.encode(document)
     if EXPONENT.search(text):
@@ -192,16 +192,16 @@ def _write_spaced(node: Json, parts: list[bytes], newline: bytes, indent: bytes,
     parts.append(newline + indent * (depth - 1) + (b"}" if is_object else b"]"))
 
 
-def python_copy_of(document: Json) -> Json:
+def copy_of_in_python(document: Json) -> Json:
     """A deep copy; the recursion is safe because the nesting is limited."""
     if isinstance(document, dict):
-        return {name: python_copy_of(child) for name, child in document.items()}
+        return {name: copy_of_in_python(child) for name, child in document.items()}
     if isinstance(document, list):
-        return [python_copy_of(child) for child in document]
+        return [copy_of_in_python(child) for child in document]
     return document
 
 
-def python_measure(document: Json, most_bytes: int = 1 << 62) -> int:
+def measure_in_python(document: Json, most_bytes: int = 1 << 62) -> int:
     """The approximate size in bytes; it stops counting above `most_bytes`."""
     size = 0
     waiting: list[Json] = [document]
@@ -234,8 +234,8 @@ def type_of(node: Json) -> bytes:
     return b"array" if isinstance(node, list) else b"object"
 
 
-decode: Final[Callable[[bytes, int], Json]] = from_native("json_text", "decode", python_decode)
-serialize: Final[Callable[[Json], bytes]] = from_native("json_text", "serialize", python_serialize)
-depth_of: Final[Callable[[Json], int]] = from_native("json_text", "depth_of", python_depth_of)
-copy_of: Final[Callable[[Json], Json]] = from_native("json_text", "copy_of", python_copy_of)
-measure: Final[Callable[..., int]] = from_native("json_text", "measure", python_measure)
+decode: Final[Callable[[bytes, int], Json]] = from_native("json_text", "decode", decode_in_python)
+serialize: Final[Callable[[Json], bytes]] = from_native("json_text", "serialize", serialize_in_python)
+depth_of: Final[Callable[[Json], int]] = from_native("json_text", "depth_of", depth_of_in_python)
+copy_of: Final[Callable[[Json], Json]] = from_native("json_text", "copy_of", copy_of_in_python)
+measure: Final[Callable[..., int]] = from_native("json_text", "measure", measure_in_python)
