@@ -9,7 +9,7 @@ from typing import Any, Final, TypeAlias
 
 from miniredis.modules.search.aggregation.reducers import Reducer
 from miniredis.modules.search.base.columns import Columns, Row, value_at
-from miniredis.modules.search.base.sort_keys import sort_part
+from miniredis.modules.search.base.sort_keys import value_sort_key
 from miniredis.modules.search.base.sorted_runs import SortedRuns
 from miniredis.modules.search.base.split_dict import SplitDict
 from miniredis.modules.search.base.values import Record, distinct_mark
@@ -64,10 +64,12 @@ class Collect(Reducer):
             row = rows[index]
             self._number += 1
             values = [value_at(row, place) for place, _ in self.keys]
-            self._found[groups[index]].append((self._parts(values), values, row))
+            self._found[groups[index]].append((self._sort_key(values), values, row))
 
-    def _parts(self, values: list[object]) -> Any:
-        parts: list[Any] = [sort_part(value, descends) for value, (_, descends) in zip(values, self.keys, strict=True)]
+    def _sort_key(self, values: list[object]) -> Any:
+        parts: list[Any] = [
+            value_sort_key(value, descends) for value, (_, descends) in zip(values, self.keys, strict=True)
+        ]
         parts.append(self._number)
         return parts
 
@@ -134,4 +136,4 @@ class Collect(Reducer):
             assert isinstance(entry, list)
             values, record = entry
             self._number += 1
-            self._found[group].append((self._parts(values), values, record))
+            self._found[group].append((self._sort_key(values), values, record))

@@ -18,7 +18,7 @@ from miniredis.modules.search.aggregation.value_hashes import GroupOrder, ValueH
 from miniredis.modules.search.base.columns import Columns, Row, value_at
 from miniredis.modules.search.base.long_work import Steps, advance
 from miniredis.modules.search.base.object_sizes import ROW_VALUE_BYTES, row_bytes
-from miniredis.modules.search.base.sort_keys import sort_part
+from miniredis.modules.search.base.sort_keys import value_sort_key
 from miniredis.modules.search.base.sorted_runs import SortedRuns, skip_some
 from miniredis.modules.search.base.split_dict import SplitDict
 from miniredis.modules.search.base.values import NULL, distinct_mark, is_true
@@ -80,11 +80,11 @@ class Step:
         """Up to `most` of the stored rows; an empty list at the end."""
         return []
 
-    def part(self) -> Step:
+    def for_shard(self) -> Step:
         """The step that each shard runs, for this one to merge the results."""
         return self
 
-    def merge_parts(self) -> None:
+    def merge_shards(self) -> None:
         """Switch the step to merging: its input are the results of `part`."""
 
 
@@ -159,7 +159,7 @@ class Limit(Step):
         self.is_full = self._left == 0 and not self.counts_only
         return rows
 
-    def part(self) -> Step:
+    def for_shard(self) -> Step:
         return Limit(self.columns, 0, 0 if self.counts_only else self._skip + self._left)
 
 
@@ -183,12 +183,12 @@ class Group(Step):
         self._state_rows: Iterator[Row] = iter([])
         self._takes_states = False
 
-    def part(self) -> Step:
+    def for_shard(self) -> Step:
         self._gives_states = True
         self._long_reducers = []
         return self
 
-    def merge_parts(self) -> None:
+    def merge_shards(self) -> None:
         self._takes_states = True
 
     def _merge(self, rows: list[Row]) -> None:
@@ -429,9 +429,9 @@ class Sort(Step):
             if last is not None and self._keys:
                 # The first part of the key alone excludes most rows.
                 place, descends = self._keys[0]
-                if sort_part(value_at(row, place), descends) > last[0]:
+                if value_sort_key(value_at(row, place), descends) > last[0]:
                     continue
-            parts: list[Any] = [sort_part(value_at(row, place), descends) for place, descends in self._keys]
+            parts: list[Any] = [value_sort_key(value_at(row, place), descends) for place, descends in self._keys]
             parts.append(-self._number if self._ties_descend else self._number)
             if self._runs.add((parts, row)):
                 last = self._last = self._runs.last[0]
@@ -455,7 +455,7 @@ class Sort(Step):
             if is_number and isinstance(value, float):
                 if value < limit if descends else value > limit:
                     continue
-            elif sort_part(value, descends) > bound:
+            elif value_sort_key(value, descends) > bound:
                 continue
             found.append(document)
         return found
@@ -466,10 +466,10 @@ class Sort(Step):
     def memory(self) -> int:
         return self._runs.size() * row_bytes(self._sample)
 
-    def part(self) -> Step:
+    def for_shard(self) -> Step:
         return Sort(self.columns, self._keys, 0, self._wanted)
 
-    def merge_parts(self) -> None:
+    def merge_shards(self) -> None:
         self._ties_descend = False  # the shards have already reversed equal rows
 
     def _rows_in_order(self) -> Iterator[tuple[Any, Row]]:

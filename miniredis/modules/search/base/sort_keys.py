@@ -14,7 +14,7 @@ def _in_reverse(text: bytes) -> bytes:
     return text.translate(_INVERTED).replace(b"\xff", b"\xff\x00") + b"\xff\xff"
 
 
-def sort_part(value: object, descends: bool) -> tuple[int, Any]:
+def value_sort_key(value: object, descends: bool) -> tuple[int, Any]:
     """The sort key of a value.  Missing values come last in both directions."""
     if isinstance(value, float):
         return (-1, -value) if descends else (1, value)
@@ -27,5 +27,5 @@ def sort_part(value: object, descends: bool) -> tuple[int, Any]:
     if isinstance(value, Record):
         return (4, 0)
     assert isinstance(value, list)
-    parts = [sort_part(each, descends) for each in value]
+    parts = [value_sort_key(each, descends) for each in value]
     return (-3 if descends else 3, parts)

@@ -47,17 +47,17 @@ class ScoreTexts:
             words = iterator.score(self._similarity)
             text = b"Final BM25 : words BM25 %.2f * document score %.2f" % (words, document.score)
         elif scorer is Scorer.DISMAX:
-            return self.part(iterator)
+            return self.of_iterator(iterator)
         else:
             return (
                 b"Result is (1 / count + 1) = %.2f" % score if score else b"Payloads provided to scorer vary in length"
             )
-        return [text, [self.part(iterator)]]
+        return [text, [self.of_iterator(iterator)]]
 
-    def part(self, iterator: DocIterator) -> Explanation:
+    def of_iterator(self, iterator: DocIterator) -> Explanation:
         """Explain what one part of the query adds."""
         if isinstance(iterator, OptionalIterator) and iterator.matches():
-            return self.part(iterator.child)
+            return self.of_iterator(iterator.child)
         if isinstance(iterator, TermSetIterator):
             return self._combined(iterator, [iterator.word()])
         if isinstance(iterator, CombinedIterator):
@@ -82,7 +82,7 @@ class ScoreTexts:
                 iterator.weight,
                 sum([each.score(self._similarity) for each in children]),
             )
-        return [text, [self.part(each) for each in children]]
+        return [text, [self.of_iterator(each) for each in children]]
 
     def _word(self, iterator: TermIterator) -> bytes:
         frequency, weight, idf = iterator.frequency(), iterator.weight, iterator.idf(self._similarity)

@@ -25,7 +25,10 @@ class Order(Enum):
 
 
 class Hit:
-    """A match that may be returned."""
+    """A match that may be returned.
+
+    Like all records that are created for each query or match, it is no dataclass: mypyc would not compile `__init__`.
+    """
 
     def __init__(self, document: Document, key: object, score: float) -> None:
         self.document = document

@@ -123,7 +123,7 @@ def _length(arguments: list[object]) -> object:
     return float(len(_text(arguments, 0, b"strlen")))
 
 
-def _part(arguments: list[object]) -> object:
+def _substring(arguments: list[object]) -> object:
     """`substr(text, offset, count)`: negative numbers count from the end."""
     text = arguments[0]
     if not isinstance(text, bytes):
@@ -279,7 +279,7 @@ FUNCTIONS: Final[dict[bytes, Function]] = {
     b"startswith": _named(b"startswith", 2, 2, _startswith),
     b"contains": _named(b"contains", 2, 2, _contains),
     b"strlen": _named(b"strlen", 1, 1, _length),
-    b"substr": _named(b"substr", 3, 3, _part),
+    b"substr": _named(b"substr", 3, 3, _substring),
     b"format": Function(0, 1 << 30, _formatted),
     b"split": Function(1, 3, _split, b"Invalid number of arguments for split"),
     b"to_number": _named(b"to_number", 1, 1, _to_number),

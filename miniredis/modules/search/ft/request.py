@@ -176,9 +176,9 @@ def parse_option(request: SearchRequest, words: ArgumentReader) -> None:
     elif option == b"PAYLOAD":
         request.payload = words.argument(b"PAYLOAD")
     elif option == b"HIGHLIGHT":
-        _shaping_of(request).parse_highlight(words)
+        _highlight_of(request).parse_highlight(words)
     elif option == b"SUMMARIZE":
-        _shaping_of(request).parse_summary(words)
+        _highlight_of(request).parse_summary(words)
     elif option == b"EXPANDER":
         words.argument(b"EXPANDER")
     elif option == b"TIMEOUT":
@@ -189,7 +189,7 @@ def parse_option(request: SearchRequest, words: ArgumentReader) -> None:
         raise ReplyError(b"Unknown argument `" + written + b"` at position %d for <main>" % place)
 
 
-def _shaping_of(request: SearchRequest) -> Highlight:
+def _highlight_of(request: SearchRequest) -> Highlight:
     if request.highlight is None:
         request.highlight = Highlight()
     return request.highlight

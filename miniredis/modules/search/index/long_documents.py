@@ -93,7 +93,7 @@ def _read_texts(index: SearchIndex, prepared: list[Value], terms: DocumentTerms)
             has_words = False
             at = 0
             while at < len(text):
-                end = end_of_part(text, at)
+                end = end_of_chunk(text, at)
                 words = split_words(text[at:end])
                 at = end
                 if words:
@@ -123,7 +123,7 @@ def _add_lists(index: SearchIndex, prepared: list[Value], document: Document) ->
                 yield
 
 
-def end_of_part(text: bytes, at: int) -> int:
+def end_of_chunk(text: bytes, at: int) -> int:
     """Where to divide a text so that its words stay the same."""
     found = _division.search(text, at + BYTES_AT_ONCE)
     return len(text) if found is None else found.end()

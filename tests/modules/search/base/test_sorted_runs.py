@@ -5,7 +5,7 @@ from random import Random
 
 import pytest
 
-from miniredis.modules.search.base.sort_keys import sort_part
+from miniredis.modules.search.base.sort_keys import value_sort_key
 from miniredis.modules.search.base.sorted_runs import RUN, SortedRuns, skip_some, sort_in_steps
 
 
@@ -48,7 +48,7 @@ def test_skipping_ends_with_the_items():
 
 def test_descending_keys_reverse_the_order_of_all_texts():
     texts = [bytes(codes) for length in range(4) for codes in product((0, 1, 254, 255), repeat=length)]
-    assert sorted(texts, key=lambda text: sort_part(text, True)) == sorted(texts, reverse=True)
+    assert sorted(texts, key=lambda text: value_sort_key(text, True)) == sorted(texts, reverse=True)
 
 
 @pytest.mark.parametrize("is_reversed", [False, True])

@@ -11,7 +11,7 @@ from miniredis.modules.search.base.long_work import run_to_end
 from miniredis.modules.search.index import long_documents
 from miniredis.modules.search.index.definition import parse_definition
 from miniredis.modules.search.index.field_values import Value
-from miniredis.modules.search.index.long_documents import end_of_part, is_long, put_in_steps
+from miniredis.modules.search.index.long_documents import end_of_chunk, is_long, put_in_steps
 from miniredis.modules.search.index.search_index import SearchIndex
 from miniredis.modules.search.index.terms import Terms
 
@@ -121,7 +121,7 @@ def test_a_divided_text_has_the_same_words(seed: int) -> None:
     words: list[bytes] = []
     at = 0
     while at < len(text):
-        end = end_of_part(text, at)
+        end = end_of_chunk(text, at)
         words += split_words(text[at:end])
         at = end
     assert words == split_words(text)

@@ -193,7 +193,7 @@ class ShardHybrid(SlicedQuery):
     def __init__(self, catalog: Catalog, entry: Entry, ctx: Context, request: HybridRequest) -> None:
         self._branches = LocalBranches(entry, request, by_name=True)
         #: For each result: its key, whether it was found by text, its score, the explanation of that, and its row.
-        self._parts: list[object] = []
+        self._results: list[object] = []
         plan = hybrid_plan(catalog, entry, request, ctx.server.random)
         self._columns = plan.columns
         self._loads: list[Step] = []
@@ -216,11 +216,11 @@ class ShardHybrid(SlicedQuery):
                     rows = load.take(rows)
                 is_text = int(half is branches.texts)
                 for found, row in zip(some, rows_to_wire(rows), strict=True):
-                    self._parts.append([found.document.key, is_text, found.score, found.explanation, row])
+                    self._results.append([found.document.key, is_text, found.score, found.explanation, row])
                 yield None
 
     def reply(self) -> object:
-        return [self._parts, self._columns.names if self._columns.has_everything else None, self.is_late]
+        return [self._results, self._columns.names if self._columns.has_everything else None, self.is_late]
 
 
 def shard_hybrid(ctx: Context, argv: list[bytes]) -> object:

@@ -24,7 +24,10 @@ def explained_fusion(fused: FusedHit, request: HybridRequest) -> object:
         )
     else:
         method = b"RRF: window=%d, constant=%.2f" % (fusion.window, fusion.constant)
-    return [whole, [[b"Hybrid score (" + method + b")", [_text_part(fused, request), _vector_part(fused, request)]]]]
+    return [
+        whole,
+        [[b"Hybrid score (" + method + b")", [_explain_text(fused, request), _explain_vector(fused, request)]]],
+    ]
 
 
 def _term(fusion: Fusion, name: bytes, found: BranchHit | None, rank: int, share: float) -> bytes:
@@ -39,7 +42,7 @@ def _contribution(found: BranchHit | None, share: float) -> bytes:
     return NO_MATCH if found is None else b"%.4f * %.4f = %.4f" % (share, found.score, share * found.score)
 
 
-def _text_part(fused: FusedHit, request: HybridRequest) -> object:
+def _explain_text(fused: FusedHit, request: HybridRequest) -> object:
     fusion = request.fusion
     found = fused.text
     if fusion.is_linear:
@@ -53,7 +56,7 @@ def _text_part(fused: FusedHit, request: HybridRequest) -> object:
     return [line, [[b"Text scorer: " + scorer, [*below, found.explanation]]]]
 
 
-def _vector_part(fused: FusedHit, request: HybridRequest) -> object:
+def _explain_vector(fused: FusedHit, request: HybridRequest) -> object:
     fusion = request.fusion
     found = fused.vector
     line = b"vector branch (KNN)"

@@ -106,7 +106,7 @@ def ft_explain_cli(ctx: Context, argv: list[bytes]) -> object:
     return reply_in_slices(catalog_of(ctx).engine, ExplainQuery(ctx, argv, in_lines=True), 0, ctx)
 
 
-def in_parts(code: CommandCode) -> CommandCode:
+def encoded_in_pieces(code: CommandCode) -> CommandCode:
     """Encode a long set that a command replies in parts, while the client reads it."""
 
     def listed(ctx: Context, argv: list[bytes]) -> object:
@@ -134,7 +134,7 @@ def _all_tags(ctx: Context, argv: list[bytes], own: object, replies: list[object
     syntax="index field_name",
     acl="only search read slow dangerous",
 )
-@in_parts
+@encoded_in_pieces
 @of_all_shards(_all_tags)
 def ft_tagvals(ctx: Context, argv: list[bytes]) -> object:
     entry = readable_index(ctx, argv, b"Unknown Index name")

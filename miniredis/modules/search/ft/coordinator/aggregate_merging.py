@@ -18,7 +18,7 @@ from miniredis.modules.search.ft.aggregate_plan import Plan
 from miniredis.modules.search.ft.aggregate_request import AggregateRequest, parse_aggregation
 from miniredis.modules.search.ft.aggregating import CursorRead, make_aggregation, open_plan
 from miniredis.modules.search.ft.coordinator.search_merging import Answers, patience_s, shared_options
-from miniredis.modules.search.ft.coordinator.shard_rows import PART_ROWS, ClusterReader, ShardReader, ShardRows
+from miniredis.modules.search.ft.coordinator.shard_rows import ROWS_A_REQUEST, ClusterReader, ShardReader, ShardRows
 from miniredis.modules.search.ft.coordinator.shards import Shard
 from miniredis.modules.search.ft.index_access import catalog_of, cursor_number, readable_cursor, readable_index
 from miniredis.modules.search.ft.indexer import Entry
@@ -29,7 +29,7 @@ from miniredis.modules.search.ft.row_loading import Load
 from miniredis.modules.search.ft.scheduler import SlicedQuery, reply_in_slices
 
 #: The merging node normally deletes these cursors.  The limit is long: a client may read other shards' rows first.
-PART_IDLE_MS: Final = 3_600_000
+SHARD_CURSOR_IDLE_MS: Final = 3_600_000
 
 
 class ShardAggregation(CursorRead):
@@ -59,7 +59,7 @@ def shard_aggregation(ctx: Context, argv: list[bytes]) -> object:
             return catalog.cursors.drop(number)
         known = catalog.cursors.take(number)
         return reply_in_slices(
-            catalog.engine, ShardAggregation(catalog.cursors, known, PART_ROWS, resp), known.timeout_ms, ctx
+            catalog.engine, ShardAggregation(catalog.cursors, known, ROWS_A_REQUEST, resp), known.timeout_ms, ctx
         )
     entry = readable_index(ctx, argv)
     request = parse_aggregation(argv, ctx.server.config)
@@ -70,8 +70,8 @@ def shard_aggregation(ctx: Context, argv: list[bytes]) -> object:
         division = PlanSplit(plan, nearest)
         pipeline = Pipeline(MatchedRows(matches, plan.columns), division.steps_of_shard())
         cursor = OpenCursor(pipeline, division.columns, entry.definition, request)
-        cursor.idle_ms = PART_IDLE_MS
-        return ShardAggregation(catalog.cursors, cursor, PART_ROWS, resp)
+        cursor.idle_ms = SHARD_CURSOR_IDLE_MS
+        return ShardAggregation(catalog.cursors, cursor, ROWS_A_REQUEST, resp)
 
     return reply_in_slices(catalog.engine, open_query(entry, request, [argv[2]], open_), request.timeout_ms, ctx)
 
@@ -138,13 +138,13 @@ class PlanSplit:
         return found
 
     def steps_of_shard(self) -> list[Step]:
-        part = [] if self._shared is None or isinstance(self._shared, Nearest) else [self._shared.part()]
+        part = [] if self._shared is None or isinstance(self._shared, Nearest) else [self._shared.for_shard()]
         return [*self._before, *part, *self._loads()]
 
     def steps_of_merging(self) -> list[Step]:
         if self._shared is None:
             return []
-        self._shared.merge_parts()
+        self._shared.merge_shards()
         loads = self._loads()
         return [self._shared, *[step for step in self._after if step not in loads]]
 

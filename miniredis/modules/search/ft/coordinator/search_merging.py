@@ -42,17 +42,17 @@ class ShardSearch(Search):
     ranks_by_name = True
 
     def _show(self, hit: ReplyHit) -> None:
-        self._parts.append(hit.to_wire())
+        self._hits.append(hit.to_wire())
 
     def __init__(self, *arguments: Any) -> None:
-        self._parts: list[object] = []
+        self._hits: list[object] = []
         super().__init__(*arguments)
 
     def is_long(self) -> bool:
         return False  # the caller decides how to encode it
 
     def reply(self) -> object:
-        return [self._total, self._parts, len(self._warnings) > 0]
+        return [self._total, self._hits, len(self._warnings) > 0]
 
 
 def shard_search(ctx: Context, argv: list[bytes]) -> object:

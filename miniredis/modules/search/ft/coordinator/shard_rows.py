@@ -17,8 +17,8 @@ from miniredis.modules.search.ft.display_values import with_display
 from miniredis.modules.search.ft.result_cursors import RemoteRows
 from miniredis.resp.errors import ReplyError
 
-#: The number of rows in one part.
-PART_ROWS: Final = 1000
+#: The number of rows that a shard sends in one reply.
+ROWS_A_REQUEST: Final = 1000
 
 
 class ShardRows(RowSource):
