@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
+from miniredis.datatypes.guards import GuardedBlock
 from miniredis.datatypes.sorted_numbers import SortedNumbers
 from miniredis.datatypes.value import Value
 
@@ -28,10 +29,11 @@ SLICE_BYTES: Final = 320
 ARRAY_BYTES: Final = 550
 
 
-class Slice:
+class Slice(GuardedBlock):
     """The elements of 4,096 consecutive indexes."""
 
     def __init__(self) -> None:
+        super().__init__()
         self.count: int = 0
         self.sparse: dict[int, bytes] | None = {}
         self.dense: list[bytes | None] | None = None
@@ -44,6 +46,8 @@ class Slice:
 
     def put(self, offset: int, element: bytes) -> bytes | None:
         """Store an element and return the one that it replaces."""
+        if self.guards is not None:
+            self.tell_guards()
         dense = self.dense
         if dense is not None:
             before = dense[offset]
@@ -61,6 +65,8 @@ class Slice:
 
     def remove(self, offset: int) -> bytes | None:
         """Remove an element and return it."""
+        if self.guards is not None:
+            self.tell_guards()
         dense = self.dense
         if dense is not None:
             before = dense[offset]
@@ -109,6 +115,10 @@ class Slice:
             if first <= offset <= last:
                 found.append((offset, self.sparse[offset]))
         return found
+
+    def stored_bytes(self) -> int:
+        """Without the elements, which copies share."""
+        return SPARSE_BYTES * self.count if self.dense is None else 8 * SLICE_SIZE
 
     def copy(self) -> Slice:
         twin = Slice()
@@ -206,6 +216,9 @@ class ArrayValue(Value):
     def slices_between(self, start: int, end: int) -> Iterator[int]:
         """Numbers of the slices in a range, in its direction, for `items_of`; the array must not change meanwhile."""
         return self._order.between(start >> SLICE_BITS, end >> SLICE_BITS)
+
+    def slice(self, number: int) -> Slice:
+        return self._slices[number]
 
     def items_of(self, number: int, start: int, end: int) -> list[tuple[int, bytes]]:
         """Indexes and elements of one slice from `start` to `end`, in descending order if `start` is higher."""

@@ -121,6 +121,9 @@ class ExpiringSet(SetValue):
         if self._expiry.hidden:
             self._expiry.show_hidden()
 
+    def field_expiry(self) -> FieldExpiry | None:
+        return self._expiry
+
     def expiries(self) -> dict[bytes, int]:
         return self._expiry.times()
 

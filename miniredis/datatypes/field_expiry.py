@@ -16,6 +16,7 @@ from typing import Final
 from mypy_extensions import mypyc_attr
 
 from miniredis.datatypes.collector import untrack
+from miniredis.datatypes.guards import ExpiryGuard
 
 NO_EXPIRY: Final = -1
 
@@ -28,7 +29,12 @@ class FieldExpiry:
         self._times: dict[bytes, int] = {}
         self._heap: list[tuple[int, bytes]] = []
         self.hidden: dict[bytes, None] = {}
+        self.guards: list[ExpiryGuard] | None = None
         untrack(self._heap)
+
+    def _tell_guards(self, field: bytes) -> None:
+        for guard in self.guards or []:
+            guard.before_change(field, self.get(field))
 
     def size(self) -> int:
         return len(self._times)
@@ -38,6 +44,8 @@ class FieldExpiry:
         return self._times.get(field, NO_EXPIRY)
 
     def set(self, field: bytes, at_ms: int) -> None:
+        if self.guards is not None:
+            self._tell_guards(field)
         self._times[field] = at_ms
         if self.hidden:
             self.hidden.pop(field, None)
@@ -49,6 +57,8 @@ class FieldExpiry:
 
     def drop(self, field: bytes) -> bool:
         """Remove the expiry of a field; True if it had one."""
+        if self.guards is not None:
+            self._tell_guards(field)
         if self.hidden:
             self.hidden.pop(field, None)
         return self._times.pop(field, None) is not None
@@ -71,6 +81,8 @@ class FieldExpiry:
             if at_ms == NO_EXPIRY or at_ms > now_ms:
                 break
             field = heappop(self._heap)[1]
+            if self.guards is not None:
+                self._tell_guards(field)
             del self._times[field]
             due.append(field)
         return due

@@ -9,7 +9,8 @@ from __future__ import annotations
 from bisect import bisect_right
 from typing import Final
 
-from miniredis.datatypes.guards import BlockGuard, GuardedBlock, TableGuard
+from miniredis.datatypes.field_expiry import FieldExpiry
+from miniredis.datatypes.guards import BlockGuard, ExpiryGuard, GuardedBlock, TableGuard
 from miniredis.datatypes.shards import POSITION_MASK, Shard, new_shard, shard_divide, value_records
 from miniredis.datatypes.table import Table, position_of
 
@@ -153,6 +154,35 @@ class FrozenTable(TableGuard):
         self.table = Table()
         self._old = Table()
         self._count(-self._held_here)
+
+
+class FrozenExpiry(ExpiryGuard):
+    """Expiry times as they were when this object was created.  Call `close` at the end."""
+
+    def __init__(self, expiry: FieldExpiry, held: HeldBytes) -> None:
+        self._expiry: FieldExpiry = expiry
+        self.count: int = expiry.size()
+        #: No item may be hidden.
+        self.earliest_ms: int = expiry.next_ms()
+        self._held: HeldBytes = held
+        self._held_here: int = 0
+        self._old: Table = Table()  # item -> its old time, or -1
+        expiry.guards = [*(expiry.guards or []), self]
+
+    def before_change(self, item: bytes, at_ms: int) -> None:
+        if not self._old.contains(item):
+            self._old.set(item, at_ms)
+            self._held_here += _entry_bytes(item, at_ms)
+            self._held.count += _entry_bytes(item, at_ms)
+
+    def get(self, item: bytes) -> int:
+        old = self._old.peek(item) if self._old.size() > 0 else None
+        return old if isinstance(old, int) else self._expiry.get(item)
+
+    def close(self) -> None:
+        self._expiry.guards = [each for each in self._expiry.guards or [] if each is not self] or None
+        self._held.count -= self._held_here
+        self._held_here = 0
 
 
 class FrozenBlocks(BlockGuard):

@@ -1,7 +1,7 @@
 """Guards are told of a change before it happens, so that a snapshot without a fork can keep the old data.
 
-A `Table` and a block of a list or a stream have `guards`, which is None unless such a snapshot still has to read them.
-Code that changes them in any other way than through their methods must call the guards itself.
+Tables, the expiry times of a collection, and the blocks of lists, streams and arrays have `guards`, which is None
+unless such a snapshot still reads them.  Code that changes them other than through their methods must tell the guards.
 """
 
 from __future__ import annotations
@@ -19,8 +19,15 @@ class TableGuard:
         """The value of `key` is handed to code that may change it in place."""
 
 
+class ExpiryGuard:
+    """Watches a `FieldExpiry`."""
+
+    def before_change(self, item: bytes, at_ms: int) -> None:
+        """The expiry of `item`, which is `at_ms` or -1, will change."""
+
+
 class BlockGuard:
-    """Watches the blocks of a list or a stream."""
+    """Watches the blocks of a value."""
 
     def before_change(self, block: GuardedBlock) -> None:
         """`block` will change for the first time since it got this guard."""

@@ -388,6 +388,9 @@ class HashValue(Collection):
         if self._expiry is not None and self._expiry.hidden:
             self._expiry.show_hidden()
 
+    def field_expiry(self) -> FieldExpiry | None:
+        return self._expiry
+
     def expiries(self) -> dict[bytes, int]:
         """All fields that have an expiry, with their times; must not be changed."""
         return {} if self._expiry is None else self._expiry.times()

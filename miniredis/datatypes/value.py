@@ -11,6 +11,7 @@ from __future__ import annotations
 
 from mypy_extensions import mypyc_attr
 
+from miniredis.datatypes.field_expiry import FieldExpiry
 from miniredis.datatypes.table import Table
 
 
@@ -48,10 +49,6 @@ class Value:
     def changes_on_read(self) -> bool:
         """Whether a command that only reads may change what a snapshot stores of this value."""
         return self.has_expiries()
-
-    def large_table(self) -> Table | None:
-        """The table of the fields or members, unless the value is packed or of a type that has none."""
-        return None
 
     def next_expiry_ms(self) -> int:
         """The time at which the next field or member that is not hidden is due, or -1."""
@@ -115,6 +112,14 @@ class Collection(Value):
     def persist(self, item: bytes) -> bool:
         """Remove the expiry of an item; True if it had one."""
         return False
+
+    def large_table(self) -> Table | None:
+        """The table of the items, unless they are packed."""
+        return None
+
+    def field_expiry(self) -> FieldExpiry | None:
+        """What stores the expiry times, if there is any."""
+        return None
 
     def expiries(self) -> dict[bytes, int]:
         """All items that have an expiry, with their times; must not be changed."""

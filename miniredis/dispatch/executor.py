@@ -380,6 +380,9 @@ class Engine(Replying):
         self._end_access_modes(session)
         if isinstance(reply, Deferred):
             session.end_answer()
+            waiter = self.waiting.waiters.get(session.id)
+            if waiter is not None:
+                waiter.argv = argv
         return reply
 
     def _announce(self, session: Session, command: Command, argv: list[bytes]) -> None:

@@ -195,9 +195,18 @@ class ForklessSnapshots(Rule):
             self.engine.gates &= ~GATE_SNAPSHOT
             self.engine.on_call = [each for each in self.engine.on_call if each is not self._listener]
             self._reads = False
-            if self._next is not None and not self._for_room and not self._for_values:
-                self._next.cancel()
-                self._next = None
+            self._end_slices()
+
+    def forget_delayed(self) -> None:
+        """Leave the waiting writes unanswered, because the server has saved its data for the last time."""
+        self._for_room.clear()
+        self._for_values = []
+        self._end_slices()
+
+    def _end_slices(self) -> None:
+        if self._next is not None and not self.running and not self._for_room and not self._for_values:
+            self._next.cancel()
+            self._next = None
 
     def is_full(self) -> bool:
         """Whether writes should wait."""

@@ -1,8 +1,8 @@
 """Write one large value in steps, as RDB data or as commands, for a snapshot without a fork.
 
-Hashes, sets, sorted sets, lists and streams are frozen (datatypes/frozen.py), so commands may change them between the
-steps.  For other values `is_live` is set: they must not change before the last step.  The formats are those of the
-codecs; only the order of members and the compression of long strings may differ.
+Collections are frozen (datatypes/frozen.py), so commands may change them between the steps.  A long bitmap, and a
+stream with many pending entries, must not change while `is_live` is set.  The formats are those of the codecs;
+only the order of members and the compression of long strings may differ.
 """
 
 from __future__ import annotations
@@ -10,9 +10,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final, cast
 
-from miniredis.datatypes.arrays import ArrayValue
+from miniredis.datatypes.arrays import MAX_INDEX, SLICE_SIZE, ArrayValue, Slice
 from miniredis.datatypes.compression import Compressor
-from miniredis.datatypes.frozen import ABSENT, END, FrozenBlocks, FrozenTable, HeldBytes
+from miniredis.datatypes.frozen import ABSENT, END, FrozenBlocks, FrozenExpiry, FrozenTable, HeldBytes
 from miniredis.datatypes.guards import GuardedBlock
 from miniredis.datatypes.hashes import HashValue
 from miniredis.datatypes.lists.list_blocks import Block
@@ -23,12 +23,12 @@ from miniredis.datatypes.sorted_sets.sorted_sets import SortedSet
 from miniredis.datatypes.streams.stream_blocks import StreamBlock
 from miniredis.datatypes.streams.streams import StreamValue
 from miniredis.datatypes.table import Table
-from miniredis.datatypes.value import Value
+from miniredis.datatypes.value import Collection, Value
 from miniredis.formats.codecs import array_codec, stream_codec
 from miniredis.formats.codecs.list_codec import CONTAINER_PACKED, CONTAINER_PLAIN
 from miniredis.formats.compact.listpack import encode
 from miniredis.formats.long_strings import STEP_BYTES, write_long_string, write_texts
-from miniredis.formats.member_expiry import encode_expiries_in_pieces, expiry_command
+from miniredis.formats.member_expiry import expiry_command
 from miniredis.formats.rdb_file import EXTENSION, OPCODE_AUX
 from miniredis.formats.rdb_primitives import RdbSink
 from miniredis.formats.rdb_versions import VALKEY_RDB_VERSION
@@ -42,7 +42,6 @@ STEP_SHARDS: Final = 8
 MAX_COPIED_BYTES: Final = 2 << 20
 #: Likewise for the pending entries and the message IDs of a stream.
 MAX_COPIED_ENTRIES: Final = 2000
-STEP_TIMES: Final = 8192
 
 
 def large_value(registry: ValueRegistry, value: object, version: int, held: HeldBytes) -> LargeValue | None:
@@ -66,14 +65,17 @@ def _large_collection(registry: ValueRegistry, value: Value, version: int, held:
     if isinstance(value, StreamValue):
         return _Stream(value, registry.code_in(value, version), held)
     if isinstance(value, ArrayValue):
-        return _Array(value)
+        return _Array(value, held)
+    assert isinstance(value, Collection)
     table = value.large_table()
     if table is None or value.encoding() not in (b"hashtable", b"skiplist"):
         return None  # the configuration limits the size of the other encodings
+    value.show_hidden()  # a replica saves what its primary has not deleted yet
+    expiry = value.field_expiry()
+    times = FrozenExpiry(expiry, held) if expiry is not None and expiry.size() > 0 else None
     if isinstance(value, SortedSet):
-        return _SortedSet(value, table, held)
-    assert isinstance(value, (HashValue, SetValue))
-    return _Members(FrozenTable(table, held), value.expiries().copy(), version, isinstance(value, HashValue))
+        return _SortedSet(value, table, times, held)
+    return _Members(FrozenTable(table, held), times, version, isinstance(value, HashValue))
 
 
 class _String(LargeValue):
@@ -91,67 +93,80 @@ class _String(LargeValue):
         yield
 
 
+def _read_texts(table: FrozenTable, has_values: bool) -> list[bytes]:
+    """The next members, or fields and values alternating."""
+    changed: list[tuple[bytes, object]] = []
+    texts: list[bytes] = []
+    append_pairs(table.read(STEP_SHARDS, changed), texts, has_values)
+    for member, old in changed:
+        texts.append(member)
+        if has_values:
+            texts.append(cast(bytes, old))
+    return texts
+
+
+def _with_times(members: list[bytes], times: FrozenExpiry | None) -> list[tuple[bytes, int]]:
+    """Those members that have an expiry, with it."""
+    if times is None:
+        return []
+    pairs = [(member, times.get(member)) for member in members]
+    return [pair for pair in pairs if pair[1] >= 0]
+
+
 class _Members(LargeValue):
     """A hash (`has_values`) or a set."""
 
-    def __init__(self, table: FrozenTable, expiries: dict[bytes, int], version: int, has_values: bool) -> None:
+    def __init__(self, table: FrozenTable, times: FrozenExpiry | None, version: int, has_values: bool) -> None:
         super().__init__()
         self._table: FrozenTable = table
-        self._expiries: dict[bytes, int] = expiries
+        self._times: FrozenExpiry | None = times
         self._is_for_valkey: bool = has_values and version >= VALKEY_RDB_VERSION
         self._has_values: bool = has_values
         self._width: int = 2 if has_values else 1
 
-    def _read(self) -> list[bytes]:
-        """The next members, or fields and values alternating."""
-        changed: list[tuple[bytes, object]] = []
-        texts: list[bytes] = []
-        append_pairs(self._table.read(STEP_SHARDS, changed), texts, self._has_values)
-        for member, old in changed:
-            texts.append(member)
-            if self._has_values:
-                texts.append(cast(bytes, old))
-        return texts
-
     def save(self, sink: RdbSink) -> Iterator[None]:
-        earliest = 1 << 62
-        if self._expiries and not self._is_for_valkey:
-            for count, at_ms in enumerate(self._expiries.values()):
-                earliest = min(earliest, at_ms)
-                if count % STEP_TIMES == 0:
-                    yield
-            sink.write_milliseconds(earliest)
+        times = self._times
+        if times is not None and not self._is_for_valkey:
+            sink.write_milliseconds(times.earliest_ms)
         sink.write_length(self._table.size)
         while self._table.position < END:
-            if self._expiries:
-                yield from self._save_with_expiry(self._read(), earliest, sink)
+            texts = _read_texts(self._table, self._has_values)
+            if times is None:
+                yield from write_texts(texts, sink)
             else:
-                yield from write_texts(self._read(), sink)
+                yield from self._save_with_expiry(texts, times, sink)
             yield
 
-    def _save_with_expiry(self, texts: list[bytes], earliest: int, sink: RdbSink) -> Iterator[None]:
+    def _save_with_expiry(self, texts: list[bytes], times: FrozenExpiry, sink: RdbSink) -> Iterator[None]:
         for at in range(0, len(texts), self._width):
-            at_ms = self._expiries.get(texts[at], -1)
+            at_ms = times.get(texts[at])
             if not self._is_for_valkey:
-                sink.write_length(0 if at_ms < 0 else at_ms - earliest + 1)
-            yield from write_texts(texts[at : at + self._width], sink)
+                sink.write_length(0 if at_ms < 0 else at_ms - times.earliest_ms + 1)
+            sink.write_string(texts[at])
+            if self._has_values and len(texts[at + 1]) > STEP_BYTES:
+                yield from write_long_string(texts[at + 1], sink)
+            elif self._has_values:
+                sink.write_string(texts[at + 1])
             if self._is_for_valkey:
                 sink.write_milliseconds(at_ms)
             if sink.size >= STEP_BYTES:
                 yield
 
     def replay(self, key: bytes, sink: CommandSink) -> Iterator[None]:
-        add, expire, word = (
-            (b"HMSET", b"HPEXPIREAT", b"FIELDS") if self._has_values else (b"SADD", b"SPEXPIREAT", b"MEMBERS")
-        )
+        add = b"HMSET" if self._has_values else b"SADD"
+        expire = b"HPEXPIREAT" if self._has_values else b"SPEXPIREAT"
+        word = b"FIELDS" if self._has_values else b"MEMBERS"
         while self._table.position < END:
-            yield from _replay_in_groups([add, key], self._read(), self._width, sink)
-        for member, at_ms in self._expiries.items():
-            sink.command([expire, key, b"%d" % at_ms, word, b"1", member])
+            texts = _read_texts(self._table, self._has_values)
+            yield from _replay_in_groups([add, key], texts, self._width, sink)
+            for member, at_ms in _with_times(texts[:: self._width], self._times):
+                sink.command([expire, key, b"%d" % at_ms, word, b"1", member])
             yield
 
     def close(self) -> None:
         self._table.close()
+        if self._times is not None:
+            self._times.close()
 
 
 def _replay_in_groups(head: list[bytes], texts: list[bytes], width: int, sink: CommandSink) -> Iterator[None]:
@@ -212,23 +227,24 @@ def _is_after(score: float, member: bytes, other: tuple[float, bytes]) -> bool:
 
 
 class _SortedSet(LargeValue):
-    def __init__(self, value: SortedSet, table: Table, held: HeldBytes) -> None:
+    def __init__(self, value: SortedSet, table: Table, times: FrozenExpiry | None, held: HeldBytes) -> None:
         super().__init__()
-        value.show_hidden()  # a replica saves what its primary has not deleted yet
         self._scores: _FrozenScores = _FrozenScores(value, table, held)
-        self._expiries: dict[bytes, int] = value.expiries().copy()
+        self._times: FrozenExpiry | None = times
+        #: The extension takes two passes over the members, since its length comes first.
+        self._passes: list[FrozenTable] = [] if times is None else [FrozenTable(table, held), FrozenTable(table, held)]
 
     def save_extension(self, sink: RdbSink) -> Iterator[None]:
-        if not self._expiries:
+        if self._times is None:
             return
         size = 0
-        for piece in encode_expiries_in_pieces(self._expiries, STEP_BYTES):
+        for piece in _extension(self._passes[0], self._times):
             size += len(piece)
             yield
         sink.write_byte(OPCODE_AUX)
         sink.write_string(EXTENSION)
         sink.write_length(size)
-        for piece in encode_expiries_in_pieces(self._expiries, STEP_BYTES):
+        for piece in _extension(self._passes[1], self._times):
             sink.write_bytes(piece)
             yield
 
@@ -245,16 +261,33 @@ class _SortedSet(LargeValue):
             yield
 
     def replay(self, key: bytes, sink: CommandSink) -> Iterator[None]:
+        for table in self._passes:
+            table.close()
         while self._scores.position < END:
             pairs = self._scores.read_pairs()
             texts = [text for member, score in pairs for text in (format_double(cast(float, score)), member)]
             yield from _replay_in_groups([b"ZADD", key], texts, 2, sink)
-        for member, at_ms in self._expiries.items():
-            sink.command(expiry_command(key, member, at_ms))
+            for member, at_ms in _with_times(texts[1::2], self._times):
+                sink.command(expiry_command(key, member, at_ms))
             yield
 
     def close(self) -> None:
+        for table in self._passes:
+            table.close()
         self._scores.close()
+        if self._times is not None:
+            self._times.close()
+
+
+def _extension(members: FrozenTable, times: FrozenExpiry) -> Iterator[bytes]:
+    """What `encode_expiries` returns, in pieces."""
+    sink = RdbSink(compress=False)
+    sink.write_length(times.count)
+    while members.position < END:
+        for member, at_ms in _with_times(_read_texts(members, has_values=False), times):
+            sink.write_string(member)
+            sink.write_milliseconds(at_ms)
+        yield sink.take()
 
 
 class _List(LargeValue):
@@ -295,13 +328,24 @@ class _Stream(LargeValue):
         self._rest: StreamValue = value if self.is_live else value.without_entries()
 
     def save(self, sink: RdbSink) -> Iterator[None]:
+        # What follows the entries is encoded first, so that writers wait only for that.
+        rest = RdbSink(sink.compress)
+        chunks: list[bytes] = []
+        for _ in stream_codec.save_rest(self._rest, rest, self._code):
+            if rest.size >= STEP_BYTES:
+                chunks.append(rest.take())
+                yield
+        chunks.append(rest.take())
+        self.is_live = False
         sink.write_length(self._blocks.count)
         for _ in range(self._blocks.count):
             block = cast(StreamBlock, self._blocks.read())
             sink.write_string(block.master_id.to_bytes(stream_codec.ID_SIZE, "big"))
             yield from write_long_string(stream_codec.encode_block(block), sink)
             yield
-        yield from stream_codec.save_rest(self._rest, sink, self._code)
+        for chunk in chunks:
+            sink.write_bytes(chunk)
+            yield
 
     def replay(self, key: bytes, sink: CommandSink) -> Iterator[None]:
         for _ in range(self._blocks.count):
@@ -314,13 +358,24 @@ class _Stream(LargeValue):
 
 
 class _Array(LargeValue):
-    def __init__(self, value: ArrayValue) -> None:
+    def __init__(self, value: ArrayValue, held: HeldBytes) -> None:
         super().__init__()
-        self.is_live = True
-        self._value: ArrayValue = value
+        self._size: int = value.size()
+        self._cursor: int = value.cursor
+        self._numbers: list[int] = list(value.slices_between(0, MAX_INDEX))
+        slices: list[GuardedBlock] = [value.slice(number) for number in self._numbers]
+        self._slices: FrozenBlocks = FrozenBlocks(slices, held)
+
+    def _items(self) -> Iterator[array_codec.Items]:
+        for number in self._numbers:
+            items = cast(Slice, self._slices.read()).items(0, SLICE_SIZE - 1)
+            yield [(number * SLICE_SIZE + offset, element) for offset, element in items]
 
     def save(self, sink: RdbSink) -> Iterator[None]:
-        return array_codec.save_in_steps(self._value, sink)
+        return array_codec.save_in_steps(self._size, self._cursor, self._items(), sink)
 
     def replay(self, key: bytes, sink: CommandSink) -> Iterator[None]:
-        return array_codec.replay_in_steps(key, self._value, sink)
+        return array_codec.replay_in_steps(key, self._cursor, self._items(), sink)
+
+    def close(self) -> None:
+        self._slices.close()

@@ -11,7 +11,6 @@ transaction around it; an unknown type would make a whole RDB file unreadable.  
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from typing import Final
 
 from miniredis.formats.errors import FormatError
@@ -35,18 +34,12 @@ def parse_expiry_command(argv: list[bytes]) -> tuple[bytes, int] | None:
 
 
 def encode_expiries(expiries: dict[bytes, int]) -> bytes:
-    return b"".join(encode_expiries_in_pieces(expiries, 1 << 20))
-
-
-def encode_expiries_in_pieces(expiries: dict[bytes, int], piece_bytes: int) -> Iterator[bytes]:
     sink = RdbSink(compress=False)
     sink.write_length(len(expiries))
     for member, at_ms in expiries.items():
         sink.write_string(member)
         sink.write_milliseconds(at_ms)
-        if sink.size >= piece_bytes:
-            yield sink.take()
-    yield sink.take()
+    return sink.take()
 
 
 def decode_expiries(extension: bytes) -> dict[bytes, int]:

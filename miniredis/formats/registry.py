@@ -46,7 +46,7 @@ class LargeValue:
     """Writes one value in steps, by `save` or by `replay`, as it was when this object was created."""
 
     def __init__(self) -> None:
-        #: Whether the steps read the value itself, which then must not change before the last one.
+        #: Whether the steps read the value itself, which then must not change; a step may end that.
         self.is_live: bool = False
         #: The approximate memory that this object keeps in use if the key is deleted.
         self.size_bytes: int = 0

@@ -176,14 +176,14 @@ class KeyspaceView:
         entry.value_id = id(value)
         self._unfinished.add(entry.value_id)
         entry.steps = self._form.write_large(entry.saved, value, large, entry.sink)
-        if not large.is_live:
-            self._unpin(entry)
         return self._advance(entry)
 
     def _advance(self, entry: _Entry) -> bool:
         """Take one step of an entry; False if it has ended."""
-        if entry.steps is not None:
+        if entry.large is not None and entry.steps is not None:
             for _ in entry.steps:
+                if not entry.large.is_live:
+                    self._unpin(entry)
                 return True
         self._end(entry)
         return False
@@ -374,7 +374,7 @@ class KeyspaceView:
             if entry.steps is None:
                 break
             yield
-            self._advance(entry)
+            self._advance(entry)  # its output follows the early one
         self._hold(entry, -entry.held_bytes)
         self._current = None
         self.keys += 1

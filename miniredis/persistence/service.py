@@ -12,6 +12,7 @@ from typing import Any, Final
 from twisted.python.threadpool import ThreadPool
 
 from miniredis.dispatch.executor import Engine
+from miniredis.dispatch.forkless import forkless_snapshots
 from miniredis.dispatch.gates import GATE_LOADING
 from miniredis.dispatch.load_delay import LoadDelay
 from miniredis.persistence.disk import Disk
@@ -133,6 +134,7 @@ class PersistenceService:
         if not self.persistence.stop(save):
             return False
         self.is_stopped = True
+        forkless_snapshots(self.engine).forget_delayed()
         self.persistence.files.release()
         if self._is_pool_running:
             self._is_pool_running = False

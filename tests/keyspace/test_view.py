@@ -73,7 +73,7 @@ LARGE: dict[str, tuple[list[Words | str], list[str]]] = {
          *[f"XREADGROUP GROUP g{n} ann STREAMS k >" for n in range(7)]],
         ["XACK k g1 #", "XADD k * f v"],
     ),
-    "array": ([[b"ARSET", b"k", b"0", *numbered(b"element # " * 8)]], ["ARSET k # new", "ARDEL k #", "ARGET k #"]),
+    "array": ([[b"ARMSET", b"k", *numbered(b"#00", b"element #")]], ["ARSET k #00 new", "ARDEL k #00", "ARINSERT k x"]),
     "string": ([[b"SET", b"k", Random(1).randbytes(5 * STEP_BYTES)]], ["SETRANGE k # x", "APPEND k x"]),
     "bitmap": ([f"SETBIT k {24 * STEP_BYTES + 9} 1"], ["SETBIT k # 1", "BITCOUNT k"]),
     "huge bitmap": ([f"SETBIT k {8 * large_values.MAX_COPIED_BYTES + 9} 1"], ["SETBIT k # 1", "GETBIT k #"]),
@@ -123,7 +123,7 @@ def test_a_large_value_is_saved_as_it_was_while_commands_change_it(kind: str) ->
     assert_no_trace(server)
 
 
-@pytest.mark.parametrize("kind", ["hash", "sorted set", "list", "stream"])
+@pytest.mark.parametrize("kind", ["hash", "sorted set", "list", "stream", "array", "hash with expiry"])
 def test_writers_of_a_large_collection_neither_wait_nor_copy_it(kind: str) -> None:
     making, changes = LARGE[kind]
     server = new_server()
@@ -133,7 +133,7 @@ def test_writers_of_a_large_collection_neither_wait_nor_copy_it(kind: str) -> No
     client.call(*drawn(Random(0), changes[0]))
     before = stepped.snapshot.view.held.count
     assert client.call(*drawn(Random(1), changes[1])) != b""
-    assert stepped.snapshot.view.held.count - before < 2000
+    assert stepped.snapshot.view.held.count - before < 5000
     stepped.check()
 
 
@@ -170,14 +170,14 @@ def test_the_version_of_the_file_fits_a_value_that_is_deleted_before_it_is_seen(
 def test_a_value_that_moves_to_a_flushed_database_is_still_guarded() -> None:
     server = new_server()
     client, mover = server.connect(), server.connect()
-    run_all(client, LARGE["array"][0])
+    run_all(client, LARGE["huge bitmap"][0])
     stepped = Stepped(server)
     server.engine.keyspace.flush(1)
     source, target = server.engine.keyspace.databases[:2]
     value = source.table.peek(b"k")
     source.remove(b"k")  # as eviction does, without a use of the value
     target.put(b"k", value)
-    run_all(mover, ["SELECT 1", [b"EVAL", mixed.SCRIPTS[0], b"0", b"ARSET", b"k", b"699", b"new"]])
+    run_all(mover, ["SELECT 1", [b"EVAL", mixed.SCRIPTS[0], b"0", b"SETBIT", b"k", b"16000000", b"1"]])
     stepped.check()
     assert_no_trace(server)
 

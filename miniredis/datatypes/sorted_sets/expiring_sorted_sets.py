@@ -84,6 +84,9 @@ class ExpiringSortedSet(SortedSet):
         self._hidden_scores.pop(member, None)
         return self._expiry.drop(member)
 
+    def field_expiry(self) -> FieldExpiry | None:
+        return self._expiry
+
     def expiries(self) -> dict[bytes, int]:
         return self._expiry.times()
 

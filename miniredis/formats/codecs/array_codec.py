@@ -13,6 +13,8 @@ from miniredis.formats.rdb_primitives import RdbSink, RdbSource
 from miniredis.formats.registry import ITEMS_PER_COMMAND, CommandSink, CountedLoader, ValueCodec, ValueLoader
 
 TYPE_ARRAY: Final = 28
+#: Indexes and their elements.
+Items = list[tuple[int, bytes]]
 
 # Formats of an element.
 _TEXT: Final = 0
@@ -42,7 +44,7 @@ class ArrayCodec(ValueCodec):
 
     def save(self, value: object, sink: RdbSink) -> None:
         assert isinstance(value, ArrayValue)
-        for _ in save_in_steps(value, sink):
+        for _ in save_in_steps(value.size(), value.cursor, _items_by_slice(value), sink):
             pass
 
     def load(self, code: int, version: int) -> ValueLoader:
@@ -64,7 +66,7 @@ class ArrayCodec(ValueCodec):
 
     def replay(self, key: bytes, value: object, sink: CommandSink) -> None:
         assert isinstance(value, ArrayValue)
-        for _ in replay_in_steps(key, value, sink):
+        for _ in replay_in_steps(key, value.cursor, _items_by_slice(value), sink):
             pass
 
     def free_effort(self, value: object) -> int:
@@ -72,15 +74,20 @@ class ArrayCodec(ValueCodec):
         return value.size()
 
 
-def save_in_steps(value: ArrayValue, sink: RdbSink) -> Iterator[None]:
-    sink.write_length(value.size())
-    if value.cursor == NO_CURSOR:
+def _items_by_slice(value: ArrayValue) -> Iterator[Items]:
+    for number in value.slices_between(0, MAX_INDEX):
+        yield value.items_of(number, 0, MAX_INDEX)
+
+
+def save_in_steps(size: int, cursor: int, slices: Iterator[Items], sink: RdbSink) -> Iterator[None]:
+    sink.write_length(size)
+    if cursor == NO_CURSOR:
         sink.write_length(0)
     else:
         sink.write_length(1)
-        sink.write_length(value.cursor)
-    for number in value.slices_between(0, MAX_INDEX):
-        for index, element in value.items_of(number, 0, MAX_INDEX):
+        sink.write_length(cursor)
+    for items in slices:
+        for index, element in items:
             sink.write_length(index)
             sink.write_length(_TEXT)
             sink.write_string(element)
@@ -88,17 +95,16 @@ def save_in_steps(value: ArrayValue, sink: RdbSink) -> Iterator[None]:
                 yield
 
 
-def replay_in_steps(key: bytes, value: ArrayValue, sink: CommandSink) -> Iterator[None]:
-    for number in value.slices_between(0, MAX_INDEX):
-        items = value.items_of(number, 0, MAX_INDEX)
+def replay_in_steps(key: bytes, cursor: int, slices: Iterator[Items], sink: CommandSink) -> Iterator[None]:
+    for items in slices:
         for start in range(0, len(items), ITEMS_PER_COMMAND):
             command = [b"ARMSET", key]
             for index, element in items[start : start + ITEMS_PER_COMMAND]:
                 command += [b"%d" % index, element]
             sink.command(command)
             yield
-    if value.cursor != NO_CURSOR:
-        sink.command([b"ARSEEK", key, b"%d" % (value.cursor + 1)])
+    if cursor != NO_CURSOR:
+        sink.command([b"ARSEEK", key, b"%d" % (cursor + 1)])
 
 
 class _ArrayLoader(CountedLoader):
