@@ -47,7 +47,7 @@ class GuardedBlock:
             guard.before_change(self)
 
     def copy(self) -> GuardedBlock:
-        raise AssertionError("a block can be copied")
+        raise NotImplementedError
 
     def stored_bytes(self) -> int:
-        raise AssertionError("a block knows its size")
+        raise NotImplementedError

@@ -57,11 +57,11 @@ class LargeValue:
 
     def save(self, sink: RdbSink) -> Iterator[None]:
         """As `ValueCodec.save_in`.  The caller may take the bytes of `sink` after each step."""
-        raise AssertionError("a subclass must define LargeValue.save")
+        raise NotImplementedError
 
     def replay(self, key: bytes, sink: CommandSink) -> Iterator[None]:
         """As `ValueCodec.replay`."""
-        raise AssertionError("a subclass must define LargeValue.replay")
+        raise NotImplementedError
 
     def close(self) -> None:
         """Called after the last step, or instead of further ones."""

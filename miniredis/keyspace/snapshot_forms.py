@@ -57,11 +57,11 @@ class Form:
         """Note a value that the file will contain."""
 
     def head(self, sink: RdbSink) -> Iterator[None]:
-        raise AssertionError("a form has a head")
+        raise NotImplementedError
 
     def select(self, index: int, keys: int, expiries: int) -> None:
         """Continue the file with a database; `keys` is 0 if it was selected before."""
-        raise AssertionError("a form selects databases")
+        raise NotImplementedError
 
     def write_shards(
         self, shards: list[Shard], expires: Table, access: KeyUsage | None, sink: RdbSink,
@@ -73,22 +73,22 @@ class Form:
         return 0
 
     def large_value(self, value: object, held: HeldBytes) -> LargeValue | None:
-        raise AssertionError("a form writes large values")
+        raise NotImplementedError
 
     def write(self, saved: SavedKey, value: object, sink: RdbSink) -> None:
         """Write a key at once."""
-        raise AssertionError("a form writes keys")
+        raise NotImplementedError
 
     def write_large(self, saved: SavedKey, value: object, large: LargeValue, sink: RdbSink) -> Iterator[None]:
         """Write a key in steps; `value` is used only during this call."""
-        raise AssertionError("a form writes large values")
+        raise NotImplementedError
 
     def tail(self, sink: RdbSink) -> Iterator[None]:
-        raise AssertionError("a form has a tail")
+        raise NotImplementedError
 
     def frame(self, records: bytes) -> bytes:
         """The next bytes of the file, which end with these records."""
-        raise AssertionError("a form frames records")
+        raise NotImplementedError
 
     def finish(self) -> bytes:
         """The last bytes of the file."""

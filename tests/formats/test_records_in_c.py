@@ -121,3 +121,14 @@ def test_records_contain_idle_times_and_frequencies(native: ModuleType, counts: 
         expected += writer.take()
     access = ([used], *log.for_records()[1:])
     assert native.shard_records([shard], 0, [], 0, False, 1 << 16, [], 19, access)[0] == expected
+
+
+def test_strings_beyond_the_limit_are_left_to_python(native: ModuleType) -> None:
+    pairs = {b"a": b"x" * 60, b"b": b"y" * 60, b"long": b"z" * 101}
+    shard = native.Shard()
+    for key, value in pairs.items():
+        native.shard_set([shard], 48, key, value)
+    others: list[tuple[bytes, object]] = []
+    written, _, count = native.shard_records([shard], 0, [], 0, False, 1 << 16, others, 19, None, 100)
+    rest = {key: value for key, value in pairs.items() if (key, value) not in others}
+    assert (count, len(others), written) == (1, 2, b"".join(by_python(rest, {})))

@@ -182,6 +182,16 @@ def test_a_value_that_moves_to_a_flushed_database_is_still_guarded() -> None:
     assert_no_trace(server)
 
 
+def test_a_large_value_is_saved_before_its_database_has_its_turn() -> None:
+    server = new_server()
+    client = server.connect()
+    run_all(client, [[b"MSET", *numbered(b"key#", b"#")], "SELECT 9", *LARGE["hash"][0], "SET other 1"])
+    running = [Stepped(server), Stepped(server, as_commands=True)]
+    run_all(client, ["HDEL k f1"])
+    for each in running:
+        each.check()
+
+
 def test_a_table_that_shrinks_and_grows_is_read_once() -> None:
     server = new_server()
     client = server.connect()

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import pytest
 
+from miniredis.dispatch.forkless import forkless_snapshots
 from miniredis.dispatch.function_libraries import FunctionLibraries
 from miniredis.dispatch.roles import Replication
 from miniredis.keyspace.snapshot import LOADED, SnapshotLoader
+from miniredis.keyspace.snapshot_forms import RdbForm
 from miniredis.resp.errors import ReplyError
 from miniredis.testing.memory import MemoryClient, MemoryServer
 from replication.world import World
@@ -232,6 +234,21 @@ def test_a_replica_pauses_the_link_when_it_cannot_keep_up(world: World):
     assert primary_link._link is not None
     world.run(3)
     assert not primary_link._is_paused
+
+
+def test_the_stream_waits_while_a_snapshot_of_the_replica_keeps_too_much(world: World):
+    primary, replica = world.add(7001).start(), world.add(7002).start()
+    replica.follow(primary)
+    world.run_until(replica.is_in_step)
+    form = RdbForm(replica.engine.keyspace, [], [], 0, compress=False, checksum=False)
+    snapshot = forkless_snapshots(replica.engine).begin(form)
+    snapshot.resume_ns = snapshot.view.held.count = 1 << 62
+    primary.call("SET", "k", "v" * 5_000_000)
+    world.run(0.1)
+    assert replica.call("EXISTS", "k") == b":0\r\n"
+    snapshot.close()
+    world.run(0.1)
+    assert replica.call("EXISTS", "k") == b":1\r\n"
 
 
 # -- exceptions
