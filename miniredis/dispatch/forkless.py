@@ -243,6 +243,7 @@ class ForklessSnapshots(Rule):
 
     def _run_delayed(self) -> None:
         """Run the writes that can go on, oldest first, for at most the time of a slice."""
+        self.engine.begin_turn()  # or the first command would be timed with the slice
         for_values, self._for_values = self._for_values, []
         self._for_room.extendleft(reversed(for_values))
         now_ns = self.engine.time.monotonic_ns
