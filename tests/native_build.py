@@ -23,7 +23,14 @@ def compile_native(name: str, folder: Path, more_flags: Sequence[str] = ()) -> P
     """Compile NAME.c to an extension module in `folder`."""
     library = folder / _file_name(name)
     flags = ["-shared", "-fPIC", "-O1", "-Wall", "-Wextra", "-Wno-unused-parameter", "-Wno-cast-function-type"]
-    flags += ["-Wno-missing-field-initializers", "-Werror", "-I", sysconfig.get_paths()["include"], *more_flags]
+    flags += [
+        "-Wno-missing-field-initializers",
+        "-Werror",
+        "-ffp-contract=off",
+        "-I",
+        sysconfig.get_paths()["include"],
+        *more_flags,
+    ]
     (source,) = SOURCES.glob(f"*/{name}.c")
     subprocess.run([*COMPILER, *flags, str(source), "-o", str(library)], check=True)
     return library

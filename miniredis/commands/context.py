@@ -103,6 +103,8 @@ class Context:
         self.resp: int = 2
         #: False in a transaction or script, where commands must not block.
         self.may_block = True
+        #: Whether a module reads the reply, so that it must not be encoded yet.
+        self.wants_objects = False
         #: Field names that the client has sent with HIMPORT PREPARE, by fieldset name.
         self.fieldsets: dict[bytes, list[bytes]] | None = None
 

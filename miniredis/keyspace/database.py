@@ -22,6 +22,7 @@ from miniredis.keyspace.effects import (
     NOTIFY_TYPE_CHANGED,
     Effects,
 )
+from miniredis.keyspace.key_index import KeyIndex
 from miniredis.keyspace.slots import KeysBySlot
 from miniredis.keyspace.usage import KeyUsage
 
@@ -71,6 +72,8 @@ class Database:
         self.access: KeyUsage | None = None
         #: Set in cluster mode only.
         self.slots: KeysBySlot | None = None
+        #: Set by the first query that needs it.
+        self.key_index: KeyIndex | None = None
         #: Whether events for overwritten keys are wanted.
         self.notifies_overwriting = False
         self.expire_policy: int = EXPIRE_DELETE
@@ -195,6 +198,8 @@ class Database:
         # Most values are bytes, and testing for that is faster than testing for a class with subclasses.
         if not isinstance(value, bytes) and isinstance(value, Value) and value.has_expiries():
             self.volatile_keys.set(key, value=True)
+        if self.key_index is not None:
+            self.key_index.stored(key, value)
         outcome = self.table.store(key, value)
         if outcome >= 0:
             if self.access is not None:
@@ -247,6 +252,8 @@ class Database:
             self.access.removed(key)
         if self.slots is not None:
             self.slots.remove(key)
+        if self.key_index is not None:
+            self.key_index.removed(key)
         if self.memory.active:
             self.memory.used -= len(key) + KEY_OVERHEAD + self._accounted(value)
             if isinstance(value, Value):
@@ -269,6 +276,7 @@ class Database:
         self.expires = Table()
         self.volatile_keys = Table()
         self.kept = Table()
+        self.key_index = None
         if self.access is not None:
             self.access.clear()
         if self.slots is not None:
@@ -281,6 +289,7 @@ class Database:
         self.kept, other.kept = other.kept, self.kept
         self.access, other.access = other.access, self.access
         self.slots, other.slots = other.slots, self.slots
+        self.key_index, other.key_index = other.key_index, self.key_index
         self.outliers, other.outliers = other.outliers, self.outliers
         self.recount_tables()
         other.recount_tables()

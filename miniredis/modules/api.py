@@ -252,8 +252,8 @@ def call_commands(ctx: Context, commands: list[list[bytes]]) -> list[object]:
     engine = engine_of(ctx)
     session = session_of(ctx)
     own = session.last_command
-    may_block = ctx.may_block
-    ctx.may_block = False
+    may_block, wants_objects = ctx.may_block, ctx.wants_objects
+    ctx.may_block, ctx.wants_objects = False, True
     replies: list[object] = []
     engine.begin_block()
     try:
@@ -263,7 +263,7 @@ def call_commands(ctx: Context, commands: list[list[bytes]]) -> list[object]:
             replies.append(_call_command(engine, session, argv))
     finally:
         engine.end_block()
-        ctx.may_block = may_block
+        ctx.may_block, ctx.wants_objects = may_block, wants_objects
         session.last_command = own
     return replies
 

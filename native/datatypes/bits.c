@@ -8,6 +8,8 @@
 #include <stdint.h>
 #include <string.h>
 
+#include "../common/murmur.h"
+
 /* Functions that benefit are compiled a second time for AVX2, and used if the processor supports it. */
 #if defined(__x86_64__) && defined(__GNUC__)
 #include <immintrin.h>
@@ -176,56 +178,24 @@ data_and_seed(PyObject *const *args, Py_ssize_t nargs, Py_ssize_t *size, uint64_
     return PyErr_Occurred() ? NULL : bytes_of(args[0], size);
 }
 
-static inline uint64_t
-little_endian(const unsigned char *data, Py_ssize_t count)
-{
-    uint64_t number = 0;
-    while (count-- > 0)
-        number = number << 8 | data[count];
-    return number;
-}
-
 /* hash64(data: bytes, seed: int) -> int */
 static PyObject *
 hash64(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
 {
-    const uint64_t multiplier = 0xC6A4A7935BD1E995ULL;
     Py_ssize_t size;
-    uint64_t result;
-    const unsigned char *data = data_and_seed(args, nargs, &size, &result);
-    if (data == NULL)
-        return NULL;
-    result ^= (uint64_t)size * multiplier;
-    for (; size >= 8; size -= 8, data += 8) {
-        const uint64_t word = little_endian(data, 8) * multiplier;
-        result = (result ^ (word ^ word >> 47) * multiplier) * multiplier;
-    }
-    if (size > 0)
-        result = (result ^ little_endian(data, size)) * multiplier;
-    result = (result ^ result >> 47) * multiplier;
-    return PyLong_FromUnsignedLongLong(result ^ result >> 47);
+    uint64_t seed;
+    const unsigned char *data = data_and_seed(args, nargs, &size, &seed);
+    return data == NULL ? NULL : PyLong_FromUnsignedLongLong(murmur64(data, size, seed));
 }
 
 /* hash32(data: bytes, seed: int) -> int */
 static PyObject *
 hash32(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
 {
-    const uint32_t multiplier = 0x5BD1E995;
     Py_ssize_t size;
     uint64_t seed;
-    uint32_t result;
     const unsigned char *data = data_and_seed(args, nargs, &size, &seed);
-    if (data == NULL)
-        return NULL;
-    result = (uint32_t)seed ^ (uint32_t)size;
-    for (; size >= 4; size -= 4, data += 4) {
-        const uint32_t word = (uint32_t)little_endian(data, 4) * multiplier;
-        result = result * multiplier ^ (word ^ word >> 24) * multiplier;
-    }
-    if (size > 0)
-        result = (result ^ (uint32_t)little_endian(data, size)) * multiplier;
-    result = (result ^ result >> 13) * multiplier;
-    return PyLong_FromUnsignedLong(result ^ result >> 15);
+    return data == NULL ? NULL : PyLong_FromUnsignedLong(murmur32(data, size, (uint32_t)seed));
 }
 
 /* -- registers of HyperLogLogs: 16,384 registers of 6 bits, or unpacked, one byte each */

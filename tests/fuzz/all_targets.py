@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from fuzz import calls, documents, streams, texts, values
+from fuzz import calls, documents, sketches, streams, texts, values
 from fuzz.loop import Target
 
 TARGETS: Final[dict[str, Target]] = {
@@ -13,5 +13,6 @@ TARGETS: Final[dict[str, Target]] = {
         streams.REQUESTS, streams.REPLIES, values.RESTORE, streams.RDB, streams.AOF, texts.MANIFEST, texts.CONFIG,
         texts.ACL, texts.FRAMES, texts.BINARY_FRAMES, texts.NODES, texts.SENTINEL, texts.GLOB, texts.LUA, calls.CALLS,
         documents.JSON, documents.LIBRARIES,
+        sketches.SKETCHES,
     )
 }  # fmt: skip

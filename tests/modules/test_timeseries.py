@@ -14,13 +14,13 @@ from hypothesis import strategies as st
 
 from miniredis.dispatch.sinks import LogSink, Replay
 from miniredis.formats.errors import FormatError
+from miniredis.modules.api import call_commands
 from miniredis.modules.items import ItemReader, ItemWriter
 from miniredis.modules.timeseries import gorilla, ranges
 from miniredis.modules.timeseries.aggregates import bucket_of
 from miniredis.modules.timeseries.gorilla import unpack
+from miniredis.modules.timeseries.packed_chunks import PackedChunks
 from miniredis.modules.timeseries.rules import Rule
-from miniredis.modules.timeseries.sample_arrays import SampleArrays
-from miniredis.modules.timeseries.saving import PackedChunks
 from miniredis.modules.timeseries.series import Series
 from miniredis.testing.memory import MemoryClient
 from modules import released_values
@@ -185,6 +185,7 @@ def test_the_time_weighted_average_includes_neighbouring_samples(client: MemoryC
     assert ranged(client, "t 0 0 AGGREGATION var.s 10") == [(0, 0.0)]
 
 
+@pytest.mark.interpreted
 def test_empty_returns_buckets_without_samples(client: MemoryClient, monkeypatch: pytest.MonkeyPatch):
     call(client, "TS.ADD t 5 1")
     call(client, "TS.ADD t 35 2")
@@ -410,12 +411,13 @@ def test_packing_keeps_all_samples(samples: dict[int, float], size: int):
     for time in sorted(samples):
         series.put(time, samples[time], b"block")
     times, values = array("q"), array("d")
-    for chunk in series.packed.of(series):
+    blocks = series.blocks
+    for chunk in series.packed.of(blocks, size):
         assert len(chunk.data) == size and chunk.samples > 0
         unpack(chunk, times, values)
-    assert times == series.times
-    assert list(map(repr, values)) == list(map(repr, series.values))
-    assert series.packed.of(series) == PackedChunks().of(series)
+    assert times == blocks.between(blocks.times, 0, blocks.count)
+    assert list(map(repr, values)) == list(map(repr, blocks.between(blocks.values, 0, blocks.count)))
+    assert series.packed.of(blocks, size) == PackedChunks().of(blocks, size)
 
 
 @pytest.fixture(scope="module")
@@ -540,23 +542,72 @@ def test_ts_info_shows_the_default_duplicate_policy(client: MemoryClient):
     assert b"duplicatePolicy\r\n+block\r\n" in call(client, "TS.INFO t")
 
 
+@pytest.mark.interpreted
 @pytest.mark.parametrize("aggregate", ["avg", "first", "twa"])
-def test_late_samples_are_merged_rarely_and_give_the_same_series(aggregate: str, monkeypatch: pytest.MonkeyPatch):
-    merges: list[int] = []
-    merge = SampleArrays.merge
-    monkeypatch.setattr(SampleArrays, "merge", lambda self, other: merges.append(len(self.times)) or merge(self, other))
+def test_the_size_of_blocks_changes_no_reply(aggregate: str, monkeypatch: pytest.MonkeyPatch):
     replies = []
-    for moved in (1 << 30, 4):
-        monkeypatch.setattr("miniredis.modules.timeseries.series.MAX_MOVED", moved)
-        _, client = serving()
+    for size in (1 << 30, 4):
+        monkeypatch.setattr("miniredis.modules.timeseries.blocks.BLOCK_SAMPLES", size)
+        server, client = serving()
         for text in ("t RETENTION 900 CHUNK_SIZE 64 DUPLICATE_POLICY sum", "sums"):
             call(client, "TS.CREATE " + text)
         call(client, f"TS.CREATERULE t sums AGGREGATION {aggregate} 20")
         random = Random(1)
         for step in range(1000):
-            call(client, f"TS.ADD t {max(2 * step - random.randrange(1000), 0)} {step}")
+            time = max(2 * step - random.randrange(1000), 0)
+            call(client, f"TS.ADD t {time} {step}")
+            if step % 20 == 0:
+                call(client, f"TS.DEL t {time} {time + random.randrange(40)}")
             if step % 300 == 0:
                 replies.append(call(client, "DUMP t"))
         replies += [call(client, text) for text in ("TS.GET t", "TS.RANGE sums - +", "TS.RANGE t - +", "DUMP t")]
     assert replies[:8] == replies[8:]
-    assert merges and (aggregate == "twa" or sum(size > 100 for size in merges) < 30)
+    # No change moves more samples than a block has.
+    sizes = [len(times) for times in server.engine.keyspace.databases[0].lookup(b"t").blocks.times]
+    assert len(sizes) > 30 and min(sizes) > 0 and max(sizes) < 8
+
+
+def test_filters_follow_series_that_are_renamed_moved_changed_and_replaced():
+    server, client = serving()
+
+    def found(text: str = "kind=cpu") -> list[bytes]:
+        return call(client, "TS.QUERYINDEX " + text).split()[2::2]
+
+    for key in "abcdef":
+        call(client, f"TS.CREATE {key} LABELS kind cpu host {key}")
+    assert len(found()) == 6 and found("host=(a,c,x) kind!=mem") == [b"a", b"c"]
+    for text in ("RENAME a z", "MOVE b 1", "TS.ALTER c LABELS kind mem", "SET d x", "MSET e x", "COPY f g", "DEL f"):
+        call(client, text)
+    assert found() == [b"g", b"z"] and found("kind=mem host=") == [b"c"] and found("host=c") == []
+    call(client, "SWAPDB 0 1")
+    assert found() == [b"b"]
+    call(client, "PEXPIRE b 1")
+    server.advance(1)
+    assert found() == []
+    call(client, "SWAPDB 0 1")
+    assert found() == [b"g", b"z"]
+    call(client, "FLUSHDB")
+    assert found() == [] and call(client, "TS.QUERYLABELS LABELS") == b"*0\r\n"
+
+
+@pytest.mark.interpreted
+def test_only_the_first_filter_examines_all_keys(client: MemoryClient, monkeypatch: pytest.MonkeyPatch):
+    call(client, "TS.QUERYINDEX kind=cpu")
+    monkeypatch.setattr("miniredis.datatypes.table.Table.items", None)
+    call(client, "TS.ADD t 1 1 LABELS kind cpu")
+    assert call(client, "TS.QUERYINDEX kind=cpu") == b"*1\r\n$1\r\nt\r\n"
+
+
+def test_a_module_that_calls_a_range_gets_objects():
+    _, client = serving()
+    call(client, "TS.ADD t 5 1.5")
+    replies = call_commands(client.session.context, [[b"TS.RANGE", b"t", b"-", b"+"], [b"TS.GET", b"t"]])
+    assert [[time, value.text] for time, value in (*replies[0], replies[1])] == [[5, b"1.5"], [5, b"1.5"]]
+
+
+@pytest.mark.parametrize(("resp", "field"), [(2, b"ok"), (3, b"double")])
+def test_a_script_reads_the_samples_of_a_range(client: MemoryClient, resp: int, field: bytes):
+    call(client, "TS.ADD t 5 1.5 LABELS a b")
+    for reading in (b"redis.call('TS.RANGE', 't', '-', '+')[1]", b"redis.call('TS.GET', 't')"):
+        script = b"redis.setresp(%d); local s = %s; return s[1] .. ' ' .. s[2].%s" % (resp, reading, field)
+        assert client.call(b"EVAL", script, b"0") == b"$5\r\n5 1.5\r\n"

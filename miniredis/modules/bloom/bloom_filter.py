@@ -8,6 +8,7 @@ SCANDUMP.
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from math import ceil, log
 from struct import Struct, error
 from typing import Final
@@ -16,6 +17,7 @@ from miniredis.datatypes.murmur import MASK_32, MASK_64, MULTIPLIER_64, hash32, 
 from miniredis.formats.errors import FormatError
 from miniredis.modules.items import MAX_LOADED_COUNT, ItemReader, ItemWriter
 from miniredis.modules.values import OBJECT_BYTES, ModuleValue
+from miniredis.native import from_native
 
 #: RedisBloom's values of ln(2) squared and ln(2).
 LN2_SQUARED: Final = 0.480453013918201
@@ -135,6 +137,12 @@ class BloomFilter(ModuleValue):
 
     def add(self, item: bytes, most_bytes: int) -> bool:
         """Add an item; return whether it is new.  Raises `FilterFull`."""
+        while (is_new := self.add_if_room(item)) is None:
+            self._grow(most_bytes)
+        return is_new
+
+    def add_if_room(self, item: bytes) -> bool | None:
+        """As `add`, but return None if the filter would have to grow."""
         first, step = self._hashed(item)
         is_wide = self.options & HASHES_64 != 0
         for link in reversed(self.links):
@@ -142,7 +150,7 @@ class BloomFilter(ModuleValue):
                 return False
         link = self.links[-1]
         if link.items >= link.capacity:
-            link = self._grow(most_bytes)
+            return None
         link.add(first, step, is_wide)
         return True
 
@@ -168,11 +176,14 @@ class BloomFilter(ModuleValue):
         return sum([link.items for link in self.links])
 
     def memory(self) -> int:
-        return OBJECT_BYTES + self.shown_memory()
+        total = OBJECT_BYTES + FILTER_BYTES
+        for link in self.links:  # under maxmemory this runs after each change, and a loop is the fastest
+            total += len(link.bits) + LINK_BYTES
+        return total
 
     def shown_memory(self) -> int:
         """The size that BF.INFO shows, as Redis computes it."""
-        return self.bit_bytes() + LINK_BYTES * len(self.links) + FILTER_BYTES
+        return self.memory() - OBJECT_BYTES
 
     def copy(self) -> BloomFilter:
         twin = type(self).from_head(self.head(), 1 << 62)
@@ -288,3 +299,11 @@ class BloomFilter(ModuleValue):
             bits = bytearray(items.string())
             found.take_link(capacity, rate, per_item, hashes, power, items.unsigned(), bits)
         return found
+
+
+# -- twins of methods in C
+
+bloom_has: Final[Callable[[BloomFilter, bytes], bool]] = from_native("membership", "bloom_has", BloomFilter.has)
+bloom_add_if_room: Final[Callable[[BloomFilter, bytes], bool | None]] = from_native(
+    "membership", "bloom_add_if_room", BloomFilter.add_if_room
+)

@@ -1,12 +1,11 @@
-"""The commands BF.* of Bloom filters."""
+"""The commands BF.* of Bloom filters, except those of item_commands.py."""
 
 from __future__ import annotations
 
 from miniredis.commands.key_specs import CHANGE_KEY, READ_KEY
-from miniredis.commands.keys.serialization import replay_as_restore
 from miniredis.formats.errors import FormatError
 from miniredis.modules.api import NOTIFY_MODULE, CommandGroup, Context, read_value, write_value
-from miniredis.modules.bloom.bloom_filter import TIGHTENING, BloomFilter, FilterFull, bytes_needed
+from miniredis.modules.bloom.bloom_filter import BloomFilter
 from miniredis.modules.bloom.filters import (
     chunk_at,
     info_reply,
@@ -16,43 +15,15 @@ from miniredis.modules.bloom.filters import (
     not_found,
     plain_error,
     put_chunk,
-    too_large,
 )
+from miniredis.modules.bloom.item_commands import add_to_bloom
 from miniredis.modules.bloom.old_filters import OldBloomFilter
-from miniredis.modules.bloom_directives import ERROR_RATE, EXPANSION, INITIAL_CAPACITY
-from miniredis.resp.errors import ReplyError, error, wrong_number_of_arguments
+from miniredis.modules.bloom.settings import BloomSettings
+from miniredis.resp.errors import error, wrong_number_of_arguments
 from miniredis.resp.numbers import parse_double, parse_int64
 from miniredis.resp.replies import OK
 
 bf = CommandGroup("module")
-
-DEFAULT_GROWTH = 2
-
-
-class _FilterSettings:
-    """The settings of a new filter; the defaults are those of the configuration."""
-
-    def __init__(self, ctx: Context) -> None:
-        config = ctx.server.config
-        self.rate = float(config.text(ERROR_RATE.name))
-        self.capacity = config.int(INITIAL_CAPACITY.name)
-        self.growth = config.int(EXPANSION.name)
-        self.is_fixed = not self.growth
-        self.may_create = True
-
-    def make(self, ctx: Context, key: bytes) -> BloomFilter:
-        """Create a filter at `key`, replicated as a BF.RESERVE with all its settings."""
-        rate = self.rate if self.is_fixed else self.rate * TIGHTENING
-        if rate <= 0 or bytes_needed(self.capacity, rate) > most_bytes(ctx):
-            raise too_large()
-        found = BloomFilter(self.capacity, self.rate, self.growth, self.is_fixed)
-        ctx.db.put(key, found)
-        if self.is_fixed and self.growth != DEFAULT_GROWTH:
-            replay_as_restore(ctx, ctx.db, key, found)  # it is saved, but BF.RESERVE refuses it beside NONSCALING
-            return found
-        words = [b"BF.RESERVE", key, repr(self.rate).encode(), b"%d" % self.capacity]
-        ctx.replay_as([*words, b"NONSCALING"] if self.is_fixed else [*words, b"EXPANSION", b"%d" % self.growth])
-        return found
 
 
 @bf.command(
@@ -66,7 +37,7 @@ class _FilterSettings:
 def bf_reserve(ctx: Context, argv: list[bytes]) -> object:
     if len(argv) > 7:
         raise wrong_number_of_arguments(b"bf.reserve")
-    settings = _FilterSettings(ctx)
+    settings = BloomSettings(ctx)
     rate = parse_double(argv[2])
     if rate is None:
         raise error(b"bad error rate")
@@ -98,66 +69,7 @@ def bf_reserve(ctx: Context, argv: list[bytes]) -> object:
     return OK
 
 
-def _refusal(full: FilterFull) -> ReplyError:
-    return too_large() if full.at_bound else error(b"non scaling filter is full")
-
-
-def _add(ctx: Context, key: bytes, items: list[bytes], settings: _FilterSettings) -> list[object]:
-    """Add items and return whether each is new; the first that does not fit ends the list with an error."""
-    found = write_value(ctx, key, BloomFilter)
-    is_new = found is None
-    if found is None:
-        if not settings.may_create:
-            raise not_found()
-        found = settings.make(ctx, key)
-    limit = most_bytes(ctx)
-    replies: list[object] = []
-    for item in items:
-        try:
-            replies.append(found.add(item, limit))
-        except FilterFull as full:
-            replies.append(_refusal(full))
-            break
-    added = [item for item, reply in zip(items, replies, strict=False) if reply is True]
-    if is_new or added:
-        ctx.db.put(key, found)
-        # Replicate only the added items: with another size limit, a replica might accept those refused here.
-        if added:
-            ctx.replay_as([b"BF.MADD", key, *added])
-        ctx.changed(NOTIFY_MODULE, b"bf.add", key)
-    return replies
-
-
-@bf.command(
-    "BF.ADD",
-    flags="write denyoom",
-    keys=CHANGE_KEY,
-    complexity="O(K) where K is the number of hash functions",
-    summary="Adds an item to a Bloom filter.",
-    syntax="key item",
-    acl="only bloom write",
-)
-def bf_add(ctx: Context, argv: list[bytes]) -> object:
-    reply = _add(ctx, argv[1], argv[2:], _FilterSettings(ctx))[0]
-    if isinstance(reply, ReplyError):
-        raise reply
-    return reply
-
-
-@bf.command(
-    "BF.MADD",
-    flags="write denyoom",
-    keys=CHANGE_KEY,
-    complexity="O(K*N) where K is the number of hash functions and N the number of items",
-    summary="Adds items to a Bloom filter.",
-    syntax="key item [item ...]",
-    acl="only bloom write",
-)
-def bf_madd(ctx: Context, argv: list[bytes]) -> object:
-    return _add(ctx, argv[1], argv[2:], _FilterSettings(ctx))
-
-
-def _insert_options(settings: _FilterSettings, argv: list[bytes]) -> list[bytes]:
+def _insert_options(settings: BloomSettings, argv: list[bytes]) -> list[bytes]:
     """Parse the options of BF.INSERT into `settings`; return the items after them."""
     at = 2
     while at < len(argv):
@@ -179,7 +91,7 @@ def _insert_options(settings: _FilterSettings, argv: list[bytes]) -> list[bytes]
     return []
 
 
-def _take_number(settings: _FilterSettings, word: bytes, text: bytes) -> None:
+def _take_number(settings: BloomSettings, word: bytes, text: bytes) -> None:
     if word == b"CAPACITY":
         settings.capacity = integer(text, b"Bad capacity")
     elif word == b"EXPANSION":
@@ -204,41 +116,13 @@ def _take_number(settings: _FilterSettings, word: bytes, text: bytes) -> None:
     acl="only bloom write",
 )
 def bf_insert(ctx: Context, argv: list[bytes]) -> object:
-    settings = _FilterSettings(ctx)
+    settings = BloomSettings(ctx)
     items = _insert_options(settings, argv)
     if not items:
         raise wrong_number_of_arguments(b"bf.insert")
     if not 0 < settings.rate < 1 or settings.capacity < 1 or (settings.growth < 1 and not settings.is_fixed):
         raise plain_error(b"Bad argument received")
-    return _add(ctx, argv[1], items, settings)
-
-
-@bf.command(
-    "BF.EXISTS",
-    flags="readonly fast",
-    keys=READ_KEY,
-    complexity="O(K) where K is the number of hash functions",
-    summary="Returns whether an item may be in a Bloom filter.",
-    syntax="key item",
-    acl="only bloom read",
-)
-def bf_exists(ctx: Context, argv: list[bytes]) -> object:
-    found = ctx.db.lookup(argv[1])
-    return isinstance(found, BloomFilter) and found.has(argv[2])
-
-
-@bf.command(
-    "BF.MEXISTS",
-    flags="readonly fast",
-    keys=READ_KEY,
-    complexity="O(K*N) where K is the number of hash functions and N the number of items",
-    summary="Returns which items may be in a Bloom filter.",
-    syntax="key item [item ...]",
-    acl="only bloom read",
-)
-def bf_mexists(ctx: Context, argv: list[bytes]) -> object:
-    found = ctx.db.lookup(argv[1])
-    return [isinstance(found, BloomFilter) and found.has(item) for item in argv[2:]]
+    return add_to_bloom(ctx, argv[1], items, settings)
 
 
 @bf.command(

@@ -1,4 +1,4 @@
-"""The commands CF.* of cuckoo filters."""
+"""The commands CF.* of cuckoo filters, except those of item_commands.py."""
 
 from __future__ import annotations
 
@@ -16,15 +16,11 @@ from miniredis.modules.bloom.filters import (
     not_found,
     plain_error,
     put_chunk,
-    too_large,
 )
+from miniredis.modules.bloom.item_commands import add_to_cuckoo
 from miniredis.modules.bloom.old_filters import OldCuckooFilter
+from miniredis.modules.bloom.settings import CuckooSettings
 from miniredis.modules.bloom_directives import (
-    CUCKOO_BUCKET_SIZE,
-    CUCKOO_CAPACITY,
-    CUCKOO_EXPANSION,
-    CUCKOO_EXPANSIONS,
-    CUCKOO_ITERATIONS,
     MAX_BUCKET_SIZE,
     MAX_EXPANSION,
     MAX_ITERATIONS,
@@ -34,35 +30,6 @@ from miniredis.resp.numbers import parse_int64
 from miniredis.resp.replies import OK
 
 cf = CommandGroup("module")
-
-
-class _FilterSettings:
-    """The settings of a new filter; the defaults are those of the configuration."""
-
-    def __init__(self, ctx: Context) -> None:
-        config = ctx.server.config
-        self.capacity = config.int(CUCKOO_CAPACITY.name)
-        self.bucket_size = config.int(CUCKOO_BUCKET_SIZE.name)
-        self.iterations = config.int(CUCKOO_ITERATIONS.name)
-        self.expansion = config.int(CUCKOO_EXPANSION.name)
-        self.may_create = True
-        self._is_replaying = ctx.client.is_replaying
-
-    def make(self, ctx: Context, key: bytes) -> CuckooFilter:
-        """Create a filter at `key`, replicated as a CF.RESERVE with all its settings."""
-        self.demand_capacity()
-        if CuckooFilter.buckets_for(self.capacity, self.bucket_size) * self.bucket_size > most_bytes(ctx):
-            raise too_large()
-        found = CuckooFilter(self.capacity, self.bucket_size, self.iterations, self.expansion)
-        ctx.db.put(key, found)
-        words = [b"CF.RESERVE", key, b"%d" % self.capacity, b"BUCKETSIZE", b"%d" % self.bucket_size]
-        words += [b"MAXITERATIONS", b"%d" % self.iterations, b"EXPANSION", b"%d" % self.expansion]
-        ctx.replay_as(words)
-        return found
-
-    def demand_capacity(self) -> None:
-        if self.bucket_size * 2 > self.capacity and not (self._is_replaying and self.capacity > 0):
-            raise plain_error(b"Capacity must be at least (BucketSize * 2)")
 
 
 def _option(words: list[bytes], argv: list[bytes], name: bytes, least: int, most: int, default: int) -> int:
@@ -87,7 +54,7 @@ def _option(words: list[bytes], argv: list[bytes], name: bytes, least: int, most
 def cf_reserve(ctx: Context, argv: list[bytes]) -> object:
     if len(argv) % 2 == 0:
         raise wrong_number_of_arguments(b"cf.reserve")
-    settings = _FilterSettings(ctx)
+    settings = CuckooSettings(ctx)
     settings.capacity = integer(argv[2], b"Bad capacity")
     words = [word.upper() for word in argv[:-1]]
     settings.iterations = _option(words, argv, b"MAXITERATIONS", 1, MAX_ITERATIONS, settings.iterations)
@@ -101,72 +68,8 @@ def cf_reserve(ctx: Context, argv: list[bytes]) -> object:
     return OK
 
 
-def _insert(ctx: Context, key: bytes, items: list[bytes], only_new: bool, settings: _FilterSettings) -> list[int]:
-    """Add items and return a number for each: 1 for added, 0 for already present, -1 for no room."""
-    found = write_value(ctx, key, CuckooFilter)
-    is_new = found is None
-    if found is None:
-        if not settings.may_create:
-            raise not_found()
-        found = settings.make(ctx, key)
-    elif len(found.layers) >= ctx.server.config.int(CUCKOO_EXPANSIONS.name) and not ctx.client.is_replaying:
-        raise plain_error(b"Maximum expansions reached")
-    limit = most_bytes(ctx)
-    replies: list[int] = []
-    for item in items:
-        if only_new and found.has(item):
-            replies.append(0)
-        elif found.add(item, limit):
-            replies.append(1)
-        elif isinstance(found, OldCuckooFilter) and ctx.client.is_replaying:
-            found.add_in_new_layer(item)
-            replies.append(1)
-        else:
-            replies.append(-1)
-    added = [item for item, reply in zip(items, replies, strict=True) if reply > 0]
-    if is_new or added:
-        ctx.db.put(key, found)
-        # Replicate only the added items: with another size limit, a replica might accept those refused here.
-        if added:
-            ctx.replay_as([b"CF.INSERT", key, b"ITEMS", *added])
-        ctx.changed(NOTIFY_MODULE, b"cf.add", key)
-    return replies
-
-
-def _one(replies: list[int]) -> bool:
-    if replies[0] < 0:
-        raise plain_error(b"Filter is full")
-    return replies[0] > 0
-
-
-@cf.command(
-    "CF.ADD",
-    flags="write denyoom",
-    keys=CHANGE_KEY,
-    complexity="O(K) where K is the number of layers",
-    summary="Adds an item to a cuckoo filter, even if the filter has it already.",
-    syntax="key item",
-    acl="only cuckoo write",
-)
-def cf_add(ctx: Context, argv: list[bytes]) -> object:
-    return _one(_insert(ctx, argv[1], argv[2:], only_new=False, settings=_FilterSettings(ctx)))
-
-
-@cf.command(
-    "CF.ADDNX",
-    flags="write denyoom",
-    keys=CHANGE_KEY,
-    complexity="O(K) where K is the number of layers",
-    summary="Adds an item to a cuckoo filter unless the filter may have it already.",
-    syntax="key item",
-    acl="only cuckoo write",
-)
-def cf_addnx(ctx: Context, argv: list[bytes]) -> object:
-    return _one(_insert(ctx, argv[1], argv[2:], only_new=True, settings=_FilterSettings(ctx)))
-
-
 def _insert_with_options(ctx: Context, argv: list[bytes], only_new: bool) -> object:
-    settings = _FilterSettings(ctx)
+    settings = CuckooSettings(ctx)
     items: list[bytes] = []
     at = 2
     while at < len(argv):
@@ -185,7 +88,7 @@ def _insert_with_options(ctx: Context, argv: list[bytes], only_new: bool) -> obj
             at += 1
     if not items:
         raise wrong_number_of_arguments(argv[0].lower())
-    replies = _insert(ctx, argv[1], items, only_new, settings)
+    replies = add_to_cuckoo(ctx, argv[1], items, settings, only_new=only_new)
     # INSERTNX has three different results, so it replies numbers in RESP3 too.
     if only_new or ctx.resp == 2:
         return list(replies)
@@ -218,68 +121,6 @@ def cf_insert(ctx: Context, argv: list[bytes]) -> object:
 )
 def cf_insertnx(ctx: Context, argv: list[bytes]) -> object:
     return _insert_with_options(ctx, argv, only_new=True)
-
-
-@cf.command(
-    "CF.EXISTS",
-    flags="readonly fast",
-    keys=READ_KEY,
-    complexity="O(K) where K is the number of layers",
-    summary="Returns whether an item may be in a cuckoo filter.",
-    syntax="key item",
-    acl="only cuckoo read",
-)
-def cf_exists(ctx: Context, argv: list[bytes]) -> object:
-    found = ctx.db.lookup(argv[1])
-    return isinstance(found, CuckooFilter) and found.has(argv[2])
-
-
-@cf.command(
-    "CF.MEXISTS",
-    flags="readonly fast",
-    keys=READ_KEY,
-    complexity="O(N * K) where N is the number of items and K the number of layers",
-    summary="Returns which items may be in a cuckoo filter.",
-    syntax="key item [item ...]",
-    acl="only cuckoo read",
-)
-def cf_mexists(ctx: Context, argv: list[bytes]) -> object:
-    found = ctx.db.lookup(argv[1])
-    return [isinstance(found, CuckooFilter) and found.has(item) for item in argv[2:]]
-
-
-@cf.command(
-    "CF.COUNT",
-    flags="readonly fast",
-    keys=READ_KEY,
-    complexity="O(K) where K is the number of layers",
-    summary="Estimates how many times an item is in a cuckoo filter.",
-    syntax="key item",
-    acl="only cuckoo read",
-)
-def cf_count(ctx: Context, argv: list[bytes]) -> object:
-    found = ctx.db.lookup(argv[1])
-    return found.count(argv[2]) if isinstance(found, CuckooFilter) else 0
-
-
-@cf.command(
-    "CF.DEL",
-    flags="write fast",
-    keys=CHANGE_KEY,
-    complexity="O(K) where K is the number of layers",
-    summary="Removes one copy of an item from a cuckoo filter.",
-    syntax="key item",
-    acl="only cuckoo write",
-)
-def cf_del(ctx: Context, argv: list[bytes]) -> object:
-    found = ctx.db.lookup_write(argv[1])
-    if not isinstance(found, CuckooFilter):
-        raise plain_error(b"Not found")
-    removed = found.remove(argv[2])
-    if removed:
-        ctx.db.put(argv[1], found)
-        ctx.changed(NOTIFY_MODULE, b"cf.del", argv[1])
-    return removed
 
 
 @cf.command(

@@ -8,6 +8,7 @@ of RedisBloom: filters can move between both servers as RDB data and as chunks o
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from struct import Struct, error
 from typing import Final
 
@@ -16,6 +17,7 @@ from miniredis.formats.errors import FormatError
 from miniredis.modules.bloom_directives import MAX_BUCKET_SIZE, MAX_EXPANSION, MAX_ITERATIONS
 from miniredis.modules.items import MAX_LOADED_COUNT, ItemReader, ItemWriter
 from miniredis.modules.values import OBJECT_BYTES, ModuleValue
+from miniredis.native import from_native
 
 FILTER_BYTES: Final = 40
 LAYER_BYTES: Final = 16
@@ -85,24 +87,21 @@ class CuckooFilter(ModuleValue):
         return found
 
     def has(self, item: bytes) -> bool:
-        place, mark = self.mark_of(item)
-        size = self.bucket_size
-        for layer in self.layers:
-            for begin in self.places(layer, place, mark):
-                if layer.find(mark, begin, begin + size) >= 0:
-                    return True
-        return False
+        return self.count(item) > 0
 
     def add(self, item: bytes, most_bytes: int) -> bool:
         """Add an item; return False if there is no room."""
-        place, mark = self.mark_of(item)
-        while True:
-            if any(self._put(layer, place, mark) for layer in reversed(self.layers)):
-                break
-            if self._move(self.layers[-1], place, mark):
-                break
+        while not self.add_if_room(item):
             if not self._grow(most_bytes):
                 return False
+        return True
+
+    def add_if_room(self, item: bytes) -> bool:
+        """As `add`, but without growing."""
+        place, mark = self.mark_of(item)
+        is_put = any(self._put(layer, place, mark) for layer in reversed(self.layers))
+        if not is_put and not self._move(self.layers[-1], place, mark):
+            return False
         self.items += 1
         return True
 
@@ -144,13 +143,14 @@ class CuckooFilter(ModuleValue):
 
     def remove(self, item: bytes) -> bool:
         """Remove one occurrence of an item; return whether it was present."""
-        if not self._remove_mark(item):
+        if not cuckoo_remove_mark(self, item):
             return False
         if len(self.layers) > 1 and self.deleted > self.items * COMPACTED_AT:
             self.compact(goes_on=False)
         return True
 
-    def _remove_mark(self, item: bytes) -> bool:
+    def remove_mark(self, item: bytes) -> bool:
+        """As `remove`, but without compacting."""
         place, mark = self.mark_of(item)
         for layer in reversed(self.layers):
             for begin in self.places(layer, place, mark):
@@ -190,7 +190,7 @@ class CuckooFilter(ModuleValue):
         return all_moved
 
     def slot_bytes(self) -> int:
-        return sum([len(layer) for layer in self.layers])
+        return sum(map(len, self.layers))
 
     def memory(self) -> int:
         return OBJECT_BYTES + self.shown_memory()
@@ -306,3 +306,16 @@ class CuckooFilter(ModuleValue):
         if len(found.layers[0]) != buckets * bucket_size:
             raise FormatError("a cuckoo filter whose first layer has another size")
         return found
+
+
+# -- twins of methods in C
+
+cuckoo_count: Final[Callable[[CuckooFilter, bytes], int]] = from_native(
+    "membership", "cuckoo_count", CuckooFilter.count
+)
+cuckoo_add_if_room: Final[Callable[[CuckooFilter, bytes], bool]] = from_native(
+    "membership", "cuckoo_add_if_room", CuckooFilter.add_if_room
+)
+cuckoo_remove_mark: Final[Callable[[CuckooFilter, bytes], bool]] = from_native(
+    "membership", "cuckoo_remove_mark", CuckooFilter.remove_mark
+)

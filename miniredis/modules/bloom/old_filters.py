@@ -173,7 +173,7 @@ class OldCuckooFilter(CuckooFilter):
         self.add(item, 0)
 
     def remove(self, item: bytes) -> bool:
-        return self._remove_mark(item)
+        return self.remove_mark(item)
 
     def copy(self) -> CuckooFilter:
         twin = super().copy()

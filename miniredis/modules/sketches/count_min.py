@@ -6,12 +6,14 @@ An item has one counter in each row.  The smallest of them is the estimate, whic
 from __future__ import annotations
 
 from array import array
+from collections.abc import Callable
 from typing import Final
 
 from miniredis.datatypes.murmur import hash32
 from miniredis.formats.errors import FormatError
 from miniredis.modules.items import ItemReader, ItemWriter
 from miniredis.modules.values import OBJECT_BYTES, ModuleValue
+from miniredis.native import from_native
 
 #: The usual size of a counter.
 COUNTER_BYTES: Final = 4
@@ -135,3 +137,13 @@ def little_endian(numbers: array[int]) -> bytes:
         numbers = numbers[:]
         numbers.byteswap()
     return numbers.tobytes()
+
+
+# -- twins of methods in C
+
+count_min_add: Final[Callable[[CountMinSketch, bytes, int], int]] = from_native(
+    "counting", "count_min_add", CountMinSketch.add
+)
+count_min_count: Final[Callable[[CountMinSketch, bytes], int]] = from_native(
+    "counting", "count_min_count", CountMinSketch.count
+)

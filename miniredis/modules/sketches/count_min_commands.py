@@ -1,22 +1,19 @@
-"""The commands CMS.* of count-min sketches."""
+"""The commands CMS.* of count-min sketches, except those of counting_commands.py."""
 
 from __future__ import annotations
 
 from math import ceil, log10
 from struct import pack, unpack
-from typing import Final
 
 from miniredis.commands.key_specs import CHANGE_KEY, READ_KEY
 from miniredis.modules.api import NOTIFY_MODULE, CommandGroup, Context, demand_read_access
 from miniredis.modules.sketches.count_min import COUNTER_BYTES, MAX_BYTES, TYPE_CODES, CountMinSketch, SizedSketch
-from miniredis.modules.sketches.keys import positive, sketch_to_change, sketch_to_read
+from miniredis.modules.sketches.keys import COUNT_MIN_MISSING, positive, sketch_to_change, sketch_to_read
 from miniredis.resp.errors import ReplyError, wrong_number_of_arguments
-from miniredis.resp.numbers import INT64_MAX, INT64_MIN, parse_double, parse_int64
+from miniredis.resp.numbers import INT64_MAX, parse_double, parse_int64
 from miniredis.resp.replies import OK, MapReply, Status
 
 cms = CommandGroup("module")
-
-MISSING: Final = b"CMS: key does not exist"
 
 
 def _create(ctx: Context, key: bytes, width: int, depth: int, options: list[bytes]) -> object:
@@ -90,54 +87,6 @@ def cms_initbyprob(ctx: Context, argv: list[bytes]) -> object:
     return _create(ctx, argv[1], ceil(min(2 / excess, 2.0**64)), depth, argv[4:])
 
 
-def _increment(text: bytes) -> int:
-    count = parse_int64(text)
-    if count is None:
-        raise ReplyError(b"CMS: Cannot parse number")
-    if count == INT64_MIN:
-        raise ReplyError(b"CMS: invalid increment")
-    return count
-
-
-@cms.command(
-    "CMS.INCRBY",
-    since="2.0.0",
-    flags="write denyoom",
-    keys=CHANGE_KEY,
-    complexity="O(N) where N is the number of items",
-    summary="Increases or decreases the counts of items in a count-min sketch.",
-    syntax="key item increment [item increment ...]",
-    acl="only cms write",
-)
-def cms_incrby(ctx: Context, argv: list[bytes]) -> object:
-    if len(argv) % 2:
-        raise wrong_number_of_arguments(b"cms.incrby")
-    sketch = sketch_to_change(ctx, argv[1], CountMinSketch, MISSING)
-    counts = [_increment(text) for text in argv[3::2]]
-    replies: list[object] = []
-    for item, count in zip(argv[2::2], counts, strict=True):
-        found = sketch.add(item, count)
-        refusal = b"CMS: INCRBY overflow" if count > 0 else b"CMS: INCRBY underflow"
-        replies.append(ReplyError(refusal) if found < 0 else found)
-    ctx.changed(NOTIFY_MODULE, b"cms.incrby", argv[1])
-    return replies
-
-
-@cms.command(
-    "CMS.QUERY",
-    since="2.0.0",
-    flags="readonly",
-    keys=READ_KEY,
-    complexity="O(N) where N is the number of items",
-    summary="Returns the estimated counts of items in a count-min sketch.",
-    syntax="key item [item ...]",
-    acl="only cms read",
-)
-def cms_query(ctx: Context, argv: list[bytes]) -> object:
-    sketch = sketch_to_read(ctx, argv[1], CountMinSketch, MISSING)
-    return [sketch.count(item) for item in argv[2:]]
-
-
 def _weights(words: list[bytes], count: int) -> list[int]:
     """Parse the arguments after numKeys: the keys, and optionally WEIGHTS with a number for each."""
     if count <= 0:
@@ -169,7 +118,7 @@ def _weights(words: list[bytes], count: int) -> list[int]:
     acl="only cms write",
 )
 def cms_merge(ctx: Context, argv: list[bytes]) -> object:
-    target = sketch_to_change(ctx, argv[1], CountMinSketch, MISSING)
+    target = sketch_to_change(ctx, argv[1], CountMinSketch, COUNT_MIN_MISSING)
     count = parse_int64(argv[2])
     if count is None:
         raise ReplyError(b"CMS: invalid numkeys")
@@ -178,7 +127,7 @@ def cms_merge(ctx: Context, argv: list[bytes]) -> object:
     demand_read_access(ctx, argv, argv[3 : 3 + count])
     sources: list[CountMinSketch] = []
     for key in argv[3 : 3 + count]:
-        source = sketch_to_read(ctx, key, CountMinSketch, MISSING)
+        source = sketch_to_read(ctx, key, CountMinSketch, COUNT_MIN_MISSING)
         if (source.width, source.depth) != (target.width, target.depth):
             raise ReplyError(b"CMS: width/depth is not equal")
         if source.counters.itemsize != target.counters.itemsize:
@@ -200,7 +149,7 @@ def cms_merge(ctx: Context, argv: list[bytes]) -> object:
     acl="only cms read fast",
 )
 def cms_info(ctx: Context, argv: list[bytes]) -> object:
-    sketch = sketch_to_read(ctx, argv[1], CountMinSketch, MISSING)
+    sketch = sketch_to_read(ctx, argv[1], CountMinSketch, COUNT_MIN_MISSING)
     return MapReply(
         [
             *(Status(b"width"), sketch.width, Status(b"depth"), sketch.depth),

@@ -7,12 +7,14 @@ Every step is the same as in Redis's library, so that a digest gives the same re
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from math import ceil, floor, inf, isclose, log, nan, pi
 from typing import Final
 
 from miniredis.formats.errors import FormatError
 from miniredis.modules.items import MAX_LOADED_COUNT, ItemReader, ItemWriter
 from miniredis.modules.values import ModuleValue
+from miniredis.native import from_native
 
 LARGEST: Final = float.fromhex("0x1.fffffffffffffp+1023")
 #: The limit for COMPRESSION in loaded data; no machine has memory for more centroids.
@@ -66,10 +68,10 @@ class Digest(ModuleValue):
 
     def merge(self, other: Digest) -> None:
         """Add the centroids of another digest, which may be this one."""
-        self.compress()
-        other.compress()
+        digest_compress(self)
+        digest_compress(other)
         for mean, weight in list(zip(other.means, other.weights, strict=True)):
-            self.add(mean, weight)
+            digest_add(self, mean, weight)
 
     def compress(self) -> None:
         """Merge the buffered values into the centroids."""
@@ -174,10 +176,10 @@ class Digest(ModuleValue):
 
     def at_rank(self, share: float) -> float:
         """One quantile; below the second value it is the smallest value."""
-        self.compress()
+        digest_compress(self)
         if len(self.means) > 1 and share * float(self.merged_weight) < 1:
             return self.lowest
-        return self.quantiles([share])[0]
+        return digest_quantiles(self, [share])[0]
 
     def trimmed_mean(self, low: float, high: float) -> float:
         """The mean of the values between two quantiles."""
@@ -222,7 +224,7 @@ class Digest(ModuleValue):
         return 1 + len(self.means) // 64
 
     def save(self, items: ItemWriter) -> None:
-        self.compress()
+        digest_compress(self)
         for number in (float(self.compression), self.lowest, self.highest):
             items.double(number)
         for count in (self.capacity, self.merged, 0, self.compressions):
@@ -357,3 +359,18 @@ def _quicksort(means: list[float], weights: list[int]) -> None:
 def _swap(means: list[float], weights: list[int], one: int, other: int) -> None:
     means[one], means[other] = means[other], means[one]
     weights[one], weights[other] = weights[other], weights[one]
+
+
+# -- twins of methods in C
+
+digest_add: Final[Callable[[Digest, float, int], None]] = from_native("digests", "digest_add", Digest.add)
+digest_compress: Final[Callable[[Digest], None]] = from_native("digests", "digest_compress", Digest.compress)
+digest_share_below: Final[Callable[[Digest, float], float]] = from_native(
+    "digests", "digest_share_below", Digest.share_below
+)
+digest_quantiles: Final[Callable[[Digest, list[float]], list[float]]] = from_native(
+    "digests", "digest_quantiles", Digest.quantiles
+)
+digest_trimmed_mean: Final[Callable[[Digest, float, float], float]] = from_native(
+    "digests", "digest_trimmed_mean", Digest.trimmed_mean
+)

@@ -1,4 +1,4 @@
-"""The commands TDIGEST.* of t-digests."""
+"""The commands TDIGEST.* of t-digests, except those of counting_commands.py."""
 
 from __future__ import annotations
 
@@ -8,42 +8,28 @@ from typing import Final
 
 from miniredis.commands.key_specs import CHANGE_KEY, READ_KEY
 from miniredis.modules.api import NOTIFY_MODULE, CommandGroup, Context, read_value
-from miniredis.modules.sketches.digest import MAX_COMPRESSION, Digest
-from miniredis.modules.sketches.keys import sketch_to_change, sketch_to_read
-from miniredis.resp.errors import ReplyError, error, wrong_number_of_arguments
-from miniredis.resp.numbers import INT64_MAX, parse_double, parse_int64
+from miniredis.modules.sketches.counting_commands import digest_error, parse_numbers
+from miniredis.modules.sketches.digest import MAX_COMPRESSION, Digest, digest_share_below, digest_trimmed_mean
+from miniredis.modules.sketches.keys import DIGEST_MISSING, sketch_to_change, sketch_to_read
+from miniredis.resp.errors import wrong_number_of_arguments
+from miniredis.resp.numbers import INT64_MAX, parse_int64
 from miniredis.resp.replies import OK, MapReply, Status
 
 tdigest = CommandGroup("module")
 
-MISSING: Final = b"ERR T-Digest: key does not exist"
 DEFAULT_COMPRESSION: Final = 100
 MERGE_KEYS: Final = "index:1>range:last0/step1/limit0[RW+access+update]; index:2>keynum:idx0/first1/step1[RO+access]"
-
-
-def _problem(text: bytes) -> ReplyError:
-    return error(b"T-Digest: " + text)
 
 
 def _compression(text: bytes) -> int:
     compression = parse_int64(text)
     if compression is None:
-        raise _problem(b"error parsing compression parameter")
+        raise digest_error(b"error parsing compression parameter")
     if compression <= 0:
-        raise _problem(b"compression parameter needs to be a positive integer")
+        raise digest_error(b"compression parameter needs to be a positive integer")
     if compression > MAX_COMPRESSION:
-        raise _problem(b"allocation failed")
+        raise digest_error(b"allocation failed")
     return compression
-
-
-def _numbers(words: list[bytes], name: bytes) -> list[float]:
-    found: list[float] = []
-    for text in words:
-        number = parse_double(text)
-        if number is None:
-            raise _problem(b"error parsing " + name)
-        found.append(number)
-    return found
 
 
 @tdigest.command(
@@ -59,11 +45,11 @@ def tdigest_create(ctx: Context, argv: list[bytes]) -> object:
     if len(argv) not in (2, 4):
         raise wrong_number_of_arguments(b"tdigest.create")
     if read_value(ctx, argv[1], Digest) is not None:
-        raise _problem(b"key already exists")
+        raise digest_error(b"key already exists")
     compression = DEFAULT_COMPRESSION
     if len(argv) == 4:
         if argv[2].upper() != b"COMPRESSION":
-            raise _problem(b"wrong keyword")
+            raise digest_error(b"wrong keyword")
         compression = _compression(argv[3])
     ctx.db.put(argv[1], Digest(compression))
     ctx.changed(NOTIFY_MODULE, b"tdigest.create", argv[1])
@@ -80,34 +66,8 @@ def tdigest_create(ctx: Context, argv: list[bytes]) -> object:
     acl="only tdigest write fast",
 )
 def tdigest_reset(ctx: Context, argv: list[bytes]) -> object:
-    sketch_to_change(ctx, argv[1], Digest, MISSING).reset()
+    sketch_to_change(ctx, argv[1], Digest, DIGEST_MISSING).reset()
     ctx.changed(NOTIFY_MODULE, b"tdigest.reset", argv[1])
-    return OK
-
-
-@tdigest.command(
-    "TDIGEST.ADD",
-    since="2.4.0",
-    flags="write denyoom",
-    keys=CHANGE_KEY,
-    complexity="O(N) where N is the number of values",
-    summary="Adds values to a t-digest.",
-    syntax="key value [value ...]",
-    acl="only tdigest write",
-)
-def tdigest_add(ctx: Context, argv: list[bytes]) -> object:
-    digest = sketch_to_change(ctx, argv[1], Digest, MISSING)
-    values: list[float] = []
-    for text in argv[2:]:
-        value = parse_double(text)
-        if value is None:
-            raise _problem(b"error parsing val parameter")
-        if not isfinite(value):
-            raise _problem(b"val parameter needs to be a finite number")
-        values.append(value)
-    for value in values:
-        digest.add(value)
-    ctx.changed(NOTIFY_MODULE, b"tdigest.add", argv[1])
     return OK
 
 
@@ -124,7 +84,7 @@ class _Merge:
                 raise wrong_number_of_arguments(b"tdigest.merge")
             self.compression = _compression(words[at])
         elif words and not self.overrides:
-            raise _problem(b"wrong keyword")
+            raise digest_error(b"wrong keyword")
 
 
 @tdigest.command(
@@ -141,13 +101,13 @@ def tdigest_merge(ctx: Context, argv: list[bytes]) -> object:
     known = read_value(ctx, argv[1], Digest)
     count = parse_int64(argv[2])
     if count is None:
-        raise _problem(b"error parsing numkeys")
+        raise digest_error(b"error parsing numkeys")
     if count <= 0:
-        raise _problem(b"numkeys needs to be a positive integer")
+        raise digest_error(b"numkeys needs to be a positive integer")
     if count > len(argv) - 3:
         raise wrong_number_of_arguments(b"tdigest.merge")
     options = _Merge(argv[3 + count :])
-    sources = [sketch_to_read(ctx, key, Digest, MISSING) for key in argv[3 : 3 + count]]
+    sources = [sketch_to_read(ctx, key, Digest, DIGEST_MISSING) for key in argv[3 : 3 + count]]
     compression = options.compression
     if not compression:
         # Keep the compression of an existing digest, else use the largest of the sources.
@@ -156,7 +116,7 @@ def tdigest_merge(ctx: Context, argv: list[bytes]) -> object:
     if known is not None and not options.overrides:
         sources.insert(0, known)
     if sum([source.size() for source in sources]) > INT64_MAX:
-        raise _problem(b"overflow detected")
+        raise digest_error(b"overflow detected")
     merged = Digest(compression)
     for source in sources:
         merged.merge(source)
@@ -166,7 +126,7 @@ def tdigest_merge(ctx: Context, argv: list[bytes]) -> object:
 
 
 def _read(ctx: Context, key: bytes) -> Digest:
-    return sketch_to_read(ctx, key, Digest, MISSING)
+    return sketch_to_read(ctx, key, Digest, DIGEST_MISSING)
 
 
 @tdigest.command(
@@ -197,46 +157,6 @@ def tdigest_max(ctx: Context, argv: list[bytes]) -> object:
     return digest.highest if digest.size() else nan
 
 
-@tdigest.command(
-    "TDIGEST.QUANTILE",
-    since="2.4.0",
-    flags="readonly",
-    keys=READ_KEY,
-    complexity="O(N) where N is the number of centroids",
-    summary="Estimates the values at given quantiles.",
-    syntax="key quantile [quantile ...]",
-    acl="only tdigest read fast",
-)
-def tdigest_quantile(ctx: Context, argv: list[bytes]) -> object:
-    digest = _read(ctx, argv[1])
-    shares = _numbers(argv[2:], b"quantile")
-    if any(not 0 <= share <= 1 for share in shares):
-        raise _problem(b"quantile should be in [0,1]")
-    values: list[float] = []
-    begin = 0
-    for end in range(1, len(shares) + 1):
-        if end == len(shares) or shares[end - 1] > shares[end]:
-            # Quantiles in ascending order need only one pass.
-            values += digest.quantiles(shares[begin:end])
-            begin = end
-    return values
-
-
-@tdigest.command(
-    "TDIGEST.CDF",
-    since="2.4.0",
-    flags="readonly",
-    keys=READ_KEY,
-    complexity="O(N) where N is the number of centroids",
-    summary="Estimates the fraction of values below each given value, counting half of the equal ones.",
-    syntax="key value [value ...]",
-    acl="only tdigest read fast",
-)
-def tdigest_cdf(ctx: Context, argv: list[bytes]) -> object:
-    digest = _read(ctx, argv[1])
-    return [digest.share_below(value) for value in _numbers(argv[2:], b"cdf")]
-
-
 def _away_from_zero(number: float) -> float:
     """Round as C's round() does: halves away from zero."""
     return float(floor(number + 0.5)) if number >= 0 else float(-floor(0.5 - number))
@@ -251,7 +171,7 @@ def _ranks(ctx: Context, argv: list[bytes], is_reverse: bool) -> object:
     digest = _read(ctx, argv[1])
     size = digest.size()
     ranks: list[object] = []
-    for value in _numbers(argv[2:], b"value"):
+    for value in parse_numbers(argv[2:], b"value"):
         if not size:
             ranks.append(-2)
         elif value < digest.lowest:
@@ -260,7 +180,7 @@ def _ranks(ctx: Context, argv: list[bytes], is_reverse: bool) -> object:
             ranks.append(-1 if is_reverse else size)
         else:
             # The distance between two huge values overflows, and the share with it.
-            share = digest.share_below(value)
+            share = digest_share_below(digest, value)
             below = (share if isfinite(share) else 0.5) * size
             ranks.append(int(_away_from_zero(size - _away_from_zero(below)) if is_reverse else _half_down(below)))
     return ranks
@@ -300,9 +220,9 @@ def _by_rank(ctx: Context, argv: list[bytes], value_at: Callable[[Digest, int], 
     for text in argv[2:]:
         rank = parse_int64(text)
         if rank is None:
-            raise _problem(b"error parsing rank")
+            raise digest_error(b"error parsing rank")
         if rank < 0:
-            raise _problem(b"rank needs to be non negative")
+            raise digest_error(b"rank needs to be non negative")
         ranks.append(rank)
     return [value_at(digest, rank) if digest.size() else nan for rank in ranks]
 
@@ -361,12 +281,12 @@ def tdigest_byrevrank(ctx: Context, argv: list[bytes]) -> object:
 )
 def tdigest_trimmed_mean(ctx: Context, argv: list[bytes]) -> object:
     digest = _read(ctx, argv[1])
-    low, high = _numbers([argv[2]], b"low_cut_percentile")[0], _numbers([argv[3]], b"high_cut_percentile")[0]
+    low, high = parse_numbers([argv[2]], b"low_cut_percentile")[0], parse_numbers([argv[3]], b"high_cut_percentile")[0]
     if not 0 <= low <= 1 or not 0 <= high <= 1:
-        raise _problem(b"low_cut_percentile and high_cut_percentile should be in [0,1]")
+        raise digest_error(b"low_cut_percentile and high_cut_percentile should be in [0,1]")
     if low >= high:
-        raise _problem(b"low_cut_percentile should be lower than high_cut_percentile")
-    return digest.trimmed_mean(low, high)
+        raise digest_error(b"low_cut_percentile should be lower than high_cut_percentile")
+    return digest_trimmed_mean(digest, low, high)
 
 
 @tdigest.command(

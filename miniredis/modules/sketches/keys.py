@@ -2,14 +2,18 @@
 
 from __future__ import annotations
 
-from typing import TypeVar
+from typing import Final, TypeVar
 
-from miniredis.modules.api import Context, read_value, write_value
-from miniredis.modules.values import ModuleValue
+from miniredis.commands.context import Context
+from miniredis.modules.values import ModuleValue, read_value, write_value
 from miniredis.resp.errors import ReplyError
 from miniredis.resp.numbers import parse_int64
 
 V = TypeVar("V", bound=ModuleValue)
+
+COUNT_MIN_MISSING: Final = b"CMS: key does not exist"
+TOP_K_MISSING: Final = b"TopK: key does not exist"
+DIGEST_MISSING: Final = b"ERR T-Digest: key does not exist"
 
 
 def sketch_to_read(ctx: Context, key: bytes, kind: type[V], missing: bytes) -> V:

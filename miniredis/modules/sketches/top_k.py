@@ -6,13 +6,17 @@ A heap next to the table holds the k items with the largest counts; the smallest
 from __future__ import annotations
 
 from array import array
+from collections.abc import Callable
+from operator import itemgetter
 from struct import Struct
 from typing import Final
 
 from miniredis.datatypes.murmur import MASK_32, MASK_64, hash32
 from miniredis.formats.errors import FormatError
 from miniredis.modules.items import ItemReader, ItemWriter
+from miniredis.modules.sketches.count_min import IS_BIG_ENDIAN, little_endian
 from miniredis.modules.values import ModuleValue
+from miniredis.native import from_native
 
 MARK_SEED: Final = 1919
 DECAYS: Final = 256
@@ -25,6 +29,7 @@ ENTRY_MEMORY: Final = 100
 #: A counter that is less likely to decay never does: the random numbers have 53 bits.
 MIN_LIKELIHOOD: Final = 2.0**-53
 GAMMA: Final = 0x9E3779B97F4A7C15
+COUNT: Final = itemgetter(1)
 
 
 class Chance:
@@ -51,17 +56,6 @@ class Chance:
         return ((found ^ found >> 31) >> 11) * 2.0**-53
 
 
-class Entry:
-    """An entry of the heap; `item` is None if the entry is free."""
-
-    __slots__ = ("count", "item", "mark")
-
-    def __init__(self) -> None:
-        self.item: bytes | None = None
-        self.mark = 0
-        self.count = 0
-
-
 class TopK(ModuleValue):
     """A top-k sketch; the module docstring describes it."""
 
@@ -74,118 +68,109 @@ class TopK(ModuleValue):
         self.width = width
         self.depth = depth
         self.decay = decay
-        self.marks = array("I", [0]) * (width * depth)
-        self.counts = array("I", [0]) * (width * depth)
-        self.heap = [Entry() for _ in range(most)]
-        self._decays = array("d", [decay**power for power in range(DECAYS)])
+        #: The mark and the count of each cell, alternating; `heap` has them for each of its entries.
+        self.cells = array("I", [0]) * (2 * width * depth)
+        self.heap = array("I", [0]) * (2 * most)
+        #: The item of each entry of the heap; None if the entry is free.
+        self.items: list[bytes | None] = [None] * most
+        #: The size of these items as they are saved.
+        self.text_bytes = 0
+        self.decays = array("d", [decay**power for power in range(DECAYS)])
 
     def _chance_of_decay(self, count: int) -> float:
-        decays = self._decays
+        decays = self.decays
         if count < DECAYS:
             return decays[count]
         return float(decays[DECAYS - 1] ** (count // (DECAYS - 1)) * decays[count % (DECAYS - 1)])
 
-    def _in_heap(self, item: bytes) -> int:
+    def _in_heap(self, item: bytes, mark: int) -> int:
         """The index of the item in the heap, or -1."""
         for place in range(self.most - 1, -1, -1):
-            if self.heap[place].item == item:
+            if self.items[place] == item and self.heap[2 * place] == mark:
                 return place
         return -1
+
+    def _cells_of(self, item: bytes) -> list[int]:
+        """The index in `cells` of the mark of the item's cell in each row."""
+        return [2 * (hash32(item, row) % self.width + row * self.width) for row in range(self.depth)]
+
+    def add_all(self, items: list[bytes], counts: list[int], seed: int) -> tuple[list[object], bool]:
+        """Count items; return what `add` returns for each, and whether the result depends on the seed."""
+        chance = Chance(seed)
+        return [self.add(item, count, chance) for item, count in zip(items, counts, strict=True)], chance.is_used
 
     def add(self, item: bytes, count: int, chance: Chance) -> bytes | None:
         """Count an item; return the item that it displaces from the heap, or None."""
         mark = hash32(item, MARK_SEED)
-        highest = 0
-        for row in range(self.depth):
-            place = hash32(item, row) % self.width + row * self.width
-            highest = max(highest, self._count_in(place, mark, count, chance))
-        if highest < self.heap[0].count:
+        highest = max([self._count_in(at, mark, count, chance) for at in self._cells_of(item)])
+        if highest < self.heap[1]:
             return None
-        known = self._in_heap(item)
+        known = self._in_heap(item, mark)
         if known >= 0:
-            self.heap[known].count = highest  # may be less than before, because counters decay
-            self._sink(known)
+            self._sink(known, item, mark, highest)  # the count may be less than before, because counters decay
             return None
-        expelled = self.heap[0].item
-        entry = Entry()
-        entry.item, entry.mark, entry.count = item, mark, highest
-        self.heap[0] = entry
-        self._sink(0)
+        expelled = self.items[0]
+        self.text_bytes += len(item) + 1 - (0 if expelled is None else len(expelled) + 1)
+        self._sink(0, item, mark, highest)
         return expelled
 
-    def _count_in(self, place: int, mark: int, count: int, chance: Chance) -> int:
+    def _count_in(self, at: int, mark: int, count: int, chance: Chance) -> int:
         """Count the item in one cell; return the count, or 0 if the cell still belongs to another item."""
-        counts = self.counts
-        if counts[place] == 0:
-            self.marks[place] = mark
-            counts[place] = count
-            return count
-        if self.marks[place] == mark:
-            counts[place] = counts[place] + count & MASK_32
-            return counts[place]
+        cells = self.cells
+        if cells[at + 1] == 0 or cells[at] == mark:
+            cells[at], cells[at + 1] = mark, cells[at + 1] + count & MASK_32
+            return cells[at + 1]
         for left in range(count, 0, -1):
-            likelihood = self._chance_of_decay(counts[place])
+            likelihood = self._chance_of_decay(cells[at + 1])
             if likelihood < MIN_LIKELIHOOD:
                 chance.skip(left)
                 break
             if chance.draw() < likelihood:
-                counts[place] -= 1
-                if counts[place] == 0:
-                    self.marks[place] = mark
-                    counts[place] = left
+                cells[at + 1] -= 1
+                if cells[at + 1] == 0:
+                    cells[at], cells[at + 1] = mark, left
                     return left
         return 0
 
-    def _sink(self, place: int) -> None:
-        """Restore the heap order below an entry whose count has grown."""
-        heap = self.heap
-        entry = heap[place]
-        while True:
-            child = 2 * place + 1
-            if child >= self.most:
-                break
-            if child + 1 < self.most and heap[child].count > heap[child + 1].count:
+    def _sink(self, start: int, item: bytes, mark: int, count: int) -> None:
+        """Replace an entry of the heap, and restore the order below it."""
+        heap, place = self.heap, start
+        while (child := 2 * place + 1) < self.most:
+            if child + 1 < self.most and heap[2 * child + 1] > heap[2 * child + 3]:
                 child += 1
             # In the first step a child with an equal count moves up too, as in Redis.
-            if heap[child].count > entry.count or (heap[place] is not entry and heap[child].count == entry.count):
+            if heap[2 * child + 1] > count or (place != start and heap[2 * child + 1] == count):
                 break
-            heap[place] = heap[child]
+            heap[2 * place : 2 * place + 2], self.items[place] = heap[2 * child : 2 * child + 2], self.items[child]
             place = child
-        heap[place] = entry
+        heap[2 * place], heap[2 * place + 1], self.items[place] = mark, count, item
 
     def has(self, item: bytes) -> bool:
-        return self._in_heap(item) >= 0
+        return self._in_heap(item, hash32(item, MARK_SEED)) >= 0
 
     def count(self, item: bytes) -> int:
-        mark = hash32(item, MARK_SEED)
-        least = self.heap[0].count if self.has(item) else 0
-        found = 0
-        for row in range(self.depth):
-            place = hash32(item, row) % self.width + row * self.width
-            if self.marks[place] == mark and self.counts[place] >= least:
-                found = max(found, self.counts[place])
-        return found
+        mark, cells = hash32(item, MARK_SEED), self.cells
+        found = max([cells[at + 1] for at in self._cells_of(item) if cells[at] == mark], default=0)
+        return 0 if found < self.heap[1] and top_k_has(self, item) else found
 
     def entries(self) -> list[tuple[bytes, int]]:
         """The items with their counts, the most frequent first."""
-        ordered = sorted(self.heap, key=lambda entry: -entry.count)
-        return [(entry.item, entry.count) for entry in ordered if entry.count and entry.item is not None]
+        pairs = zip(self.items, self.heap[1::2], strict=True)
+        return sorted([(item, count) for item, count in pairs if count and item is not None], key=COUNT, reverse=True)
 
     def memory(self) -> int:
-        items = sum([len(entry.item) + 1 for entry in self.heap if entry.item is not None])
-        return FIXED_BYTES + len(self.counts) * CELL_BYTES + self.most * ENTRY_MEMORY + items
+        return FIXED_BYTES + self.width * self.depth * CELL_BYTES + self.most * ENTRY_MEMORY + self.text_bytes
 
     def save(self, items: ItemWriter) -> None:
         items.unsigned(self.most)
         items.unsigned(self.width)
         items.unsigned(self.depth)
         items.double(self.decay)
-        cells = [number for cell in zip(self.marks, self.counts, strict=True) for number in cell]
-        items.string(Struct(f"<{len(cells)}I").pack(*cells))
-        heap = [ENTRY.pack(entry.mark, len(entry.item or b""), 0, entry.count) for entry in self.heap]
-        items.string(b"".join(heap))
-        for entry in self.heap:
-            items.string((entry.item or b"") + b"\0")
+        items.string(little_endian(self.cells))
+        entries = zip(self.heap[::2], self.items, self.heap[1::2], strict=True)
+        items.string(b"".join([ENTRY.pack(mark, len(item or b""), 0, count) for mark, item, count in entries]))
+        for item in self.items:
+            items.string((item or b"") + b"\0")
 
     @classmethod
     def load(cls, items: ItemReader, encoding: int) -> TopK:
@@ -196,12 +181,23 @@ class TopK(ModuleValue):
         if len(heap) != size * ENTRY_BYTES or items.left() < size or not 0 < decay <= 1:
             raise FormatError("a top-k sketch with a heap of another size")
         found = cls(size, width, depth, decay)
-        numbers = Struct(f"<{len(cells) // 4}I").unpack(cells)
-        found.marks, found.counts = array("I", numbers[::2]), array("I", numbers[1::2])
-        for entry, (mark, _, _, count) in zip(found.heap, ENTRY.iter_unpack(heap), strict=True):
+        found.cells = array("I", cells)
+        if IS_BIG_ENDIAN:
+            found.cells.byteswap()
+        for place, (mark, _, _, count) in enumerate(ENTRY.iter_unpack(heap)):
             text = items.string()
             if text[-1:] != b"\0":
                 raise FormatError("an item of a top-k sketch without an end")
-            entry.mark, entry.count = mark, count
-            entry.item = text[:-1] if len(text) > 1 or count else None
+            found.heap[2 * place], found.heap[2 * place + 1] = mark, count
+            if len(text) > 1 or count:
+                found.items[place] = text[:-1]
+                found.text_bytes += len(text)
         return found
+
+
+# -- twins of methods in C
+
+top_k_add_all: Final[Callable[[TopK, list[bytes], list[int], int], tuple[list[object], bool]]] = from_native(
+    "counting", "top_k_add_all", TopK.add_all
+)
+top_k_has: Final[Callable[[TopK, bytes], bool]] = from_native("counting", "top_k_has", TopK.has)

@@ -1,4 +1,4 @@
-"""The commands TOPK.* of top-k sketches."""
+"""The commands TOPK.* of top-k sketches, except those of counting_commands.py."""
 
 from __future__ import annotations
 
@@ -6,26 +6,21 @@ from typing import Final
 
 from miniredis.commands.key_specs import CHANGE_KEY, READ_KEY
 from miniredis.modules.api import NOTIFY_MODULE, CommandGroup, Context
-from miniredis.modules.sketches.keys import positive, sketch_to_change, sketch_to_read
-from miniredis.modules.sketches.top_k import CELL_BYTES, ENTRY_BYTES, Chance, TopK
+from miniredis.modules.sketches.counting_commands import count_in_top_k
+from miniredis.modules.sketches.keys import TOP_K_MISSING, positive, sketch_to_read
+from miniredis.modules.sketches.top_k import CELL_BYTES, ENTRY_BYTES, TopK
 from miniredis.resp.errors import ReplyError, error, wrong_number_of_arguments
 from miniredis.resp.numbers import parse_double, parse_int64
 from miniredis.resp.replies import OK, MapReply, Status
 
 topk = CommandGroup("module")
 
-MISSING: Final = b"TopK: key does not exist"
 UINT32_MAX: Final = (1 << 32) - 1
-MAX_INCREMENT: Final = 100_000
 #: The limit for the size of a table, so that a short request cannot allocate all memory.
 MAX_BYTES: Final = 1 << 28
 DEFAULT_WIDTH: Final = 8
 DEFAULT_DEPTH: Final = 7
 DEFAULT_DECAY: Final = 0.9
-BAD_INCREMENT: Final = (
-    b"TopK: increment must be an integer greater or equal to 0                            and smaller or equal to"
-    b" 100,000"
-)
 
 
 @topk.command(
@@ -59,65 +54,6 @@ def topk_reserve(ctx: Context, argv: list[bytes]) -> object:
     return OK
 
 
-def _add(ctx: Context, name: bytes, key: bytes, pairs: list[tuple[bytes, bytes]], seed: int) -> list[object]:
-    """Count items; if random numbers were used, the replicated command contains their seed."""
-    sketch = sketch_to_change(ctx, key, TopK, MISSING)
-    chance = Chance(seed)
-    replies: list[object] = []
-    words: list[bytes] = []
-    for item, text in pairs:
-        count = parse_int64(text)
-        if count is None or not 0 <= count <= MAX_INCREMENT:
-            replies.append(ReplyError(BAD_INCREMENT))
-            break
-        replies.append(sketch.add(item, count, chance))
-        words += [item, text] if name == b"TOPK.INCRBY" else [item]
-    if words:
-        if chance.is_used:
-            kind = b"TOPK._ADD_SEEDED" if name == b"TOPK.ADD" else b"TOPK._INCRBY_SEEDED"
-            ctx.replay_as([kind, key, b"%d" % seed, *words])
-        else:
-            ctx.replay_as([name, key, *words])
-        ctx.db.put(key, sketch)
-        ctx.changed(NOTIFY_MODULE, name.lower(), key)
-    return replies
-
-
-def _pairs(words: list[bytes], name: bytes) -> list[tuple[bytes, bytes]]:
-    if len(words) % 2:
-        raise wrong_number_of_arguments(name)
-    return list(zip(words[::2], words[1::2], strict=True))
-
-
-@topk.command(
-    "TOPK.ADD",
-    since="2.0.0",
-    flags="write denyoom",
-    keys=CHANGE_KEY,
-    complexity="O(N*K) where N is the number of items and K that of the items that are kept",
-    summary="Counts items and returns those they displaced from the most frequent ones.",
-    syntax="key item [item ...]",
-    acl="only topk write",
-)
-def topk_add(ctx: Context, argv: list[bytes]) -> object:
-    return _add(ctx, b"TOPK.ADD", argv[1], [(item, b"1") for item in argv[2:]], ctx.server.random.getrandbits(63))
-
-
-@topk.command(
-    "TOPK.INCRBY",
-    since="2.0.0",
-    flags="write denyoom",
-    keys=CHANGE_KEY,
-    complexity="O(N*K*C) where N is the number of items, K that of the items that are kept and C the largest increment",
-    summary="Increases the counts of items and returns those they displaced from the most frequent ones.",
-    syntax="key item increment [item increment ...]",
-    acl="only topk write",
-)
-def topk_incrby(ctx: Context, argv: list[bytes]) -> object:
-    pairs = _pairs(argv[2:], b"topk.incrby")
-    return _add(ctx, b"TOPK.INCRBY", argv[1], pairs, ctx.server.random.getrandbits(63))
-
-
 def _seed(text: bytes) -> int:
     seed = parse_int64(text)
     if seed is None or seed < 0:
@@ -136,7 +72,7 @@ def _seed(text: bytes) -> int:
     acl="only topk write",
 )
 def topk_add_seeded(ctx: Context, argv: list[bytes]) -> object:
-    return _add(ctx, b"TOPK.ADD", argv[1], [(item, b"1") for item in argv[3:]], _seed(argv[2]))
+    return count_in_top_k(ctx, argv[1], argv[3:], _seed(argv[2]), has_counts=False)
 
 
 @topk.command(
@@ -150,22 +86,9 @@ def topk_add_seeded(ctx: Context, argv: list[bytes]) -> object:
     acl="only topk write",
 )
 def topk_incrby_seeded(ctx: Context, argv: list[bytes]) -> object:
-    return _add(ctx, b"TOPK.INCRBY", argv[1], _pairs(argv[3:], b"topk._incrby_seeded"), _seed(argv[2]))
-
-
-@topk.command(
-    "TOPK.QUERY",
-    since="2.0.0",
-    flags="readonly",
-    keys=READ_KEY,
-    complexity="O(N*K) where N is the number of items and K that of the items that are kept",
-    summary="Returns whether items are among the most frequent ones.",
-    syntax="key item [item ...]",
-    acl="only topk read",
-)
-def topk_query(ctx: Context, argv: list[bytes]) -> object:
-    sketch = sketch_to_read(ctx, argv[1], TopK, MISSING)
-    return [sketch.has(item) for item in argv[2:]]
+    if len(argv) % 2 == 0:
+        raise wrong_number_of_arguments(b"topk._incrby_seeded")
+    return count_in_top_k(ctx, argv[1], argv[3:], _seed(argv[2]), has_counts=True)
 
 
 @topk.command(
@@ -180,7 +103,7 @@ def topk_query(ctx: Context, argv: list[bytes]) -> object:
     deprecated="2.4.0",
 )
 def topk_count(ctx: Context, argv: list[bytes]) -> object:
-    sketch = sketch_to_read(ctx, argv[1], TopK, MISSING)
+    sketch = sketch_to_read(ctx, argv[1], TopK, TOP_K_MISSING)
     return [sketch.count(item) for item in argv[2:]]
 
 
@@ -200,7 +123,7 @@ def topk_list(ctx: Context, argv: list[bytes]) -> object:
     if len(argv) == 3 and argv[2].upper() != b"WITHCOUNT":
         raise ReplyError(b"WITHCOUNT keyword expected")
     flat: list[object] = []
-    for item, count in sketch_to_read(ctx, argv[1], TopK, MISSING).entries():
+    for item, count in sketch_to_read(ctx, argv[1], TopK, TOP_K_MISSING).entries():
         flat.append(item)
         if len(argv) == 3:
             flat.append(count)
@@ -217,6 +140,6 @@ def topk_list(ctx: Context, argv: list[bytes]) -> object:
     acl="only topk read fast",
 )
 def topk_info(ctx: Context, argv: list[bytes]) -> object:
-    sketch = sketch_to_read(ctx, argv[1], TopK, MISSING)
+    sketch = sketch_to_read(ctx, argv[1], TopK, TOP_K_MISSING)
     flat: list[object] = [Status(b"k"), sketch.most, Status(b"width"), sketch.width, Status(b"depth"), sketch.depth]
     return MapReply([*flat, Status(b"decay"), sketch.decay])

@@ -11,6 +11,9 @@ from math import isinf, isnan, nan, sqrt
 from operator import add
 from typing import Final
 
+from miniredis.modules.timeseries.blocks import SampleBlocks
+from miniredis.native import from_native
+
 #: The time-weighted average, which also needs the samples before and after a bucket.
 TWA: Final = b"twa"
 LAST: Final = b"last"
@@ -80,6 +83,15 @@ def reduced(name: bytes, values: Sequence[float]) -> float:
     if not numbers:
         return 0.0 if name == b"count" else nan
     return AGGREGATES[name](numbers)
+
+
+def has_samples(values: array[float], aggregate: bytes) -> bool:
+    """Whether the values include one that the aggregate counts."""
+    if aggregate == b"countall":
+        return len(values) > 0
+    if aggregate == b"countnan":
+        return any(map(isnan, values))
+    return not all(map(isnan, values))
 
 
 def bucket_of(time_ms: int, bucket_ms: int, align_ms: int) -> int:
@@ -170,3 +182,40 @@ class Samples:
     def find(self, time_ms: int, start: int = 0) -> int:
         """The index of the first sample at or after a time."""
         return bisect_left(self.times, time_ms, start)
+
+
+def copied(blocks: SampleBlocks, begin: int, end: int) -> Samples:
+    return Samples(blocks.between(blocks.times, begin, end), blocks.between(blocks.values, begin, end))
+
+
+def with_neighbours(blocks: SampleBlocks, begin: int, end: int, lowest: int = 0) -> tuple[Samples, int, int]:
+    """A copy of the samples from `begin` to before `end`, and where they begin and end in it.
+
+    On both sides it reaches to the next sample that is not NaN, but not below the place `lowest`.
+    """
+    first, last = max(begin - 1, lowest), end
+    while first > lowest and isnan(blocks.value_at(first)):
+        first -= 1
+    while last < blocks.count and isnan(blocks.value_at(last)):
+        last += 1
+    return copied(blocks, first, min(last + 1, blocks.count)), begin - first, end - first
+
+
+def aggregate_bucket_in_python(
+    blocks: SampleBlocks, name: bytes, begin_ms: int, end_ms: int, since_ms: int
+) -> float | None:
+    """The aggregate of a bucket, which may be NaN; None if it has no samples.
+
+    If `since_ms` is not 0, samples before it or before the bucket count neither in the bucket nor as its neighbours.
+    """
+    first = blocks.find(max(begin_ms, since_ms))
+    samples, begin, end = with_neighbours(blocks, first, max(blocks.find(end_ms), first), first if since_ms else 0)
+    if not has_samples(samples.values[begin:end], name):
+        return None
+    return samples.aggregate(name, begin, end, begin_ms, end_ms)
+
+
+#: For times that fit 63 bits.
+aggregate_bucket: Final[Callable[[SampleBlocks, bytes, int, int, int], float | None]] = from_native(
+    "ranges", "aggregate_bucket", aggregate_bucket_in_python
+)

@@ -2,22 +2,14 @@
 
 from __future__ import annotations
 
-import re
 from array import array
-from typing import Final
+from bisect import bisect_left
 
-from miniredis.modules.api import NOTIFY_MODULE, Context
-from miniredis.modules.timeseries.aggregates import AGGREGATES
-from miniredis.modules.timeseries.options import words_for
+from miniredis.commands.context import Context
+from miniredis.keyspace.effects import NOTIFY_MODULE
 from miniredis.modules.timeseries.rules import Rule
 from miniredis.modules.timeseries.series import Series
-from miniredis.modules.timeseries_directives import COMPACTION
 from miniredis.resp.errors import ReplyError
-
-#: Milliseconds for each unit of a duration.
-UNITS: Final = {b"m": 1, b"s": 1000, b"M": 60_000, b"h": 3_600_000, b"d": 86_400_000}
-#: aggregator:bucket:retention[:alignment]
-POLICY: Final = re.compile(rb"([a-zA-Z.]+):(\d{1,15}[msMhd]?):(\d{1,15}[msMhd]?)(?::(\d{1,15}[msMhd]?))?")
 
 
 def live_source(ctx: Context, key: bytes, series: Series) -> bytes:
@@ -28,8 +20,12 @@ def live_source(ctx: Context, key: bytes, series: Series) -> bytes:
 
 def live_rules(ctx: Context, key: bytes, series: Series) -> list[Rule]:
     """The rules whose target was neither deleted nor replaced."""
-    targets = [(rule, ctx.db.peek(rule.target)) for rule in series.rules]
-    return [rule for rule, target in targets if isinstance(target, Series) and target.source == key]
+    live: list[Rule] = []
+    for rule in series.rules:
+        target = ctx.db.peek(rule.target)
+        if isinstance(target, Series) and target.source == key:
+            live.append(rule)
+    return live
 
 
 def clean(ctx: Context, key: bytes, series: Series) -> None:
@@ -38,7 +34,7 @@ def clean(ctx: Context, key: bytes, series: Series) -> None:
     if series.source:
         series.source = live_source(ctx, key, series)
     if series.rules:
-        series.rules[:] = live_rules(ctx, key, series)
+        series.rules = live_rules(ctx, key, series)
 
 
 def compact(ctx: Context, series: Series, time_ms: int, is_last: bool) -> None:
@@ -63,12 +59,15 @@ def compact(ctx: Context, series: Series, time_ms: int, is_last: bool) -> None:
 def rewrite_buckets(ctx: Context, series: Series, gone: array[int]) -> None:
     """Update the buckets that contained the samples at the times `gone`, which were deleted."""
     for rule in series.rules:
-        for bucket_ms in sorted({rule.bucket_of(time_ms) for time_ms in gone}):
+        at = 0
+        while at < len(gone):
+            bucket_ms = rule.bucket_of(gone[at])
+            at = bisect_left(gone, rule.end_of(bucket_ms), at + 1)
             if bucket_ms != rule.open_ms:
                 _write_bucket(ctx, series, rule, bucket_ms)
         if rule.open_ms >= 0:
             # The open bucket may have lost all its samples.
-            rule.open_ms = rule.bucket_of(series.last_ms()) if series.times else -1
+            rule.open_ms = rule.bucket_of(series.last_ms()) if series.blocks.count else -1
 
 
 def _write_bucket(ctx: Context, series: Series, rule: Rule, begin_ms: int) -> None:
@@ -84,34 +83,26 @@ def _write_bucket(ctx: Context, series: Series, rule: Rule, begin_ms: int) -> No
     else:
         target.remove(begin_ms, begin_ms)
     target.trim()
-    ctx.db.put(rule.target, target)
     ctx.changed(NOTIFY_MODULE, b"ts.add:dest", rule.target)
 
 
-def _length_ms(text: bytes | None) -> int:
-    if not text:
-        return 0
-    return int(text[:-1]) * UNITS[text[-1:]] if text[-1:] in UNITS else int(text)
+def open_sample(ctx: Context, key: bytes, series: Series) -> tuple[int, float] | None:
+    """The sample that the rule which fills the series has not written yet; None if there is none."""
+    source = ctx.db.peek(series.source) if series.source else None
+    if isinstance(source, Series):
+        for rule in source.rules:
+            if rule.target == key and rule.open_ms >= series.last_ms():
+                value = source.bucket_value(rule, rule.open_ms)
+                if value is not None:
+                    return rule.open_ms, value
+    return None
 
 
-def make_rules(ctx: Context, key: bytes, series: Series) -> None:
-    """Create the rules that ts-compaction-policy defines for every new series."""
-    for words in ctx.server.config.text(COMPACTION.name).split(b";"):
-        found = POLICY.fullmatch(words.strip())
-        name = found[1].lower() if found else b""
-        if found is None or name not in AGGREGATES or not _length_ms(found[2]):
-            continue
-        bucket_ms, align_ms = _length_ms(found[2]), _length_ms(found[4])
-        target_key = b"%s_%s_%d" % (key, name.upper(), bucket_ms) + (b"_%d" % align_ms if align_ms else b"")
-        if ctx.db.lookup_write(target_key) is not None:
-            continue
-        target = Series()
-        target.name, target.source = target_key, key
-        target.retention_ms, target.chunk_bytes = _length_ms(found[3]), series.chunk_bytes
-        target.encoding_name = series.encoding_name
-        target.labels = {**series.labels, b"aggregation": name.upper(), b"time_bucket": b"%d" % bucket_ms}
-        series.rules.append(Rule(target_key, name, bucket_ms, align_ms))
-        ctx.replay_as([b"TS.CREATE", target_key, *words_for(target)])
-        times = [b"%d" % bucket_ms, b"%d" % align_ms]
-        ctx.replay_as([b"TS.CREATERULE", key, target_key, b"AGGREGATION", name, *times])
-        ctx.db.put(target_key, target)
+def with_latest(ctx: Context, key: bytes, series: Series) -> Series:
+    """The series, or a copy of it with its `open_sample`."""
+    sample = open_sample(ctx, key, series)
+    if sample is None:
+        return series
+    twin = series.copy()
+    twin.put(sample[0], sample[1], b"last")
+    return twin

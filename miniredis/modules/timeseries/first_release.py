@@ -14,10 +14,10 @@ from math import isnan, nan, sqrt
 from typing import Final
 
 from miniredis.modules.api import NOTIFY_MODULE, Context, write_value
-from miniredis.modules.timeseries.aggregates import AGGREGATES, TWA
-from miniredis.modules.timeseries.options import apply_in_order, no_series
+from miniredis.modules.timeseries.aggregates import AGGREGATES, TWA, Samples, with_neighbours
+from miniredis.modules.timeseries.options import apply_in_order
 from miniredis.modules.timeseries.rules import Rule
-from miniredis.modules.timeseries.series import Series
+from miniredis.modules.timeseries.series import Series, no_series
 from miniredis.resp.errors import ReplyError
 from miniredis.resp.replies import OK
 
@@ -32,7 +32,7 @@ def _existing(ctx: Context, key: bytes) -> Series:
 
 def _store(ctx: Context, event: bytes, series: Series) -> object:
     for rule in series.rules:
-        rule.open_ms = rule.bucket_of(series.last_ms()) if series.count() else -1
+        rule.open_ms = rule.bucket_of(series.last_ms()) if series.blocks.count else -1
     ctx.db.put(series.name, series)
     ctx.changed(NOTIFY_MODULE, event, series.name)
     return OK
@@ -58,10 +58,11 @@ def _write(ctx: Context, series: Series, rule: Rule, begin_ms: int) -> None:
 
 def _aggregate(series: Series, name: bytes, begin_ms: int, end_ms: int) -> float:
     """NaN if the bucket has no value."""
-    first, end = bisect_left(series.times, begin_ms), bisect_left(series.times, end_ms)
+    blocks = series.blocks
+    samples, first, end = with_neighbours(blocks, blocks.find(begin_ms), blocks.find(end_ms))
     if name == TWA:
-        return _time_weighted(series, first, end, begin_ms, end_ms)
-    values = series.values[first:end]
+        return _time_weighted(samples, first, end, begin_ms, end_ms)
+    values = samples.values[first:end]
     if not values:
         return nan
     if name == b"sum":
@@ -74,8 +75,8 @@ def _aggregate(series: Series, name: bytes, begin_ms: int, end_ms: int) -> float
     return mean if name == b"avg" else AGGREGATES[name](values)
 
 
-def _time_weighted(series: Series, first: int, end: int, begin_ms: int, end_ms: int) -> float:
-    times, values = series.times, series.values
+def _time_weighted(samples: Samples, first: int, end: int, begin_ms: int, end_ms: int) -> float:
+    times, values = samples.times, samples.values
 
     def between(after: int, time_ms: int) -> tuple[int, float]:
         rise, run = values[after] - values[after - 1], times[after] - times[after - 1]
@@ -104,7 +105,7 @@ def _add(ctx: Context, argv: list[bytes]) -> object:
     """It logged each sample as TS.ADD key time value ON_DUPLICATE policy."""
     series = _existing(ctx, argv[1])
     time_ms, before_ms = int(argv[2]), series.last_ms()
-    rules = series.rules[:] if series.count() else []
+    rules = series.rules[:] if series.blocks.count else []
     series.put(time_ms, float(argv[3]), argv[-1].lower())
     for rule in rules:
         if rule.bucket_of(time_ms) != rule.bucket_of(before_ms):
@@ -117,7 +118,7 @@ def _delete(ctx: Context, argv: list[bytes]) -> object:
     series = _existing(ctx, argv[1])
     last_ms = series.last_ms()
     begin, end = series.places(int(argv[2]), int(argv[3]))
-    gone = series.times[begin:end]
+    gone = series.blocks.between(series.blocks.times, begin, end)
     if gone:
         series.remove(gone[0], gone[-1])
     for rule in series.rules[:]:

@@ -1,14 +1,13 @@
-"""Parse the options of TS commands, which may be anywhere in the command; if one is repeated, the first counts."""
+"""Parse the options that create or change a series."""
 
 from __future__ import annotations
 
-import re
-from contextlib import suppress
 from math import isnan
-from typing import Final, NoReturn
+from typing import Final
 
 from miniredis.modules.api import Context
 from miniredis.modules.timeseries.series import Series, problem
+from miniredis.modules.timeseries.words import Words, policy_after, refuse
 from miniredis.modules.timeseries_directives import (
     CHUNK_BYTES,
     ENCODING,
@@ -17,67 +16,23 @@ from miniredis.modules.timeseries_directives import (
     IGNORED_VALUE,
     MAX_CHUNK,
     MIN_CHUNK,
-    POLICIES,
     RETENTION,
 )
-from miniredis.resp.errors import ReplyError, wrong_number_of_arguments
 from miniredis.resp.numbers import parse_double, parse_int64
 
-#: Numbers in JSON syntax, hexadecimal integers, or NaN.
-NUMBER: Final = re.compile(rb"-?(0|[1-9][0-9]*)(\.[0-9]+)?([eE][-+]?[0-9]+)?|-?0[xX][0-9a-fA-F]+|[-+]?[nN][aA][nN]")
-
-
-def time_of(text: bytes) -> int:
-    time_ms = parse_int64(text)
-    if time_ms is None:
-        raise problem(b"invalid timestamp")
-    if time_ms < 0:
-        raise problem(b"invalid timestamp, must be a nonnegative integer")
-    return time_ms
-
-
-def value_of(text: bytes, is_replayed: bool = False) -> float:
-    """The value of a sample.  Only a replayed one may be infinite, as the result of TS.INCRBY."""
-    if is_replayed and text in (b"inf", b"-inf"):
-        return float(text)
-    if NUMBER.fullmatch(text):
-        with suppress(OverflowError):
-            value = float(int(text, 16)) if b"x" in text.lower() else float(text)
-            if abs(value) != float("inf"):
-                return value
-    raise problem(b"invalid value")
-
-
-def refuse(text: bytes) -> NoReturn:
-    """Raise an error reply without the usual ERR at its beginning."""
-    raise ReplyError(b"TSDB: " + text)
-
-
-class Words:
-    """The arguments of a command, searched for options."""
-
-    def __init__(self, argv: list[bytes]) -> None:
-        self.argv = argv
-        self._upper = [word.upper() for word in argv]
-
-    def place(self, name: bytes) -> int:
-        """The position of an option, or 0 if it is missing."""
-        return self._upper.index(name, 1) if name in self._upper[1:] else 0
-
-    def after(self, name: bytes, count: int = 1) -> list[bytes] | None:
-        """The `count` arguments after an option, or fewer at the end of the command; None if the option is missing."""
-        place = self.place(name)
-        return self.argv[place + 1 : place + 1 + count] if place else None
-
-    def arity(self) -> ReplyError:
-        return wrong_number_of_arguments(self.argv[0].lower())
+POLICY_SYNTAX: Final = "<BLOCK | FIRST | LAST | MIN | MAX | SUM>"
+OPTIONS: Final = (
+    "[RETENTION retentionPeriod] [ENCODING <COMPRESSED | UNCOMPRESSED>] [CHUNK_SIZE size]"
+    f" [DUPLICATE_POLICY {POLICY_SYNTAX}] [IGNORE ignoreMaxTimediff ignoreMaxValDiff]"
+    " [LABELS [label value ...]]"
+)
 
 
 class SeriesOptions:
     """The options of a series, such as RETENTION, CHUNK_SIZE and LABELS; None for those not given."""
 
     def __init__(self, argv: list[bytes]) -> None:
-        words = Words([argv[0], *argv[2:]])  # the key may be spelt like an option
+        words = Words(argv, 2)  # the key may be spelt like an option
         self.labels = _labels(words)
         self.retention_ms = _retention(words)
         self.chunk_bytes = _chunk_bytes(words)
@@ -118,7 +73,7 @@ def _labels(words: Words) -> dict[bytes, bytes] | None:
     given = words.argv[place + 1 :]
     labels: dict[bytes, bytes] = {}
     for name, value in zip(given[::2], given[1::2], strict=False):
-        if not name or not value or any(letter in b"()," for letter in value):
+        if not name or not value or value.translate(None, b"(),") != value:
             raise problem(b"Couldn't parse LABELS")
         labels.setdefault(name, value)
     return labels
@@ -158,17 +113,6 @@ def _encoding(words: Words) -> bytes | None:
         return given[0].lower()
     # The older syntax has the name of the encoding alone.
     return next((name for name in ENCODINGS if words.place(name.upper())), None)
-
-
-def policy_after(words: Words, name: bytes) -> bytes | None:
-    given = words.after(name)
-    if given is None:
-        return None
-    if not given:
-        raise problem(b"Couldn't parse DUPLICATE_POLICY")
-    if given[0].lower() not in POLICIES:
-        raise problem(b"Unknown DUPLICATE_POLICY")
-    return given[0].lower()
 
 
 def _ignore(words: Words) -> tuple[int, float] | None:
@@ -219,7 +163,3 @@ def apply_in_order(series: Series, words: list[bytes]) -> None:
             series.encoding_name = next(rest, b"").lower()
         elif name == b"DUPLICATE_POLICY":
             series.policy = next(rest, b"").lower()
-
-
-def no_series() -> ReplyError:
-    return problem(b"the key does not exist")

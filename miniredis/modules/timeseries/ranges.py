@@ -1,16 +1,25 @@
-"""Read the samples of one series in a time range, with filters and aggregation."""
+"""Read the samples of series in a time range, with filters and aggregation.
+
+native/timeseries/ranges.c does the same for the usual replies; the tests compare both.
+"""
 
 from __future__ import annotations
 
 from array import array
 from bisect import bisect_left, bisect_right
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from itertools import islice
 from typing import Final
 
-from miniredis.modules.api import Context
-from miniredis.modules.timeseries.aggregates import TWA, Samples, bucket_of
-from miniredis.modules.timeseries.series import Series, has_samples, problem
+from miniredis.modules.timeseries.aggregates import (
+    TWA,
+    Samples,
+    bucket_of,
+    has_samples,
+    reduced,
+    with_neighbours,
+)
+from miniredis.modules.timeseries.series import Series, problem
 from miniredis.modules.timeseries.span import RangeOptions
 
 #: The limit for the buckets of one reply with EMPTY.
@@ -19,66 +28,56 @@ MAX_BUCKETS: Final = 1_000_000
 Sample = tuple[int, list[float]]
 
 
-def samples_of(ctx: Context, key: bytes, series: Series, span: RangeOptions, is_reverse: bool) -> list[Sample]:
-    """The samples that TS.RANGE or TS.REVRANGE replies."""
-    if span.latest:
-        series = with_latest(ctx, key, series)
+def samples_of(series: Series, span: RangeOptions, most: int, *, is_reverse: bool) -> list[Sample]:
+    """The samples that TS.RANGE or TS.REVRANGE replies; `most` is -1 for all."""
     found = _bucketed(series, span, is_reverse) if span.aggregates else _plain(series, span, is_reverse)
-    return list(found if span.most < 0 else islice(found, span.most))
+    return list(found if most < 0 else islice(found, most))
 
 
-def with_latest(ctx: Context, key: bytes, series: Series) -> Series:
-    """The series with the open bucket of the rule that fills it, which the rule has not written yet."""
-    source = ctx.db.peek(series.source) if series.source else None
-    if not isinstance(source, Series):
-        return series
-    for rule in source.rules:
-        latest = source.open_bucket(rule) if rule.target == key else None
-        if latest is not None and latest[0] >= series.last_ms():
-            twin = series.copy()
-            twin.put(latest[0], latest[1], b"last")
-            return twin
-    return series
+def reduced_samples(members: list[Series], span: RangeOptions, reducer: bytes, *, is_reverse: bool) -> list[Sample]:
+    """Reduce several series to one: for each time the reducer combines their values."""
+    by_time: dict[int, list[float]] = {}
+    for series in members:
+        for time_ms, values in samples_of(series, span, -1, is_reverse=False):
+            by_time.setdefault(time_ms, []).append(values[0])
+    times = sorted(by_time, reverse=is_reverse)
+    shown = times if span.most < 0 else times[: span.most]
+    return [(time_ms, [reduced(reducer, by_time[time_ms])]) for time_ms in shown]
 
 
 def _plain(series: Series, span: RangeOptions, is_reverse: bool) -> Iterator[Sample]:
+    """Values are tested only as far as COUNT lets the caller read."""
+    blocks = series.blocks
+    places = _places(series, span, *series.places(span.first_ms, span.last_ms))
+    for place in reversed(places) if is_reverse else places:
+        value = blocks.value_at(place)
+        if span.bounds is None or span.bounds[0] <= value <= span.bounds[1]:
+            yield blocks.time_at(place), [value]
+
+
+def _places(series: Series, span: RangeOptions, first: int, end: int) -> Sequence[int]:
+    """The places from `first` to before `end` that FILTER_BY_TS allows."""
     if span.times is None:
-        # Values are tested only as far as COUNT lets the caller read.
-        chosen, (begin, end) = series.samples(), series.places(span.first_ms, span.last_ms)
-    else:
-        chosen, begin, end = _chosen(series, span)
-    bounds = span.bounds
-    for place in range(end - 1, begin - 1, -1) if is_reverse else range(begin, end):
-        if bounds is None or bounds[0] <= chosen.values[place] <= bounds[1]:
-            yield chosen.times[place], [chosen.values[place]]
+        return range(first, end)
+    near = [(series.blocks.find(time_ms), time_ms) for time_ms in span.times]
+    return [place for place, time_ms in near if first <= place < end and series.blocks.time_at(place) == time_ms]
 
 
-def _chosen(series: Series, span: RangeOptions, with_neighbours: bool = False) -> tuple[Samples, int, int]:
+def _chosen(series: Series, span: RangeOptions, needs_neighbours: bool) -> tuple[Samples, int, int]:
     """The samples that pass the filters, and the indexes where the range begins and ends.
 
-    `with_neighbours` includes the samples outside of the range.
+    `needs_neighbours` includes the samples outside of the range, but not those older than the retention.
     """
+    blocks = series.blocks
     begin, end = series.places(span.first_ms, span.last_ms)
-    first, last = series.places(0, series.last_ms()) if with_neighbours else (begin, end)
+    first, last = series.places(0, series.last_ms()) if needs_neighbours else (begin, end)
     if span.times is None and span.bounds is None:
-        if with_neighbours and first > 0:
-            # Samples older than the retention do not count as neighbours.
-            return Samples(series.times[first:], series.values[first:]), begin - first, end - first
-        return series.samples(), begin, end
+        return with_neighbours(blocks, begin, end, first if needs_neighbours else 0)
     times, values = array("q"), array("d")
-    if span.times is None:
-        places: list[int] | range = range(first, last)
-    else:
-        near = [bisect_left(series.times, time_ms, first, last) for time_ms in span.times]
-        places = [
-            place for place, time_ms in zip(near, span.times, strict=True)
-            if place < last and series.times[place] == time_ms
-        ]  # fmt: skip
-    low, high = span.bounds or (0.0, 0.0)
-    for place in places:
-        value = series.values[place]
-        if span.bounds is None or low <= value <= high:
-            times.append(series.times[place])
+    for place in _places(series, span, first, last):
+        value = blocks.value_at(place)
+        if span.bounds is None or span.bounds[0] <= value <= span.bounds[1]:
+            times.append(blocks.time_at(place))
             values.append(value)
     return Samples(times, values), bisect_left(times, span.first_ms), bisect_right(times, span.last_ms)
 
@@ -148,10 +147,7 @@ class _Buckets:
             else samples.of_none(name, first, from_ms, to_ms)
             for name in span.aggregates
         ]
-        shown_ms = max(begin_ms, 0)
-        if span.shown_at != b"-":
-            shown_ms += self._length if span.shown_at == b"+" else self._length // 2
-        return shown_ms, values
+        return max(begin_ms, 0) + span.shown_after_ms, values
 
 
 def _bucketed(series: Series, span: RangeOptions, is_reverse: bool) -> Iterator[Sample]:

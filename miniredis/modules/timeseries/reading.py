@@ -10,33 +10,25 @@ from twisted.internet.defer import Deferred
 from miniredis.commands.context import NOT_READY
 from miniredis.commands.key_specs import READ_KEY
 from miniredis.modules.api import CommandGroup, Context
-from miniredis.modules.timeseries.aggregates import AGGREGATES
-from miniredis.modules.timeseries.compaction import clean, live_rules, live_source
-from miniredis.modules.timeseries.options import Words, no_series, refuse
-from miniredis.modules.timeseries.ranges import Sample, samples_of, with_latest
+from miniredis.modules.timeseries.aggregates import AGGREGATES, copied
+from miniredis.modules.timeseries.compaction import clean, live_rules, live_source, with_latest
+from miniredis.modules.timeseries.range_replies import range_reply
+from miniredis.modules.timeseries.ranges import Sample, samples_of
 from miniredis.modules.timeseries.replies import pairs_reply, samples_reply, value_reply
 from miniredis.modules.timeseries.rules import Rule
+from miniredis.modules.timeseries.sample_commands import existing
 from miniredis.modules.timeseries.saving import chunks_of
 from miniredis.modules.timeseries.series import Series, problem
 from miniredis.modules.timeseries.span import RangeOptions, aggregates_of
+from miniredis.modules.timeseries.words import Words, refuse
 from miniredis.modules.timeseries_directives import LATEST_MS, POLICY
-from miniredis.resp.errors import ReplyError, wrong_number_of_arguments, wrong_type
+from miniredis.resp.errors import wrong_number_of_arguments, wrong_type
 from miniredis.resp.numbers import parse_int64
 from miniredis.resp.replies import MapReply, Status
 
 reading = CommandGroup("module")
 
 COUNTED_KEYS: Final = "index:1>keynum:idx0/first1/step1[RO+access]"
-WRONG_TYPE: Final = b"ERR WRONGTYPE Operation against a key holding the wrong kind of value"
-
-
-def existing(ctx: Context, key: bytes) -> Series:
-    series = ctx.db.lookup(key)
-    if series is None:
-        raise no_series()
-    if not isinstance(series, Series):
-        raise ReplyError(WRONG_TYPE)
-    return series
 
 
 def changing(ctx: Context, key: bytes) -> Series:
@@ -54,7 +46,7 @@ def changing(ctx: Context, key: bytes) -> Series:
 
 def _range(ctx: Context, argv: list[bytes], is_reverse: bool) -> object:
     series = existing(ctx, argv[1])
-    return samples_reply(samples_of(ctx, argv[1], series, RangeOptions(argv, 2), is_reverse), ctx.resp)
+    return range_reply(ctx, [(argv[1], series)], RangeOptions(argv, 2), b"", is_reverse=is_reverse)
 
 
 RANGE_SYNTAX: Final = (
@@ -106,13 +98,13 @@ def _side_by_side(ctx: Context, argv: list[bytes], is_reverse: bool) -> object:
     words, aggregates = _each_aggregated([argv[0], *argv[2 + count :]], count)
     span = RangeOptions(words, 1)
     every = [existing(ctx, key) for key in keys]
-    most, span.most = span.most, -1
     width = [max(len(names), 1) for names in aggregates]
     rows: dict[int, list[float]] = {}
     at = 0
     for key, series, names, own in zip(keys, every, aggregates, width, strict=True):
         span.aggregates = names
-        for time_ms, values in samples_of(ctx, key, series, span, is_reverse):
+        shown = with_latest(ctx, key, series) if span.latest else series
+        for time_ms, values in samples_of(shown, span, span.most, is_reverse=is_reverse):
             row = rows.get(time_ms)
             if row is None:
                 row = rows[time_ms] = [nan] * sum(width)
@@ -121,7 +113,7 @@ def _side_by_side(ctx: Context, argv: list[bytes], is_reverse: bool) -> object:
     times = sorted(rows, reverse=is_reverse)
     return [
         [time_ms, [value_reply(value, ctx.resp) for value in rows[time_ms]]]
-        for time_ms in (times if most < 0 else times[:most])
+        for time_ms in (times if span.most < 0 else times[: span.most])
     ]
 
 
@@ -170,31 +162,7 @@ def ts_nrevrange(ctx: Context, argv: list[bytes]) -> object:
     return _side_by_side(ctx, argv, is_reverse=True)
 
 
-# -- the newest samples
-
-
-@reading.command(
-    "TS.GET",
-    flags="readonly",
-    keys=READ_KEY,
-    summary="Returns the latest sample of a time series.",
-    syntax="key [LATEST]",
-    acl="only timeseries read fast",
-)
-def ts_get(ctx: Context, argv: list[bytes]) -> object:
-    if len(argv) > 3:
-        raise wrong_number_of_arguments(b"ts.get")
-    series = existing(ctx, argv[1])
-    if len(argv) == 3 and argv[2].upper() != b"LATEST":
-        raise problem(b"wrong 3rd argument")
-    return last_reply(ctx, argv[1], series, len(argv) == 3)
-
-
-def last_reply(ctx: Context, key: bytes, series: Series, latest: bool) -> list[object]:
-    if latest:
-        series = with_latest(ctx, key, series)
-    main = series.main  # the last sample is never a late one
-    return [main.times[-1], value_reply(main.values[-1], ctx.resp)] if main.times else []
+# -- TS.READ
 
 
 class _ReadRequest:
@@ -208,7 +176,7 @@ class _ReadRequest:
         series = self._series(ctx)
         word = argv[2]
         if word in (b"-", b"+", b"$"):
-            has_samples = series is not None and len(series.times) > 0 and word != b"-"
+            has_samples = series is not None and series.blocks.count > 0 and word != b"-"
             last_ms = series.last_ms() if series is not None and has_samples else 0
             self._first_ms = last_ms + int(word == b"$" and has_samples)
             return
@@ -254,7 +222,8 @@ class _ReadRequest:
         begin, end = series.places(self._first_ms, LATEST_MS)
         if self._most > 0:
             end = min(end, begin + self._most)
-        samples: list[Sample] = [(series.times[place], [series.values[place]]) for place in range(begin, end)]
+        found = copied(series.blocks, begin, end)
+        samples: list[Sample] = [(time_ms, [value]) for time_ms, value in zip(found.times, found.values, strict=True)]
         return samples_reply(samples, ctx.resp)
 
     def has_enough(self, ctx: Context) -> bool:
@@ -313,11 +282,10 @@ def ts_info(ctx: Context, argv: list[bytes]) -> object:
     series = existing(ctx, argv[1])
     # A read is not replicated, so it must not remove the rules whose target is missing now.
     source, rules = live_source(ctx, argv[1], series), live_rules(ctx, argv[1], series)
-    series.merge_late()
     begin, end = series.places(0, LATEST_MS)
     chunks = chunks_of(series)
     flat: list[object] = [Status(b"totalSamples"), end - begin, Status(b"memoryUsage"), series.memory()]
-    flat += [Status(b"firstTimestamp"), series.times[begin] if begin < end else 0]
+    flat += [Status(b"firstTimestamp"), series.blocks.time_at(begin) if begin < end else 0]
     flat += [Status(b"lastTimestamp"), series.last_ms(), Status(b"retentionTime"), series.retention_ms]
     flat += [Status(b"chunkCount"), len(chunks), Status(b"chunkSize"), series.chunk_bytes]
     flat += [Status(b"chunkType"), Status(series.encoding_name)]

@@ -5,11 +5,11 @@ from __future__ import annotations
 from typing import Final
 
 from miniredis.modules.api import NOTIFY_MODULE, CommandGroup, Context
-from miniredis.modules.timeseries.options import Words
 from miniredis.modules.timeseries.reading import changing
 from miniredis.modules.timeseries.rules import Rule
 from miniredis.modules.timeseries.series import problem
 from miniredis.modules.timeseries.span import aggregates_of
+from miniredis.modules.timeseries.words import Words
 from miniredis.resp.errors import wrong_number_of_arguments
 from miniredis.resp.numbers import parse_int64
 from miniredis.resp.replies import OK
@@ -60,7 +60,7 @@ def ts_createrule(ctx: Context, argv: list[bytes]) -> object:
         raise problem(b"the destination key already has a src rule")
     if len(source.rules) >= MAX_RULES:
         raise problem(b"the source key has too many rules")
-    since_ms = source.last_ms() + 1 if source.times else 0
+    since_ms = source.last_ms() + 1 if source.blocks.count else 0
     source.rules.append(Rule(argv[2], aggregates[0], bucket_ms, align_ms, -1, since_ms))
     target.source = argv[1]
     ctx.db.put(argv[1], source)

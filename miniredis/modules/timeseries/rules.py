@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from miniredis.modules.timeseries.aggregates import bucket_of
-
 
 class Rule:
     """A rule from a source series to the series `target`.
@@ -24,8 +22,8 @@ class Rule:
 
     def bucket_of(self, time_ms: int) -> int:
         """The start of the bucket that contains a time, 0 at least."""
-        return max(bucket_of(time_ms, self.bucket_ms, self.align_ms), 0)
+        return max(time_ms - (time_ms - self.align_ms) % self.bucket_ms, 0)
 
     def end_of(self, begin_ms: int) -> int:
         """The end of a bucket.  A bucket that would begin before 0 is shortened, so its end does not change."""
-        return bucket_of(begin_ms, self.bucket_ms, self.align_ms) + self.bucket_ms
+        return begin_ms - (begin_ms - self.align_ms) % self.bucket_ms + self.bucket_ms

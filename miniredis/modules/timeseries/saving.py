@@ -10,12 +10,11 @@ from typing import Final
 
 from miniredis.formats.errors import FormatError
 from miniredis.modules.items import ItemReader, ItemWriter
-from miniredis.modules.timeseries.aggregates import NAMES, TWA, Samples
-from miniredis.modules.timeseries.gorilla import HALF, Chunk, pack, unpack
+from miniredis.modules.timeseries.aggregates import NAMES, TWA, Samples, copied, with_neighbours
+from miniredis.modules.timeseries.gorilla import HALF, Chunk, unpack
 from miniredis.modules.timeseries.rules import Rule
-from miniredis.modules.timeseries.sample_arrays import SampleArrays
+from miniredis.modules.timeseries.series_data import SeriesData
 from miniredis.modules.timeseries_directives import MAX_CHUNK
-from miniredis.modules.values import ModuleValue
 
 OLDEST: Final = 0
 LATEST: Final = 8
@@ -34,95 +33,9 @@ UNCOMPRESSED: Final = 1
 COMPRESSED: Final = 2
 POLICIES: Final = (b"", b"block", b"last", b"first", b"min", b"max", b"sum")
 SAMPLE_BYTES: Final = 16
-DEFAULT_CHUNK: Final = 4096
 #: The bucket start of a rule that has not received a sample.
 NO_BUCKET: Final = (1 << 64) - 1
 IS_BIG_ENDIAN: Final = sys.byteorder == "big"
-
-
-class PackedChunks:
-    """A cache of the packed chunks that are full, because few of them change between two snapshots."""
-
-    def __init__(self) -> None:
-        self._full: list[Chunk] = []
-        self._samples = 0  # of all chunks in `_full`
-        self._size = 0
-
-    def changed(self, place: int) -> None:
-        """Drop the chunks that contain samples from index `place` on."""
-        while self._samples > place:
-            self._samples -= self._full.pop().samples
-
-    def of(self, series: SavedSeries) -> list[Chunk]:
-        """All chunks of a compressed series."""
-        if self._size != series.chunk_bytes:
-            self._full, self._samples, self._size = [], 0, series.chunk_bytes
-        series.merge_late()  # may drop chunks
-        chunks, done = self._full, self._samples
-        if done == len(series.times):
-            return chunks[:]
-        values = array("Q", series.values[done:].tobytes())
-        times = series.times[done:]
-        at = 0
-        while True:
-            chunk = pack(times, values, at, series.chunk_bytes)
-            at += chunk.samples
-            if at == len(times):
-                # The last chunk is not cached, because it may receive more samples.
-                return [*chunks, chunk]
-            chunks.append(chunk)
-            self._samples += chunk.samples
-
-
-class SavedSeries(ModuleValue):
-    """The data of a time series in snapshots."""
-
-    def __init__(self) -> None:
-        #: The samples, except late ones that wait to be merged; `times` and `values` have all.
-        self.main = SampleArrays()
-        self.late: SampleArrays | None = None
-        self.labels: dict[bytes, bytes] = {}
-        self.retention_ms = 0
-        self.chunk_bytes = DEFAULT_CHUNK
-        self.encoding_name = b"compressed"
-        #: The policy for a second sample at the same time; b"" for the server's default.
-        self.policy = b""
-        self.ignore_ms = 0
-        self.ignore_difference = 0.0
-        self.rules: list[Rule] = []
-        #: The key of the series whose rule fills this one.
-        self.source = b""
-        #: The key of this series, which Redis expects in the saved data.
-        self.name = b""
-        self.packed = PackedChunks()
-
-    @property
-    def times(self) -> array[int]:
-        if self.late is not None:
-            self.merge_late()
-        return self.main.times
-
-    @property
-    def values(self) -> array[float]:
-        if self.late is not None:
-            self.merge_late()
-        return self.main.values
-
-    def merge_late(self) -> None:
-        if self.late is not None:
-            self.packed.changed(self.main.merge(self.late))
-            self.late = None
-
-    def count(self) -> int:
-        """The number of stored samples, with those older than the retention."""
-        return len(self.main.times) + (len(self.late.times) if self.late is not None else 0)
-
-    def last_ms(self) -> int:
-        times = self.main.times
-        return times[-1] if times else 0
-
-    def samples(self) -> Samples:
-        return Samples(self.times, self.values)
 
 
 class Described:
@@ -132,29 +45,31 @@ class Described:
         self.first_ms, self.last_ms, self.count, self.size = first_ms, last_ms, count, size
 
 
-def chunks_of(series: SavedSeries) -> list[Described]:
+def chunks_of(series: SeriesData) -> list[Described]:
     """The chunks of a series, at least one."""
-    if not series.times:
+    blocks = series.blocks
+    if not blocks.count:
         return [Described(0, 0, 0, series.chunk_bytes)]
     if series.encoding_name == b"compressed":
-        return [Described(each.first_ms, each.last_ms, each.samples, each.size) for each in series.packed.of(series)]
+        chunks = series.packed.of(blocks, series.chunk_bytes)
+        return [Described(each.first_ms, each.last_ms, each.samples, each.size) for each in chunks]
     most = series.chunk_bytes // SAMPLE_BYTES
-    parts = [series.times[at : at + most] for at in range(0, len(series.times), most)]
+    parts = [blocks.between(blocks.times, at, min(at + most, blocks.count)) for at in range(0, blocks.count, most)]
     return [Described(part[0], part[-1], len(part), series.chunk_bytes) for part in parts]
 
 
 # -- writing
 
 
-def save(series: SavedSeries, items: ItemWriter) -> None:
+def save(series: SeriesData, items: ItemWriter) -> None:
     is_compressed = series.encoding_name == b"compressed"
     items.string(series.name)
     items.unsigned(series.retention_ms)
     items.unsigned(series.chunk_bytes)
     items.unsigned(COMPRESSED if is_compressed else UNCOMPRESSED)
     items.unsigned(series.last_ms())
-    items.double(series.values[-1] if series.values else 0.0)
-    items.unsigned(len(series.times))
+    items.double(series.blocks.last_value)
+    items.unsigned(series.blocks.count)
     items.unsigned(POLICIES.index(series.policy))
     items.unsigned(int(bool(series.source)))
     if series.source:
@@ -174,17 +89,18 @@ def save(series: SavedSeries, items: ItemWriter) -> None:
         _save_uncompressed(series, items)
 
 
-def _save_rule(series: SavedSeries, rule: Rule, items: ItemWriter) -> None:
+def _save_rule(series: SeriesData, rule: Rule, items: ItemWriter) -> None:
     items.string(rule.target)
     items.unsigned(rule.bucket_ms)
     items.unsigned(rule.align_ms)
     items.unsigned(NAMES.index(rule.aggregate) + 1)
     items.unsigned(rule.open_ms if rule.open_ms >= 0 else NO_BUCKET)
-    first = series.samples().find(max(rule.open_ms, rule.since_ms))
-    values = [value for value in series.values[first:] if value == value] if rule.open_ms >= 0 else []
+    blocks = series.blocks
+    samples, first, _ = with_neighbours(blocks, blocks.find(max(rule.open_ms, rule.since_ms)), blocks.count)
+    values = [value for value in samples.values[first:] if value == value] if rule.open_ms >= 0 else []
     name = rule.aggregate
     if name == TWA:
-        _save_weighted(series, rule, first, items)
+        _save_weighted(samples, rule, first, items)
     elif name in (b"min", b"max", b"range"):
         items.double(max(values, default=-sys.float_info.max))
         items.double(min(values, default=sys.float_info.max))
@@ -205,27 +121,26 @@ def _save_rule(series: SavedSeries, rule: Rule, items: ItemWriter) -> None:
         items.double(sum(values) if name == b"sum" else float(len(values)))
 
 
-def _save_weighted(series: SavedSeries, rule: Rule, first: int, items: ItemWriter) -> None:
+def _save_weighted(samples: Samples, rule: Rule, first: int, items: ItemWriter) -> None:
     """Write the state of a time-weighted average.
 
     It consists of the area so far, the last sample, the start and end of the bucket, and the time range of the area.
     """
-    samples = series.samples()
-    places = [place for place in range(first, len(series.times)) if series.values[place] == series.values[place]]
+    places = [place for place in range(first, len(samples.times)) if samples.values[place] == samples.values[place]]
     before = samples.before(first)
     if rule.open_ms < 0 or not places:
         last = before if rule.open_ms >= 0 else -1
         begin_ms = max(rule.open_ms, 0)
         numbers = [0.0, 0, 0.0, begin_ms, rule.end_of(begin_ms) if rule.open_ms >= 0 else 0, 0, 0, int(last < 0), 0, 0]
         if last >= 0:
-            numbers[1:3] = [series.times[last], series.values[last]]
+            numbers[1:3] = [samples.times[last], samples.values[last]]
     else:
         last = places[-1]
         end_ms = rule.end_of(rule.open_ms)
-        from_ms = rule.open_ms if before >= 0 else series.times[places[0]]
-        value = samples.aggregate(TWA, first, len(series.times), rule.open_ms, end_ms)
-        area = value * (series.times[last] - from_ms)
-        numbers = [area, series.times[last], series.values[last], rule.open_ms, end_ms, from_ms, series.times[last]]
+        from_ms = rule.open_ms if before >= 0 else samples.times[places[0]]
+        value = samples.aggregate(TWA, first, len(samples.times), rule.open_ms, end_ms)
+        area = value * (samples.times[last] - from_ms)
+        numbers = [area, samples.times[last], samples.values[last], rule.open_ms, end_ms, from_ms, samples.times[last]]
         numbers += [int(before < 0), len(places), 0]
     for number, is_double in zip(numbers, (True, False, True, *[False] * 7), strict=True):
         if is_double:
@@ -234,11 +149,11 @@ def _save_weighted(series: SavedSeries, rule: Rule, first: int, items: ItemWrite
             items.unsigned(int(number))
 
 
-def _save_compressed(series: SavedSeries, items: ItemWriter) -> None:
-    if not series.times:
+def _save_compressed(series: SeriesData, items: ItemWriter) -> None:
+    if not series.blocks.count:
         chunks = [Chunk(series.chunk_bytes, 0, 0, 0, 0, 0, 0, 0, 32, 32, bytes(series.chunk_bytes))]
     else:
-        chunks = series.packed.of(series)
+        chunks = series.packed.of(series.blocks, series.chunk_bytes)
     items.unsigned(len(chunks))
     for chunk in chunks:
         for number in chunk[:-1]:
@@ -246,12 +161,13 @@ def _save_compressed(series: SavedSeries, items: ItemWriter) -> None:
         items.string(chunk.data)
 
 
-def _save_uncompressed(series: SavedSeries, items: ItemWriter) -> None:
+def _save_uncompressed(series: SeriesData, items: ItemWriter) -> None:
     most = series.chunk_bytes // SAMPLE_BYTES
-    starts = range(0, max(len(series.times), 1), most)
+    samples = copied(series.blocks, 0, series.blocks.count)
+    starts = range(0, max(len(samples.times), 1), most)
     items.unsigned(len(starts))
     for start in starts:
-        times, values = series.times[start : start + most], series.values[start : start + most]
+        times, values = samples.times[start : start + most], samples.values[start : start + most]
         mixed = array("Q", bytes(SAMPLE_BYTES * len(times)))
         mixed[::2] = array("Q", times.tobytes())
         mixed[1::2] = array("Q", values.tobytes())
@@ -266,7 +182,7 @@ def _save_uncompressed(series: SavedSeries, items: ItemWriter) -> None:
 # -- reading
 
 
-def load(series: SavedSeries, items: ItemReader, encoding: int) -> None:
+def load(series: SeriesData, items: ItemReader, encoding: int) -> None:
     """Fill a new series from its items.  Raises FormatError if they are invalid."""
     series.name = items.string()
     series.retention_ms, series.chunk_bytes = items.unsigned(), items.unsigned()
@@ -292,15 +208,16 @@ def load(series: SavedSeries, items: ItemReader, encoding: int) -> None:
         name = items.string()
         series.labels[name] = items.string()
     series.rules = [_load_rule(items, encoding) for _ in range(items.count(4))]
+    samples = Samples(array("q"), array("d"))
     for _ in range(items.count(2)):
         if encoding < KNOWS_CHUNKS:
-            _load_sample(series, items)
+            _load_sample(samples, items)
         elif is_compressed:
             numbers = [items.unsigned() for _ in range(10)]
-            unpack(Chunk._make([*numbers, items.string()]), series.times, series.values)
+            unpack(Chunk._make([*numbers, items.string()]), samples.times, samples.values)
         else:
-            _load_uncompressed(series, items)
-    check(series)
+            _load_uncompressed(samples, items)
+    _complete(series, samples)
 
 
 def _load_rule(items: ItemReader, encoding: int) -> Rule:
@@ -334,15 +251,15 @@ def _state_of(name: bytes, encoding: int) -> str:
     return "du" if encoding >= KNOWS_POLICY and (name == b"first" or encoding < FORGETS_RESETS) else "d"
 
 
-def _load_sample(series: SavedSeries, items: ItemReader) -> None:
+def _load_sample(samples: Samples, items: ItemReader) -> None:
     time_ms = items.unsigned()
     if time_ms >= HALF:
         raise FormatError("a sample has a time beyond all others")
-    series.times.append(time_ms)
-    series.values.append(items.double())
+    samples.times.append(time_ms)
+    samples.values.append(items.double())
 
 
-def _load_uncompressed(series: SavedSeries, items: ItemReader) -> None:
+def _load_uncompressed(samples: Samples, items: ItemReader) -> None:
     items.unsigned()
     count = items.unsigned()
     items.unsigned()
@@ -354,21 +271,23 @@ def _load_uncompressed(series: SavedSeries, items: ItemReader) -> None:
         mixed.byteswap()
     if any(time_ms >= HALF for time_ms in mixed[::2]):
         raise FormatError("a chunk has a time beyond all others")
-    series.times.frombytes(mixed[::2].tobytes())
-    series.values.frombytes(mixed[1::2].tobytes())
+    samples.times.frombytes(mixed[::2].tobytes())
+    samples.values.frombytes(mixed[1::2].tobytes())
 
 
-def check(series: SavedSeries) -> None:
+def _complete(series: SeriesData, samples: Samples) -> None:
+    """Check what was read, and give the series its samples."""
     if series.chunk_bytes % 8 or not SAMPLE_BYTES <= series.chunk_bytes <= 1 << 30:
         raise FormatError("the chunks of a time series have an invalid size")
     # miniredis 0.1 accepted larger sizes, so they cannot be refused; but each save would allocate that much.
     series.chunk_bytes = min(series.chunk_bytes, MAX_CHUNK)
-    times = series.times
-    if len(times) != len(series.values) or not all(map(lt, times, islice(times, 1, None))):
+    times = samples.times
+    if len(times) != len(samples.values) or not all(map(lt, times, islice(times, 1, None))):
         raise FormatError("the samples of a time series are out of order")
+    series.blocks.assign(times, samples.values)
 
 
-def load_released(series: SavedSeries, items: ItemReader) -> None:
+def load_released(series: SeriesData, items: ItemReader) -> None:
     """Fill a new series from the items that miniredis 0.1 wrote."""
     series.retention_ms, series.chunk_bytes = items.unsigned(), items.unsigned()
     series.encoding_name, series.policy = items.string(), items.string()
@@ -382,13 +301,12 @@ def load_released(series: SavedSeries, items: ItemReader) -> None:
         if aggregate not in NAMES or bucket_ms < 1 or align_ms < 0:
             raise FormatError("a rule of a time series that nobody knows")
         series.rules.append(Rule(target, aggregate, bucket_ms, align_ms))
-    series.times.frombytes(items.string())
-    series.values.frombytes(items.string())
+    samples = Samples(array("q", items.string()), array("d", items.string()))
     if IS_BIG_ENDIAN:
-        series.times.byteswap()
-        series.values.byteswap()
+        samples.times.byteswap()
+        samples.values.byteswap()
     if series.policy not in POLICIES:
         raise FormatError("a policy of a time series that nobody knows")
-    check(series)
+    _complete(series, samples)
     for rule in series.rules:
-        rule.open_ms = rule.bucket_of(series.times[-1]) if series.times else -1
+        rule.open_ms = rule.bucket_of(series.last_ms()) if samples.times else -1

@@ -1,4 +1,4 @@
-"""The TS commands that select series by labels.  They examine every key of the database."""
+"""The TS commands that select series by labels."""
 
 from __future__ import annotations
 
@@ -7,13 +7,12 @@ from typing import Final
 from miniredis.commands.key_specs import READ
 from miniredis.dispatch.contexts import engine_of, session_of
 from miniredis.modules.api import CommandGroup, Context
-from miniredis.modules.timeseries.aggregates import reduced
-from miniredis.modules.timeseries.options import Words
-from miniredis.modules.timeseries.ranges import Sample, samples_of
-from miniredis.modules.timeseries.reading import RANGE_SYNTAX, last_reply
-from miniredis.modules.timeseries.replies import pairs_reply, samples_reply
+from miniredis.modules.timeseries.label_index import matching
+from miniredis.modules.timeseries.label_options import LabelFilter, LabelOptions, filters_of
+from miniredis.modules.timeseries.range_replies import labels_reply, last_replies, range_reply, ranges_reply
+from miniredis.modules.timeseries.reading import RANGE_SYNTAX
 from miniredis.modules.timeseries.series import Series, problem
-from miniredis.modules.timeseries.span import LabelFilter, LabelOptions, RangeOptions, filters_of
+from miniredis.modules.timeseries.span import RangeOptions
 from miniredis.resp.errors import ReplyError, wrong_number_of_arguments
 from miniredis.resp.replies import MapReply, SetReply
 
@@ -24,33 +23,12 @@ NOT_READABLE: Final = (
 )
 
 
-def _chosen(ctx: Context, filters: list[LabelFilter]) -> list[tuple[bytes, Series]]:
-    """The series that match the filters, sorted by key."""
-    found: list[tuple[bytes, Series]] = []
-    for key, value in ctx.db.table.items():
-        if not isinstance(value, Series) or ctx.db.is_expired(key):
-            continue
-        if all(each.accepts(value.labels) for each in filters):
-            found.append((key, value))
-    found.sort(key=lambda pair: pair[0])
-    return found
-
-
 def _readable(ctx: Context, argv: list[bytes], filters: list[LabelFilter]) -> list[tuple[bytes, Series]]:
     """The series that match the filters; raises an error reply if the user may not read one of them."""
-    found = _chosen(ctx, filters)
+    found = matching(ctx.db, filters)
     if not engine_of(ctx).acl.admit_keys(session_of(ctx), argv, [key for key, _ in found], READ):
         raise ReplyError(NOT_READABLE)
     return found
-
-
-def _shown_labels(labels: dict[bytes, bytes], label_options: LabelOptions) -> list[tuple[bytes, object]]:
-    if label_options.with_labels:
-        return list(labels.items())
-    if label_options.selected is None:
-        return []
-    by_name = {name.lower(): (name, value) for name, value in reversed(labels.items())}
-    return [by_name.get(name.lower(), (name, None)) for name in label_options.selected]
 
 
 def _ranges(ctx: Context, argv: list[bytes], is_reverse: bool) -> object:
@@ -61,18 +39,7 @@ def _ranges(ctx: Context, argv: list[bytes], is_reverse: bool) -> object:
     chosen = _readable(ctx, argv, label_options.filters)
     if label_options.group_by:
         return _grouped(ctx, chosen, span, label_options, is_reverse)
-    replies: list[object] = []
-    for key, series in chosen:
-        samples = samples_of(ctx, key, series, span, is_reverse)
-        if label_options.excludes_empty and not samples:
-            continue
-        labels = pairs_reply(_shown_labels(series.labels, label_options), ctx.resp)
-        if ctx.resp == 3:
-            aggregators = MapReply([b"aggregators", list(span.aggregates)])
-            replies += [key, [labels, aggregators, samples_reply(samples, 3)]]
-        else:
-            replies.append([key, labels, samples_reply(samples, 2)])
-    return MapReply(replies) if ctx.resp == 3 else replies
+    return ranges_reply(ctx, chosen, span, label_options, is_reverse=is_reverse)
 
 
 def _grouped(
@@ -86,34 +53,20 @@ def _grouped(
             groups.setdefault(value, []).append((key, series))
     replies: list[object] = []
     for value in sorted(groups):
-        samples = samples_reply(_reduced(ctx, groups[value], span, label_options.reducer, is_reverse), ctx.resp)
+        samples = range_reply(ctx, groups[value], span, label_options.reducer, is_reverse=is_reverse)
         sources: list[object] = [key for key, _ in groups[value]]
         name = label_options.group_by + b"=" + value
         labels = {label_options.group_by: value}
         if ctx.resp == 2 or not label_options.with_labels:
             labels[b"__reducer__"] = label_options.reducer
             labels[b"__source__"] = b",".join(key for key, _ in groups[value])
-        shown = pairs_reply(_shown_labels(labels, label_options), ctx.resp)
+        shown = labels_reply(labels, label_options.selected, ctx.resp)
         if ctx.resp == 3:
             reducers = MapReply([b"reducers", [label_options.reducer]])
             replies += [name, [shown, reducers, MapReply([b"sources", sources]), samples]]
         else:
             replies.append([name, shown, samples])
     return MapReply(replies) if ctx.resp == 3 else replies
-
-
-def _reduced(
-    ctx: Context, members: list[tuple[bytes, Series]], span: RangeOptions, reducer: bytes, is_reverse: bool
-) -> list[Sample]:  # fmt: skip
-    """Reduce several series to one: for each time the reducer combines their values."""
-    by_time: dict[int, list[float]] = {}
-    most, span.most = span.most, -1
-    for key, series in members:
-        for time_ms, values in samples_of(ctx, key, series, span, is_reverse=False):
-            by_time.setdefault(time_ms, []).append(values[0])
-    span.most = most
-    times = sorted(by_time, reverse=is_reverse)
-    return [(time_ms, [reduced(reducer, by_time[time_ms])]) for time_ms in (times if most < 0 else times[:most])]
 
 
 SEVERAL_SYNTAX: Final = (
@@ -126,7 +79,7 @@ SEVERAL_SYNTAX: Final = (
     "TS.MRANGE",
     arity=-4,
     flags="readonly touches_arbitrary_keys",
-    complexity="O(K+N) where K is the number of keys and N that of the samples in the range",
+    complexity="O(K+N) where K is the number of matching series and N that of the samples in the range",
     summary="Returns the samples in a time range of all series that match a label filter.",
     syntax=SEVERAL_SYNTAX,
     acl="only timeseries read",
@@ -140,7 +93,7 @@ def ts_mrange(ctx: Context, argv: list[bytes]) -> object:
     arity=-4,
     since="1.4.0",
     flags="readonly touches_arbitrary_keys",
-    complexity="O(K+N) where K is the number of keys and N that of the samples in the range",
+    complexity="O(K+N) where K is the number of matching series and N that of the samples in the range",
     summary="Returns the samples in a time range of all series that match a label filter, newest first.",
     syntax=SEVERAL_SYNTAX,
     acl="only timeseries read",
@@ -153,23 +106,14 @@ def ts_mrevrange(ctx: Context, argv: list[bytes]) -> object:
     "TS.MGET",
     arity=-3,
     flags="readonly touches_arbitrary_keys",
-    complexity="O(K) where K is the number of keys",
+    complexity="O(K) where K is the number of matching series",
     summary="Returns the latest sample of each series that matches a label filter.",
     syntax="[LATEST] [WITHLABELS | SELECTED_LABELS label [label ...]] FILTER filterExpr [filterExpr ...]",
     acl="only timeseries read",
 )
 def ts_mget(ctx: Context, argv: list[bytes]) -> object:
     label_options = LabelOptions(argv, is_range=False)
-    latest = Words(argv).place(b"LATEST") > 0
-    replies: list[object] = []
-    for key, series in _readable(ctx, argv, label_options.filters):
-        labels = pairs_reply(_shown_labels(series.labels, label_options), ctx.resp)
-        sample = last_reply(ctx, key, series, latest)
-        if ctx.resp == 3:
-            replies += [key, [labels, sample]]
-        else:
-            replies.append([key, labels, sample])
-    return MapReply(replies) if ctx.resp == 3 else replies
+    return last_replies(ctx, _readable(ctx, argv, label_options.filters), label_options)
 
 
 def _set_reply(ctx: Context, members: list[bytes]) -> object:
@@ -180,7 +124,7 @@ def _set_reply(ctx: Context, members: list[bytes]) -> object:
 @several.command(
     "TS.QUERYINDEX",
     flags="readonly touches_arbitrary_keys",
-    complexity="O(K) where K is the number of keys",
+    complexity="O(K) where K is the number of matching series",
     summary="Returns the keys of all series that match a label filter.",
     syntax="filterExpr [filterExpr ...]",
     acl="only timeseries read",
@@ -194,7 +138,7 @@ def ts_queryindex(ctx: Context, argv: list[bytes]) -> object:
     arity=-2,
     since="8.10.0",
     flags="readonly touches_arbitrary_keys",
-    complexity="O(K) where K is the number of keys",
+    complexity="O(K) where K is the number of matching series",
     summary="Returns the label names, or the values of one label, of all series that match a label filter.",
     syntax="<LABELS | VALUES label> [FILTER filterExpr [filterExpr ...]]",
     acl="only timeseries read",
@@ -211,7 +155,7 @@ def ts_querylabels(ctx: Context, argv: list[bytes]) -> object:
     filters = filters_of(rest[1:]) if rest else []
     # Series that the user may not read are skipped.
     acl, session = engine_of(ctx).acl, session_of(ctx)
-    labels = [series.labels for key, series in _chosen(ctx, filters) if acl.allows_keys(session, argv, [key], READ)]
+    labels = [series.labels for key, series in matching(ctx.db, filters) if acl.allows_keys(session, argv, [key], READ)]
     if word == b"LABELS":
         return _set_reply(ctx, sorted({name for each in labels for name in each}))
     return _set_reply(ctx, sorted({each[argv[2]] for each in labels if argv[2] in each}))

@@ -4,18 +4,15 @@ from __future__ import annotations
 
 from typing import Final
 
-from miniredis.modules.timeseries.aggregates import AGGREGATES, NOT_REDUCING
-from miniredis.modules.timeseries.options import Words
+from miniredis.modules.timeseries.aggregates import AGGREGATES
 from miniredis.modules.timeseries.series import problem
+from miniredis.modules.timeseries.words import Words
 from miniredis.modules.timeseries_directives import LATEST_MS
 from miniredis.resp.numbers import parse_double, parse_int64
 
 MAX_AGGREGATES: Final = 16
-PLACES: Final = {b"-": b"-", b"start": b"-", b"+": b"+", b"end": b"+", b"~": b"~", b"mid": b"~"}
-#: The options that end the list of SELECTED_LABELS.
-KEYWORDS: Final = (
-    b"WITHLABELS AGGREGATION LIMIT GROUPBY REDUCE FILTER FILTER_BY_VALUE FILTER_BY_TS COUNT LATEST ALIGN EXCLUDEEMPTY"
-).split()
+#: The arguments of BUCKETTIMESTAMP, and the halves of a bucket that they add to its start.
+PLACES: Final = {b"-": 0, b"start": 0, b"+": 2, b"end": 2, b"~": 1, b"mid": 1}
 
 
 def _time(text: bytes, what: bytes) -> int:
@@ -34,7 +31,10 @@ def to_time(text: bytes) -> int:
 
 
 class RangeOptions:
-    """The time range at position `at` of the arguments, and the options, which may be anywhere."""
+    """The time range at position `at` of the arguments, and the options, which may be anywhere.
+
+    native/timeseries/ranges.c reads the attributes.
+    """
 
     def __init__(self, argv: list[bytes], at: int) -> None:
         words = Words(argv)
@@ -45,9 +45,10 @@ class RangeOptions:
         self.aggregates: list[bytes] = []
         self.bucket_ms = 0
         self.fills = False
-        self.shown_at = b"-"
+        #: How long after its start a bucket is shown.
+        self.shown_after_ms = 0
         self._take_aggregation(words)
-        self.align_ms = self._alignment(words, argv[at : at + 2])
+        self.align_ms = self._alignment(words, at)
         self.bounds = _bounds(words)
         self.times = _times(words)
 
@@ -75,9 +76,9 @@ class RangeOptions:
                 raise problem(b"BUCKETTIMESTAMP flag should be the 3rd or 4th flag after AGGREGATION flag")
             if words.argv[shown + 1].lower() not in PLACES:
                 raise problem(b"unknown BUCKETTIMESTAMP parameter")
-            self.shown_at = PLACES[words.argv[shown + 1].lower()]
+            self.shown_after_ms = bucket_ms * PLACES[words.argv[shown + 1].lower()] // 2
 
-    def _alignment(self, words: Words, ends: list[bytes]) -> int:
+    def _alignment(self, words: Words, at: int) -> int:
         given = words.after(b"ALIGN")
         if given is None:
             return 0
@@ -90,11 +91,11 @@ class RangeOptions:
         if not self.aggregates:
             raise problem(b"ALIGN parameter can only be used with AGGREGATION")
         if word in (b"start", b"-"):
-            if ends[0] == b"-":
+            if words.argv[at] == b"-":
                 raise problem(b"start alignment can only be used with explicit start timestamp")
             return self.first_ms
         if word in (b"end", b"+"):
-            if ends[1] == b"+":
+            if words.argv[at + 1] == b"+":
                 raise problem(b"end alignment can only be used with explicit end timestamp")
             return self.last_ms
         return time_ms or 0
@@ -118,8 +119,7 @@ def _count(words: Words) -> int:
     place = words.place(b"COUNT")
     while place and words.argv[place - 1].upper() in (b"AGGREGATION", b"REDUCE"):
         # This COUNT is the name of an aggregate.
-        further = Words(words.argv[place:]).place(b"COUNT")
-        place = place + further if further else 0
+        place = Words(words.argv, place + 1).place(b"COUNT")
     if not place:
         return -1
     if place + 1 == len(words.argv):
@@ -138,11 +138,10 @@ def _bounds(words: Words) -> tuple[float, float] | None:
         return None
     if len(given) < 2:
         raise problem(b"FILTER_BY_VALUE one or more arguments are missing")
-    bounds = [parse_double(text) for text in given]
-    for bound, name in zip(bounds, (b"MIN", b"MAX"), strict=True):
-        if bound is None or bound != bound:
-            raise problem(b"Couldn't parse " + name)
-    return bounds[0] or 0.0, bounds[1] or 0.0
+    low, high = parse_double(given[0]), parse_double(given[1])
+    if low is None or high is None:
+        raise problem(b"Couldn't parse MIN" if low is None else b"Couldn't parse MAX")
+    return low, high
 
 
 def _times(words: Words) -> list[int] | None:
@@ -159,106 +158,3 @@ def _times(words: Words) -> list[int] | None:
     if not times:
         raise problem(b"FILTER_BY_TS one or more arguments are missing")
     return sorted(times)
-
-
-class LabelOptions:
-    """The options that select series by their labels, and the labels to reply."""
-
-    def __init__(self, argv: list[bytes], is_range: bool) -> None:
-        words = Words(argv)
-        place = words.place(b"FILTER")
-        if not place:
-            raise problem(b"missing FILTER argument") if is_range else words.arity()
-        if is_range:
-            self._take_labels(words)
-        group = words.place(b"GROUPBY") if is_range else 0
-        if group and group < place:
-            raise problem(b"GROUPBY should always come after filter")
-        given = argv[place + 1 : group or len(argv)]
-        if not given and is_range:
-            raise problem(b"missing labels for filter argument")
-        if not is_range:
-            self._take_labels(words)
-        self.filters = filters_of(given)
-        excluding = words.place(b"EXCLUDEEMPTY")
-        self.excludes_empty = is_range and excluding > 0 and excluding != group + 1
-        self.group_by = self.reducer = b""
-        if group:
-            self._take_group(words, group)
-
-    def _take_labels(self, words: Words) -> None:
-        self.with_labels = words.place(b"WITHLABELS") > 0
-        self.selected: list[bytes] | None = None
-        place = words.place(b"SELECTED_LABELS")
-        if not place:
-            return
-        if self.with_labels:
-            raise problem(b"cannot accept WITHLABELS and SELECT_LABELS together")
-        self.selected = []
-        for word in words.argv[place + 1 :]:
-            if word.upper() in KEYWORDS:
-                break
-            self.selected.append(word)
-        if not self.selected:
-            raise problem(b"SELECT_LABELS should have at least 1 parameter")
-
-    def _take_group(self, words: Words, group: int) -> None:
-        if self.excludes_empty:
-            raise problem(b"EXCLUDEEMPTY is not allowed with GROUPBY")
-        if len(words.argv) - group != 4 or words.argv[group + 2].upper() != b"REDUCE":
-            raise words.arity()
-        self.group_by, self.reducer = words.argv[group + 1], words.argv[group + 3].lower()
-        if self.reducer not in AGGREGATES or self.reducer in NOT_REDUCING:
-            raise problem(b"Invalid reducer type")
-
-
-class LabelFilter:
-    """A filter expression: label=value, label=(one,other), or label= for series without the label.
-
-    With != instead of = it selects all other series.
-    """
-
-    def __init__(self, text: bytes) -> None:
-        mark = next((mark for mark in (b"!=(", b"!=", b"=(", b"=") if mark in text), b"")
-        if not mark:
-            raise problem(b"failed parsing labels")
-        # Each character of the operator separates words.
-        for letter in mark:
-            text = text.replace(bytes([letter]), b"\0")
-        parts = [part for part in text.split(b"\0") if part]
-        if not parts:
-            raise problem(b"failed parsing labels")
-        self.name = parts[0]
-        self.differs = mark.startswith(b"!")
-        self.is_list = mark.endswith(b"(")
-        self.values = parts[1:2]
-        if self.is_list:
-            self.values = _listed(parts[1] if len(parts) > 1 else b"")
-
-    def requires_values(self) -> bool:
-        """Whether the filter requires certain values of the label."""
-        return not self.differs and (self.is_list or len(self.values) > 0)
-
-    def accepts(self, labels: dict[bytes, bytes]) -> bool:
-        value = labels.get(self.name)
-        fits = value in self.values if self.values or self.is_list else value is None
-        return fits != self.differs
-
-
-def _listed(text: bytes) -> list[bytes]:
-    if not text:
-        return []
-    if not text.endswith(b")"):
-        raise problem(b"failed parsing labels")
-    values = text[:-1].split(b",") if text != b")" else []
-    if not all(values):
-        raise problem(b"failed parsing labels")
-    return values
-
-
-def filters_of(words: list[bytes]) -> list[LabelFilter]:
-    """Parse filter expressions; at least one must require certain values of a label."""
-    found = [LabelFilter(word) for word in words]
-    if not any(each.requires_values() for each in found):
-        raise problem(b"please provide at least one matcher")
-    return found

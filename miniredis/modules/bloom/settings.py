@@ -1,0 +1,79 @@
+"""The settings of new filters, and how they are created."""
+
+from __future__ import annotations
+
+from miniredis.commands.keys.serialization import replay_as_restore
+from miniredis.modules.api import Context
+from miniredis.modules.bloom.bloom_filter import TIGHTENING, BloomFilter, bytes_needed
+from miniredis.modules.bloom.cuckoo_filter import CuckooFilter
+from miniredis.modules.bloom.filters import most_bytes, not_found, plain_error, too_large
+from miniredis.modules.bloom_directives import (
+    CUCKOO_BUCKET_SIZE,
+    CUCKOO_CAPACITY,
+    CUCKOO_EXPANSION,
+    CUCKOO_ITERATIONS,
+    ERROR_RATE,
+    EXPANSION,
+    INITIAL_CAPACITY,
+)
+
+DEFAULT_GROWTH = 2
+
+
+class BloomSettings:
+    """The settings of a new filter; the defaults are those of the configuration."""
+
+    def __init__(self, ctx: Context) -> None:
+        config = ctx.server.config
+        self.rate = float(config.text(ERROR_RATE.name))
+        self.capacity = config.int(INITIAL_CAPACITY.name)
+        self.growth = config.int(EXPANSION.name)
+        self.is_fixed = not self.growth
+        self.may_create = True
+
+    def make(self, ctx: Context, key: bytes) -> BloomFilter:
+        """Create a filter at `key`, replicated as a BF.RESERVE with all its settings."""
+        if not self.may_create:
+            raise not_found()
+        rate = self.rate if self.is_fixed else self.rate * TIGHTENING
+        if rate <= 0 or bytes_needed(self.capacity, rate) > most_bytes(ctx):
+            raise too_large()
+        found = BloomFilter(self.capacity, self.rate, self.growth, self.is_fixed)
+        ctx.db.put(key, found)
+        if self.is_fixed and self.growth != DEFAULT_GROWTH:
+            replay_as_restore(ctx, ctx.db, key, found)  # it is saved, but BF.RESERVE refuses it beside NONSCALING
+            return found
+        words = [b"BF.RESERVE", key, repr(self.rate).encode(), b"%d" % self.capacity]
+        ctx.replay_as([*words, b"NONSCALING"] if self.is_fixed else [*words, b"EXPANSION", b"%d" % self.growth])
+        return found
+
+
+class CuckooSettings:
+    """The settings of a new filter; the defaults are those of the configuration."""
+
+    def __init__(self, ctx: Context) -> None:
+        config = ctx.server.config
+        self.capacity = config.int(CUCKOO_CAPACITY.name)
+        self.bucket_size = config.int(CUCKOO_BUCKET_SIZE.name)
+        self.iterations = config.int(CUCKOO_ITERATIONS.name)
+        self.expansion = config.int(CUCKOO_EXPANSION.name)
+        self.may_create = True
+        self._is_replaying = ctx.client.is_replaying
+
+    def make(self, ctx: Context, key: bytes) -> CuckooFilter:
+        """Create a filter at `key`, replicated as a CF.RESERVE with all its settings."""
+        if not self.may_create:
+            raise not_found()
+        self.demand_capacity()
+        if CuckooFilter.buckets_for(self.capacity, self.bucket_size) * self.bucket_size > most_bytes(ctx):
+            raise too_large()
+        found = CuckooFilter(self.capacity, self.bucket_size, self.iterations, self.expansion)
+        ctx.db.put(key, found)
+        words = [b"CF.RESERVE", key, b"%d" % self.capacity, b"BUCKETSIZE", b"%d" % self.bucket_size]
+        words += [b"MAXITERATIONS", b"%d" % self.iterations, b"EXPANSION", b"%d" % self.expansion]
+        ctx.replay_as(words)
+        return found
+
+    def demand_capacity(self) -> None:
+        if self.bucket_size * 2 > self.capacity and not (self._is_replaying and self.capacity > 0):
+            raise plain_error(b"Capacity must be at least (BucketSize * 2)")

@@ -1,0 +1,113 @@
+"""Parse the arguments of TS.MRANGE and similar commands that select series by their labels."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from miniredis.modules.timeseries.aggregates import AGGREGATES, NOT_REDUCING
+from miniredis.modules.timeseries.series import problem
+from miniredis.modules.timeseries.words import Words
+
+#: The options that end the list of SELECTED_LABELS.
+KEYWORDS: Final = (
+    b"WITHLABELS AGGREGATION LIMIT GROUPBY REDUCE FILTER FILTER_BY_VALUE FILTER_BY_TS COUNT LATEST ALIGN EXCLUDEEMPTY"
+).split()
+SEPARATORS: Final = {mark: bytes.maketrans(mark, bytes(len(mark))) for mark in (b"!=(", b"!=", b"=(", b"=")}
+
+
+class LabelOptions:
+    """The options that select series by their labels, and the labels to reply."""
+
+    def __init__(self, argv: list[bytes], is_range: bool) -> None:
+        words = Words(argv)
+        place = words.place(b"FILTER")
+        if not place:
+            raise problem(b"missing FILTER argument") if is_range else words.arity()
+        if is_range:
+            self._take_labels(words)
+        group = words.place(b"GROUPBY") if is_range else 0
+        if group and group < place:
+            raise problem(b"GROUPBY should always come after filter")
+        given = argv[place + 1 : group or len(argv)]
+        if not given and is_range:
+            raise problem(b"missing labels for filter argument")
+        if not is_range:
+            self._take_labels(words)
+        self.filters = filters_of(given)
+        self.latest = words.place(b"LATEST") > 0
+        excluding = words.place(b"EXCLUDEEMPTY")
+        self.excludes_empty = is_range and excluding > 0 and excluding != group + 1
+        self.group_by = self.reducer = b""
+        if group:
+            self._take_group(words, group)
+
+    def _take_labels(self, words: Words) -> None:
+        self.with_labels = words.place(b"WITHLABELS") > 0
+        #: The names of the labels to reply; None for all.
+        self.selected: list[bytes] | None = None if self.with_labels else []
+        place = words.place(b"SELECTED_LABELS")
+        if not place:
+            return
+        if self.with_labels:
+            raise problem(b"cannot accept WITHLABELS and SELECT_LABELS together")
+        self.selected = []
+        for word in words.argv[place + 1 :]:
+            if word.upper() in KEYWORDS:
+                break
+            self.selected.append(word)
+        if not self.selected:
+            raise problem(b"SELECT_LABELS should have at least 1 parameter")
+
+    def _take_group(self, words: Words, group: int) -> None:
+        if self.excludes_empty:
+            raise problem(b"EXCLUDEEMPTY is not allowed with GROUPBY")
+        if len(words.argv) - group != 4 or words.argv[group + 2].upper() != b"REDUCE":
+            raise words.arity()
+        self.group_by, self.reducer = words.argv[group + 1], words.argv[group + 3].lower()
+        if self.reducer not in AGGREGATES or self.reducer in NOT_REDUCING:
+            raise problem(b"Invalid reducer type")
+
+
+class LabelFilter:
+    """A filter expression: label=value, label=(one,other), or label= for series without the label.
+
+    With != instead of = it selects all other series.
+    """
+
+    __slots__ = ("differs", "name", "requires_values", "values")
+
+    def __init__(self, text: bytes) -> None:
+        for mark in (b"!=(", b"!=", b"=(", b"="):
+            if text.find(mark) >= 0:
+                break
+        else:
+            raise problem(b"failed parsing labels")
+        # Each character of the operator separates words.
+        parts = list(filter(None, text.translate(SEPARATORS[mark]).split(b"\0")))
+        if not parts:
+            raise problem(b"failed parsing labels")
+        self.name = parts[0]
+        self.differs = mark in (b"!=(", b"!=")
+        given = parts[1] if len(parts) > 1 else None
+        #: The values that the label has, or with `differs` does not have; None stands for a series without it.
+        self.values: set[bytes | None] = set(_listed(given or b"")) if mark in (b"!=(", b"=(") else {given}
+        self.requires_values = not self.differs and None not in self.values
+
+
+def _listed(text: bytes) -> list[bytes]:
+    if not text:
+        return []
+    if not text.endswith(b")"):
+        raise problem(b"failed parsing labels")
+    values = text[:-1].split(b",") if text != b")" else []
+    if not all(values):
+        raise problem(b"failed parsing labels")
+    return values
+
+
+def filters_of(words: list[bytes]) -> list[LabelFilter]:
+    """Parse filter expressions; at least one must require certain values of a label."""
+    found = [LabelFilter(word) for word in words]
+    if not any(each.requires_values for each in found):
+        raise problem(b"please provide at least one matcher")
+    return found

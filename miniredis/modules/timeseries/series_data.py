@@ -1,0 +1,41 @@
+"""The data of a time series, which saving.py writes and reads; series.py changes it."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from mypy_extensions import mypyc_attr
+
+from miniredis.modules.timeseries.blocks import SampleBlocks
+from miniredis.modules.timeseries.packed_chunks import PackedChunks
+from miniredis.modules.timeseries.rules import Rule
+from miniredis.modules.values import ModuleValue
+
+DEFAULT_CHUNK: Final = 4096
+
+
+@mypyc_attr(acyclic=True)
+class SeriesData(ModuleValue):
+    """The samples, options and rules of a series."""
+
+    def __init__(self) -> None:
+        #: Also has samples that are older than the retention, until they are trimmed.
+        self.blocks = SampleBlocks()
+        #: Replaced but never changed once the series is stored, because the label index refers to it.
+        self.labels: dict[bytes, bytes] = {}
+        self.retention_ms = 0
+        self.chunk_bytes = DEFAULT_CHUNK
+        self.encoding_name = b"compressed"
+        #: The policy for a second sample at the same time; b"" for the server's default.
+        self.policy = b""
+        self.ignore_ms = 0
+        self.ignore_difference = 0.0
+        self.rules: list[Rule] = []
+        #: The key of the series whose rule fills this one.
+        self.source = b""
+        #: The key of this series, which Redis expects in the saved data.
+        self.name = b""
+        self.packed = PackedChunks()
+
+    def last_ms(self) -> int:
+        return self.blocks.last_ms
