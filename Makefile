@@ -192,12 +192,14 @@ long: build/dist/installed $(TEST_VENV)/system
 
 BENCHED := build/system-venv/bin/miniredis-server --port {port} --dir {dir} --save "" --enable-debug-command yes
 
-## bench: beside redis-server in the same run; writes docs/benchmark.rst and its plot
+## bench: beside Redis 8 and Valkey in the same run; writes docs/benchmark.rst; ARGS=--short for fewer requests
 bench: build/dist/installed $(TEST_VENV)/complete
 	@$(PY) tests/requirements.py bench > build/requirements-bench.txt
 	@$(call pip,$(PY),install -r build/requirements-bench.txt)
+	@PYTHONPATH=. $(PY) bench/applications.py --server '$(BENCHED)' --write docs $(ARGS)
+	@PYTHONPATH=. $(PY) bench/sweep.py --server '$(BENCHED)' --write docs $(ARGS)
 	@PYTHONPATH=. $(PY) bench/paired.py --server '$(BENCHED)' --write docs $(ARGS)
-	@PYTHONPATH=. $(PY) bench/survey.py --server '$(BENCHED) --maxclients 20000' --python build/system-venv/bin/python --write docs
+	@PYTHONPATH=. $(PY) bench/survey.py --server '$(BENCHED)' --python build/system-venv/bin/python --write docs $(ARGS)
 	@$(MAKE) targets ARGS=
 
 ## targets: times and ratios of times beside their targets; fails if one is missed, so it needs an idle machine

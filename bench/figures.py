@@ -1,16 +1,20 @@
 """Writes measured figures into the documentation, so that nobody copies them by hand.
 
-A page has a place for figures between the comments `.. figures: NAME` and `.. end of figures`.  The figures beside
-redis-server stand in docs/benchmark.rst, and the places that quote them are filled from there: by survey.py,
-which completes that page, or by `python bench/figures.py`.
+A page has a place for figures between the comments `.. figures: NAME` and `.. end of figures`.  Each part of the bench
+has one in docs/benchmark.rst, and the places that quote that page are filled from there: after each part, or by
+`python bench/figures.py`.
 """
 
 from __future__ import annotations
 
+import argparse
+import os
+import platform
 import re
+import sys
 from pathlib import Path
 
-from servers import grid
+from servers import grid, version_of
 
 END = ".. end of figures"
 
@@ -28,42 +32,65 @@ def write_figures(path: Path, name: str, figures: str) -> None:
     path.write_text(with_figures(path.read_text(), name, figures))
 
 
-def rows(report: str, heading: str, first_cell: str) -> list[list[str]]:
-    """The other cells of the rows that have this first cell, below a heading of benchmark.rst."""
-    section = re.split(r"\n[-~]{3,}\n", re.split(rf"\n{re.escape(heading)}\n[-~]+\n", report)[1])[0]
-    lines = [re.split(r" {2,}", line) for line in section.splitlines()]
+def parse_options(parser: argparse.ArgumentParser, **short: object) -> argparse.Namespace:
+    """Add the option --short, which gives the other options these defaults."""
+    parser.add_argument("--short", action="store_true", help="fewer rounds and requests")
+    if "--short" in sys.argv:
+        parser.set_defaults(**short)
+    return parser.parse_args()
+
+
+def report(docs: Path | None, part: str, method: str, tables: str) -> None:
+    """Print the figures of one part, and write them into the documentation if its folder is given."""
+    method = re.sub(r"\b1 rounds", "1 round", method)
+    references = f"Redis {version_of('redis8')} or Valkey {version_of('valkey')}"
+    text = f"Beside {references}, CPython {platform.python_version()}, {os.cpu_count()} cores; {method}.\n\n{tables}"
+    print(f"{part}\n\n{text}\n", flush=True)
+    if docs is not None:
+        write_figures(docs / "benchmark.rst", part, text)
+        write_quotes(docs)
+
+
+def figures_of(page: str, part: str) -> str:
+    return page.partition(f".. figures: {part}\n")[2].partition(END)[0]
+
+
+def rows(page: str, part: str, first_cell: str) -> list[list[str]]:
+    """The other cells of the rows that have this first cell, in a part of benchmark.rst."""
+    lines = [re.split(r" {2,}", line) for line in figures_of(page, part).splitlines()]
     return [cells[1:] for cells in lines if re.fullmatch(first_cell, cells[0])]
 
 
-def baseline(report: str) -> str:
-    """`redis-server 7.0.15`"""
-    return re.findall(r"^redis-server [\d.]+", report, re.MULTILINE)[0]
+def baseline(page: str, part: str) -> str:
+    """`Redis 8.8.0 or Valkey 9.1.0`"""
+    return re.findall(r"^Beside ([^,]+),", figures_of(page, part), re.MULTILINE)[0]
 
 
-def headline(report: str) -> str:
-    means = rows(report, "Usual commands", "geometric mean")
+def headline(page: str) -> str:
+    means = rows(page, "usual commands", "geometric mean")
     lines = []
     for figure, column in (("requests a second", 1), ("CPU time of a request", 2)):
         for mean in means:
             pipeline = "no pipeline" if mean[0] == "1" else f"pipelines of {mean[0]}"
             lines.append([f"{figure}, {pipeline}", mean[column], "1"])
+    lines += [["CPU time under application loads", *mean, "1"] for mean in rows(page, "applications", "geometric mean")]
     lines += [
-        ["bytes for a key with a value of 100 bytes", *rows(report, "Memory", "keys of 100 bytes")[0][:2]],
-        ["memory of an empty server, MB", *rows(report, "Usual commands", "memory while idle, MB")[0]],
-        ["start, seconds", *rows(report, "Usual commands", "start to first PONG, s")[0]],
+        ["bytes for a key with a value of 100 bytes", *rows(page, "memory", "keys of 100 bytes")[0][:2]],
+        ["memory of an empty server, MB", *rows(page, "usual commands", "memory while idle, MB")[0]],
+        ["start, seconds", *rows(page, "usual commands", "start to first PONG, s")[0]],
     ]
-    return grid(["figure", "miniredis", baseline(report)], lines)
+    return grid(["figure", "miniredis", baseline(page, "usual commands")], lines)
 
 
-def tls(report: str) -> str:
-    lines = [[load, *rows(report, "TLS", load)[0][2:4]] for load in ("GET", "GET, pipeline 16")]
-    return grid([f"over TLS, {baseline(report)} = 1", "requests a second", "CPU time of a request"], lines)
+def tls(page: str) -> str:
+    lines = [[load, *rows(page, "tls", load)[0][2:4]] for load in ("GET", "GET, pipeline 16")]
+    return grid([f"over TLS, {baseline(page, 'tls')} = 1", "requests a second", "CPU time of a request"], lines)
 
 
 def quoting_pages(docs: Path) -> dict[Path, str]:
     """The text that each page which quotes benchmark.rst should have."""
-    report = (docs / "benchmark.rst").read_text()
-    quotes = {docs.parent / "README.rst": headline(report), docs / "tls.rst": tls(report)}
+    page = (docs / "benchmark.rst").read_text()
+    quotes = {docs.parent / "README.rst": headline(page), docs / "tls.rst": tls(page)}
     return {path: with_figures(path.read_text(), "benchmark.rst", quote) for path, quote in quotes.items()}
 
 

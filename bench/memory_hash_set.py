@@ -1,7 +1,7 @@
-"""Measures the memory per element of large sets and hashes and of many small hashes, for miniredis and redis-server.
+"""Measures the memory per element of large sets and hashes and of many small hashes, for miniredis and Redis 8.
 
 Run it in the top folder: `PYTHONPATH=. python bench/memory_hash_set.py`.  Each figure is the growth of the resident
-memory of a separate process.  Without an installed redis-server its columns show nan.
+memory of a separate process.  Without build/reference its columns show nan.
 """
 
 from __future__ import annotations
@@ -13,6 +13,8 @@ import sys
 import tempfile
 import time
 from collections.abc import Callable
+
+from servers import REDIS_SERVER
 
 from miniredis.datatypes.hashes import HashValue
 from miniredis.datatypes.limits import EncodingLimits
@@ -132,7 +134,7 @@ def encode(words: list[str]) -> bytes:
 
 
 def main() -> None:
-    server = shutil.which("redis-server")
+    server = shutil.which(REDIS_SERVER)
     print(f"{'':28}{'ours':>9}{'redis':>9}{'ratio':>8}")
     for name in CASES:
         mine = float(subprocess.check_output([sys.executable, __file__, name]))

@@ -1,4 +1,4 @@
-"""Measures the memory per element of a list and a stream of 1,000,000 values of 10 bytes, here and in redis-server.
+"""Measures the memory per element of a list and a stream of 1,000,000 values of 10 bytes, here and in Redis 8.
 
     python bench/memory_list_stream.py [elements]
 
@@ -16,6 +16,8 @@ import tempfile
 import time
 from multiprocessing import get_context
 from pathlib import Path
+
+from servers import REDIS_SERVER
 
 from miniredis.datatypes.limits import EncodingLimits
 from miniredis.datatypes.lists.lists import ListValue
@@ -70,7 +72,7 @@ def theirs(kind: str, elements: int, folder: str) -> float:
         free.bind(("127.0.0.1", 0))
         port = free.getsockname()[1]
     options = ["--port", str(port), "--save", "", "--appendonly", "no", "--dir", folder]
-    server = subprocess.Popen(["redis-server", *options], stdout=subprocess.DEVNULL)
+    server = subprocess.Popen([REDIS_SERVER, *options], stdout=subprocess.DEVNULL)
     try:
         while True:
             try:
@@ -104,7 +106,7 @@ def main() -> None:
     print(f"{'':8} {'miniredis':>10} {'redis':>10} {'ratio':>7}   bytes per element of 10 bytes, {elements} in one key")
     for kind in FILL:
         own = ours(kind, elements)
-        if shutil.which("redis-server") is None:
+        if shutil.which(REDIS_SERVER) is None:
             print(f"{kind:8} {own:10.1f} {'-':>10} {'-':>7}")
             continue
         with tempfile.TemporaryDirectory() as folder:

@@ -1,4 +1,4 @@
-"""Measures the memory per element of sorted sets, here and in redis-server: `python bench/memory_zset.py`.
+"""Measures the memory per element of sorted sets, here and in Redis 8: `python bench/memory_zset.py`.
 
 Each figure is the growth of the resident memory of a separate process.
 """
@@ -13,6 +13,8 @@ import subprocess
 import sys
 import tempfile
 import time
+
+from servers import REDIS_SERVER
 
 COUNT = 1_000_000
 SHAPES = {
@@ -58,7 +60,7 @@ def measure_redis(sets: int, size: int) -> float:
         port = probe.getsockname()[1]
     with tempfile.TemporaryDirectory() as folder:
         server = subprocess.Popen(
-            ["redis-server", "--port", str(port), "--save", "", "--appendonly", "no", "--dir", folder],
+            [REDIS_SERVER, "--port", str(port), "--save", "", "--appendonly", "no", "--dir", folder],
             stdout=subprocess.DEVNULL,
         )
         try:
@@ -92,7 +94,7 @@ def main() -> None:
         measure = measure_ours if sys.argv[1] == "ours" else measure_redis
         print(measure(int(sys.argv[2]), int(sys.argv[3])))
         return
-    servers = ["ours"] + (["redis"] if shutil.which("redis-server") else [])
+    servers = ["ours"] + (["redis"] if shutil.which(REDIS_SERVER) else [])
     for shape, (sets, size) in SHAPES.items():
         figures = []
         for whose in servers:

@@ -1,7 +1,7 @@
-"""Compares single commands on large values with redis-server.
+"""Compares single commands on large values with the faster of Redis 8 and Valkey.
 
-`operations.py --server '... --port {port} --dir {dir}'`.  Both servers have the same data: collections of 100,000
-elements and strings of 10 MB.  The figure is the CPU time of the server's main thread from request to reply, the least
+`operations.py --server '... --port {port} --dir {dir}'`.  All servers have the same data: collections of 100,000
+elements and strings of 10 MB.  The figure is the CPU time of the server's process from request to reply, the least
 of several rounds, so that other programs hardly affect it.
 """
 
@@ -11,11 +11,9 @@ import argparse
 import socket
 import sys
 from collections.abc import Iterator
-from pathlib import Path
 
-from servers import Server, grid, running_pair
+from servers import Server, core_references, frame, grid, running_all
 
-REDIS = 'redis-server --port {port} --dir {dir} --save "" --appendonly no'
 ELEMENTS = 100_000
 #: Faster commands are sent several times in one round.
 ROUND_NS = 20_000_000
@@ -68,26 +66,21 @@ class Client:
 
     def __init__(self, server: Server) -> None:
         self.socket = socket.create_connection(("127.0.0.1", server.port))
-        self.times = Path(f"/proc/{server.process.pid}/schedstat")
+        self.server = server
 
     def run(self, commands: list[list[str]]) -> int:
         """The nanoseconds of CPU time that the server needs for these commands."""
-        before = int(self.times.read_text().split()[0])
-        self.socket.sendall(b"".join([frame(words) for words in commands]) + frame(["ECHO", MARK.decode()]))
+        before = self.server.cpu_seconds()
+        self.socket.sendall(b"".join([frame(*words) for words in commands]) + frame("ECHO", MARK))
         tail = b""
         while not tail.endswith(MARK + b"\r\n"):
             tail = (tail + self.socket.recv(1 << 20))[-2 * len(MARK) :]
-        return int(self.times.read_text().split()[0]) - before
+        return int((self.server.cpu_seconds() - before) * 1e9)
 
     def least(self, words: list[str], rounds: int) -> float:
         """The least nanoseconds of CPU time for one such command."""
         count = max(1, min(200, ROUND_NS // max(self.run([words]), 1)))
         return min(self.run([words] * count) for _ in range(rounds)) / count
-
-
-def frame(words: list[str]) -> bytes:
-    encoded = [word.encode("latin-1") for word in words]
-    return b"*%d\r\n" % len(encoded) + b"".join([b"$%d\r\n%b\r\n" % (len(word), word) for word in encoded])
 
 
 def data(count: int) -> Iterator[list[list[str]]]:
@@ -111,9 +104,9 @@ def data(count: int) -> Iterator[list[list[str]]]:
     yield [["SET", "bits", "Z" * (100 * count)], ["SET", "bits2", "\x0f" * (100 * count)]]
 
 
-def measure(ours: Server, redis: Server, scale: float, rounds: int) -> list[list[str]]:
-    """Lines of a table: command, milliseconds for both servers, and the ratio of ours to redis-server's."""
-    clients = Client(ours), Client(redis)
+def measure(servers: list[Server], scale: float, rounds: int) -> list[list[str]]:
+    """Lines of a table: command, milliseconds of the first server and of the best other one, and their ratio."""
+    clients = [Client(server) for server in servers]
     count = max(1000, int(ELEMENTS * scale))
     for client in clients:
         client.run([["FLUSHALL"]])
@@ -122,27 +115,26 @@ def measure(ours: Server, redis: Server, scale: float, rounds: int) -> list[list
     lines = []
     for text in COMMANDS:
         words = ["EVAL", LOOP, "0"] if text.startswith("EVAL") else text.split()
-        took = [client.least(words, rounds) / 1e6 for client in clients]
-        lines.append([text, f"{took[0]:.3f}", f"{took[1]:.3f}", f"{took[0] / took[1]:.2f}"])
+        ours, *others = [client.least(words, rounds) / 1e6 for client in clients]
+        lines.append([text, f"{ours:.3f}", f"{min(others):.3f}", f"{ours / min(others):.2f}"])
         print(*lines[-1], file=sys.stderr)
     for client in clients:
         client.run([["FLUSHALL"]])
     return lines
 
 
-def table(ours: Server, redis: Server, scale: float, rounds: int) -> str:
-    return grid(["command", "ours, ms", "redis, ms", "ratio"], measure(ours, redis, scale, rounds))
+def table(servers: list[Server], scale: float, rounds: int) -> str:
+    return grid(["command", "ours, ms", "reference, ms", "ratio"], measure(servers, scale, rounds))
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--server", required=True)
-    parser.add_argument("--peer", default=REDIS)
     parser.add_argument("--scale", type=float, default=1.0, help="10 for collections of a million elements")
     parser.add_argument("--rounds", type=int, default=5)
     options = parser.parse_args()
-    with running_pair(options.server, options.peer) as servers:
-        print(table(*servers, options.scale, options.rounds))
+    with running_all({"ours": options.server, **core_references()}) as servers:
+        print(table(servers, options.scale, options.rounds))
     return 0
 
 

@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
-"""Measures the cost of persistence, compared with redis-server in the same run.
+"""Measures the cost of persistence, beside the better of Redis 8 and Valkey in the same run.
 
     throughput of SET with appendfsync everysec / our own without a log (rounds in turn, medians)
-    throughput of SET with appendfsync always, 50 clients / redis-server's
-    seconds of SAVE, of loading the RDB file and of loading the append-only file / redis-server's
+    throughput of SET with appendfsync always, 50 clients / the reference's
+    seconds of SAVE, of loading the RDB file and of loading the append-only file / the reference's
     the longest time of a GET during BGSAVE and BGREWRITEAOF
 
 Usage: bench/persistence.py --server 'miniredis-server --port {port} --dir {dir} --save ""' [--keys 1000000]
@@ -20,13 +20,12 @@ import subprocess
 import tempfile
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
-from figures import write_figures
-from servers import environment, free_port, grid
+from figures import parse_options, write_figures
+from servers import REDIS_BENCHMARK, core_references, environment, free_port, grid
 
-REDIS = "redis-server --port {port} --dir {dir} --save '' --enable-debug-command yes"
 START_SECONDS = 300
 INFO_EVERY_S = 0.1
 
@@ -89,14 +88,14 @@ def new_folder() -> Iterator[Path]:
 
 
 def sets_per_second(port: int, clients: int, requests: int, pipeline: int) -> float:
-    words = ["redis-benchmark", "-p", str(port), "-t", "set", "-d", "100", "-r", "100000", "--csv"]
+    words = [REDIS_BENCHMARK, "-p", str(port), "-t", "set", "-d", "100", "-r", "100000", "--csv"]
     words += ["-c", str(clients), "-n", str(requests), "-P", str(pipeline)]
     text = subprocess.run(words, capture_output=True, check=True, text=True).stdout
     return float(text.splitlines()[-1].split(",")[1].strip('"'))
 
 
-def compare_throughput(ours: str, rounds: int) -> list[float]:
-    """Print the cost of ``everysec``; returns the SETs a second with ``always`` of our server and of redis-server."""
+def compare_throughput(ours: str, rounds: int, requests: int) -> list[float]:
+    """Print the cost of ``everysec``; returns the SETs a second with ``always`` of our server and of the reference."""
     for pipeline in (1, 16):
         plain: list[float] = []
         logged: list[float] = []
@@ -104,22 +103,24 @@ def compare_throughput(ours: str, rounds: int) -> list[float]:
             log = ["--appendonly", "yes", "--appendfsync", "everysec"]
             with running(ours, one) as without, running(ours, two, *log) as with_log:
                 for _ in range(rounds):
-                    plain.append(sets_per_second(without.port, 50, 100_000, pipeline))
-                    logged.append(sets_per_second(with_log.port, 50, 100_000, pipeline))
+                    plain.append(sets_per_second(without.port, 50, requests, pipeline))
+                    logged.append(sets_per_second(with_log.port, 50, requests, pipeline))
         first, second = statistics.median(plain), statistics.median(logged)
         print(f"SET everysec, pipeline {pipeline}: {second:,.0f} / {first:,.0f} without = {second / first:.2f}")
     always = ["--appendonly", "yes", "--appendfsync", "always"]
-    results: dict[str, list[float]] = {ours: [], REDIS: []}
-    with (
-        new_folder() as one,
-        new_folder() as two,
-        running(ours, one, *always) as first_server,
-        running(REDIS, two, *always) as second_server,
-    ):
-        for _ in range(rounds):
-            results[ours].append(sets_per_second(first_server.port, 50, 50_000, 1))
-            results[REDIS].append(sets_per_second(second_server.port, 50, 50_000, 1))
-    return [statistics.median(results[ours]), statistics.median(results[REDIS])]
+    with ExitStack() as stack:
+        servers = [
+            stack.enter_context(running(command, stack.enter_context(new_folder()), *always))
+            for command in (ours, *core_references().values())
+        ]
+        results = [[sets_per_second(server.port, 50, requests // 2, 1) for server in servers] for _ in range(rounds)]
+    own, *others = map(statistics.median, zip(*results, strict=True))
+    return [own, max(others)]
+
+
+def least_of(found: list[dict[str, float]]) -> dict[str, float]:
+    """The least of each figure."""
+    return {name: min(each[name] for each in found) for name in found[0]}
 
 
 def fill(client: Client, keys: int) -> None:
@@ -180,14 +181,16 @@ def main() -> None:
     parser.add_argument("--keys", type=int, default=1_000_000)
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--write", type=Path, help="folder of the documentation, whose persistence.rst gets the table")
-    words = parser.parse_args()
-    ours, theirs = measure_files(words.server, words.keys), measure_files(REDIS, words.keys)
+    parser.add_argument("--requests", type=int, default=100_000, help="of a round")
+    words = parse_options(parser, rounds=3, requests=20_000)
+    ours = measure_files(words.server, words.keys)
+    theirs = least_of([measure_files(command, words.keys) for command in core_references().values()])
     rows = [[name, *(f"{each:.2f}" for each in (ours[name], theirs[name], ours[name] / theirs[name]))] for name in ours]
-    first, second = compare_throughput(words.server, words.rounds)
+    first, second = compare_throughput(words.server, words.rounds, words.requests)
     rows.append(
         ["SET a second with ``always``, 50 clients", f"{first:,.0f}", f"{second:,.0f}", f"{first / second:.2f}"]
     )
-    table = grid(["figure", "miniredis", "redis-server", "ratio"], rows)
+    table = grid([f"{words.keys:,} keys of 100 bytes", "miniredis", "Redis 8 or Valkey", "ratio"], rows)
     print(table)
     if words.write is not None:
         write_figures(words.write / "persistence.rst", "bench/persistence.py", table)

@@ -20,6 +20,8 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[1]
 #: The servers for commands that need no module: Redis 8 and Valkey.  The better figure of the two is the reference.
 CORE_REFERENCES = ("redis8", "valkey")
+REDIS_PROGRAMS = ROOT / "build" / "reference" / "redis8" / "bin"
+REDIS_SERVER, REDIS_BENCHMARK = str(REDIS_PROGRAMS / "redis-server"), str(REDIS_PROGRAMS / "redis-benchmark")
 #: Follows each batch of requests; its reply shows that the batch is done.
 END = b"end of the batch"
 ERROR_REPLY = re.compile(rb"(?:^|\r\n)-([A-Z][^\r]*)")
@@ -36,6 +38,16 @@ def reference(name: str) -> str:
     if name not in CORE_REFERENCES:
         words = ["env", f"LD_LIBRARY_PATH={installed['environment']()['LD_LIBRARY_PATH']}", *words]
     return shlex.join(words) + ' --port {port} --dir {dir} --save "" --enable-debug-command yes'
+
+
+def core_references() -> dict[str, str]:
+    return {name: reference(name) for name in CORE_REFERENCES}
+
+
+def version_of(name: str) -> str:
+    """`8.8.0`"""
+    text = subprocess.check_output([shlex.split(reference(name))[0], "--version"], text=True)
+    return re.findall(r"v=([\d.]+)", text)[0]
 
 
 def frame(*words: object) -> bytes:
@@ -181,15 +193,10 @@ def with_replica(primary: Server, command: str) -> Iterator[Server]:
 
 
 @contextmanager
-def running_pair(ours: str, peer: str) -> Iterator[tuple[Server, Server]]:
-    """Start two servers one after the other, so that neither slows the start of the other."""
+def running_all(commands: dict[str, str]) -> Iterator[list[Server]]:
+    """Start servers one after the other, so that none slows the start of another."""
     with ExitStack() as stack:
-        servers = []
-        for name, command in (("ours", ours), ("redis", peer)):
-            servers.append(Server(name, command))
-            stack.callback(servers[-1].stop)
-            servers[-1].wait_ready()
-        yield servers[0], servers[1]
+        yield [stack.enter_context(started(name, command)) for name, command in commands.items()]
 
 
 def grid(header: list[str], lines: list[list[str]]) -> str:

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-r"""Measures snapshots, and the start from one, for each type of data, compared with redis-server in the same run.
+r"""Measures snapshots, and the start from one, for each type of data, beside the better of Redis 8 and Valkey.
 
-    seconds of SAVE and of loading the file / redis-server's, with the default compression
+    seconds of SAVE and of loading the file / the reference's, with the default compression
     the share of the process's memory that the child of a BGSAVE had to copy, in percent
     seconds from the start to the first PONG with that data, from an RDB file and from append-only files
     a BGSAVE with and without a fork while 50 clients overwrite the data: longest waits, growth of memory, seconds
@@ -21,9 +21,9 @@ from collections.abc import Callable, Iterator
 from functools import partial
 from pathlib import Path
 
-from servers import grid
+from servers import core_references, grid
 
-from persistence import REDIS, Client, new_folder, running
+from persistence import Client, least_of, new_folder, running
 
 Command = list[str]
 ELEMENTS = 300_000
@@ -176,13 +176,14 @@ def start_seconds(command: str, folder: Path, *words: str) -> float:
         return server.ready_s
 
 
-def table(ours: str, peer: str, elements: int, rounds: int, types: list[str]) -> str:
-    """A line for each type; a cell has our figure, and the other server's in brackets."""
+def table(ours: str, peers: list[str], elements: int, rounds: int, types: list[str]) -> str:
+    """A line for each type; a cell has our figure, and the best of the other servers in brackets."""
     lines = []
     for name in types:
-        mine, theirs = (measure(each, partial(TYPES[name], elements), rounds) for each in (ours, peer))
+        mine, *others = (measure(each, partial(TYPES[name], elements), rounds) for each in (ours, *peers))
+        theirs = least_of(others)
         lines.append([name, *[f"{mine[figure]:.2f} ({theirs[figure]:.2f})" for figure in mine]])
-    return grid(["ours (redis)", *mine], lines)
+    return grid(["ours (reference)", *mine], lines)
 
 
 #: Data, and a write for redis-benchmark that changes it without making it larger.
@@ -245,7 +246,7 @@ def load_table(ours: str, elements: int) -> str:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--server", required=True)
-    parser.add_argument("--beside", default=REDIS, help="the command of the other server")
+    parser.add_argument("--beside", nargs="+", default=[*core_references().values()], help="commands of other servers")
     parser.add_argument("--keys", type=int, default=ELEMENTS, help="strings, or elements of all collections")
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--types", nargs="*", default=list(TYPES), help="none: only the BGSAVE under load")

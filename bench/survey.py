@@ -1,8 +1,8 @@
-"""Measures what paired.py leaves out: connections, values, pipelines, TLS, large values, memory, targets and peers.
+"""Measures what paired.py leaves out: connections, values, TLS, large values, files, replicas, memory and peers.
 
-`survey.py --server '... --port {port} --dir {dir}' --write docs` writes the end of docs/benchmark.rst.  Both servers
-are loaded in turn, round by round, with the same calls of redis-benchmark; ratios are medians over the rounds.
-`--scale` shortens all tests.
+`survey.py --server '... --port {port} --dir {dir}' [--parts tls,memory] --write docs` writes these parts of
+docs/benchmark.rst.  The servers are loaded in turn, round by round, with the same requests; ratios are medians over the
+rounds, beside the better of Redis 8 and Valkey.
 """
 
 from __future__ import annotations
@@ -10,6 +10,7 @@ from __future__ import annotations
 import argparse
 import csv
 import io
+import json
 import resource
 import shlex
 import socket
@@ -26,12 +27,22 @@ import fairness
 import figures
 import operations
 import snapshots
-from servers import Server, free_port, grid
+from servers import (
+    CORE_REFERENCES,
+    REDIS_BENCHMARK,
+    Connection,
+    Server,
+    frame,
+    free_port,
+    grid,
+    reference,
+    running_all,
+    with_replica,
+)
 
-REDIS = 'redis-server --port {port} --dir {dir} --save "" --appendonly no --enable-debug-command yes --maxclients 20000'
+from persistence import new_folder, running
+
 HERE = Path(__file__).resolve().parent
-#: The title of our part of the page.
-TITLE = "Other loads, memory, peers"
 #: (command, minimum requests per second, maximum 99th percentile in ms)
 TARGETS = (
     ("SET key:__rand_int__ xxx", 50_000, 2.0),
@@ -56,7 +67,7 @@ class Load:
     def run(self, server: Server) -> dict[str, float]:
         """Requests per second, p50 and p99 in ms, and CPU microseconds of the server per request."""
         port = server.port if self.tls_ports is None else self.tls_ports[server.name]
-        command = ["redis-benchmark", "-p", str(port), "-c", str(self.clients), "-P", str(self.pipeline)]
+        command = [REDIS_BENCHMARK, "-p", str(port), "-c", str(self.clients), "-P", str(self.pipeline)]
         if self.tls_ports is not None:
             command += ["--tls", "--insecure"]
         command += ["-n", str(self.requests), "-r", str(self.keys), "-d", str(self.size), "--csv"]
@@ -76,57 +87,127 @@ class Load:
         }
 
 
+def _document(number: int) -> str:
+    return json.dumps({"id": number, "name": f"user {number}", "tags": ["a", "b"], "place": {"x": 1.5, "y": 2.25}})
+
+
+@dataclass(frozen=True)
+class Fill:
+    """The request that adds an element; `share` reduces the number of elements."""
+
+    request: Callable[[int], bytes]
+    references: tuple[str, ...] = CORE_REFERENCES
+    share: float = 1.0
+
+
+FILLS = {
+    "keys of 100 bytes": Fill(lambda n: frame("SET", b"key:%012d" % n, b"x" * 100)),
+    "elements of a list": Fill(lambda n: frame("RPUSH", "list", f"element:{n}")),
+    "entries of a stream": Fill(lambda n: frame("XADD", "stream", "*", "field", f"value:{n}")),
+    "fields of a hash": Fill(lambda n: frame("HSET", "hash", f"field:{n}", f"value:{n}")),
+    "members of a set": Fill(lambda n: frame("SADD", "set", f"member:{n}")),
+    "members of a sorted set": Fill(lambda n: frame("ZADD", "zset", n * 7919 % 1_000_000, f"member:{n}")),
+    "fields of small hashes": Fill(lambda n: frame("HSET", f"hash:{n // 10}", f"field:{n % 10}", f"value:{n}")),
+    "small JSON documents": Fill(lambda n: frame("JSON.SET", f"user:{n}", "$", _document(n)), ("search",), 0.1),
+    "samples of 20 series": Fill(lambda n: frame("TS.ADD", f"cpu:{n % 20}", n * 50, n * 79 % 999 / 10), ("series",)),
+}
+
+
+def logged_request(number: int) -> bytes:
+    """One of a mix of writes."""
+    key = number % 50_000
+    return frame(
+        *(
+            ("SET", f"key:{key}", f"value:{number}"),
+            ("HSET", f"hash:{key}", f"field:{number % 7}", number),
+            ("INCR", f"counter:{key}"),
+            ("RPUSH", f"list:{key % 100}", number),
+            ("ZADD", "zset", number, f"member:{key}"),
+        )[number % 5]
+    )
+
+
+def batches_of(request: Callable[[int], bytes], count: int, size: int = 1000) -> list[bytes]:
+    return [b"".join(map(request, range(first, min(first + size, count)))) for first in range(0, count, size)]
+
+
+def beside_best(name: str, figures: Sequence[float], digits: int) -> list[str]:
+    """A line of a table: our figure, which is the first, the least of the others, and their ratio."""
+    ours, least = figures[0], min(figures[1:])
+    return [name, f"{ours:,.{digits}f}", f"{least:,.{digits}f}", f"{ours / max(least, 1e-9):.2f}"]
+
+
 class Survey:
-    """Two servers, and the tables that compare them."""
+    """Each public method is a part; it returns what it has done, and its tables."""
 
-    def __init__(self, command: str, ours: Server, redis: Server, rounds: int, scale: float) -> None:
-        self.command = command
-        self.ours = ours
-        self.redis = redis
-        self.rounds = rounds
-        self.scale = scale
-        self.tables: list[tuple[str, str]] = []
+    def __init__(self, options: argparse.Namespace) -> None:
+        self._options = options
+        self._rounds: int = options.rounds
+        #: For parts whose time goes into starting servers or opening connections.
+        self._few_rounds: int = 1 if options.short else options.rounds
+        self._scale: float = options.scale
 
-    def fresh_pair(self) -> tuple[Server, Server]:
-        """Start two more servers without data, to measure the memory of their processes."""
-        pair = Server("ours", self.command), Server("redis", REDIS)
-        for server in pair:
-            server.wait_ready()
-        return pair
+    def _commands(self, references: Sequence[str] = CORE_REFERENCES) -> dict[str, str]:
+        """Ours is the first."""
+        commands = {"ours": self._options.server, **{name: reference(name) for name in references}}
+        return {name: f"{command} --maxclients 20000" for name, command in commands.items()}
 
-    def pairs(self, load: Load) -> dict[str, float]:
-        """Medians over the rounds: ours_rps, redis_rps and so on, and the ratio for each."""
-        load.requests = max(int(load.requests * self.scale), load.clients, 200)
-        runs: list[tuple[dict[str, float], dict[str, float]]] = []
-        for _ in range(self.rounds):
-            runs.append((load.run(self.ours), load.run(self.redis)))
+    def _compare(self, servers: list[Server], load: Load) -> dict[str, float]:
+        """Medians over the rounds: ours_rps, theirs_rps and so on for the fastest reference, and the ratio for each."""
+        load.requests = max(int(load.requests * self._scale), 2 * load.clients * load.pipeline, 200)
+        ours, *others = zip(*[[load.run(server) for server in servers] for _ in range(self._rounds)], strict=True)
+        theirs = max(others, key=lambda runs: statistics.median(run["rps"] for run in runs))
         found: dict[str, float] = {}
         for name in ("rps", "p50", "p99", "cpu"):
-            found[f"ours_{name}"] = statistics.median(ours[name] for ours, _ in runs)
-            found[f"redis_{name}"] = statistics.median(redis[name] for _, redis in runs)
-            found[name] = statistics.median(ours[name] / max(redis[name], 1e-3) for ours, redis in runs)
+            found[f"ours_{name}"] = statistics.median(run[name] for run in ours)
+            found[f"theirs_{name}"] = statistics.median(run[name] for run in theirs)
+            found[name] = statistics.median(a[name] / max(b[name], 1e-3) for a, b in zip(ours, theirs, strict=True))
         print(f"{load.words} -c {load.clients} -P {load.pipeline} -d {load.size}: {found['rps']:.2f}x", file=sys.stderr)
         return found
 
-    def speed_table(self, title: str, loads: Sequence[tuple[str, Load]]) -> None:
+    def _speeds(self, commands: dict[str, str], loads: Sequence[tuple[str, Load]]) -> tuple[str, str]:
         lines = []
-        for name, load in loads:
-            found = self.pairs(load)
-            lines.append(
-                [
-                    name,
-                    f"{found['ours_rps']:,.0f}",
-                    f"{found['redis_rps']:,.0f}",
-                    f"{found['rps']:.2f}",
-                    f"{found['cpu']:.2f}",
-                    f"{found['p50']:.2f}",
-                    f"{found['p99']:.2f}",
-                ]
-            )
-        head = ["load", "ours, req/s", "redis, req/s", "speed", "CPU", "p50", "p99"]
-        self.tables.append((title, grid(head, lines)))
+        with running_all(commands) as servers:
+            for name, load in loads:
+                found = self._compare(servers, load)
+                ratios = [f"{found[figure]:.2f}" for figure in ("rps", "cpu", "p50", "p99")]
+                lines.append([name, f"{found['ours_rps']:,.0f}", f"{found['theirs_rps']:,.0f}", *ratios])
+        head = ["load", "ours, req/s", "reference, req/s", "speed", "CPU", "p50", "p99"]
+        return f"{self._rounds} rounds", grid(head, lines)
 
-    def tls(self) -> None:
+    def connections(self) -> tuple[str, str]:
+        crowds = [
+            (f"GET, {clients:,} connections", Load("-t get", clients, requests=max(50_000, 5 * clients)))
+            for clients in (1, 50, 1_000, 10_000)
+        ]
+        crowds[0][1].requests = 20_000
+        self._rounds = self._few_rounds
+        return self._speeds(self._commands(), crowds)
+
+    def commands(self) -> tuple[str, str]:
+        loads = [
+            ("PUBLISH", Load("PUBLISH channel xxx")),
+            ("EVAL of nothing", Load("EVAL 'return 1' 0")),
+            ("EVAL of a GET", Load("EVAL 'return redis.call([[GET]], KEYS[1])' 1 key:__rand_int__")),
+            ("EVAL of nothing, pipeline 16", Load("EVAL 'return 1' 0", pipeline=16)),
+            (
+                "EVAL of a GET, pipeline 16",
+                Load("EVAL 'return redis.call([[GET]], KEYS[1])' 1 key:__rand_int__", pipeline=16),
+            ),
+            ("SET, pipeline 100", Load("-t set", pipeline=100, requests=400_000)),
+            ("GET, pipeline 100", Load("-t get", pipeline=100, requests=400_000)),
+            ("ZADD, pipeline 100", Load("ZADD board __rand_int__ m:__rand_int__", pipeline=100, requests=400_000)),
+            ("XADD, pipeline 100", Load("XADD events MAXLEN ~ 100000 * a b", pipeline=100, requests=400_000)),
+        ]
+        # Few keys, so that each GET finds a value of the SETs before it.
+        loads += [
+            (f"{name}, {size:,} bytes", Load(f"-t {name}", requests=count, size=size, keys=50))
+            for size, count in ((3, 50_000), (1_000, 50_000), (1_000_000, 1_000))
+            for name in ("SET", "GET")
+        ]
+        return self._speeds(self._commands(), loads)
+
+    def tls(self) -> tuple[str, str]:
         """GET by 50 clients over TLS."""
         with tempfile.TemporaryDirectory(prefix="bench-tls-") as folder:
             certificate = f"{folder}/server.crt", f"{folder}/server.key"
@@ -137,133 +218,151 @@ class Survey:
                 capture_output=True,
             )
             words = f" --tls-cert-file {certificate[0]} --tls-key-file {certificate[1]} --tls-auth-clients no"
-            ports = {name: free_port() for name in ("ours", "redis")}
-            commands = {"ours": self.command, "redis": REDIS}
-            pair = [Server(name, f"{commands[name]}{words} --tls-port {port}") for name, port in ports.items()]
-            plain = self.ours, self.redis
-            try:
-                for server in pair:
-                    server.wait_ready()
-                self.ours, self.redis = pair
-                self.speed_table(
-                    "TLS",
-                    [
-                        ("GET", Load("-t get", tls_ports=ports)),
-                        ("GET, pipeline 16", Load("-t get", pipeline=16, requests=400_000, tls_ports=ports)),
-                    ],
-                )
-            finally:
-                self.ours, self.redis = plain
-                for server in pair:
-                    server.stop()
+            ports = {name: free_port() for name in self._commands()}
+            commands = {
+                name: f"{command}{words} --tls-port {ports[name]}" for name, command in self._commands().items()
+            }
+            loads = [
+                ("GET", Load("-t get", tls_ports=ports)),
+                ("GET, pipeline 16", Load("-t get", pipeline=16, requests=400_000, tls_ports=ports)),
+            ]
+            return self._speeds(commands, loads)
 
-    def targets(self) -> None:
-        lines = []
-        for words, rps, p99 in TARGETS:
-            found = self.pairs(Load(words))
-            lines.append(
-                [
-                    words.split()[0],
-                    f"{rps:,}",
-                    f"{found['ours_rps']:,.0f}",
-                    f"{found['redis_rps']:,.0f}",
-                    f"{p99:g}",
-                    f"{found['ours_p99']:.2f}",
-                    f"{found['redis_p99']:.2f}",
-                ]
-            )
-        head = ["command", "target, /s", "ours", "redis", "target p99, ms", "ours", "redis"]
-        self.tables.append(("Targets for single commands", grid(head, lines)))
+    def operations(self) -> tuple[str, str]:
+        with running_all(self._commands()) as servers:
+            table = operations.table(servers, self._scale, self._rounds)
+        return f"{max(int(operations.ELEMENTS * self._scale), 1000):,} elements, {self._rounds} rounds", table
 
-    def throughput_and_idle(self) -> None:
-        """Targets: 100 MB/s, at most 5% CPU with 1,000 connections, and 4 kB for an idle connection."""
-        big = self.pairs(Load("-t set", clients=10, requests=5_000, size=100_000, keys=100))
-        speeds = [f"{big[f'{side}_rps'] * 0.1:,.0f}" for side in ("ours", "redis")]
-        lines = [["MB/s of 100 kB values", "100", *speeds]]
-        cpu: list[str] = []
-        sizes: list[str] = []
-        for server in self.fresh_pair():
-            before = server.resident_bytes()
-            connections = [socket.create_connection(("127.0.0.1", server.port)) for _ in range(1000)]
-            time.sleep(1)
-            sizes.append(f"{(server.resident_bytes() - before) / 1000:,.0f}")
-            started = server.cpu_seconds()
-            end = time.monotonic() + max(5 * self.scale, 1)
-            while time.monotonic() < end:
-                for connection in connections[::10]:
-                    connection.sendall(b"PING\r\n")
-                for connection in connections[::10]:
-                    connection.recv(100)
-                time.sleep(0.5)
-            cpu.append(f"{100 * (server.cpu_seconds() - started) / max(5 * self.scale, 1):.1f}")
-            for connection in connections:
-                connection.close()
-            server.stop()
-        lines.append(["CPU with 1,000 connections, 200 pings a second, %", "5", *cpu])
-        lines.append(["bytes of an idle connection", "4,096", *sizes])
-        self.tables.append(("Other targets", grid(["figure", "target", "ours", "redis"], lines)))
-
-    def memory(self, count: int) -> None:
-        """Bytes per element, for `count` elements of each type."""
-        fills: list[tuple[str, Callable[[int], bytes]]] = [
-            ("keys of 100 bytes", lambda n: frame(b"SET", b"key:%012d" % n, b"x" * 100)),
-            ("elements of a list", lambda n: frame(b"RPUSH", b"list", b"element:%d" % n)),
-            ("entries of a stream", lambda n: frame(b"XADD", b"stream", b"*", b"field", b"value:%d" % n)),
-            ("fields of a hash", lambda n: frame(b"HSET", b"hash", b"field:%d" % n, b"value:%d" % n)),
-            ("members of a set", lambda n: frame(b"SADD", b"set", b"member:%d" % n)),
-            (
-                "members of a sorted set",
-                lambda n: frame(b"ZADD", b"zset", b"%d" % (n * 7919 % count), b"member:%d" % n),
-            ),
-        ]
-        fills.append(
-            (
-                "fields of small hashes",
-                lambda n: frame(b"HSET", b"hash:%d" % (n // 10), b"field:%d" % (n % 10), b"value:%d" % n),
-            )
+    def snapshots(self) -> tuple[str, str]:
+        elements = max(int(snapshots.ELEMENTS * self._scale), 10_000)
+        ours, *others = self._commands().values()
+        return f"{elements:,} strings or elements", snapshots.table(
+            ours, others, elements, self._few_rounds, list(snapshots.TYPES)
         )
-        lines = []
-        for name, fill in fills:
-            costs: list[float] = []
-            totals: list[float] = []
-            for server in self.fresh_pair():
-                before = server.resident_bytes()
-                send_all(server, fill, count)
-                totals.append(server.resident_bytes())
-                costs.append((totals[-1] - before) / count)
-                server.stop()
-            ratio = totals[0] / totals[1]
-            lines.append([name, f"{costs[0]:.0f}", f"{costs[1]:.0f}", f"{costs[0] / costs[1]:.2f}", f"{ratio:.2f}"])
-            print(f"{name}: {ratio:.2f}x", file=sys.stderr)
-        head = [f"{count:,}", "ours, bytes each", "redis, bytes each", "ratio", "ratio of the processes"]
-        self.tables.append(("Memory", grid(head, lines)))
 
-    def peers(self, servers: Sequence[Server]) -> None:
+    def log(self) -> tuple[str, str]:
+        """The time of a start with an append-only file, beyond that of an empty server."""
+        count, words = self._options.logged, ("--appendonly", "yes", "--auto-aof-rewrite-percentage", "0")
+        batches, seconds = batches_of(logged_request, count), []
+        for command in self._commands().values():
+            with new_folder() as folder:
+                empty_s = min(snapshots.start_seconds(command, folder, *words) for _ in range(2))
+                with running(command, folder, *words) as server:
+                    connection = Connection(server)
+                    for batch in batches:
+                        connection.send(batch)
+                seconds.append(min(snapshots.start_seconds(command, folder, *words) for _ in range(2)) - empty_s)
+        lines = [beside_best("loading, s", seconds, 2)]
+        return f"{count:,} commands", grid(["figure", "ours", "reference", "ratio"], lines)
+
+    def replica(self) -> tuple[str, str]:
+        """The CPU time of a mix of writes in pipelines of 100, with and without a replica."""
+        count = max(int(500_000 * self._scale), 1000)
+        batches = batches_of(logged_request, count, 100)
+
+        def microseconds(primary: Server, *replicas: Server) -> list[float]:
+            connection, servers, rounds = Connection(primary), (primary, *replicas), []
+            for _ in range(self._rounds):
+                before = [server.cpu_seconds() for server in servers]
+                for batch in [*batches, frame("WAIT", len(replicas), 0)]:
+                    connection.send(batch)
+                rounds.append([server.cpu_seconds() - then for server, then in zip(servers, before, strict=True)])
+            return [min(column) * 1e6 / count for column in zip(*rounds, strict=True)]
+
+        found = []
+        for name, command in self._commands().items():
+            with running_all({name: command, f"{name}-primary": command}) as (alone, primary):
+                with with_replica(primary, command) as replica:
+                    found.append([*microseconds(alone), *microseconds(primary, replica)])
+                found[-1].append(found[-1][1] / found[-1][0])
+        names = ("server alone, µs", "primary, µs", "its replica, µs", "primary / server alone")
+        lines = [beside_best(name, column, 2) for name, column in zip(names, zip(*found, strict=True), strict=True)]
+        return f"{self._rounds} rounds of {count:,} writes", grid(
+            ["CPU time of a write", "ours", "reference", "ratio"], lines
+        )
+
+    def targets(self) -> tuple[str, str]:
+        """Also: 100 MB/s, at most 5% CPU with 1,000 connections, and 4 kB for an idle connection."""
+        commands = []
+        with running_all(self._commands()) as servers:
+            sizes, cpu = zip(*map(self._idle_connections, servers), strict=True)
+            for words, rps, p99 in TARGETS:
+                found = self._compare(servers, Load(words))
+                speeds = [f"{found[f'{side}_rps']:,.0f}" for side in ("ours", "theirs")]
+                waits = [f"{found[f'{side}_p99']:.2f}" for side in ("ours", "theirs")]
+                commands.append([words.split()[0], f"{rps:,}", *speeds, f"{p99:g}", *waits])
+            big = self._compare(servers, Load("-t set", clients=10, requests=5_000, size=100_000, keys=100))
+        others = [
+            ["MB/s of 100 kB values", "100", *(f"{big[f'{side}_rps'] * 0.1:,.0f}" for side in ("ours", "theirs"))],
+            ["CPU with 1,000 connections, 200 pings a second, %", "5", f"{cpu[0]:.1f}", f"{min(cpu[1:]):.1f}"],
+            ["bytes of an idle connection", "4,096", f"{sizes[0]:,.0f}", f"{min(sizes[1:]):,.0f}"],
+        ]
+        head = ["command", "target, /s", "ours", "reference", "target p99, ms", "ours", "reference"]
+        tables = grid(head, commands), grid(["figure", "target", "ours", "reference"], others)
+        return f"{self._rounds} rounds", "\n\n".join(tables)
+
+    def _idle_connections(self, server: Server) -> tuple[float, float]:
+        """The bytes of a connection, and the percentage of CPU time for a few pings on a thousand."""
+        before = server.resident_bytes()
+        connections = [socket.create_connection(("127.0.0.1", server.port)) for _ in range(1000)]
+        time.sleep(1)
+        size = (server.resident_bytes() - before) / 1000
+        cpu_s, began = server.cpu_seconds(), time.monotonic()
+        while time.monotonic() < began + max(5 * self._scale, 1):
+            for connection in connections[::10]:
+                connection.sendall(b"PING\r\n")
+            for connection in connections[::10]:
+                connection.recv(100)
+            time.sleep(0.5)
+        percent = 100 * (server.cpu_seconds() - cpu_s) / (time.monotonic() - began)
+        for connection in connections:
+            connection.close()
+        return size, percent
+
+    def memory(self) -> tuple[str, str]:
+        """The growth of the resident memory for each element."""
+        elements, lines = self._options.elements, []
+        for name, fill in FILLS.items():
+            count = int(elements * fill.share)
+            batches, costs, totals = batches_of(fill.request, count), [], []
+            with running_all(self._commands(fill.references)) as servers:
+                for server in servers:
+                    connection = Connection(server)
+                    connection.send(fill.request(0) + frame("FLUSHALL"))  # the first use of a module imports it
+                    before = server.resident_bytes()
+                    for batch in batches:
+                        connection.send(batch)
+                    totals.append(server.resident_bytes())
+                    costs.append((totals[-1] - before) / count)
+            lines.append([*beside_best(name, costs, 0), f"{totals[0] / min(totals[1:]):.2f}"])
+            print(*lines[-1], sep="  ", file=sys.stderr)
+        head = ["bytes for each of the", "ours", "reference", "ratio", "ratio of the processes"]
+        return f"{elements:,} elements, a tenth as many documents", grid(head, lines)
+
+    def peers(self) -> tuple[str, str]:
         """GET and SET of simpler servers."""
-        lines = []
-        for words in ("SET key:__rand_int__ xxx", "GET key:__rand_int__"):
-            for pipeline in (1, 16):
-                load = Load(words, pipeline=pipeline, requests=max(int(20_000 * self.scale), 500))
-                cells = [f"{load.run(server)['rps']:,.0f}" for server in (self.ours, self.redis, *servers)]
-                lines.append([f"{words.split()[0]} -P {pipeline}", *cells])
-        head = ["requests a second", "ours", "redis", *[server.name for server in servers]]
-        self.tables.append(("Peers", grid(head, lines)))
+        fake = "import fakeredis, sys; fakeredis.TcpFakeServer(('127.0.0.1', int(sys.argv[1]))).serve_forever()"
+        commands = {
+            **self._commands(),
+            "LineReceiver": f"{sys.executable} {HERE / 'line_server.py'} {{port}}",
+            "fakeredis": f'{sys.executable} -c "{fake}" {{port}}',
+        }
+        requests, lines = max(int(20_000 * self._scale), 500), []
+        with running_all(commands) as servers:
+            for words in ("SET key:__rand_int__ xxx", "GET key:__rand_int__"):
+                for pipeline in (1, 16):
+                    load = Load(words, pipeline=pipeline, requests=requests)
+                    cells = [f"{load.run(server)['rps']:,.0f}" for server in servers]
+                    lines.append([f"{words.split()[0]} -P {pipeline}", *cells])
+        return f"{requests:,} requests", grid(["requests a second", *commands], lines)
+
+    def fairness(self) -> tuple[str, str]:
+        seconds = max(10 * self._scale, 2)
+        measured = fairness.measure(shlex.split(self._options.python), seconds)
+        return f"only miniredis, for {seconds:g} seconds", grid(["figure", "value"], [list(line) for line in measured])
 
 
-def frame(*argv: bytes) -> bytes:
-    return b"*%d\r\n" % len(argv) + b"".join(b"$%d\r\n%b\r\n" % (len(word), word) for word in argv)
-
-
-def send_all(server: Server, fill: Callable[[int], bytes], count: int) -> None:
-    """Send requests 0 to `count` - 1, a thousand at a time; the reply to an ECHO shows that a batch is done."""
-    with socket.create_connection(("127.0.0.1", server.port)) as connection:
-        for first in range(0, count, 1000):
-            mark = b"mark-%d" % first
-            batch = [fill(number) for number in range(first, min(first + 1000, count))]
-            connection.sendall(b"".join(batch) + frame(b"ECHO", mark))
-            tail = b""
-            while not tail.endswith(mark + b"\r\n"):
-                tail = (tail + connection.recv(1 << 16))[-40:]
+PARTS = [name for name in vars(Survey) if not name.startswith("_")]
 
 
 def main() -> int:
@@ -272,91 +371,19 @@ def main() -> int:
     parser.add_argument("--python", default=sys.executable, help="an interpreter that has the package, for fairness")
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--scale", type=float, default=1.0, help="0.1 for a tenth of the requests and elements")
-    parser.add_argument(
-        "--parts", default="connections,commands,tls,operations,snapshots,targets,memory,peers,fairness"
-    )
+    parser.add_argument("--elements", type=int, default=1_000_000, help="for the part memory")
+    parser.add_argument("--logged", type=int, default=1_000_000, help="commands, for the part log")
+    parser.add_argument("--parts", default=",".join(PARTS), help="default: %(default)s")
     parser.add_argument("--write", type=Path, help="folder with benchmark.rst")
-    options = parser.parse_args()
-    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+    options = figures.parse_options(parser, rounds=2, scale=0.15, elements=300_000)
     parts = options.parts.split(",")
-    ours, redis = Server("ours", options.server), Server("redis", REDIS)
-    others: list[Server] = []
-    try:
-        for server in (ours, redis):
-            server.wait_ready()
-        build = ours.build()
-        survey = Survey(options.server, ours, redis, options.rounds, options.scale)
-        if "connections" in parts:
-            crowds = [
-                (f"GET, {clients:,} connections", Load("-t get", clients, requests=max(50_000, 5 * clients)))
-                for clients in (1, 50, 1_000, 10_000)
-            ]
-            crowds[0][1].requests = 20_000
-            survey.speed_table("Connections", crowds)
-        if "commands" in parts:
-            loads = [
-                ("PUBLISH", Load("PUBLISH channel xxx")),
-                ("EVAL of nothing", Load("EVAL 'return 1' 0")),
-                ("EVAL of a GET", Load("EVAL 'return redis.call([[GET]], KEYS[1])' 1 key:__rand_int__")),
-                ("EVAL of nothing, pipeline 16", Load("EVAL 'return 1' 0", pipeline=16)),
-                (
-                    "EVAL of a GET, pipeline 16",
-                    Load("EVAL 'return redis.call([[GET]], KEYS[1])' 1 key:__rand_int__", pipeline=16),
-                ),
-                ("SET, pipeline 100", Load("-t set", pipeline=100, requests=400_000)),
-                ("GET, pipeline 100", Load("-t get", pipeline=100, requests=400_000)),
-            ]
-            # Few keys, so that each GET finds a value of the SETs before it.
-            loads += [
-                (f"{name}, {size:,} bytes", Load(f"-t {name}", requests=count, size=size, keys=50))
-                for size, count in ((3, 50_000), (1_000, 50_000), (1_000_000, 1_000))
-                for name in ("SET", "GET")
-            ]
-            survey.speed_table("Other commands, pipelines, values", loads)
-        if "tls" in parts:
-            survey.tls()
-        if "operations" in parts:
-            table = operations.table(ours, redis, options.scale, options.rounds)
-            survey.tables.append(("Single commands on 100,000 elements", table))
-        if "snapshots" in parts:
-            elements = max(int(snapshots.ELEMENTS * options.scale), 10_000)
-            table = snapshots.table(options.server, REDIS, elements, options.rounds, list(snapshots.TYPES))
-            survey.tables.append((f"Snapshots of {elements:,} strings or elements", table))
-        if "targets" in parts:
-            survey.targets()
-            survey.throughput_and_idle()
-        if "memory" in parts:
-            survey.memory(max(int(1_000_000 * options.scale), 10_000))
-        if "peers" in parts:
-            fake = "import fakeredis, sys; fakeredis.TcpFakeServer(('127.0.0.1', int(sys.argv[1]))).serve_forever()"
-            line_server = f"{sys.executable} {HERE / 'line_server.py'} {{port}}"
-            others.append(Server("LineReceiver", line_server))
-            others.append(Server("fakeredis", f'{sys.executable} -c "{fake}" {{port}}'))
-            for server in others:
-                server.wait_ready()
-            survey.peers(others)
-        if "fairness" in parts:
-            measured = fairness.measure(shlex.split(options.python), max(10 * options.scale, 2))
-            survey.tables.append(("Fairness", grid(["figure", "value"], [list(line) for line in measured])))
-    finally:
-        for server in (ours, redis, *others):
-            server.stop()
-    text = [
-        TITLE,
-        "-" * len(TITLE),
-        "",
-        f"{options.rounds} rounds of the {build} form.  CPU, p50 and p99 are ratios where no unit is given.",
-        "",
-    ]
-    for heading, table in survey.tables:
-        text += [heading, "~" * len(heading), "", table, ""]
-    print("\n".join(text))
-    if options.write is not None:
-        page = options.write / "benchmark.rst"
-        beginning = page.read_text().split(f"\n{TITLE}\n")[0].rstrip()
-        page.write_text(beginning + "\n\n" + "\n".join(text))
-        if {"tls", "memory"} <= set(parts):
-            figures.write_quotes(options.write)
+    if unknown := set(parts) - set(PARTS):
+        parser.error(f"no such part: {', '.join(unknown)}")
+    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+    for part in parts:
+        began = time.monotonic()
+        figures.report(options.write, part, *getattr(Survey(options), part)())
+        print(f"{part}: {time.monotonic() - began:.0f} s", file=sys.stderr)
     return 0
 
 

@@ -200,18 +200,16 @@ def main() -> int:
     parser.add_argument("--calls", type=int, choices=range(1, 901), default=100, metavar="N", help="in a batch")
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--write", type=Path, help="folder with benchmark.rst")
-    options = parser.parse_args()
+    options = figures.parse_options(parser, calls=50, rounds=2)
     calls = [call for call in typical_calls() if call.name.startswith(tuple(word.upper() for word in options.only))]
     unit = "instructions" if options.instructions else "ns"
     swept: dict[str, list[Result]] = {}
     for setting in options.settings.split(","):
         swept[setting] = sweep(calls, setting, options)
         print(ranking(setting, swept[setting], unit), end="\n\n", flush=True)
-    print(summary(swept))
-    if options.write is not None:
-        setting, results = next(iter(swept.items()))
-        tables = f"{summary(swept)}\n\n{ranking(setting, results[:WORST], unit)}"
-        figures.write_figures(options.write / "benchmark.rst", "bench/sweep.py", tables)
+    setting, results = next(iter(swept.items()))
+    tables = f"{summary(swept)}\n\n{ranking(setting, results[:WORST], unit)}"
+    figures.report(options.write, "sweep", f"{options.rounds} rounds of {options.calls} calls", tables)
     return 0
 
 

@@ -45,10 +45,17 @@ def test_quoted_figures_are_those_of_the_benchmark(figures: ModuleType) -> None:
 
 def test_quotes_follow_the_benchmark_and_name_its_baseline(figures: ModuleType) -> None:
     report = (ROOT / "docs" / "benchmark.rst").read_text()
-    other = report.replace(figures.baseline(report), "redis-server 99.0").replace("0.", "7.").replace("1.", "8.")
-    for quote in (figures.headline, figures.tls):
-        assert "redis-server 99.0" in quote(other)
+    for quote, part in ((figures.headline, "usual commands"), (figures.tls, "tls")):
+        other = report.replace(figures.baseline(report, part), "Redis 99").replace("0.", "7.").replace("1.", "8.")
+        assert "Redis 99" in quote(other)
         assert quote(other).splitlines()[3].split() != quote(report).splitlines()[3].split()
+
+
+def test_a_part_of_the_bench_replaces_only_its_own_figures(figures: ModuleType) -> None:
+    report = (ROOT / "docs" / "benchmark.rst").read_text()
+    other = figures.with_figures(report, "commands", "TABLE")
+    assert figures.figures_of(other, "commands").strip() == "TABLE"
+    assert other.replace("\nTABLE\n\n", figures.figures_of(report, "commands")) == report
 
 
 @pytest.mark.parametrize(
