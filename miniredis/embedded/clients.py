@@ -8,12 +8,12 @@ server themselves, before the command is sent.
 from __future__ import annotations
 
 import asyncio
+import time
 from typing import Any, Final
 
 import redis
 import redis.asyncio
 
-from miniredis import real_time
 from miniredis.embedded.channel import LOOPBACK
 from miniredis.embedded.membership import Membership
 
@@ -33,7 +33,7 @@ class Pool(redis.ConnectionPool):
             except redis.ConnectionError as problem:
                 failures += 1
                 _raise_if_lasting(self.membership, problem, failures)
-            real_time.clock.sleep(PAUSE_S)
+            time.sleep(PAUSE_S)  # under gevent this lets the thread run that restarts the server
 
 
 class AsyncPool(redis.asyncio.ConnectionPool):

@@ -38,6 +38,7 @@ def launch(folder: Folder, directives: Directives) -> BinaryIO | None:
         if lock is None:
             return None
         passed.callback(os.close, lock)
+        _reserve_standard_descriptors(passed)
         sockets = []
         if operating_system.has(Feature.UNIX_SOCKETS):
             sockets = [passed.enter_context(_listen(folder, name)).fileno() for name in ("redis.sock", "control.sock")]
@@ -58,6 +59,14 @@ def await_start(folder: Folder, report: BinaryIO) -> None:
     cause = b"".join(lines).decode("utf-8", "replace").strip()
     if cause:
         raise OpenError(folder.path, cause)
+
+
+def _reserve_standard_descriptors(stack: ExitStack) -> None:
+    """If this process has closed one of 0 to 2, a socket could get that number, which the server uses otherwise."""
+    descriptor = 0
+    while descriptor <= 2:
+        descriptor = operating_system.open_file(os.devnull, os.O_RDONLY)
+        stack.callback(os.close, descriptor)
 
 
 def _listen(folder: Folder, name: str) -> socket.socket:

@@ -12,11 +12,12 @@ from __future__ import annotations
 import os
 import socket
 import threading
+import time
 from collections.abc import Callable
 from contextlib import suppress
 from typing import Final
 
-from miniredis import operating_system, real_time
+from miniredis import operating_system
 from miniredis.embedded import channel
 from miniredis.embedded.channel import Greeting, Welcome, is_readable
 from miniredis.embedded.errors import OpenError, cause_of
@@ -89,7 +90,7 @@ class Membership:
         self._release()
         with suppress(OSError):  # the folder was deleted
             while self._is_stopping():
-                real_time.clock.sleep(RETRY_S)
+                time.sleep(RETRY_S)
 
     def connect_client(self) -> socket.socket:
         """A new connection for commands.  Raises `OSError`."""
@@ -98,7 +99,7 @@ class Membership:
                 return _connected(self.socket_path or (channel.LOOPBACK, self.welcome.port))
             if self.failure is not None:
                 break
-            real_time.clock.sleep(RETRY_S)
+            time.sleep(RETRY_S)
         raise ConnectionRefusedError(str(self.failure or "the server cannot be reached"))
 
     def _is_stopping(self) -> bool:
@@ -127,7 +128,7 @@ class Membership:
                         os.close(alone)
                 lock = self.folder.lock_users(LockMode.SHARED)
             if lock is None:
-                real_time.clock.sleep(RETRY_S)
+                time.sleep(RETRY_S)
             else:
                 self._lock = lock
 
@@ -150,7 +151,7 @@ class Membership:
             except (ConnectionError, FileNotFoundError):
                 if starts == MAX_SILENT_STARTS:
                     raise OpenError(self.folder.path, f"its server ends at the start; see {LOG_FILE}") from None
-                real_time.clock.sleep(RETRY_S)
+                time.sleep(RETRY_S)
         raise OpenError(self.folder.path, f"its server runs, but cannot be reached through {self.folder.private}")
 
     def _greet(self) -> None:

@@ -303,6 +303,20 @@ def test_the_process_of_the_application_stays_as_it_was(tmp_path: Path) -> None:
     assert output_of(GUEST, tmp_path) == "no children\n"
 
 
+WITHOUT_STREAMS = """
+import os, sys, miniredis
+output = os.dup(1)
+os.closerange(0, 3)
+with miniredis.open(sys.argv[1]) as db:
+    os.write(output, db.client().echo("answered"))
+"""
+
+
+@pytest.mark.slow
+def test_a_daemon_without_standard_streams_can_open(tmp_path: Path) -> None:
+    assert output_of(WITHOUT_STREAMS, tmp_path) == "answered"
+
+
 @pytest.mark.slow
 def test_the_server_loads_modules_of_the_application_but_none_instead_of_its_own(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch

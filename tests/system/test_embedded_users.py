@@ -63,6 +63,10 @@ def test_clients_work_with_older_major_versions_of_redis_py(environment: str, tm
     run(environment, "clients_kill.py", tmp_path)
 
 
+def test_under_gevent_a_waiting_client_lets_the_server_be_restarted(tmp_path: Path) -> None:
+    run("freezegun", "gevent_kill.py", tmp_path)
+
+
 @pytest.mark.timeout(300)
 def test_a_suite_for_node_controls_clock_and_faults(tmp_path: Path) -> None:
     shutil.copy(EXAMPLES / "testing" / "session.test.js", tmp_path)
