@@ -55,6 +55,7 @@ class Persistence(Rewriting):
         self.answers_unwritten: bool = True
         self._loaded: Loading | None = None
         self._is_reloading: bool = False
+        self._is_stopped: bool = False
         #: The value of `dir` at the start, and the directory that it meant.
         self._first_dir: str = engine.config.string("dir")
         self._first_folder: str = os.path.abspath(self._first_dir)
@@ -284,6 +285,8 @@ class Persistence(Rewriting):
 
     def poll(self) -> None:
         """Called ten times per second."""
+        if self._is_stopped:
+            return  # the process is about to exit, and another server may have the files already
         if self.loading is not None or self.engine.gates & GATE_LOADING:
             return  # data is being loaded, from a file or a primary, and is incomplete
         if self.log is not None:
@@ -428,6 +431,7 @@ class Persistence(Rewriting):
                 return False
         if self.log is not None:
             self.log.close()
+        self._is_stopped = True
         return True
 
     def _end_first_base(self) -> bool:

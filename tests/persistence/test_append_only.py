@@ -601,6 +601,14 @@ def test_a_grown_log_is_rewritten_automatically(start: Start) -> None:
     assert not server.persistence.is_rewriting()
 
 
+def test_no_rewrite_starts_between_the_stop_and_the_exit(start: Start) -> None:
+    server = start(appendonly="yes", auto_aof_rewrite_min_size="1000")
+    server.client().run("SET key " + "x" * 2000)
+    assert server.persistence.stop(None)
+    server.poll()
+    assert not server.persistence.is_rewriting()
+
+
 def with_history(manifest: Path, name: bytes) -> None:
     """Add a file to be deleted to the manifest."""
     found = parse_manifest(manifest.read_bytes())
