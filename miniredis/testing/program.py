@@ -13,7 +13,8 @@ from miniredis import operating_system
 from miniredis.app.programs.help import hint_for
 from miniredis.app.service import ListenFailed
 from miniredis.config.arguments import UsageError, parse_arguments
-from miniredis.config.reader import ConfigError
+from miniredis.config.config import Config
+from miniredis.config.reader import ConfigError, printable
 from miniredis.dispatch.port import ShutdownRequest
 from miniredis.testing.clock_commands import ClockControl, clock_group
 from miniredis.testing.in_memory.memory_stage import StartFailed
@@ -42,8 +43,14 @@ def parse_options(words: Sequence[str]) -> tuple[argparse.Namespace, dict[str, A
         parser.error(str(problem))
     if asked.file or asked.reads_input or asked.sentinel or asked.wants != "run":
         parser.error("only options and directives can follow")
-    directives = {line.name.replace("-", "_"): line.words for line in asked.lines}
-    if directives.get("port") == [b"0"]:
+    try:
+        Config().load(asked.lines)
+    except ConfigError as problem:
+        parser.error(f"{printable(problem.line)}: {hint_for(problem) or problem}")
+    directives: dict[str, Any] = {}
+    for line in asked.lines:
+        directives.setdefault(line.name.replace("-", "_"), []).append(line.words)
+    if directives.get("port") == [[b"0"]]:
         del directives["port"]  # the usual way to ask for a free port
     return options, directives
 
@@ -55,10 +62,7 @@ def main(words: Sequence[str]) -> int:
     operating_system.take_signals(operating_system.STOP_SIGNALS, lambda number, frame: signalled.append(number))
     try:
         server = start(stopped, frozen=options.frozen, seed=options.seed, **directives)
-    except ConfigError as problem:
-        print(f"miniredis --test: {problem} {hint_for(problem)}".strip(), file=sys.stderr)
-        return 1
-    except (ListenFailed, StartFailed) as problem:
+    except (ConfigError, ListenFailed, StartFailed) as problem:
         print(f"miniredis --test: {problem}", file=sys.stderr)
         return 1
     with server:

@@ -326,9 +326,10 @@ def configuration(directives: dict[str, object], sentinel: Sequence[str] = ()) -
     directives = {"save": "", "enable_debug_command": "yes", **directives}
     for name, value in directives.items():
         values = value if isinstance(value, list | tuple) else [value]
-        words = [as_word(each) for each in values]
         name = name.replace("_", "-")
-        lines.append(Line("", 0, b" ".join([name.encode(), *words]), name, words))
+        for line in [each for each in values if isinstance(each, list | tuple)] or [values]:
+            words = [as_word(each) for each in line]
+            lines.append(Line("", 0, b" ".join([name.encode(), *words]), name, words))
     try:
         config.load(lines)
     except ConfigError as problem:

@@ -60,10 +60,16 @@ def test_wrong_arguments_leave_the_clock(client: redis.Redis, words: str) -> Non
 
 def test_options_and_directives_are_told_apart() -> None:
     options, directives = program.parse_options(["--port", "0", "--frozen", "--save", "60", "1", "--seed", "7"])
-    assert (options.frozen, options.seed, directives) == (True, 7, {"save": [b"60", b"1"]})
-    for words in (["redis.conf"], ["-q"]):
+    assert (options.frozen, options.seed, directives) == (True, 7, {"save": [[b"60", b"1"]]})
+    for words in (["redis.conf"], ["-q"], ["--mode", "memory"]):
         with pytest.raises(SystemExit):
             program.parse_options(words)
+
+
+def test_a_repeated_directive_adds_up() -> None:
+    directives = program.parse_options(["--user", "ann", "on", "--user", "bob", "off"])[1]
+    with program.start(threading.Event(), **directives) as server:
+        assert server.client().acl_users() == ["ann", "bob", "default"]
 
 
 @pytest.mark.parametrize(
