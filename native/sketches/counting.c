@@ -59,6 +59,12 @@ set_counter(Array counters, int64_t place, uint64_t count)
     }
 }
 
+static uint64_t
+largest_counter(Array counters)
+{
+    return counters.item_size < 8 ? ((uint64_t)1 << 8 * counters.item_size) - 1 : INT64_MAX;
+}
+
 static int
 open_count_min(PyObject *sketch, PyObject *item, Array *counters, Rows *rows)
 {
@@ -89,7 +95,7 @@ count_min_add(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
     total = PyLong_AsUnsignedLongLongMask(known_total);
     if (!stays_in_range(total, count, INT64_MAX))
         return PyLong_FromLong(-1);
-    most = counters.item_size < 8 ? ((uint64_t)1 << 8 * counters.item_size) - 1 : INT64_MAX;
+    most = largest_counter(counters);
     for (int64_t row = 0; row < rows.depth; row++) {
         int64_t place = place_in(rows, row, args[1]);
         uint64_t known = counter_at(counters, place), sum = known + (uint64_t)count;
@@ -122,6 +128,58 @@ count_min_count(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
         least = known < least ? known : least;
     }
     return PyLong_FromUnsignedLongLong(least);
+}
+
+/* Add weight * source to the sums; 0 if one of them may not fit 64 bits. */
+static int
+add_weighted(int64_t *sums, Array source, int64_t weight, double *bound)
+{
+    uint64_t largest = 0;
+    for (Py_ssize_t place = 0; place < source.count; place++)
+        largest |= counter_at(source, place);
+    *bound += fabs((double)weight) * (double)largest;
+    if (*bound >= 0x1p62)
+        return 0;
+    for (Py_ssize_t place = 0; place < source.count; place++)
+        sums[place] += weight * (int64_t)counter_at(source, place);
+    return 1;
+}
+
+/* CountMinSketch.merge_counters, to which it leaves sums that may not fit 64 bits */
+static PyObject *
+count_min_merge_counters(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
+{
+    Array target, source;
+    PyObject *result = NULL;
+    int64_t *sums, weight;
+    uint64_t all = 0;
+    double bound = 0.0;
+    if (!demand(nargs == 3 && PyList_Check(args[1]) && PyList_Check(args[2])
+                    && PyList_GET_SIZE(args[1]) == PyList_GET_SIZE(args[2]),
+                "count_min_merge_counters(sketch, sources, weights)")
+        || !get_array(args[0], &counters_field, 0, &target))
+        return NULL;
+    sums = PyMem_Calloc((size_t)target.count, sizeof(int64_t));
+    if (sums == NULL)
+        return PyErr_NoMemory();
+    for (Py_ssize_t at = 0; at < PyList_GET_SIZE(args[1]); at++) {
+        if (!get_array(PyList_GET_ITEM(args[1], at), &counters_field, 0, &source)
+            || !demand(source.count == target.count, "a sketch has another size")
+            || !to_integer(PyList_GET_ITEM(args[2], at), &weight))
+            goto done;
+        if (!add_weighted(sums, source, weight, &bound)) {
+            result = PyObject_CallMethod(args[0], "merge_counters", "OO", args[1], args[2]);
+            goto done;
+        }
+    }
+    for (Py_ssize_t place = 0; place < target.count; place++)
+        all |= (uint64_t)sums[place];
+    result = PyBool_FromLong(all <= largest_counter(target));
+    for (Py_ssize_t place = 0; result == Py_True && place < target.count; place++)
+        set_counter(target, place, (uint64_t)sums[place]);
+done:
+    PyMem_Free(sums);
+    return result;
 }
 
 /* -- top-k sketches */
@@ -303,8 +361,29 @@ top_k_has(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
     return PyBool_FromLong(place_in_heap(&heap, args[1], murmur32_of(args[1], MARK_SEED)) >= 0);
 }
 
+/* TopK.count */
+static PyObject *
+top_k_count(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
+{
+    Array cells;
+    Rows rows;
+    Heap heap;
+    uint32_t mark, found = 0;
+    if (!demand(nargs == 2 && PyBytes_Check(args[1]), "top_k_count(sketch, item)") || !open_heap(args[0], &heap)
+        || !get_array(args[0], &cells_field, 4, &cells) || !get_rows(args[0], cells.count / 2, &rows))
+        return NULL;
+    mark = murmur32_of(args[1], MARK_SEED);
+    for (int64_t row = 0; row < rows.depth; row++) {
+        Cell cell = ((Cell *)cells.items)[place_in(rows, row, args[1])];
+        if (cell.mark == mark && cell.count > found)
+            found = cell.count;
+    }
+    return PyLong_FromUnsignedLong(found < heap.entries[0].count && place_in_heap(&heap, args[1], mark) >= 0 ? 0 : found);
+}
+
 static PyMethodDef methods[] = {
-    FAST_FUNCTION(count_min_add), FAST_FUNCTION(count_min_count), FAST_FUNCTION(top_k_add_all), FAST_FUNCTION(top_k_has),
+    FAST_FUNCTION(count_min_add), FAST_FUNCTION(count_min_count), FAST_FUNCTION(count_min_merge_counters),
+    FAST_FUNCTION(top_k_add_all), FAST_FUNCTION(top_k_has),       FAST_FUNCTION(top_k_count),
     {NULL, NULL, 0, NULL},
 };
 

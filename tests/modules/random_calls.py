@@ -86,6 +86,10 @@ def counts(random: Random) -> Iterator[str]:
         yield f"TOPK.ADD t {one} {other}"
         yield f"TOPK.INCRBY t {one} {random.choice((0, 2, 2, 300))} {other} {random.choice((1, 1, -1))}"
         yield random.choice((f"TOPK.QUERY t {one} {other}", f"TOPK.COUNT t {one}", "TOPK.LIST t WITHCOUNT"))
+    for size in (1, 2, 4, 8):
+        yield f"CMS.INITBYDIM sum{size} 7 3 CELL_SIZE {size}"
+        for weights in ("1 0", "1 1", "3 -2", "-1 0", f"{1 << 62} {1 - (1 << 62)}"):
+            yield from (f"CMS.MERGE sum{size} 2 c{size} c{size} WEIGHTS {weights}", f"DUMP sum{size}")
     yield from ("MEMORY USAGE t", "DUMP t", "DUMP c1", "DUMP c2", "DUMP c4", "DUMP c8")
 
 

@@ -73,15 +73,19 @@ class CountMinSketch(ModuleValue):
         Returns False and changes nothing if a sum does not fit its counter.
         """
         total = sum([source.shown_total() * weight for source, weight in zip(sources, weights, strict=True)])
-        if not 0 <= total < INT64:
+        if not 0 <= total < INT64 or not count_min_merge_counters(self, sources, weights):
             return False
+        self.total = total
+        return True
+
+    def merge_counters(self, sources: list[CountMinSketch], weights: list[int]) -> bool:
+        """As `merge`, but without the total."""
         sums = [weights[0] * count for count in sources[0].counters]
         for source, weight in zip(sources[1:], weights[1:], strict=True):
             sums = [known + weight * count for known, count in zip(sums, source.counters, strict=True)]
         if min(sums) < 0 or max(sums) > self.most():
             return False
         self.counters = array(self.counters.typecode, sums)
-        self.total = total
         return True
 
     def memory(self) -> int:
@@ -146,4 +150,7 @@ count_min_add: Final[Callable[[CountMinSketch, bytes, int], int]] = from_native(
 )
 count_min_count: Final[Callable[[CountMinSketch, bytes], int]] = from_native(
     "counting", "count_min_count", CountMinSketch.count
+)
+count_min_merge_counters: Final[Callable[[CountMinSketch, list[CountMinSketch], list[int]], bool]] = from_native(
+    "counting", "count_min_merge_counters", CountMinSketch.merge_counters
 )

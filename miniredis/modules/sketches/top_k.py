@@ -151,7 +151,7 @@ class TopK(ModuleValue):
     def count(self, item: bytes) -> int:
         mark, cells = hash32(item, MARK_SEED), self.cells
         found = max([cells[at + 1] for at in self._cells_of(item) if cells[at] == mark], default=0)
-        return 0 if found < self.heap[1] and top_k_has(self, item) else found
+        return 0 if found < self.heap[1] and self.has(item) else found
 
     def entries(self) -> list[tuple[bytes, int]]:
         """The items with their counts, the most frequent first."""
@@ -201,3 +201,4 @@ top_k_add_all: Final[Callable[[TopK, list[bytes], list[int], int], tuple[list[ob
     "counting", "top_k_add_all", TopK.add_all
 )
 top_k_has: Final[Callable[[TopK, bytes], bool]] = from_native("counting", "top_k_has", TopK.has)
+top_k_count: Final[Callable[[TopK, bytes], int]] = from_native("counting", "top_k_count", TopK.count)

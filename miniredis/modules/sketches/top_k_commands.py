@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+from itertools import chain
 from typing import Final
 
 from miniredis.commands.key_specs import CHANGE_KEY, READ_KEY
 from miniredis.modules.api import NOTIFY_MODULE, CommandGroup, Context
 from miniredis.modules.sketches.counting_commands import count_in_top_k
 from miniredis.modules.sketches.keys import TOP_K_MISSING, positive, sketch_to_read
-from miniredis.modules.sketches.top_k import CELL_BYTES, ENTRY_BYTES, TopK
+from miniredis.modules.sketches.top_k import CELL_BYTES, ENTRY_BYTES, TopK, top_k_count
 from miniredis.resp.errors import ReplyError, error, wrong_number_of_arguments
 from miniredis.resp.numbers import parse_double, parse_int64
 from miniredis.resp.replies import OK, MapReply, Status
@@ -104,7 +105,7 @@ def topk_incrby_seeded(ctx: Context, argv: list[bytes]) -> object:
 )
 def topk_count(ctx: Context, argv: list[bytes]) -> object:
     sketch = sketch_to_read(ctx, argv[1], TopK, TOP_K_MISSING)
-    return [sketch.count(item) for item in argv[2:]]
+    return [top_k_count(sketch, item) for item in argv[2:]]
 
 
 @topk.command(
@@ -122,12 +123,8 @@ def topk_list(ctx: Context, argv: list[bytes]) -> object:
         raise wrong_number_of_arguments(b"topk.list")
     if len(argv) == 3 and argv[2].upper() != b"WITHCOUNT":
         raise ReplyError(b"WITHCOUNT keyword expected")
-    flat: list[object] = []
-    for item, count in sketch_to_read(ctx, argv[1], TopK, TOP_K_MISSING).entries():
-        flat.append(item)
-        if len(argv) == 3:
-            flat.append(count)
-    return flat
+    entries = sketch_to_read(ctx, argv[1], TopK, TOP_K_MISSING).entries()
+    return list(chain.from_iterable(entries)) if len(argv) == 3 else [item for item, _ in entries]
 
 
 @topk.command(

@@ -49,6 +49,13 @@ class SampleBlocks:
         self.values = [values[start : start + BLOCK_SAMPLES] for start in starts]
         self._renumber(0)
 
+    def sharing(self) -> SampleBlocks:
+        """A copy that shares all blocks but the last, so it may change only at its end."""
+        twin = SampleBlocks()
+        twin.times, twin.values = [*self.times[:-1], self.times[-1][:]], [*self.values[:-1], self.values[-1][:]]
+        twin._renumber(0)
+        return twin
+
     def find(self, time_ms: int) -> int:
         """The place of the first sample at or after a time."""
         if self.count == 0 or time_ms > self.last_ms:

@@ -99,10 +99,11 @@ def open_sample(ctx: Context, key: bytes, series: Series) -> tuple[int, float] |
 
 
 def with_latest(ctx: Context, key: bytes, series: Series) -> Series:
-    """The series, or a copy of it with its `open_sample`."""
+    """The series, or one for reading that also has its `open_sample`."""
     sample = open_sample(ctx, key, series)
     if sample is None:
         return series
-    twin = series.copy()
+    twin = Series()
+    twin.retention_ms, twin.blocks = series.retention_ms, series.blocks.sharing()
     twin.put(sample[0], sample[1], b"last")
     return twin
