@@ -21,6 +21,7 @@ FOLLOWED = [
     "cluster-replica-validity-factor",
     "repl-ping-replica-period",
     "cluster-migration-barrier",
+    "min-sync-replicas",
     "cluster-allow-replica-migration",
     "cluster-replica-no-failover",
     "cluster-require-full-coverage",

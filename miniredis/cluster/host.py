@@ -96,6 +96,13 @@ class EngineEnvironment(Environment):
         if host != node.ip.decode() or port not in (node.port, node.tls_port):
             self.follow(node)
 
+    def prepare_promotion(self) -> bool:
+        return self.engine.replication is None or self.engine.replication.prepare_promotion()
+
+    def leave_shard(self) -> None:
+        if self.engine.replication is not None:
+            self.engine.replication.leave_group()
+
     def promote(self) -> None:
         replication = self.engine.replication
         if replication is None:
@@ -284,7 +291,7 @@ def settings_of(engine: Engine, port: int, tls_port: int) -> Settings:
         node_timeout_ms=config.int("cluster-node-timeout"),
         validity_factor=config.int("cluster-replica-validity-factor"),
         ping_replica_period_s=config.int("repl-ping-replica-period"),
-        migration_barrier=config.int("cluster-migration-barrier"),
+        migration_barrier=max(config.int("cluster-migration-barrier"), config.int("min-sync-replicas")),
         allow_migration=config.flag("cluster-allow-replica-migration"),
         no_failover=config.flag("cluster-replica-no-failover"),
         full_coverage=config.flag("cluster-require-full-coverage"),

@@ -157,6 +157,18 @@ REPLICATION: Final = Group(
             aliases=["min-slaves-max-lag"],
         ),
         Directive(
+            "min-sync-replicas",
+            _COUNT,
+            "0",
+            "Reply only when so many replicas have the data, and fail over only without loss; 0 for never.",
+        ),
+        Directive(
+            "sync-replication-timeout",
+            Integer(1, INT_MAX),
+            "3000",
+            "Milliseconds after which a client that waits for min-sync-replicas learns that the outcome is unknown.",
+        ),
+        Directive(
             "dual-channel-replication-enabled",
             _YES_NO,
             "no",

@@ -43,6 +43,7 @@ from miniredis.dispatch.gates import (
     GATE_SNAPSHOT,
     GATE_STALE,
     GATE_SUBSCRIBED,
+    GATE_SYNC,
     GATE_WRITES_REFUSED,
 )
 from miniredis.dispatch.state import ServerState
@@ -146,6 +147,8 @@ def admit(state: ServerState, session: Session, command: Command, argv: list[byt
         waiting = state.rules[GATE_SNAPSHOT].apply(session, command, argv)
         if waiting is not None:
             return waiting
+    if gates & GATE_SYNC:
+        state.rules[GATE_SYNC].apply(session, command, argv)
     if gates & GATE_LOG_REQUESTS:  # a delayed request comes here once, when it runs
         state.rules[GATE_LOG_REQUESTS].apply(session, command, argv)
     return None

@@ -36,3 +36,4 @@ GATE_HELD_KEYS: Final = 1 << 24  # MIGRATE is sending keys to another server
 GATE_LOG_REQUESTS: Final = 1 << 25  # COMMANDLOG's threshold is low enough for requests that arrive in one piece
 GATE_INTERCEPTED: Final = 1 << 26  # a test server injects faults into commands
 GATE_SNAPSHOT: Final = 1 << 27  # a snapshot without a fork is running: writes may have to wait for it
+GATE_SYNC: Final = 1 << 28  # min-sync-replicas: output waits for replicas

@@ -7,6 +7,7 @@ otherwise the client's port holds them, and everything after them, until `releas
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import Final
 
 from mypy_extensions import mypyc_attr
@@ -34,6 +35,8 @@ class LogBuffer(LogSink):
         self.released: int = 0
         self.held: list[Port] = []
         self._db_index: int = -1
+        #: The last annotation, which a new file repeats.
+        self.annotation: bytes = b""
 
     def concerns(self, audience: int) -> bool:
         return (audience & FOR_FILE) != 0
@@ -56,6 +59,11 @@ class LogBuffer(LogSink):
         for command in commands:
             self.append(command.db_index, command.argv, command.raw)
         self._put(EXEC)
+
+    def annotate(self, line: bytes) -> None:
+        """Add a line about the commands before it."""
+        self.annotation = line
+        self._put(line)
 
     def forget_database(self) -> None:
         """Write SELECT before the next command, because a new file starts or the file was truncated."""
@@ -125,3 +133,23 @@ class LogBuffer(LogSink):
         self._end_small()
         self.parts.append(data)
         self.appended += len(data)
+
+
+class LogWaiter(Port):
+    """Waits for the log as a client does."""
+
+    def __init__(self, done: Callable[[], None]) -> None:
+        super().__init__()
+        self.done = done
+
+    def release(self) -> None:
+        self.done()
+
+
+def after_log(log: LogBuffer, done: Callable[[], None]) -> None:
+    """Call `done` when everything logged so far satisfies appendfsync, which may be at once."""
+    if log.is_behind():
+        log.hold(LogWaiter(done))
+        log.settle()
+    else:
+        done()

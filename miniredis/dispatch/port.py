@@ -110,6 +110,9 @@ class Port:
         #: Output waits until the log is written up to `ticket`; no further requests run meanwhile.
         self.is_held = False
         self.ticket: int = 0
+        #: For min-sync-replicas: whether the next output may reveal data, and whether it continues a reply.
+        self.has_used_data = False
+        self.is_in_reply = False
         #: Whether its requests are running now; if one is a busy script, only other clients are served meanwhile.
         self.is_running = False
 

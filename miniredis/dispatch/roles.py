@@ -68,6 +68,13 @@ class Replication:
         """Become a primary and keep the data; replicas of the old primary can resynchronise partially with us."""
         raise NotImplementedError
 
+    def prepare_promotion(self) -> bool:
+        """Whether `promote` would lose no write of min-sync-replicas; if not, work toward that while this is called."""
+        return True
+
+    def leave_group(self) -> None:
+        """Forget the group of min-sync-replicas, before `promote` for a server that gives up its data."""
+
     def is_following(self) -> bool:
         """Whether this server is a replica, like `engine.is_replica`."""
         raise NotImplementedError
@@ -114,6 +121,9 @@ class Replication:
         Called at the start, if this file was loaded and nothing after it.
         """
         raise NotImplementedError
+
+    def take_logged_position(self, position: bytes) -> None:
+        """Called at the start with the last position annotation of the append-only file, if that was loaded."""
 
     # -- as a primary
 

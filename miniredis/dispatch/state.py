@@ -21,6 +21,7 @@ from miniredis.dispatch.log_buffer import LogBuffer
 from miniredis.dispatch.parts import Parts
 from miniredis.dispatch.port import Log, Platform, ShutdownRequest, TimeSource
 from miniredis.dispatch.registry import CommandTable
+from miniredis.dispatch.reply_barrier import ReplyBarrier
 from miniredis.dispatch.roles import Replication
 from miniredis.dispatch.rules import Rule
 from miniredis.dispatch.sinks import EventSink, LogSink
@@ -175,6 +176,8 @@ class ServerState(Server):
         self.gathers = False
         #: The append-only file's buffer, which replies wait for; None without such a file.
         self.log_buffer: LogBuffer | None = None
+        #: Holds output until replicas have confirmed it; None without min-sync-replicas.
+        self.reply_barrier: ReplyBarrier | None = None
         #: What other packages add to a server: persistence, cluster, scripts, modules and others.
         self.parts = Parts()
         #: Saves the data to a separate file before a command deletes what may be its last copy; False if that fails.

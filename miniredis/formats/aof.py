@@ -36,6 +36,9 @@ _CHECKSUM_IN_TEXT: Final = re.compile(
     rb"(?:\*2\r\n\$4\r\nPING\r\n\$[0-9]{2}\r\n|(?<=\n))#CRC64:[0-9a-f]{16}:([1-9][0-9]{0,18})\r\n"
 )
 _CHECKSUM_WORD: Final = b"#CRC64:"
+#: The position of the data for min-sync-replicas: an annotation after its commands, or an aux field of an RDB file.
+_POSITION_WORD: Final = b"#SYNC:"
+POSITION_FIELD: Final = b"sync-position"
 _TIMESTAMP: Final = re.compile(rb"#TS:([0-9]{1,18})\Z")
 _SIZES: Final = [b"$%d\r\n" % size for size in range(256)]
 _COUNTS: Final = [b"*%d\r\n" % count for count in range(64)]
@@ -51,6 +54,10 @@ def encode_command(argv: list[bytes]) -> bytes:
         parts.append(argument)
         parts.append(b"\r\n")
     return b"".join(parts)
+
+
+def position_line(position: bytes) -> bytes:
+    return _POSITION_WORD + position + b"\r\n"
 
 
 def timestamp_line(now_s: int) -> bytes:
@@ -92,6 +99,8 @@ class AofReader:
         self._crc: int = 0
         self.argv: list[bytes] = []
         self.timestamp_s: int = -1
+        #: The text of the last position annotation.
+        self.sync_position: bytes = b""
         #: The text is damaged from the next record on; all events returned so far are correct.
         self.is_damaged: bool = False
         self.valid_offset: int = base  # the end of the last complete record outside a transaction
@@ -260,6 +269,8 @@ class AofReader:
         if found is not None:
             self.timestamp_s = int(found[1])
             event = TIMESTAMP
+        if line.startswith(_POSITION_WORD):
+            self.sync_position = line[len(_POSITION_WORD) :]
         if line.startswith(_CHECKSUM_WORD):
             self._take_checksum(line, end + 2)
             return COVERED

@@ -107,6 +107,8 @@ class AofLog(LogBuffer):
         self._crc = 0
         self._checksum_bytes = 0
         self.forget_database()
+        if self.annotation:
+            self.annotate(self.annotation)
 
     def write_out(self, with_checksum: bool = False) -> None:
         """Write all collected commands to the file.  Raises OSError if that fails."""

@@ -67,6 +67,8 @@ class Loading:
         self.functions: StoredFunctions = StoredFunctions(engine)
         #: The aux fields of an RDB file that is not part of a log.
         self.aux: dict[bytes, bytes] = {}
+        #: The last position for min-sync-replicas in the log.
+        self.sync_position: bytes = b""
         self.log_truncated: bool = engine.config.flag("aof-load-truncated")
         self.most_corrupt_bytes: int = engine.config.int("aof-load-corrupt-tail-max-size")
         self.verify_log: bool = engine.config.flag("aof-checksum")
@@ -246,6 +248,7 @@ class Loading:
 
     def _step_log(self, file: LoadedFile, log: AofReader) -> None:
         event = self._replay.run(log, COMMANDS_A_STEP)
+        self.sync_position = log.sync_position or self.sync_position
         if event == aof.NEED_INPUT:
             chunk = self._read_more()
             if chunk:

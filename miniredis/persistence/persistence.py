@@ -105,6 +105,8 @@ class Persistence(Rewriting):
             engine.dirty_at_save -= max(loading.keys, 1)  # no RDB file contains these keys
         if engine.replication is not None and len(loading.files) == 1 and not loading.files[0].is_log:
             engine.replication.take_origin(loading.aux)
+        elif engine.replication is not None:
+            engine.replication.take_logged_position(loading.sync_position)
         if loading.files:
             seconds = (engine.time.wall_ms() - loading.began_ms) / 1000
             source = "append only file" if loading.files[0].is_log else "disk"

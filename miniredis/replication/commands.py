@@ -5,6 +5,8 @@ For users: REPLICAOF, SLAVEOF, ROLE, FAILOVER, WAIT and WAITAOF.  For replicas: 
 
 from __future__ import annotations
 
+import re
+
 from miniredis.commands.arguments import parse_int, parse_milliseconds
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
@@ -15,6 +17,7 @@ from miniredis.replication.replication import ServerReplication
 from miniredis.resp.errors import (
     ReplyError,
     error,
+    loading,
     out_of_range_between,
     syntax_error,
 )
@@ -56,10 +59,7 @@ def replicaof(ctx: Context, argv: list[bytes]) -> object:
         raise error(b"REPLICAOF not allowed while failing over.")
     asked = f"(user request from client {session.id} {session.port.peer.decode('latin-1')})"
     if argv[1].lower() == b"no" and argv[2].lower() == b"one":
-        if engine.is_replica:
-            replication.promote()
-            engine.log("notice", f"MASTER MODE enabled {asked}")
-        return OK
+        return _promote(ctx, replication, asked) if engine.is_replica else OK
     if session.is_replica:
         raise error(b"Command is not valid when client is a replica.")
     port = parse_int64(argv[2])
@@ -72,6 +72,26 @@ def replicaof(ctx: Context, argv: list[bytes]) -> object:
     replication.follow(host, port)
     engine.log("notice", f"REPLICAOF {host}:{port} enabled {asked}")
     return OK
+
+
+def _promote(ctx: Context, replication: ServerReplication, asked: str) -> object:
+    """With min-sync-replicas a takeover comes first; within MULTI the reply does not wait for it."""
+    engine = engine_of(ctx)
+    problems: list[str] = []
+
+    def done(problem: str) -> None:
+        problems.append(problem)
+        if not problem:
+            engine.log("notice", f"MASTER MODE enabled {asked}")
+        replication.waits.check_all()
+
+    def look() -> tuple[object, bool]:
+        if problems and problems[0]:
+            return ReplyError(b"NOQUORUM This replica was not promoted: " + problems[0].encode()), True
+        return OK, bool(problems)
+
+    replication.request_promotion(done)
+    return replication.waits.begin(ctx, 0, look)
 
 
 @group.command(
@@ -144,12 +164,17 @@ def failover(ctx: Context, argv: list[bytes]) -> object:
 # -- commands that replicas send
 
 
-def _check_may_follow(ctx: Context, replication: ServerReplication) -> None:
+def _check_may_follow(ctx: Context, replication: ServerReplication, replication_id: bytes) -> None:
     if replication.failover.is_on():
         raise ReplyError(b"NOMASTERLINK Can't SYNC while failing over")
-    if engine_of(ctx).is_replica and not replication.is_link_up():
-        raise ReplyError(b"NOMASTERLINK Can't SYNC while not connected with my master")
     session = session_of(ctx)
+    is_fetching = False
+    if replication.group is not None:
+        replica = replication.primary.introduce(session)
+        replication.group.admit(replica, replication_id)
+        is_fetching = replication.group.is_fetching(replica)
+    if engine_of(ctx).is_replica and not replication.is_link_up() and not is_fetching:
+        raise ReplyError(b"NOMASTERLINK Can't SYNC while not connected with my master")
     if session.out or session.port.unsent_bytes() > 0:
         raise error(b"SYNC and PSYNC are invalid with pending output")
 
@@ -164,7 +189,7 @@ def sync(ctx: Context, argv: list[bytes]) -> object:
     session = session_of(ctx)
     if session.is_replica:
         return NO_REPLY
-    _check_may_follow(ctx, replication)
+    _check_may_follow(ctx, replication, b"?")
     replica = replication.primary.introduce(session)
     replica.is_plain = True
     engine_of(ctx).log("notice", f"Replica {replica.name()} asks for synchronization")
@@ -192,9 +217,11 @@ def psync(ctx: Context, argv: list[bytes]) -> object:
             raise error(b"PSYNC FAILOVER can't be sent to a master.")
         if argv[1].lower() != replication.replication_id():
             raise error(b"PSYNC FAILOVER replid must match my replid.")
+        if replication.group is not None:
+            replication.group.accept_handover(parse_int(argv[2]) - 1)
         replication.promote()
         engine.log("notice", f"MASTER MODE enabled (failover request from client {session.id})")
-    _check_may_follow(ctx, replication)
+    _check_may_follow(ctx, replication, argv[1].lower())
     offset = parse_int(argv[2])
     replica = replication.primary.introduce(session)
     engine.log("notice", f"Replica {replica.name()} asks for synchronization")
@@ -226,6 +253,8 @@ def replconf(ctx: Context, argv: list[bytes]) -> object:
                     synced = parse_int(argv[4])
                 replication.primary.acknowledge(replica, parse_int(value), synced)
             return NO_REPLY
+        if option == b"fence" and engine_of(ctx).config.int("min-sync-replicas") > 0:
+            return _fence(replication, value)
         if option == b"getack":
             replication.primary_link.acknowledge()
             return NO_REPLY
@@ -234,9 +263,19 @@ def replconf(ctx: Context, argv: list[bytes]) -> object:
     return OK
 
 
+def _fence(replication: ServerReplication, value: bytes) -> Status:
+    """REPLCONF fence GROUP:TERM, see synchronous/peers.py."""
+    found = re.fullmatch(rb"([0-9a-f]{6}):([0-9]{1,16})", value)
+    if found is None:
+        raise syntax_error()
+    if replication.group is None:
+        raise loading()
+    return Status(replication.group.testify(int(found[1], 16), int(found[2])).encode())
+
+
 def change_replication_id(ctx: Context, argv: list[bytes]) -> object:
     """DEBUG CHANGE-REPL-ID: start a new history, so that replicas need a full synchronisation."""
-    replication_of(ctx).history.begin_new()
+    replication_of(ctx).restart_history()
     return OK
 
 
@@ -260,6 +299,8 @@ def _introduce(ctx: Context, replica: Replica, option: bytes, value: bytes) -> N
             replica.takes_end_mark = True
         elif value.lower() == b"psync2":
             replica.knows_second_id = True
+        elif value.startswith(b"sync:"):
+            replica.claim = value
     elif option == b"version":
         replica.version = _version(value)
     elif option == b"rdb-only":

@@ -45,6 +45,34 @@ class LinkState(Enum):
 RETRY_MS: Final = 1000
 
 
+class LinkGuard:
+    """The checks of min-sync-replicas on the link to the primary; synchronous/member_link.py implements them."""
+
+    def capability(self, peer: bytes, local: bytes) -> bytes:
+        """What to announce in the handshake on a connection between these addresses."""
+        raise NotImplementedError
+
+    def may_continue(self) -> bool:
+        """Whether to ask for a partial resynchronisation."""
+        raise NotImplementedError
+
+    def check_primary(self, replication_id: bytes, *, is_full: bool) -> str:
+        """Why the primary's answer to PSYNC must be refused; empty to accept it."""
+        raise NotImplementedError
+
+    def synchronised(self, *, is_full: bool) -> None:
+        """The stream is about to begin."""
+        raise NotImplementedError
+
+    def take_request(self, argument: bytes, offset: int) -> None:
+        """Answer a REPLCONF GETACK that begins at this offset."""
+        raise NotImplementedError
+
+    def acknowledgeable(self, applied: int) -> int:
+        """The offset to acknowledge; -1 for none."""
+        raise NotImplementedError
+
+
 class PrimaryConnection(ConnectionUser):
     """The connection of one server to its primary."""
 
@@ -79,6 +107,8 @@ class PrimaryConnection(ConnectionUser):
         self.durable_offset: Callable[[], int] = _unknown
         #: Loads the function libraries of the new data, all or none; raises FormatError if one is invalid.
         self.take_libraries: Callable[[list[bytes]], None] = lambda functions: None
+        self.guard: LinkGuard | None = None
+        self.on_applied: Callable[[], None] = _nothing
         self.retry_delay: RetryDelay = RetryDelay()
         self._link: OutgoingConnection | None = None
         self._header: bytearray = bytearray()
@@ -121,6 +151,13 @@ class PrimaryConnection(ConnectionUser):
 
     def is_up(self) -> bool:
         return self.state == LinkState.CONNECTED
+
+    def is_between_attempts(self) -> bool:
+        return self.state == LinkState.CONNECT
+
+    def silent_ms(self, since_ms: int) -> int:
+        """For how long we have waited for the primary, counted from `since_ms` at the earliest."""
+        return 0 if self._is_paused else self.now_ms() - max(self.heard_ms, since_ms)
 
     def is_loading(self) -> bool:
         return self.incoming is not None
@@ -215,7 +252,10 @@ class PrimaryConnection(ConnectionUser):
         stream = self.stream
         if link is None or stream is None or self.state != LinkState.CONNECTED:
             return
-        argv = [b"REPLCONF", b"ACK", b"%d" % stream.applied]
+        offset = stream.applied if self.guard is None else self.guard.acknowledgeable(stream.applied)
+        if offset < 0:
+            return
+        argv = [b"REPLCONF", b"ACK", b"%d" % offset]
         durable = self.durable_offset()
         if durable >= 0:
             argv += [b"FACK", b"%d" % durable]

@@ -43,6 +43,8 @@ class Handshake:
         self.port: int = 0
         self.host: bytes = b""
         self.version: bytes = b""
+        #: A further capability to announce.
+        self.capability: bytes = b""
         self.replication_id: bytes = b"?"
         self.offset: int = -1
         self.asks_failover: bool = False
@@ -75,7 +77,8 @@ class Handshake:
         return Outcome.WAIT
 
     def _take_pong(self, line: bytes, text: str) -> Outcome:
-        if not line.startswith((b"+", *NEEDS_NAME)):
+        # A primary that cannot take over (NOQUORUM) may still have data that a candidate needs.
+        if not line.startswith((b"+", b"-NOQUORUM", *NEEDS_NAME)):
             self.problem = f"Error reply to PING from master: '{text}'"
             return Outcome.LATER
         self.log("notice", "Master replied to PING, replication can continue...")
@@ -86,7 +89,8 @@ class Handshake:
         requests.append((b"listening-port", [b"REPLCONF", b"listening-port", b"%d" % self.port]))
         if self.host:
             requests.append((b"ip-address", [b"REPLCONF", b"ip-address", self.host]))
-        requests.append((b"capa", [b"REPLCONF", b"capa", b"eof", b"capa", b"psync2"]))
+        further = [b"capa", self.capability] if self.capability else []
+        requests.append((b"capa", [b"REPLCONF", b"capa", b"eof", b"capa", b"psync2", *further]))
         requests.append((b"version", [b"REPLCONF", b"version", self.version]))
         self._expected = [name for name, _ in requests]
         self.output = b"".join([encode_command(words) for _, words in requests])

@@ -125,6 +125,13 @@ class Storage:
         """Create an empty store; may raise OSError."""
         raise NotImplementedError
 
+    def load_state(self) -> bytes:
+        """The saved state of min-sync-replicas; empty if there is none.  May raise OSError."""
+        return b""
+
+    def save_state(self, text: bytes) -> None:
+        """Replace that state, so that it survives a crash of the machine; empty deletes it.  May raise OSError."""
+
     def is_memory_short(self) -> bool:
         """Whether there is too little free memory to load new data beside the old."""
         return False

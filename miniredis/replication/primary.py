@@ -280,6 +280,8 @@ class Primary(SyncHost):
         ttl_ms = self.engine.config.int("repl-backlog-ttl") * 1000
         if self.replicas or self.history.backlog is None or self.engine.is_replica or ttl_ms == 0:
             return
+        if self.engine.reply_barrier is not None:
+            return  # min-sync-replicas needs the offsets
         if now_ms - self._alone_since_ms > ttl_ms:
             self.history.begin_new()
             self.history.close_backlog()

@@ -37,7 +37,10 @@ class PrimaryLink(PrimaryConnection):
         self.heard_ms = self.now_ms()
         handshake = introduce(self.engine.config, self.engine.log)
         handshake.asks_failover = self.asks_failover
-        if self.history.is_whole and self.history.backlog is not None:
+        guard = self.guard
+        if guard is not None:
+            handshake.capability = guard.capability(link.peer, link.local)
+        if self.history.is_whole and self.history.backlog is not None and (guard is None or guard.may_continue()):
             handshake.replication_id = self.history.id
             handshake.offset = self.history.offset()
         self.handshake = handshake
@@ -93,6 +96,12 @@ class PrimaryLink(PrimaryConnection):
         if handshake is None or link is None:
             return
         outcome = handshake.take(line)
+        if self.guard is not None and outcome in (Outcome.CONTINUE, Outcome.FULL, Outcome.PLAIN):
+            offered = b"" if outcome == Outcome.PLAIN else handshake.replication_id or self.history.id
+            problem = self.guard.check_primary(offered, is_full=outcome != Outcome.CONTINUE)
+            if problem:
+                handshake.problem = f"Not following MASTER {self.host}:{self.port}: {problem}"
+                outcome = Outcome.LATER
         if outcome == Outcome.LATER:
             if handshake.asks_failover:
                 self.failover_refused()
@@ -131,19 +140,27 @@ class PrimaryLink(PrimaryConnection):
             self.engine.log("warning", f"Master replication ID changed to {replication_id.decode('latin-1')}")
             self.on_renamed()
         history.open_backlog()
-        self._begin_stream()
+        self._begin_stream(is_full=False)
 
-    def _begin_stream(self) -> None:
+    def _begin_stream(self, *, is_full: bool) -> None:
+        if self.guard is not None:
+            self.guard.synchronised(is_full=is_full)
         session = self._new_session()
         session.replays_first_release = self.follows_first_release
         databases = self.engine.keyspace.databases
         session.context.db = databases[self.db_index if self.db_index < len(databases) else 0]
-        self.stream = PrimaryStream(self.engine, session, self.history.offset(), self.history.write, self.acknowledge)
+        self.stream = PrimaryStream(self.engine, session, self.history.offset(), self.history.write, self._take_request)
         self.stream.may_differ = self.may_differ
         self.handshake = None
         self._enter(LinkState.CONNECTED)
         self.acknowledge()
         self._last_ack_ms = self.now_ms()
+
+    def _take_request(self, argument: bytes, offset: int) -> None:
+        if self.guard is None:
+            self.acknowledge()
+        else:
+            self.guard.take_request(argument, offset)
 
     def _new_session(self) -> Session:
         link = self._link
@@ -239,7 +256,7 @@ class PrimaryLink(PrimaryConnection):
         self.db_index = max(parse_int64(aux.get(b"repl-stream-db", b"")) or 0, 0)
         self.on_replaced(aux, incoming.functions())
         self.engine.log("notice", f"MASTER <-> REPLICA sync: Finished with success, {incoming.keys()} keys")
-        self._begin_stream()
+        self._begin_stream(is_full=True)
         rest = incoming.payload.rest
         self._resume()
         if rest:
@@ -286,3 +303,4 @@ class PrimaryLink(PrimaryConnection):
         log = self.engine.log_buffer
         if log is not None and log.is_behind():
             log.settle()
+        self.on_applied()

@@ -28,6 +28,8 @@ class Replica(Reader):
         self.wants_snapshot_only = False
         self.wants_functions_only = False
         self.wants_nothing = False
+        #: Its capability for min-sync-replicas; empty if it does not take part.
+        self.claim: bytes = b""
         # The state since PSYNC.
         self.state: ReplicaState = ReplicaState.WAIT_SNAPSHOT
         #: It used SYNC or wants only a snapshot, so it sends no acknowledgements; SYNC also gets no +FULLRESYNC.

@@ -7,11 +7,13 @@ that has replicas itself uses both.  They share the history (history.py): the ID
 from __future__ import annotations
 
 from collections.abc import Callable
+from contextlib import suppress
 from typing import Final
 
 from miniredis.dispatch.executor import Engine
-from miniredis.dispatch.gates import GATE_BUSY, GATE_REPLICA, GATE_STALE
+from miniredis.dispatch.gates import GATE_BUSY, GATE_REPLICA, GATE_STALE, GATE_SYNC
 from miniredis.dispatch.roles import FailoverState, ReplicaStatus, Replication
+from miniredis.formats.aof import POSITION_FIELD
 from miniredis.formats.errors import FormatError
 from miniredis.formats.first_release import FOLLOWS_FIRST_RELEASE, is_first_release_file
 from miniredis.keyspace.database import EXPIRE_DELETE, EXPIRE_HIDE
@@ -22,8 +24,9 @@ from miniredis.replication.local_writes import LocalWrites
 from miniredis.replication.primary import Primary
 from miniredis.replication.primary_link import PrimaryLink
 from miniredis.replication.shutdown_wait import ShutdownWait
+from miniredis.replication.synchronous.group import Group
 from miniredis.replication.waiting import Waits
-from miniredis.resp.errors import ReplyError
+from miniredis.resp.errors import ReplyError, error
 
 UNBLOCKED: Final = b"UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)"
 MARKS_KEPT: Final = 64
@@ -44,6 +47,17 @@ class ServerReplication(Replication):
         self.shutdown_wait: ShutdownWait = ShutdownWait(engine, self.history, self.primary)
         #: (position in our log, offset in the stream) pairs, to find out which offset is on disk.
         self._marks: list[tuple[int, int]] = []
+        #: Our part in synchronous replication; None while min-sync-replicas is off.
+        self.group: Group | None = None
+        self._network = network
+        self._storage = storage
+        self._has_begun = False
+        #: The position that came with the loaded data, and whether that was the append-only file.
+        self._loaded_position: tuple[bytes, bool] = (b"", False)
+        #: The group and term that we had when min-sync-replicas was turned off.
+        self._former_group: tuple[int, int] = (0, 0)
+        #: While we fetch data for a takeover: the primary that we had before, ("", 0) for none.
+        self._own_primary: tuple[str, int] | None = None
         self.primary.on_acknowledged = self._acknowledged
         self.primary.origin = self.snapshot_origin
         primary_link = self.primary_link
@@ -62,15 +76,19 @@ class ServerReplication(Replication):
         config.follow(["replica-read-only", "replica-serve-stale-data"], self._choose_gates)
         config.follow(["repl-backlog-size"], self._resize)
         config.follow(["min-replicas-to-write", "min-replicas-max-lag"], self.primary.check_writes)
+        config.on_change("min-sync-replicas", self._switch_group)
 
     def tick(self) -> None:
         """Run all periodic checks; called ten times a second."""
         self.primary_link.tick()
         self.primary.tick()
+        if self.group is not None:
+            self.group.tick()
         self.failover.tick()
         self.shutdown_wait.tick()
         self.local_writes.expire()
-        self._mark()
+        if self.engine.is_replica:
+            self._mark()
         self.waits.check_all()
 
     # -- roles
@@ -83,16 +101,23 @@ class ServerReplication(Replication):
 
     def begin(self) -> None:
         """Connect to the primary, if there is one, after data was loaded."""
+        self._has_begun = True
+        self._restore_group()
         if self.engine.is_replica:
             self.engine.keyspace.set_expire_policy(EXPIRE_HIDE)
             self.primary_link.connect()
 
     def follow(self, host: str, port: int) -> None:
+        self._own_primary = None
+        if self.group is not None:
+            self.group.before_role_change()
         was_primary = not self.engine.is_replica
         if was_primary and not self.failover.is_on():
             # The new primary may share our history: with a backlog, PSYNC can ask for a partial resynchronisation.
             self.history.open_backlog()
         self._become_replica(host, port)
+        if self.group is not None:
+            self.group.following()
         self.primary.cut_all()
         for waiter in list(self.engine.waiting.waiters.values()):
             self.engine.release(waiter, ReplyError(UNBLOCKED))
@@ -115,7 +140,10 @@ class ServerReplication(Replication):
         if not engine.is_replica:
             return
         history = self.history
+        self._own_primary = None
         self.primary_link.stop()
+        if self.group is not None:
+            self.group.before_role_change()
         self.primary_link.follows_first_release = False
         if history.is_whole:
             history.part()
@@ -133,6 +161,8 @@ class ServerReplication(Replication):
         self.primary.check_writes()
         engine.log("notice", f"Setting secondary replication ID to {history.second_id.decode()}, valid up to offset: "
                    f"{history.second_until + 1}. New replication ID is {history.id.decode()}")  # fmt: skip
+        if self.group is not None:
+            self.group.promoted()
         for listener in self.on_role_changed:
             listener()
 
@@ -143,8 +173,96 @@ class ServerReplication(Replication):
 
     def stop(self) -> None:
         """Close the connection to the primary and abort all snapshots."""
+        if self.group is not None:
+            self.group.stop()
         self.primary_link.drop()
         self.primary.full_syncs.stop()
+
+    # -- min-sync-replicas
+
+    def _new_group(self) -> Group:
+        self.group = Group(self, self._network, self._storage)
+        self.primary_link.on_applied = self.group.stream_advanced
+        return self.group
+
+    def _restore_group(self) -> None:
+        try:
+            if self.engine.config.int("min-sync-replicas") == 0:
+                with suppress(OSError):
+                    self._storage.save_state(b"")
+                return
+            group = self._new_group()
+            position, is_from_log = self._loaded_position
+            group.ledger.load(position, is_from_log=is_from_log)
+        except (OSError, ValueError) as problem:
+            self.group = None
+            self.engine.give_up(f"Can't read the state of min-sync-replicas: {problem}")
+            return
+        group.start()
+
+    def _switch_group(self) -> None:
+        """Turn min-sync-replicas on or off while the server runs."""
+        engine, group = self.engine, self.group
+        if not self._has_begun or (group is not None) == (engine.config.int("min-sync-replicas") > 0):
+            return
+        if group is None:
+            self._new_group().start(*self._former_group)
+            if self.primary_link.is_up():
+                self.primary_link.retry("")  # the handshake tells the primary
+            return
+        self._former_group = group.ledger.group, group.ledger.promised
+        group.leave()
+        self.group = self.primary_link.guard = engine.reply_barrier = None
+        engine.gates &= ~GATE_SYNC
+        if not engine.is_replica:
+            self.history.part()  # the ID tells replicas that commits are no longer announced
+
+    def prepare_promotion(self) -> bool:
+        return self.group is None or self.group.prepare_promotion()
+
+    def request_promotion(self, done: Callable[[str], None]) -> None:
+        """REPLICAOF NO ONE on a replica; `done` is called now or later, with the reason if it stays a replica."""
+        group, config = self.group, self.engine.config
+        if group is None or (not group.ledger.group and group.prepare_promotion()):
+            self.promote()
+            done("")
+            return
+        if not group.ledger.group:
+            raise error(b"This replica has never had its primary's data. To promote it, set min-sync-replicas to 0.")
+
+        def ended(problem: str) -> None:
+            host, port = self.primary_address()
+            if host:
+                config.assign("replicaof", f"{host} {port}".encode())
+            done(problem)
+
+        # Sentinels send CONFIG REWRITE at once.  A restart as a primary is safe, since it begins with a takeover.
+        config.assign("replicaof", b"no one")
+        group.request_promotion(ended)
+
+    def leave_group(self) -> None:
+        if self.group is not None:
+            self.group.leave()
+            if not self.engine.is_replica:
+                self.group.promoted()
+
+    def borrow(self, host: str, port: int) -> None:
+        """Replicate from another server for a takeover; sentinels and the cluster need not know."""
+        self._own_primary = self.primary_address()
+        configured = b" ".join(self.engine.config.words("replicaof"))
+        self._become_replica(host, port)
+        self.engine.config.assign("replicaof", configured or b"no one")
+        self.primary_link.connect()
+
+    def give_back(self) -> None:
+        """Return to the role of before `borrow`."""
+        own, self._own_primary = self._own_primary, None
+        if own is not None and own[0]:
+            self.primary_link.follow(*own)
+        elif own is not None:
+            self.promote()
+
+    # -- the link and the data
 
     def _choose_gates(self) -> None:
         engine = self.engine
@@ -173,9 +291,16 @@ class ServerReplication(Replication):
         self.primary.cut_all()
         self.history.close_backlog()
 
+    def restart_history(self) -> None:
+        """Begin a new history, so that replicas need a full synchronisation."""
+        if self.group is not None and not self.engine.is_replica:
+            self.group.restart_history()
+        else:
+            self.history.begin_new()
+
     def _resynchronise_replicas(self) -> None:
         if not self.engine.is_replica:
-            self.history.begin_new()
+            self.restart_history()
             self.primary.cut_all()
 
     def _replaced(self, aux: dict[bytes, bytes], functions: list[bytes]) -> None:
@@ -220,6 +345,8 @@ class ServerReplication(Replication):
     def _acknowledged(self) -> None:
         if self.engine.gates & GATE_BUSY:
             return  # roles must not change, nor clients be unblocked, while a script runs: the next tick checks
+        if self.group is not None:
+            self.group.acknowledged()
         self.failover.tick()
         self.shutdown_wait.tick()
         self.waits.check_all()
@@ -229,10 +356,11 @@ class ServerReplication(Replication):
     def _mark(self) -> None:
         log = self.engine.log_buffer
         stream = self.primary_link.stream
-        if log is None or stream is None:
+        if log is None or (stream is None and self.engine.is_replica):
             return
-        if not self._marks or self._marks[-1][1] != stream.applied:
-            self._marks.append((log.appended, stream.applied))
+        offset = stream.applied if stream is not None else self.history.offset()
+        if not self._marks or self._marks[-1][1] != offset:
+            self._marks.append((log.appended, offset))
             del self._marks[:-MARKS_KEPT]
 
     def durable_offset(self) -> int:
@@ -242,11 +370,10 @@ class ServerReplication(Replication):
             return -1
         self._mark()
         durable = log.durable()
-        offset = 0
-        for position, applied in self._marks:
+        for position, offset in reversed(self._marks):
             if position <= durable:
-                offset = applied
-        return offset
+                return offset
+        return 0
 
     # -- the interface
 
@@ -254,7 +381,7 @@ class ServerReplication(Replication):
         return self.engine.is_replica
 
     def primary_address(self) -> tuple[str, int]:
-        return self.primary_link.host, self.primary_link.port
+        return self._own_primary or (self.primary_link.host, self.primary_link.port)
 
     def is_link_up(self) -> bool:
         return self.primary_link.is_up()
@@ -296,9 +423,14 @@ class ServerReplication(Replication):
             (b"repl-id", history.id),
             (b"repl-offset", b"%d" % history.offset()),
             *([(FOLLOWS_FIRST_RELEASE, b"1")] if self.primary_link.follows_first_release else []),
+            *(self.group.ledger.aux_fields() if self.group is not None else []),
         ]
 
+    def take_logged_position(self, position: bytes) -> None:
+        self._loaded_position = position, True
+
     def take_origin(self, aux: dict[bytes, bytes]) -> None:
+        self._loaded_position = aux.get(POSITION_FIELD, b""), False
         replication_id = aux.get(b"repl-id", b"")
         offset = aux.get(b"repl-offset", b"")
         if len(replication_id) != 40 or not offset.isdigit():

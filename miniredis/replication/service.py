@@ -300,6 +300,30 @@ class FileStorage(Storage):
         name = f"temp-{os.getpid()}-{next(self._numbers)}.received.rdb"
         return FileStore(os.path.join(self.engine.config.string("dir"), name))
 
+    def _state_path(self) -> str:
+        """The port is part of the name, since servers without persistence often share a directory."""
+        config = self.engine.config
+        return os.path.join(config.string("dir"), f"sync-{config.int('port') or config.int('tls-port')}.state")
+
+    def load_state(self) -> bytes:
+        with suppress(FileNotFoundError), open(self._state_path(), "rb") as file:
+            return file.read()
+        return b""
+
+    def save_state(self, text: bytes) -> None:
+        path = self._state_path()
+        if text:
+            with open(path + ".tmp", "wb") as file:
+                file.write(text)
+                file.flush()
+                operating_system.sync_file(file.fileno())
+            operating_system.replace_file(path + ".tmp", path)
+        elif os.path.exists(path):
+            os.unlink(path)
+        else:
+            return
+        operating_system.sync_folder(os.path.dirname(os.path.abspath(path)))
+
     def is_memory_short(self) -> bool:
         return 0 <= self.available_bytes() < MIN_BYTES
 

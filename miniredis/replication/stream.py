@@ -39,14 +39,19 @@ class PrimaryStream:
     """
 
     def __init__(
-        self, engine: Engine, session: Session, offset: int, pass_on: Callable[[bytes], None], ask: Callable[[], None]
+        self,
+        engine: Engine,
+        session: Session,
+        offset: int,
+        pass_on: Callable[[bytes], None],
+        ask: Callable[[bytes, int], None],
     ) -> None:
         self.engine: Engine = engine
         self.session: Session = session
         #: Called with the bytes that were applied.
         self.pass_on: Callable[[bytes], None] = pass_on
-        #: Called after REPLCONF GETACK, which then already counts as applied.
-        self.ask: Callable[[], None] = ask
+        #: Called after REPLCONF GETACK, which then already counts as applied, with its argument and its offset.
+        self.ask: Callable[[bytes, int], None] = ask
         #: Whether clients may have changed our data, so that a command of the primary may fail.
         self.may_differ: Callable[[], bool] = _never
         self.applied: int = offset
@@ -120,7 +125,7 @@ class PrimaryStream:
                 before = self.applied
                 self._mark()
                 if length == 8 and name.upper() == b"REPLCONF":
-                    self._replconf(argv)
+                    self._replconf(argv, before)
                 else:
                     self._run(argv)
                     if self.failure:
@@ -190,10 +195,10 @@ class PrimaryStream:
             # No outer command exists that would clear the effects of the block.
             self.engine.effects.clear()
 
-    def _replconf(self, argv: list[bytes]) -> None:
+    def _replconf(self, argv: list[bytes], offset: int) -> None:
         if len(argv) == 3 and argv[1].lower() == b"getack":
             self._forward()
-            self.ask()
+            self.ask(argv[2], offset)
 
     def _note_failure(self, argv: list[bytes], reply: ReplyError, has_changed: bool) -> None:
         self.failed_commands += 1

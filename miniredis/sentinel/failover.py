@@ -8,16 +8,24 @@
 
 One sentinel leads a failover: it was elected for the failover's epoch, or received SENTINEL FAILOVER.  The others learn
 of the outcome from its hellos, which carry this epoch as the new config epoch.
+
+With min-sync-replicas the selected replica stays one until it has every acknowledged write; if it cannot see to that
+itself, fence_slaves follows select_slave (fencing.py).
 """
 
 from __future__ import annotations
 
 from miniredis.resp.errors import ReplyError
-from miniredis.sentinel import coordinated
+from miniredis.sentinel import coordinated, fencing
 from miniredis.sentinel.instances import Address, FailoverStep, Instance, Reconfiguration
 from miniredis.sentinel.quorum import elected
-from miniredis.sentinel.state import Sentinel
+from miniredis.sentinel.state import Sentinel, ignore
 from miniredis.sentinel.timing import DESYNCHRONIZATION_MS
+
+#: How long to wait for the offsets of fenced replicas.
+FENCE_MS = 1000
+#: How often a replica with min-sync-replicas is asked again to take over, since it gives up after a while.
+REPEAT_MS = 1000
 
 
 def start_if_needed(sentinel: Sentinel, primary: Instance, now_ms: int) -> bool:
@@ -64,6 +72,8 @@ def proceed(sentinel: Sentinel, primary: Instance, now_ms: int) -> None:
         _wait_start(sentinel, primary, now_ms)
     elif state == FailoverStep.SELECT_REPLICA:
         _select(sentinel, primary, now_ms)
+    elif state == FailoverStep.FENCE:
+        _wait_for_fence(sentinel, primary, now_ms)
     elif state == FailoverStep.SEND_PROMOTION:
         _send_promotion(sentinel, primary, now_ms)
     elif state == FailoverStep.WAIT_PROMOTION:
@@ -74,6 +84,8 @@ def proceed(sentinel: Sentinel, primary: Instance, now_ms: int) -> None:
             abort(primary, now_ms)
         elif primary.is_coordinated:
             _wait_for_primary(sentinel, primary, now_ms)
+        else:
+            _wait_for_takeover(sentinel, primary, now_ms)
     elif state == FailoverStep.RECONFIGURE:
         _reconfigure(sentinel, primary, now_ms)
     if primary.failover_state == FailoverStep.UPDATE_CONFIG:
@@ -83,7 +95,7 @@ def proceed(sentinel: Sentinel, primary: Instance, now_ms: int) -> None:
 def abort(primary: Instance, now_ms: int) -> None:
     primary.is_forced = primary.is_coordinated = False
     _enter(primary, FailoverStep.NONE, now_ms)
-    primary.promoted = None
+    primary.promoted = primary.fence = None
 
 
 def _enter(primary: Instance, state: FailoverStep, now_ms: int) -> None:
@@ -108,6 +120,28 @@ def _wait_start(sentinel: Sentinel, primary: Instance, now_ms: int) -> None:
 
 def _select(sentinel: Sentinel, primary: Instance, now_ms: int) -> None:
     chosen = select_replica(sentinel, primary, now_ms)
+    if chosen is not None and fencing.is_needed(primary, chosen):
+        primary.fence = fencing.begin(sentinel, primary)
+        if primary.fence is not None:
+            _enter(primary, FailoverStep.FENCE, now_ms)
+            sentinel.event("notice", "+failover-state-fence-slaves", primary)
+            return
+        chosen = None
+    _take_choice(sentinel, primary, chosen, now_ms)
+
+
+def _wait_for_fence(sentinel: Sentinel, primary: Instance, now_ms: int) -> None:
+    fence = primary.fence
+    assert fence is not None
+    if len(fence.offsets) < len(fence.replicas) and now_ms - primary.failover_changed_ms < FENCE_MS:
+        return
+    safe = [each for each in fencing.safe_replicas(primary, fence) if each.priority != 0]
+    if not safe:
+        fencing.lift(sentinel, primary, fence)
+    _take_choice(sentinel, primary, min(safe, key=_worth, default=None), now_ms)
+
+
+def _take_choice(sentinel: Sentinel, primary: Instance, chosen: Instance | None, now_ms: int) -> None:
     if chosen is None:
         sentinel.event("warning", "-failover-abort-no-good-slave", primary)
         abort(primary, now_ms)
@@ -136,7 +170,8 @@ def select_replica(sentinel: Sentinel, primary: Instance, now_ms: int) -> Instan
         and now_ms - replica.info_ms <= freshness_ms
         and replica.primary_link_down_ms <= longest_down_ms
     ]
-    return min(good, key=_worth, default=None)
+    # A member of a min-sync-replicas group fetches what it lacks, and keeps the promise afterwards.
+    return min([each for each in good if each.sync.takes_part()] or good, key=_worth, default=None)
 
 
 def _worth(replica: Instance) -> tuple[int, int, bool, bytes]:
@@ -156,6 +191,7 @@ def _send_promotion(sentinel: Sentinel, primary: Instance, now_ms: int) -> None:
         _ask_primary(sentinel, primary, promoted, now_ms)
     elif sentinel.follow(promoted, None):
         promoted.info_ms = 0  # send INFO at once to see the result
+        primary.promotion_asked_ms = now_ms
         sentinel.event("notice", "+failover-state-wait-promotion", promoted)
         _enter(primary, FailoverStep.WAIT_PROMOTION, now_ms)
 
@@ -189,6 +225,19 @@ def _wait_for_primary(sentinel: Sentinel, primary: Instance, now_ms: int) -> Non
         primary.is_coordinated = False
         primary.is_forced = True
         _enter(primary, FailoverStep.SEND_PROMOTION, now_ms)
+
+
+def _wait_for_takeover(sentinel: Sentinel, primary: Instance, now_ms: int) -> None:
+    """Send INFO often to a replica with min-sync-replicas, whose role changes only after its takeover."""
+    promoted = primary.promoted
+    assert promoted is not None
+    if not promoted.sync.takes_part():
+        return
+    promoted.info_ms = 0
+    if now_ms - primary.promotion_asked_ms >= REPEAT_MS and not promoted.is_down:
+        primary.promotion_asked_ms = now_ms
+        for argv in ([b"MULTI"], [b"SLAVEOF", b"NO", b"ONE"], [b"CONFIG", b"REWRITE"], [b"EXEC"]):
+            sentinel.send(promoted, argv, ignore)
 
 
 def promoted_reports(sentinel: Sentinel, primary: Instance, promoted: Instance, now_ms: int) -> None:

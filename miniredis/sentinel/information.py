@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from miniredis.resp.numbers import parse_int64
-from miniredis.sentinel.instances import Role
+from miniredis.sentinel.instances import Role, SyncFacts
 
 
 class Information:
@@ -14,6 +14,7 @@ class Information:
         self.role: Role | None = None
         #: Of a primary: (host, port) of each replica.
         self.replicas: list[tuple[str, int]] = []
+        self.sync = SyncFacts()
         # Of a replica.
         self.primary_host = ""
         self.primary_port = 0
@@ -51,7 +52,23 @@ def read_information(text: bytes) -> Information:
             found.offset = _number(value)
         elif name == b"replica_announced":
             found.is_announced = value != b"0"
+        else:
+            _read_sync(found.sync, name, value)
     return found
+
+
+def _read_sync(facts: SyncFacts, name: bytes, value: bytes) -> None:
+    if name == b"min_sync_replicas":
+        facts.needed = _number(value)
+    elif name == b"sync_state":
+        facts.is_member = value in (b"primary", b"candidate", b"replica")
+        facts.is_leading = value == b"primary"
+    elif name == b"sync_witness":
+        facts.is_witness = value == b"1"
+    elif name == b"sync_members":
+        facts.members = frozenset(value.decode("latin-1").split(",")) - {""}
+    elif name == b"master_replid":
+        facts.replication_id = value
 
 
 def _number(value: bytes) -> int:

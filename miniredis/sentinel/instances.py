@@ -7,6 +7,7 @@ events and the configuration are Redis's.
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import Protocol
 
@@ -23,6 +24,7 @@ class FailoverStep(StrEnum):
     NONE = "none"
     WAIT_START = "wait_start"
     SELECT_REPLICA = "select_slave"
+    FENCE = "fence_slaves"
     SEND_PROMOTION = "send_slaveof_noone"
     WAIT_PROMOTION = "wait_promotion"
     RECONFIGURE = "reconf_slaves"
@@ -116,6 +118,31 @@ class MonitorSettings:
         self.reboot_down_after_ms: int = 0
 
 
+@dataclass
+class SyncFacts:
+    """What the last INFO of a server says about min-sync-replicas."""
+
+    #: 0 if the directive is off or unknown.
+    needed: int = 0
+    #: Whether it belongs to a group, and whether it is the confirmed primary there.
+    is_member: bool = False
+    is_leading: bool = False
+    is_witness: bool = True
+    members: frozenset[str] = frozenset()
+    replication_id: bytes = b""
+
+    def takes_part(self) -> bool:
+        return self.needed > 0 and self.is_member
+
+
+@dataclass
+class Fence:
+    """The replicas that were fenced in one failover; the offset of each that has answered, -1 if it is no witness."""
+
+    replicas: list[Instance]
+    offsets: dict[Instance, int] = field(default_factory=dict)
+
+
 class Instance:
     """A monitored server.  `primary` is None for a primary."""
 
@@ -151,6 +178,7 @@ class Instance:
         self.reported_role = kind
         self.reported_role_ms: int = now_ms
         self.rebooted_ms: int = 0
+        self.sync = SyncFacts()
         # Of a sentinel: its opinion about the primary, and its vote.
         self.thinks_down = False
         self.asked_reply_ms: int = 0
@@ -168,6 +196,9 @@ class Instance:
         #: The primary itself hands over to the replica, see coordinated.py.
         self.is_coordinated = False
         self.promoted: Instance | None = None
+        self.fence: Fence | None = None
+        #: When the promoted replica was last asked to take over.
+        self.promotion_asked_ms: int = 0
         # Of a replica.
         self.primary_host = ""
         self.primary_port: int = 0

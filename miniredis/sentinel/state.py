@@ -20,6 +20,7 @@ from miniredis.sentinel.instances import (
     MonitorSettings,
     OnReply,
     Role,
+    SyncFacts,
 )
 from miniredis.sentinel.scripts import ScriptQueue
 from miniredis.sentinel.timing import Timing
@@ -256,7 +257,8 @@ class Sentinel:
         primary.failover_state = FailoverStep.NONE
         primary.failover_changed_ms = primary.failover_started_ms = 0
         primary.is_forced = primary.is_coordinated = False
-        primary.promoted = None
+        primary.promoted = primary.fence = None
+        primary.sync = SyncFacts()
         primary.run_id = b""
         primary.info = b""
         primary.info_ms = 0

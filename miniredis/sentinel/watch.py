@@ -301,6 +301,9 @@ def take_information(sentinel: Sentinel, instance: Instance, text: bytes, now_ms
     """Update a primary or replica from INFO, and correct its replication if that is wrong."""
     information = read_information(text)
     instance.info = text
+    # A primary that has lost its data no longer knows its group, but its replicas still have the writes.
+    if instance.kind != Role.PRIMARY or information.sync.is_leading or not information.sync.needed:
+        instance.sync = information.sync
     if information.run_id and information.run_id != instance.run_id:
         if instance.run_id:
             if instance.kind == Role.PRIMARY and instance.settings.reboot_down_after_ms:
@@ -352,7 +355,8 @@ def _take_replication(instance: Instance, information: Information, now_ms: int)
 def _replica_is_primary(sentinel: Sentinel, primary: Instance, replica: Instance, now_ms: int) -> None:
     """A replica reports the role of a primary: it was promoted, or is the old primary that returns after a failover."""
     if replica.is_promoted and primary.failover_state == FailoverStep.WAIT_PROMOTION:
-        failover.promoted_reports(sentinel, primary, replica, now_ms)
+        if replica.sync.is_leading or not replica.sync.takes_part():
+            failover.promoted_reports(sentinel, primary, replica, now_ms)
         return
     if replica.is_promoted or not looks_sane(sentinel, primary, now_ms):
         return

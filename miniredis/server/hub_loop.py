@@ -132,9 +132,13 @@ class Hub:
         engine = self.engine
         if engine is not None:
             engine.send_collected()
+            if engine.reply_barrier is not None:
+                engine.reply_barrier.settle()
         self.proceed_pending(with_requests=False)
         if engine is not None:
             engine.send_collected()  # a client that was unblocked may have run further commands
+            if engine.reply_barrier is not None:
+                engine.reply_barrier.settle()
 
     def linger(self) -> None:
         """Run further turns while clients send new requests within a millisecond, for at most LINGER_NS.

@@ -176,6 +176,9 @@ class SessionProtocol(Protocol):
         elif not session.decoder.is_idle() and self.factory.engine.client_limits.query_exceeded(session):
             self.out.abortConnection()
             return
+        barrier = self.factory.engine.reply_barrier
+        if barrier is not None and barrier.take(session, is_in_turn=False):
+            return
         log = self.factory.engine.log_buffer
         if log is not None and log.is_behind() and (session.out or session.closing) and not self.factory.is_busy:
             log.hold(self.port)

@@ -140,6 +140,9 @@ class SessionConnection(HubConnection):
                 self.lose()
                 return
         if session.out or session.closing:
+            barrier = self.engine.reply_barrier
+            if barrier is not None and barrier.take(session, self.hub.in_turn):
+                return
             log = self.engine.log_buffer
             if log is not None and log.is_behind() and not self.hub.is_busy:
                 log.hold(self)

@@ -103,6 +103,9 @@ class MemoryClient(Port):
             return
         while self._server.engine.proceed(session, COMMANDS_A_TURN):
             pass
+        barrier = self._server.engine.reply_barrier
+        if barrier is not None and barrier.take(session, is_in_turn=False):
+            return
         log = self._server.engine.log_buffer
         if log is not None and log.is_behind() and (session.out or session.closing):
             log.hold(self)

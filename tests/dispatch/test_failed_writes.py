@@ -42,7 +42,7 @@ class Pair:
         self.primary.engine.on_unlogged_change.append(self._count_resync)
         engine = self.replica.engine
         engine.is_replica = True
-        self.stream = PrimaryStream(engine, engine.connect(Port()), 0, lambda data: None, lambda: None)
+        self.stream = PrimaryStream(engine, engine.connect(Port()), 0, lambda data: None, lambda *request: None)
 
     @staticmethod
     def _server() -> MemoryServer:

@@ -134,7 +134,11 @@ def stream() -> tuple[MemoryServer, PrimaryStream, list[bytes], list[int]]:
     passed: list[bytes] = []
     asked: list[int] = []
     applying = PrimaryStream(
-        server.engine, server.engine.connect(Port()), 100, passed.append, lambda: asked.append(applying.applied)
+        server.engine,
+        server.engine.connect(Port()),
+        100,
+        passed.append,
+        lambda *request: asked.append(applying.applied),
     )
     return server, applying, passed, asked
 
@@ -283,7 +287,9 @@ def failing_replica() -> tuple[MemoryServer, PrimaryStream, list[str]]:
     server = MemoryServer()
     ended: list[str] = []
     server.engine.on_fatal = ended.append
-    stream = PrimaryStream(server.engine, server.engine.own_session(Port()), 100, lambda data: None, lambda: None)
+    stream = PrimaryStream(
+        server.engine, server.engine.own_session(Port()), 100, lambda data: None, lambda *request: None
+    )
     refuse_writes(server.engine, SNAPSHOTS, b"MISCONF the disk fails")
     return server, stream, ended
 
@@ -324,7 +330,9 @@ def test_replica_ignore_disk_write_errors_applies_writes_without_a_disk() -> Non
 
 def test_a_replica_applies_the_stream_when_its_own_writes_are_refused() -> None:
     server = MemoryServer()
-    stream = PrimaryStream(server.engine, server.engine.own_session(Port()), 0, lambda data: None, lambda: None)
+    stream = PrimaryStream(
+        server.engine, server.engine.own_session(Port()), 0, lambda data: None, lambda *request: None
+    )
     refuse_writes(server.engine, "replicas", b"NOREPLICAS too few")
     stream.feed(encode_command([b"SET", b"k", b"v"]))
     stream.proceed(10)

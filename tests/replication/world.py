@@ -89,9 +89,9 @@ class World(Network):
 
     def port_of(self, user: ConnectionUser) -> int:
         for node in self.nodes.values():
-            if node.replication.primary_link is user:
+            if node.engine is getattr(user, "engine", None):
                 return node.number
-        return 0  # a node that crashed
+        return getattr(user, "number", 0)  # 0 for a node that crashed
 
     def connect(self, host: str, port: int, user: ConnectionUser, timeout_s: float) -> OutgoingConnection:
         connection = Connection(self, self.port_of(user), port, user)
@@ -240,6 +240,7 @@ class WorldPort(MemoryClient):
         self.node = node
         self.connection = connection
         self.peer = b"10.0.0.1:%d" % (50000 + connection.near % 10000)
+        self.local = b"10.0.0.1:%d" % node.number
 
     def receive(self, data: bytes) -> None:
         if not self.is_closed:
@@ -471,6 +472,15 @@ class MemoryStorage(Storage):
         self.is_broken = False
         self.is_closed = False
         self.stores: list[MemoryStore] = []
+        self.state = b""
+
+    def load_state(self) -> bytes:
+        return self.state
+
+    def save_state(self, text: bytes) -> None:
+        if self.is_full:
+            raise OSError(28, "No space left on device")
+        self.state = text
 
     def open(self) -> Store:
         if self.is_closed:

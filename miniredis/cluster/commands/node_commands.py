@@ -81,6 +81,7 @@ def replicate(ctx: Context, argv: list[bytes]) -> object:
             _keep_last_copy(ctx)
             view.make_primary(view.myself)
             view.myself.shard_id = cluster.participant.membership.random_id()
+            view.world.leave_shard()
             view.world.promote()
             _empty(ctx)
             cluster.participant.announce_to(view.peers())

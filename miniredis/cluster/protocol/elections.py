@@ -7,7 +7,8 @@ A replica whose primary has failed:
          +--------(no majority in time)----------+
 
 A vote is saved to disk before it is sent, and so is the epoch of a replica's election: after a crash no node can vote
-or be a candidate twice in an epoch.
+or be a candidate twice in an epoch.  With min-sync-replicas the winner also needs a takeover within its shard, which
+replication/synchronous/group.py explains.
 """
 
 from __future__ import annotations
@@ -34,6 +35,7 @@ class Obstacle(StrEnum):
     WAITING_DELAY = "delay"
     EXPIRED = "expired"
     WAITING_VOTES = "votes"
+    WAITING_MEMBERS = "the other servers of the shard (min-sync-replicas)"
 
 
 class Action(Enum):
@@ -163,6 +165,8 @@ class Election:
             view.save_later(sync=True)
             return Action.ASK
         if len(self.voters) >= view.quorum():
+            if not world.prepare_promotion():
+                return self._blocked_by(Obstacle.WAITING_MEMBERS)
             world.log("notice", f"Failover election won: I'm the new primary, configEpoch set to {self.epoch}")
             view.myself.config_epoch = max(view.myself.config_epoch, self.epoch)
             return Action.TAKE_OVER

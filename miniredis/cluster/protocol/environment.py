@@ -74,6 +74,13 @@ class Environment:
     def keep_following(self, node: ClusterNode) -> None:
         """Called at each tick: follow again if the node's address or the server's primary has changed."""
 
+    def prepare_promotion(self) -> bool:
+        """Whether we have every write of min-sync-replicas and have fenced the primary; if not, work toward that."""
+        return True
+
+    def leave_shard(self) -> None:
+        """Our data will no longer be that of our shard."""
+
     def promote(self) -> None:
         """Stop replicating."""
 

@@ -212,6 +212,7 @@ class Participant(Heartbeats):
     def reset(self, is_hard: bool) -> None:
         """CLUSTER RESET: remove the other nodes; `is_hard`: also take a new name."""
         view = self.view
+        self.world.leave_shard()
         if view.myself.is_replica:
             view.make_primary(view.myself)
             self.world.promote()

@@ -1,0 +1,178 @@
+"""A candidate's connection to another member: asks for its state, and fences it.
+
+    REPLCONF fence GROUP:TERM     +PROMISED POSITION END LEADS ROSTER; term 0 only asks
+
+A server that does not know this option (Redis, Valkey, or miniredis without min-sync-replicas) is asked with INFO, and
+fenced by making it our replica: we do not let it synchronise before we are the primary.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import Final
+
+from miniredis.dispatch.executor import Engine
+from miniredis.formats.aof import encode_command
+from miniredis.replication.interfaces import ConnectionUser, Network
+from miniredis.replication.synchronous.members import Roster, address_of, own_name, parse_roster
+from miniredis.replication.synchronous.terms import Position, parse_position, position_of
+from miniredis.resp.numbers import parse_int64
+
+#: The start of the error with which a server rejects an option of REPLCONF.
+UNKNOWN_OPTION: Final = b"-ERR Unrecognized REPLCONF option"
+LONGEST_REPLY: Final = 1 << 20
+CONNECT_TIMEOUT_S: Final = 2.0
+
+
+@dataclass(frozen=True)
+class Testimony:
+    """What a member says about itself."""
+
+    promised: int
+    #: None if it may lack something that it has acknowledged.
+    position: Position | None
+    #: The offset of its stream; a server that has synchronised with it up to there has its position.
+    end: int
+    is_leading: bool
+    roster: Roster | None
+
+    def encode(self) -> bytes:
+        position = self.position.encode() if self.position else b"-"
+        roster = self.roster.encode() if self.roster else b"-"
+        return b"%d %s %d %d %s" % (self.promised, position, self.end, self.is_leading, roster)
+
+
+def parse_testimony(text: bytes) -> Testimony | None:
+    words = text.split(b" ")
+    if len(words) != 5:
+        return None
+    promised, end = parse_int64(words[0]), parse_int64(words[2])
+    if promised is None or end is None:
+        return None
+    return Testimony(promised, parse_position(words[1]), end, words[3] == b"1", parse_roster(words[4]))
+
+
+class Peer(ConnectionUser):
+    """After a request, `on_change` is called when `is_waiting` ends; `testimony` is then None if it is of no use."""
+
+    def __init__(
+        self, engine: Engine, network: Network, name: bytes, group: int, on_change: Callable[[], None]
+    ) -> None:
+        self.engine = engine
+        self.name = name
+        self.group = group
+        self.on_change = on_change
+        self.testimony: Testimony | None = None
+        self.is_waiting = True
+        #: Whether it does not take part in the protocol.
+        self.is_foreign = False
+        #: Our own name, as this member sees us.
+        self.our_name = b""
+        self._is_open = True
+        self._is_lent = False
+        self._received = b""
+        self._handlers: deque[Callable[[bytes], None]] = deque()
+        self._link = network.connect(*address_of(name), self, CONNECT_TIMEOUT_S)
+
+    # -- requests
+
+    def fence(self, term: int) -> None:
+        """Make it stop acknowledging to earlier primaries, and get its testimony of after that."""
+        self.testimony, self.is_waiting = None, True
+        if self.is_foreign:
+            self._follow_us(self._take_repointed)
+        else:
+            self._send([b"REPLCONF", b"fence", b"%06x:%d" % (self.group, term)], self._take_testimony)
+
+    def lend(self) -> None:
+        """Let a foreign server send us its data: as a replica without a primary it would refuse."""
+        self._is_lent = self.is_waiting = True
+        self._send(
+            [b"REPLICAOF", b"NO", b"ONE"], lambda reply: self._finish(self.testimony if reply == b"+OK" else None)
+        )
+
+    def close(self) -> None:
+        self.on_change = _nothing
+        if self._is_lent and self._is_open:
+            self._is_lent = False
+            self._follow_us(lambda reply: self.close())
+            self.engine.time.call_later(CONNECT_TIMEOUT_S, self.close)
+        elif self._is_open:
+            self._is_open = False
+            self._link.close()
+
+    def _follow_us(self, handler: Callable[[bytes], None]) -> None:
+        host, port = address_of(self.our_name)
+        self._send([b"REPLICAOF", host.encode(), b"%d" % port], handler)
+
+    def _send(self, argv: list[bytes], handler: Callable[[bytes], None]) -> None:
+        self._handlers.append(handler)
+        self._link.send(encode_command(argv))
+
+    # -- replies
+
+    def _finish(self, testimony: Testimony | None) -> None:
+        self.testimony, self.is_waiting = testimony, False
+        self.on_change()
+
+    def _take_testimony(self, reply: bytes) -> None:
+        if reply.startswith(UNKNOWN_OPTION):
+            self.is_foreign = True
+            self._send([b"INFO", b"replication"], self._take_information)
+        else:
+            self._finish(parse_testimony(reply[1:]) if reply.startswith(b"+") else None)
+
+    def _take_repointed(self, reply: bytes) -> None:
+        if reply.startswith(b"+OK"):
+            self._send([b"INFO", b"replication"], self._take_information)
+        else:
+            self._finish(None)
+
+    def _take_information(self, text: bytes) -> None:
+        fields = {name: value for name, _, value in (line.partition(b":") for line in text.splitlines())}
+        offset = parse_int64(fields.get(b"slave_repl_offset", b"")) or 0
+        # -1: it has not been connected since its start, so its data is that of some file.
+        is_witness = fields.get(b"role") == b"slave" and fields.get(b"master_link_down_since_seconds") != b"-1"
+        ids = fields.get(b"master_replid", b""), fields.get(b"master_replid2", b"")
+        position = position_of(self.group, *ids, offset) if is_witness else None
+        if fields.get(b"role") == b"master":
+            self._finish(Testimony(0, None, 0, is_leading=True, roster=None))
+        elif position is None:
+            self._finish(None)
+        else:
+            self._finish(Testimony(position.term, position, offset, is_leading=False, roster=None))
+
+    # -- the connection
+
+    def link_made(self) -> None:
+        config = self.engine.config
+        self.our_name = own_name(config, self._link.local)
+        user, password = config.text("masteruser"), config.text("masterauth")
+        if password:
+            self._send([b"AUTH", user, password] if user else [b"AUTH", password], lambda reply: None)
+        self.fence(0)
+
+    def link_received(self, data: bytes) -> None:
+        self.engine.begin_turn()
+        self._received += data
+        while self._is_open and self._handlers:
+            line, end, rest = self._received.partition(b"\r\n")
+            size = int(line[1:]) if line.startswith(b"$") and line[1:].isdigit() and len(line) < 10 else -1
+            if not end or (size >= 0 and len(rest) < size + 2):
+                break
+            reply, self._received = (line, rest) if size < 0 else (rest[:size], rest[size + 2 :])
+            self._handlers.popleft()(reply)
+        if self._is_open and len(self._received) > LONGEST_REPLY:
+            self._link.close()
+            self.link_lost("a reply is too long")
+
+    def link_lost(self, reason: str) -> None:
+        self._is_open = False
+        self.engine.begin_turn()
+        self._finish(None)
+
+
+def _nothing() -> None:
+    """A closed peer reports nothing."""

@@ -1,0 +1,323 @@
+"""Who chooses the primary in the simulation: a careless operator, real sentinels, or real cluster nodes."""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable
+from random import Random
+from typing import TYPE_CHECKING
+
+import hiredis
+
+from miniredis.cluster.cluster import Cluster
+from miniredis.cluster.host import EngineEnvironment
+from miniredis.cluster.protocol.messages import Message
+from miniredis.cluster.protocol.node import ClusterNode, Link
+from miniredis.replication.interfaces import ConnectionUser
+from miniredis.resp.encoder import encode_command
+from miniredis.resp.errors import ReplyError
+from miniredis.sentinel import failover, watch
+from miniredis.sentinel.hello import CHANNEL
+from miniredis.sentinel.instances import Instance, OnReply, Role
+from miniredis.sentinel.quorum import answer_question
+from miniredis.sentinel.state import Sentinel
+from miniredis.sentinel.state_lines import read_state
+from replication.synchronous.machines import HOST, Files, Server
+
+if TYPE_CHECKING:
+    from replication.synchronous.simulation import Simulation
+
+TICK_S = 0.1
+
+
+class Elector:
+    """The base class does nothing by itself."""
+
+    #: Ports of further machines that partitions affect.
+    ports: tuple[int, ...] = ()
+
+    def __init__(self, world: Simulation) -> None:
+        self.world = world
+        self.chance = world.faults
+
+    def first_files(self, number: int) -> Files:
+        return Files(primary=7001 if number != 7001 else 0)
+
+    def options(self) -> dict[str, str]:
+        return {}
+
+    def started(self, server: Server) -> None:
+        """A process has started."""
+
+    def is_ready(self) -> bool:
+        return True
+
+    def switch_over(self) -> None:
+        """Ask for a manual failover."""
+
+    def mend(self) -> None:
+        """Called every second after the faults are over."""
+
+
+class Operator(Elector):
+    """Promotes and repoints servers at random, whatever their state: more than any sentinel would do."""
+
+    def switch_over(self) -> None:
+        servers = self.world.running()
+        if len(servers) < 2:
+            return
+        chosen, other = self.chance.sample(servers, 2)
+        way = self.chance.randrange(4)
+        if way == 0:
+            for each in servers:
+                each.connect().call(
+                    b"FAILOVER", b"TO", HOST.encode(), b"%d" % chosen.number, b"TIMEOUT", b"300", b"FORCE"
+                )
+            return
+        _order(chosen, b"NO", b"ONE")
+        if way == 1:
+            _order(other, b"NO", b"ONE")
+        for each in servers:
+            if each is not chosen and self.chance.random() < 0.8:
+                self.world.clock.callLater(
+                    self.chance.uniform(0, 0.8), _order, each, HOST.encode(), b"%d" % chosen.number
+                )
+
+    def mend(self) -> None:
+        servers = self.world.running()
+        chosen = next((each for each in servers if each.is_leading()), self.chance.choice(servers))
+        for each in servers:
+            each.connect().call(b"FAILOVER", b"ABORT")
+            _order(each, *((b"NO", b"ONE") if each is chosen else (HOST.encode(), b"%d" % chosen.number)))
+
+
+def _order(server: Server, host: bytes, port: bytes) -> None:
+    if server.is_up and not server.is_paused:
+        commands = [[b"MULTI"], [b"REPLICAOF", host, port], [b"CONFIG", b"REWRITE"], [b"EXEC"]]
+        server.connect().send(b"".join(map(encode_command, commands)))
+
+
+# -- sentinels
+
+
+class Sentinels(Elector):
+    ports = (26001, 26002, 26003)
+
+    def __init__(self, world: Simulation) -> None:
+        super().__init__(world)
+        self.hosts = {port: SentinelHost(self, port) for port in self.ports}
+
+    def is_ready(self) -> bool:
+        primaries = [host.sentinel.primaries["m"] for host in self.hosts.values()]
+        return all(len(each.sentinels) == 2 and len(each.replicas) == self.world.count - 1 for each in primaries)
+
+    def switch_over(self) -> None:
+        host = self.hosts[self.chance.choice(self.ports)]
+        primary = host.sentinel.primaries["m"]
+        if not primary.in_failover:
+            self.chance.choice([failover.start_forced, failover.start_coordinated])(
+                host.sentinel, primary, host.now_ms()
+            )
+
+
+class SentinelHost:
+    """The environment of one sentinel."""
+
+    def __init__(self, all_sentinels: Sentinels, port: int) -> None:
+        self.all_sentinels = all_sentinels
+        self.world = all_sentinels.world
+        self.port = port
+        self.events: list[str] = []
+        self.sentinel = Sentinel(self, Random(f"{self.world.seed} {port}"), port)
+        self.sentinel.timing.set("info-period", 1000)
+        self.sentinel.timing.set("publish-period", 1000)
+        lines = f"monitor m {HOST} 7001 2\ndown-after-milliseconds m 800\nfailover-timeout m 2000"
+        read_state(self.sentinel, [line.encode().split() for line in lines.splitlines()], self.now_ms())
+        self.world.clock.callLater(self.sentinel.random.uniform(0.2, 0.3), self._tick)
+
+    def now_ms(self) -> int:
+        return 1_700_000_000_000 + round(self.world.clock.seconds() * 1000)
+
+    def _tick(self) -> None:
+        self.world.clock.callLater(TICK_S, self._tick)
+        watch.tick(self.sentinel, self.now_ms())
+
+    def answer(self, argv: list[bytes]) -> object:
+        if argv[0] == b"PUBLISH":
+            return watch.take_hello(self.sentinel, argv[2], self.now_ms())
+        if argv[0] == b"SENTINEL":
+            return answer_question(self.sentinel, argv[2].decode(), int(argv[3]), int(argv[4]), argv[5], self.now_ms())
+        return b"PONG"
+
+    def connect(self, instance: Instance, opened: Callable[[str], None], lost: Callable[[], None]) -> Channel:
+        if instance.kind == Role.SENTINEL:
+            self.world.clock.callLater(0, opened, HOST)
+            return SentinelChannel(self, self.all_sentinels.hosts[instance.address.port])
+        return ServerChannel(self, instance, opened, lost)
+
+    def subscribe(
+        self, instance: Instance, on_message: Callable[[bytes | None], None], lost: Callable[[], None]
+    ) -> Channel:
+        channel = ServerChannel(self, instance, lambda host: None, lost)
+        channel.on_push = lambda reply: on_message(reply[2] if isinstance(reply, list) else None)
+        channel.send([b"SUBSCRIBE", CHANNEL], lambda reply: None)
+        return channel
+
+    def event(self, level: str, name: str, text: str) -> None:
+        self.events.append(f"{self.world.clock.seconds():.2f} {name} {text}")
+
+    def save(self) -> None:
+        """These sentinels do not crash."""
+
+    def crash(self) -> None:
+        raise AssertionError("nobody has asked for that")
+
+
+class Channel:
+    is_closed = False
+
+    def local_host(self) -> str:
+        return HOST
+
+    def close(self) -> None:
+        self.is_closed = True
+
+
+class SentinelChannel(Channel):
+    def __init__(self, near: SentinelHost, far: SentinelHost) -> None:
+        self.near, self.far = near, far
+
+    def send(self, argv: list[bytes], on_reply: OnReply) -> None:
+        def arrive() -> None:
+            if not self.is_closed and not world.is_cut(self.near.port, self.far.port):
+                on_reply(self.far.answer(argv))
+
+        world = self.near.world
+        world.clock.callLater(world.delay(), arrive)
+
+
+class ServerChannel(Channel, ConnectionUser):
+    def __init__(
+        self, host: SentinelHost, instance: Instance, opened: Callable[[str], None], lost: Callable[[], None]
+    ) -> None:
+        self.number = host.port
+        self.opened, self.lost = opened, lost
+        self.on_push: OnReply = lambda reply: None
+        self.reader = hiredis.Reader(replyError=lambda text: ReplyError(text.encode()))
+        self.handlers: deque[OnReply] = deque()
+        self.unsent: list[bytes] | None = []
+        self.link = host.world.connect(HOST, instance.address.port, self, 1)
+
+    def send(self, argv: list[bytes], on_reply: OnReply) -> None:
+        self.handlers.append(on_reply)
+        if self.unsent is None:
+            self.link.send(encode_command(argv))
+        else:
+            self.unsent.append(encode_command(argv))
+
+    def close(self) -> None:
+        self.is_closed = True
+        self.link.close()
+
+    def link_made(self) -> None:
+        self.link.send(b"".join(self.unsent or []))
+        self.unsent = None
+        self.opened(HOST)
+
+    def link_received(self, data: bytes) -> None:
+        self.reader.feed(data)
+        while not self.is_closed and (reply := self.reader.gets()) is not False:
+            (self.handlers.popleft() if self.handlers else self.on_push)(reply)
+
+    def link_lost(self, reason: str) -> None:
+        self.lost()
+
+
+# -- the cluster
+
+
+class ClusterNodes(Elector):
+    """The servers are one shard; two further primaries without replicas have one slot each, and vote."""
+
+    ports = (7101, 7102)
+
+    def __init__(self, world: Simulation) -> None:
+        super().__init__(world)
+        self.clusters: dict[Server, Cluster] = {}
+        for port in self.ports:
+            self.started(Server(world, port, self.first_files(port), self.options()))
+
+    def options(self) -> dict[str, str]:
+        return {"cluster_enabled": "yes", "cluster_node_timeout": "800", "cluster_replica_validity_factor": "0"}
+
+    def first_files(self, number: int) -> Files:
+        slots = {7001: "1 connected 2-16383", 7101: "2 connected 0", 7102: "3 connected 1"}
+        lines = [
+            f"{port:040x} {HOST}:{port}@{port + 10000} {'myself,' if port == number else ''}"
+            + (f"master - 0 0 {slots[port]}" if port in slots else f"slave {7001:040x} 0 0 1 connected")
+            for port in (*range(7001, 7001 + self.world.count), *self.ports)
+        ]
+        return Files(nodes="\n".join([*lines, "vars currentEpoch 3 lastVoteEpoch 0\n"]).encode())
+
+    def started(self, server: Server) -> None:
+        def save(text: bytes, sync: bool) -> bool:
+            server.files.nodes = text
+            return True
+
+        def tick() -> None:
+            if server.is_up:
+                server.clock.callLater(TICK_S, tick)
+                if not server.is_paused:
+                    server.engine.begin_turn()
+                    cluster.participant.tick()
+
+        random = Random(server.engine.random.random())
+        environment = EngineEnvironment(server.engine, random, lambda node: self._connect(server, node), save)
+        cluster = self.clusters[server] = Cluster(server.engine, environment, server.files.nodes, server.number, 0)
+        cluster.view.started_ms -= 1500  # most of the wait of a new primary, which is of no interest here
+        cluster.begin()
+        server.clock.callLater(random.uniform(0, TICK_S), tick)
+
+    def _connect(self, server: Server, node: ClusterNode) -> Link | None:
+        far = self.world.nodes.get((HOST, node.port))
+        if not isinstance(far, Server) or self.world.is_cut(server.number, far.number):
+            return None
+        link, twin = BusLink(self, server, node), BusLink(self, far, None)
+        link.twin, twin.twin = twin, link
+        link.is_up = twin.is_up = True
+        server.clock.callLater(0, self.clusters[server].participant.link_up, link)
+        return link
+
+    def is_ready(self) -> bool:
+        return all(cluster.view.is_up for server, cluster in self.clusters.items() if server.is_up)
+
+    def switch_over(self) -> None:
+        way = self.chance.choice([[], [b"FORCE"], [b"TAKEOVER"]])
+        if self.world.running():
+            self.chance.choice(self.world.running()).connect().call(b"CLUSTER", b"FAILOVER", *way)
+
+
+class BusLink(Link):
+    twin: BusLink
+
+    def __init__(self, nodes: ClusterNodes, server: Server, node: ClusterNode | None) -> None:
+        super().__init__(node, round(server.clock.seconds() * 1000))
+        self.server = server
+        self.participant = nodes.clusters[server].participant
+        self.peer_ip = self.local_ip = HOST.encode()
+
+    def send(self, message: Message) -> None:
+        self.server.clock.callLater(0.003, self.twin.receive, message)
+
+    def receive(self, message: Message) -> None:
+        server = self.server
+        if not server.is_up or not self.is_up:
+            if self.twin.is_up and self.twin.server.is_up:
+                self.twin.is_up = False
+                self.twin.participant.link_lost(self.twin)
+        elif not server.is_paused and not server.world.is_cut(server.number, self.twin.server.number):
+            server.engine.begin_turn()
+            self.participant.receive(self, message)
+
+    def close(self) -> None:
+        self.is_up = False

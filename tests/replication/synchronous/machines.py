@@ -1,0 +1,212 @@
+"""Servers with min-sync-replicas on simulated machines, whose disks survive a crash, and clients that wait."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+from enum import Enum, auto
+
+from miniredis.dispatch.log_buffer import LogBuffer
+from miniredis.dispatch.port import Port
+from miniredis.formats import aof
+from miniredis.keyspace.snapshot import LOADED, SnapshotLoader, SnapshotWriter
+from miniredis.resp.encoder import encode_command
+from replication.world import Node, World
+
+HOST = "10.0.0.1"
+
+
+class Restart(Enum):
+    CRASH = auto()  # keeps the files as far as they were synced
+    STOP = auto()  # SHUTDOWN, which saves everything
+    WIPE = auto()  # loses the whole directory
+
+
+@dataclass
+class Files:
+    """The directory of one server."""
+
+    state: bytes = b""
+    snapshot: bytes = b""
+    #: The append-only file; None if there is none.
+    base: bytes | None = None
+    log: bytes = b""
+    #: The primary in its configuration file; 0 for none.
+    primary: int = 0
+    nodes: bytes = b""
+
+
+class SlowLog(LogBuffer):
+    """An append-only file under `appendfsync always`; its base and each sync take some time."""
+
+    def __init__(self, server: Server, base: bytes | None) -> None:
+        super().__init__()
+        self.server = server
+        self.written = b""
+        self.is_syncing = False
+        self.has_base = base is None
+        if base is not None:
+            server.clock.callLater(server.world.delay() * 10, self._base_written, base)
+
+    def _is_current(self) -> bool:
+        return self.server.is_up and self.server.engine.log_buffer is self
+
+    def _base_written(self, base: bytes) -> None:
+        if self._is_current():
+            self.has_base = True
+            self.server.files.base, self.server.files.log = base, self.written
+
+    def settle(self) -> None:
+        if not self.is_syncing:
+            self.is_syncing = True
+            self.server.clock.callLater(self.server.world.delay(), self._synced, self.take(), self.appended)
+
+    def _synced(self, data: bytes, offset: int) -> None:
+        self.is_syncing = False
+        if self._is_current():
+            self.written += data
+            if self.has_base:
+                self.server.files.log += data
+            self.release(offset)
+            if self.is_behind():
+                self.settle()
+
+    def durable(self) -> int:
+        return self.released if self.has_base else -1
+
+
+class Server(Node):
+    """A server that starts from its files."""
+
+    def __init__(self, world: World, number: int, files: Files, options: dict[str, str]) -> None:
+        if files.primary:
+            options = {**options, "replicaof": f"{HOST} {files.primary}"}
+        super().__init__(world, number, options)
+        world.nodes[HOST, number] = self
+        self.files = files
+        self.options = {name: value for name, value in options.items() if name != "replicaof"}
+        self.storage.state = files.state
+        self.engine.rewrite_config = self._rewrite_config
+        self.replication.prepare()
+        if options.get("appendfsync") == "always":
+            self._load_log()
+            self._open_log(None)
+            self.engine.on_data_replaced.append(lambda functions: self._open_log(self._dump()))
+        elif files.snapshot:
+            self.load(files.snapshot)
+        self.replication.begin()
+
+    def _rewrite_config(self, *words: object, **options: object) -> None:
+        configured = self.engine.config.words("replicaof")
+        self.files.primary = int(configured[1]) if configured else 0
+
+    def _dump(self) -> bytes:
+        writer = SnapshotWriter(self.engine.keyspace)
+        writer.begin([], [])
+        return b"".join(iter(writer.step, b""))
+
+    def _open_log(self, base: bytes | None) -> None:
+        engine = self.engine
+        old = engine.log_buffer
+        if old is not None:
+            engine.log_sinks.remove(old)
+            old.release(old.appended)
+        engine.log_buffer = SlowLog(self, base)
+        engine.log_sinks.append(engine.log_buffer)
+        engine.refresh_listening()
+
+    def _load_log(self) -> None:
+        engine = self.engine
+        if self.files.base:
+            loader = SnapshotLoader(engine.keyspace, drop_expired=False)
+            loader.reader.feed(self.files.base)
+            loader.reader.finish()
+            while loader.run() != LOADED:
+                pass
+        reader = aof.AofReader()
+        reader.feed(self.files.log)
+        reader.finish()
+        session = engine.own_session(Port())
+        while (event := reader.next_event()) != aof.END:
+            command = engine.commands.look_up(reader.argv) if event == aof.COMMAND else None
+            if command is not None and command.name not in (b"multi", b"exec"):
+                engine.call(session, command, reader.argv)
+        engine.effects.clear()
+        self.replication.take_logged_position(reader.sync_position)
+
+    def end(self, how: Restart) -> Files:
+        """End the process; return the files that the next one finds."""
+        if how == Restart.STOP:
+            self.replication.stop()
+            self.files.snapshot = self.save()
+            log = self.engine.log_buffer
+            if isinstance(log, SlowLog):
+                self.files.base, self.files.log = self._dump(), log.annotation
+        self.crash()
+        if how == Restart.WIPE:
+            return Files(primary=self.files.primary)
+        return replace(self.files, state=self.storage.state)
+
+    def is_leading(self) -> bool:
+        group = self.replication.group
+        return group is not None and group.commits is not None and not group.barrier.refusal
+
+    def is_witness(self) -> bool:
+        group = self.replication.group
+        return group is not None and group.ledger.position() is not None
+
+
+class Client:
+    """A connection whose replies may come later."""
+
+    def __init__(self, server: Node) -> None:
+        self.server = server
+        self.port = server.connect()
+
+    def send(self, *commands: str) -> bytes:
+        """Send commands in one piece; return what arrives at once."""
+        self.port.send(b"".join([encode_command(command.encode().split()) for command in commands]))
+        return self.port.received()
+
+    def received(self) -> bytes:
+        return self.port.received()
+
+    def call(self, *commands: str) -> bytes:
+        """Send commands, and wait for output."""
+        data = self.send(*commands)
+        for _ in range(2000):
+            if data or self.port.is_closed:
+                break
+            self.server.world.run(0.005)
+            data = self.received()
+        return data
+
+
+def formed(world: World, count: int, **options: str) -> list[Server]:
+    """A primary at port 7001 and its replicas, after all have become voters."""
+    options = {"min_sync_replicas": "1", **options}
+    servers = [Server(world, 7001 + at, Files(primary=7001 if at else 0), options) for at in range(count)]
+    world.run_until(lambda: is_settled(servers))
+    return servers
+
+
+def is_settled(servers: list[Server]) -> bool:
+    """Whether all servers follow one primary, and know each other as voters."""
+    if not all(each.replication.is_link_up() or not each.engine.is_replica for each in servers):
+        return False
+    groups = [each.replication.group for each in servers if each.replication.group is not None]
+    rosters = {group.ledger.roster for group in groups}
+    return not groups or (
+        len(rosters) == 1
+        and all(roster is not None and len(roster.voters) == len(servers) for roster in rosters)
+        and any(each.is_leading() for each in servers)
+    )
+
+
+def restart(server: Server, how: Restart) -> Server:
+    return Server(server.world, server.number, server.end(how), server.options)
+
+
+def isolate(world: World, *inside: Node) -> None:
+    """Cut these servers off from everything else."""
+    numbers = {each.number for each in inside}
+    world.cut = {(number, port) for number in numbers for _, port in world.nodes if port not in numbers}

@@ -1,0 +1,336 @@
+"""Random runs of a group with min-sync-replicas, whose clients' history must be linearizable.
+
+Clients append numbers to a list and read it, on every server that calls itself a primary, however deposed it is.  Reads
+on replicas and published numbers may be old, but must never be undone.  One seed decides the size of the group, the
+disks, who chooses the primary (electors.py), and the faults: partitions, broken connections, pauses, crashes,
+shutdowns, lost disks and manual failovers.  Then the group must serve again, unless too many servers have lost data.
+
+    python tests/replication/synchronous/simulation.py FIRST LAST      (with PYTHONPATH=.:tests)
+"""
+
+from __future__ import annotations
+
+import gc
+import sys
+from collections import Counter
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from random import Random
+
+import hiredis
+
+from history.checker import NEVER, Append, Seen, check_appends
+from replication.synchronous.electors import ClusterNodes, Elector, Operator, Sentinels
+from replication.synchronous.machines import Client, Files, Restart, Server, is_settled
+from replication.world import World
+
+FAULTS_S = 6.0
+RECOVERY_S = 40
+CLIENTS = 3
+#: (servers, min-sync-replicas)
+SHAPES = ((3, 1), (3, 1), (3, 1), (2, 1), (3, 2), (4, 1), (4, 2), (5, 2))
+ELECTORS = (Operator,) * 6 + (Sentinels, ClusterNodes)
+#: After these errors a write has certainly not happened.
+REFUSALS = ("NOREPLICAS", "MASTERDOWN", "READONLY", "LOADING", "EXECABORT", "MOVED", "CLUSTERDOWN")
+
+
+@dataclass
+class Outcome:
+    problems: list[str]
+    trace: str
+    counts: Counter[str] = field(default_factory=Counter)
+
+
+class Worker:
+    """A client that runs one operation at a time, each on a random server."""
+
+    def __init__(self, world: Simulation, number: int) -> None:
+        self.world = world
+        self.number = number
+        self.chance = Random(f"{world.seed} client {number}")
+        world.clock.callLater(0, self.begin)
+
+    def begin(self) -> None:
+        world = self.world
+        if world.is_over:
+            return
+        world.clock.callLater(self.chance.uniform(0.1, 0.5), self.begin)
+        servers = world.running()
+        on_replica = self.chance.random() < 0.15
+        servers = [each for each in servers if each.engine.is_replica == on_replica]
+        if not servers:
+            return
+        server = self.chance.choice(servers)
+        if on_replica or self.chance.random() < 0.35:
+            self.read(server)
+        else:
+            self.append(server)
+
+    def ask(self, server: Server, commands: list[str], take: Callable[[object], None]) -> None:
+        client = Client(server)
+        reader = hiredis.Reader()
+        replies: list[object] = []
+
+        def received() -> None:
+            reader.feed(client.received())
+            while (reply := reader.gets()) is not False:
+                replies.append(reply)
+                if len(replies) == len(commands) and server.is_up:
+                    take(reply)
+
+        client.port.on_output = received
+        client.send(*commands)
+
+    def read(self, server: Server) -> None:
+        world = self.world
+        began = -NEVER if server.engine.is_replica else world.now()
+
+        def take(reply: object) -> None:
+            if isinstance(reply, list):
+                world.reads.append(Seen(self.number, tuple(map(int, reply)), began, world.now()))
+
+        self.ask(server, [*world.before_read, "LRANGE list 0 -1"], take)
+
+    def append(self, server: Server) -> None:
+        world = self.world
+        world.last_value = value = world.last_value + 1
+        began = world.now()
+        world.appends[value] = Append(self.number, value, began, NEVER)
+
+        def take(reply: object) -> None:
+            if not isinstance(reply, hiredis.ReplyError):
+                world.appends[value] = Append(self.number, value, began, world.now())
+            elif str(reply).startswith(REFUSALS):
+                del world.appends[value]
+            else:
+                assert str(reply).startswith("UNCONFIRMED"), f"seed {world.seed}: {reply}"
+
+        commands = [f"RPUSH list {value}"]
+        if self.chance.random() < 0.3:
+            commands = ["MULTI", *commands, f"SPUBLISH list {value}", "EXEC"]
+        self.ask(server, commands, take)
+
+
+class Simulation(World):
+    def __init__(
+        self, seed: int, elector: type[Elector] | None, *, is_on: bool, shape: tuple[int, int] | None = None
+    ) -> None:
+        super().__init__(seed, 0.01)
+        self.seed = seed
+        self.faults = chance = Random(f"{seed} faults")
+        self.count, self.needed = shape or chance.choice(SHAPES)
+        self.is_durable = chance.random() < 0.4
+        #: Whether more servers may lose their data than the promise of availability allows.
+        self.is_reckless = chance.random() < 0.15
+        self.is_on = is_on
+        self.is_over = False
+        self.counts: Counter[str] = Counter()
+        self.appends: dict[int, Append] = {}
+        self.reads: list[Seen] = []
+        self.published: set[int] = set()
+        self.last_value = self.steps = 0
+        self.stopped: dict[int, tuple[Files, bool]] = {}
+        self.servers: dict[int, Server] = {}
+        self.clock.advance(100)
+        self.elector = (elector or chance.choice(ELECTORS))(self)
+        self.before_read = ["READONLY"] if isinstance(self.elector, ClusterNodes) else []
+        for number in range(7001, 7001 + self.count):
+            self.start(number, self.elector.first_files(number))
+        # Without sentinels or a cluster, faults also strike while the last servers join.
+        first = list(self.servers.values())[: self.needed + 1]
+        if isinstance(self.elector, Operator) and is_on and chance.random() < 0.3:
+            self.run_until(lambda: all(each.replication.group.ledger.roster for each in first))
+        else:
+            self.run_until(lambda: is_settled(self.running()) and self.elector.is_ready())
+
+    def now(self) -> int:
+        """A logical time, so that no two events are simultaneous."""
+        self.steps += 1
+        return self.steps
+
+    def running(self) -> list[Server]:
+        return [each for _, each in sorted(self.servers.items()) if each.is_up and not each.is_paused]
+
+    def start(self, number: int, files: Files) -> None:
+        options = {
+            "min_sync_replicas": str(self.needed if self.is_on else 0),
+            "sync_replication_timeout": "1500",
+            "appendfsync": "always" if self.is_durable else "everysec",
+            "repl_timeout": "3",
+            "repl_ping_replica_period": "1",
+            "repl_diskless_load": self.faults.choice(["disabled", "swapdb", "flushdb"]),
+            **self.elector.options(),
+        }
+        server = self.servers[number] = Server(self, number, files, options)
+        self.elector.started(server)
+        self.subscribe(server)
+
+    def subscribe(self, server: Server) -> None:
+        client = Client(server)
+
+        def received() -> None:
+            self.published.update(int(line) for line in client.received().split(b"\r\n") if line.isdigit())
+            if client.port.is_closed and server.is_up and not self.is_over:
+                self.clock.callLater(0.5, self.subscribe, server)
+
+        if server.is_up:
+            client.port.on_output = received
+            client.send("SSUBSCRIBE list")
+
+    # -- faults
+
+    def strike(self) -> None:
+        if self.is_over:
+            return
+        self.clock.callLater(self.faults.uniform(0.1, 1.2), self.strike)
+        faults = [self.part, self.depose, self.heal, self.break_links, self.pause, self.kill, self.kill, self.blackout]
+        self.faults.choice([*faults, self.elector.switch_over, self.elector.switch_over])()
+
+    def part(self) -> None:
+        numbers = [*self.servers, *self.elector.ports]
+        side = set(self.faults.sample(numbers, self.faults.randrange(1, len(numbers))))
+        self.cut = {(a, b) for a in side for b in numbers if b not in side}
+
+    def depose(self) -> None:
+        """Cut a primary off, alone or with one replica."""
+        primaries = [each.number for each in self.running() if not each.engine.is_replica]
+        side = {*primaries[:1], *self.faults.sample(list(self.servers), self.faults.randrange(2))}
+        self.cut = {(a, b) for a in side for b in (*self.servers, *self.elector.ports) if b not in side}
+        if isinstance(self.elector, Operator):
+            self.clock.callLater(0.3, self.elector.switch_over)
+
+    def heal(self) -> None:
+        self.cut = set()
+        for server in self.servers.values():
+            server.is_paused = False
+        for number in list(self.stopped):
+            self.revive(number)
+
+    def break_links(self) -> None:
+        for connection in list(self.connections):
+            if self.faults.random() < 0.7:
+                connection.break_now()
+
+    def pause(self) -> None:
+        self.faults.choice(list(self.servers.values())).is_paused = True
+
+    def kill(self) -> None:
+        server = self.faults.choice(list(self.servers.values()))
+        how = self.faults.choice([Restart.CRASH, Restart.CRASH, Restart.STOP, Restart.WIPE])
+        if how == Restart.WIPE and (self.is_reckless or isinstance(self.elector, ClusterNodes)):
+            how = Restart.CRASH  # a cluster node without nodes.conf is another node
+        loses = how == Restart.WIPE or (how == Restart.CRASH and not self.is_durable)
+        others = [each for each in self.servers.values() if each is not server]
+        if loses and self.is_on and not self.is_reckless and sum(map(self.lacks_data, others)) >= self.needed:
+            return
+        if server.is_up and server.is_whole() and self.faults.random() < 0.3:
+            server.files.snapshot = server.save()
+        self.end(server, how, loses=loses)
+
+    def blackout(self) -> None:
+        if self.is_durable or self.is_reckless:
+            for server in list(self.servers.values()):
+                self.end(server, Restart.CRASH, loses=not self.is_durable)
+
+    def lacks_data(self, server: Server) -> bool:
+        if not server.is_up:
+            return self.stopped[server.number][1]
+        log = server.engine.log_buffer
+        group = server.replication.group
+        is_new = group is None or group.ledger.roster is None or (log is not None and log.durable() < 0)
+        return is_new or not server.is_witness() or server.replication.primary_link.is_loading()
+
+    def end(self, server: Server, how: Restart, *, loses: bool) -> None:
+        if server.is_up:
+            self.counts[how.name.lower()] += 1
+            self.note(server)
+            loses = loses or self.lacks_data(server)
+            self.stopped[server.number] = server.end(how), loses
+            self.clock.callLater(self.faults.uniform(0, 2), self.revive, server.number)
+
+    def revive(self, number: int) -> None:
+        if number in self.stopped:
+            self.start(number, self.stopped.pop(number)[0])
+
+    def note(self, server: Server) -> None:
+        assert not server.said("Traceback"), f"seed {self.seed}: {server.story()}"
+        self.counts["terms"] += sum("is the primary of term" in text for _, text in server.logged)
+        self.counts["fetches"] += sum("Fetching the newest" in text for _, text in server.logged)
+
+    # -- the end
+
+    def finish(self) -> list[str]:
+        self.is_over = True
+        self.heal()
+        is_hopeless = self.is_on and sum(map(self.lacks_data, self.servers.values())) > self.needed
+        final = None
+        for _ in range(5 if is_hopeless else RECOVERY_S):
+            self.elector.mend()
+            self.run(1)
+            final = self.final_read()
+            if final is not None:
+                break
+        for server in self.servers.values():
+            self.note(server)
+        if final is None:
+            self.counts["without a primary"] += 1
+            if not is_hopeless:
+                return [f"no primary after {RECOVERY_S} s"]
+        else:
+            self.reads.append(final)
+        appends = list(self.appends.values())
+        self.counts["acknowledged"] = sum(each.ended != NEVER for each in appends)
+        self.counts["unknown"] = sum(each.ended == NEVER for each in appends)
+        self.counts["reads"] = len(self.reads)
+        problems = check_appends(appends, self.reads)
+        if final is not None:
+            problems += [f"{value} was published and is lost" for value in self.published - set(final.values)]
+        return problems
+
+    def final_read(self) -> Seen | None:
+        for server in self.running():
+            if not server.engine.is_replica and (server.is_leading() or not self.is_on):
+                began = self.now()
+                client = Client(server)
+                data = client.send("LRANGE list 0 -1")
+                self.run(0.2)
+                lines = (data + client.received()).split()
+                if lines and lines[0].startswith(b"*"):
+                    return Seen(0, tuple(map(int, lines[2::2])), began, self.now())
+        return None
+
+    def story(self) -> str:
+        """The state of each server, and the lines of its log without repetitions."""
+        parts = [f"{type(self.elector).__name__}, durable: {self.is_durable}, {self.counts}"]
+        for number, server in self.servers.items():
+            group = server.replication.group
+            state = dict(group.fields()) if group else {}
+            lines = list(dict.fromkeys(text for _, text in reversed(server.logged)))[20::-1]
+            parts.append("\n".join([f"{number} follows {server.replication.primary_address()}: {state}", *lines]))
+        return "\n\n".join(parts)
+
+
+def simulate(seed: int, elector: type[Elector] | None = None, *, is_on: bool = True) -> Outcome:
+    world = Simulation(seed, elector, is_on=is_on)
+    for number in range(CLIENTS):
+        Worker(world, number)
+    world.clock.callLater(0.3, world.strike)
+    world.run(FAULTS_S)
+    problems = world.finish()
+    world.counts[type(world.elector).__name__] += 1
+    return Outcome([*problems, world.story()] if problems else [], world.trace.hexdigest(), world.counts)
+
+
+def run_seed(seed: int, elector: type[Elector] | None = None) -> Counter[str]:
+    """Run one seed; an AssertionError names it if the history is not linearizable."""
+    outcome = simulate(seed, elector)
+    assert not outcome.problems, "\n".join([f"seed {seed}", *outcome.problems[:3], outcome.problems[-1]])
+    return outcome.counts
+
+
+if __name__ == "__main__":
+    totals: Counter[str] = Counter()
+    gc.set_threshold(100_000)
+    for each_seed in range(int(sys.argv[1]), int(sys.argv[2])):
+        totals += run_seed(each_seed)
+    print(dict(totals))

@@ -1,0 +1,86 @@
+"""Random runs with min-sync-replicas, see simulation.py, and single elections.  `make system` runs more seeds."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+import pytest
+
+from replication.synchronous.electors import ClusterNodes, Elector, Operator, Sentinels
+from replication.synchronous.machines import Client, Files, Server, isolate
+from replication.synchronous.simulation import Simulation, run_seed, simulate
+
+
+@pytest.mark.parametrize(
+    ("elector", "seeds"),
+    [
+        (Operator, range(4)),
+        pytest.param(Operator, range(4, 40), marks=pytest.mark.slow),
+        pytest.param(Sentinels, range(8), marks=pytest.mark.slow),
+        pytest.param(ClusterNodes, range(8), marks=pytest.mark.slow),
+    ],
+)
+def test_histories_are_linearizable(elector: type[Elector], seeds: range, count: Callable[[str, int], None]):
+    assert sum(run_seed(seed, elector)["acknowledged"] for seed in seeds) > len(seeds)
+    count("seeds", len(seeds))
+
+
+@pytest.mark.parametrize(
+    "elector", [Operator, *(pytest.param(each, marks=pytest.mark.slow) for each in (Sentinels, ClusterNodes))]
+)
+def test_the_checker_finds_lost_writes_without_the_directive(elector: type[Elector]):
+    outcomes = (simulate(seed, elector, is_on=False) for seed in range(20))
+    assert any("does not see" in problem or "is lost" in problem for each in outcomes for problem in each.problems)
+
+
+def test_equal_seeds_give_equal_runs():
+    assert simulate(7, Operator) == simulate(7, Operator)
+
+
+class PlainReplicas(Simulation):
+    """Only the first primary knows min-sync-replicas."""
+
+    def start(self, number: int, files: Files) -> None:
+        self.servers[number] = Server(self, number, files, {"min_sync_replicas": "1" if number == 7001 else "0"})
+
+
+def three_servers(kind: type[Simulation], elector: type[Elector]) -> tuple[Simulation, Server, Server, Server]:
+    """The last server lacks an acknowledged write, and the primary is cut off."""
+    world = kind(0, elector, is_on=True, shape=(3, 1))
+    world.run(1.2)
+    primary, ahead, behind = world.running()
+    ahead.call("CONFIG", "SET", "replica-priority", 200)
+    world.cut = {(primary.number, behind.number)}
+    assert Client(primary).call("SET list v") == b"+OK\r\n"
+    isolate(world, primary)
+    world.cut |= {(primary.number, port) for port in world.elector.ports}
+    return world, primary, ahead, behind
+
+
+@pytest.mark.parametrize(
+    ("kind", "elector"), [(Simulation, Sentinels), (PlainReplicas, Sentinels), (Simulation, ClusterNodes)]
+)
+def test_an_election_promotes_nobody_until_the_replica_with_the_write_is_back(
+    kind: type[Simulation], elector: type[Elector]
+):
+    world, primary, ahead, behind = three_servers(kind, elector)
+    ahead.is_paused = True
+    world.run(4)
+    assert behind.engine.is_replica
+    ahead.is_paused = False
+    world.run_until(
+        lambda: any(not each.engine.is_replica and each.info("connected_slaves") == "1" for each in (ahead, behind))
+    )
+    world.run(0.5)
+    new = behind if ahead.engine.is_replica else ahead
+    assert Client(new).call("GET list") == b"$1\r\nv\r\n"
+
+
+def test_sentinels_lift_the_fence_if_the_replica_with_the_write_must_not_be_promoted():
+    world, primary, ahead, behind = three_servers(PlainReplicas, Sentinels)
+    ahead.call("CONFIG", "SET", "replica-priority", 0)
+    hosts = world.elector.hosts.values()
+    world.run_until(lambda: any("no-good-slave" in event for host in hosts for event in host.events))
+    world.run(0.1)
+    assert any("fence-slaves" in event for host in hosts for event in host.events)
+    assert [each.replication.primary_address()[1] for each in (ahead, behind)] == [primary.number] * 2
