@@ -24,7 +24,7 @@ from commands import growth
 from oracle.servers import ServerProcess
 from system.conftest import program, start, tools_of_redis8  # noqa: F401
 from system.crowds import processor_seconds
-from system.replication_load import follow, info, until_same
+from system.replication_load import ask, follow, info, until, until_same
 
 Start = Callable[..., ServerProcess]
 ROUNDS = 15
@@ -122,6 +122,24 @@ def test_the_cost_of_a_replica(pipeline: int, start: Start, bench_row: Row) -> N
     # 20% less throughput is 25% more time for each command.
     factor = min(beside / without for without, beside in costs)
     bench_row(f"SET with a replica against without, pipeline {pipeline}", factor, 1.25)
+
+
+def test_the_cost_of_min_sync_replicas(start: Start, bench_row: Row) -> None:
+    """Fifty writers on a primary with one replica, with and without the directive in turn."""
+    primaries = []
+    for needed in ("0", "1"):
+        primary, replica = (start("--repl-diskless-sync-delay", "0", "--min-sync-replicas", needed) for _ in range(2))
+        follow(replica, primary.port)
+        until(lambda primary=primary: ask(primary, "SET", "k", "v") == b"+OK\r\n", "no writes")
+        primaries.append(primary)
+
+    def writing(server: ServerProcess) -> Callable[[], object]:
+        words = ["redis-benchmark", "-p", str(server.port), "-q", "-t", "set", "-c", "50", "-r", "1000", "-n", "50000"]
+        return lambda: subprocess.run(words, check=True, capture_output=True, timeout=120)
+
+    # 0.7 times the writes is 1.43 times the time.
+    factor = ratio(writing(primaries[1]), writing(primaries[0]), time.perf_counter)
+    bench_row("time of SET from 50 clients with min-sync-replicas 1 against without", factor, 1 / 0.7)
 
 
 def test_fairness(bench_row: Row) -> None:

@@ -161,12 +161,14 @@ REPLICATION: Final = Group(
             _COUNT,
             "0",
             "Reply only when so many replicas have the data, and fail over only without loss; 0 for never.",
+            "own",
         ),
         Directive(
             "sync-replication-timeout",
             Integer(1, INT_MAX),
             "3000",
             "Milliseconds after which a client that waits for min-sync-replicas learns that the outcome is unknown.",
+            "own",
         ),
         Directive(
             "dual-channel-replication-enabled",

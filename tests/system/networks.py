@@ -52,13 +52,17 @@ class Networks:
     def plug(self, number: int, side: int) -> None:
         ip("link", "set", self.cable(number), "master", self.bridges[side])
 
+    def enter(self, number: int) -> None:
+        """Move the calling thread to this host."""
+        with open(f"/run/netns/{self.name(number)}") as namespace:
+            assert ctypes.CDLL(None, use_errno=True).setns(namespace.fileno(), CLONE_NEWNET) == 0
+
     def connect(self, number: int, host: str, port: int) -> SocketConnection:
         """A client that runs on host `number`: a socket stays in the network it was made in."""
         found: list[SocketConnection] = []
 
         def dial() -> None:
-            with open(f"/run/netns/{self.name(number)}") as namespace:
-                assert ctypes.CDLL(None, use_errno=True).setns(namespace.fileno(), CLONE_NEWNET) == 0
+            self.enter(number)
             found.append(SocketConnection((host, port)))
 
         thread = threading.Thread(target=dial)

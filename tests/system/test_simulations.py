@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import subprocess
+import sys
 from collections.abc import Callable
 
 import pytest
@@ -53,3 +54,32 @@ def test_no_seed_breaks_the_rules(what: str, count: Callable[[str, int], None]) 
         assert process.returncode == 0, output[-5000:]
         assert output.endswith(f"{share} seeds hold\n")
     count("seeds", SEEDS)
+
+
+SYNCHRONOUS_CPU_S = 60
+SYNCHRONOUS_CODE = """
+import gc, sys, time
+from replication.synchronous.simulation import run_seed
+gc.freeze()
+gc.disable()
+seed = first = int(sys.argv[1])
+while time.process_time() < int(sys.argv[2]):
+    run_seed(seed)
+    gc.collect()
+    seed += 1
+print(seed - first)
+"""
+
+
+@pytest.mark.timeout(3000)
+def test_no_seed_loses_a_write_of_min_sync_replicas(count: Callable[[str, int], None]) -> None:
+    """As many seeds as fit in the time."""
+    done = subprocess.run(
+        [sys.executable, "-P", "-c", SYNCHRONOUS_CODE, str(FIRST), str(SYNCHRONOUS_CPU_S)],
+        env=os.environ | {"PYTHONPATH": os.pathsep.join([str(ROOT / "tests"), *sys.path])},
+        capture_output=True,
+        text=True,
+    )
+    assert done.returncode == 0, done.stderr[-10000:]
+    assert int(done.stdout) > 0
+    count("seeds", int(done.stdout))
