@@ -70,10 +70,11 @@ class Replication:
 
     def prepare_promotion(self) -> bool:
         """Whether `promote` would lose no write of min-sync-replicas; if not, work toward that while this is called."""
-        return True
+        raise NotImplementedError
 
     def leave_group(self) -> None:
         """Forget the group of min-sync-replicas, before `promote` for a server that gives up its data."""
+        raise NotImplementedError
 
     def is_following(self) -> bool:
         """Whether this server is a replica, like `engine.is_replica`."""
@@ -124,6 +125,7 @@ class Replication:
 
     def take_logged_position(self, position: bytes) -> None:
         """Called at the start with the last position annotation of the append-only file, if that was loaded."""
+        raise NotImplementedError
 
     # -- as a primary
 

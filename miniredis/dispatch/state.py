@@ -13,6 +13,7 @@ from miniredis.commands.declaration import Command
 from miniredis.config.config import Config
 from miniredis.dispatch.clients.blocking import WaitingClients
 from miniredis.dispatch.clients.client_memory import ClientMemory
+from miniredis.dispatch.clients.reply_barrier import ReplyBarrier
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.clients.watching import WatchedKeys
 from miniredis.dispatch.function_libraries import FunctionLibraries
@@ -21,7 +22,6 @@ from miniredis.dispatch.log_buffer import LogBuffer
 from miniredis.dispatch.parts import Parts
 from miniredis.dispatch.port import Log, Platform, ShutdownRequest, TimeSource
 from miniredis.dispatch.registry import CommandTable
-from miniredis.dispatch.reply_barrier import ReplyBarrier
 from miniredis.dispatch.roles import Replication
 from miniredis.dispatch.rules import Rule
 from miniredis.dispatch.sinks import EventSink, LogSink

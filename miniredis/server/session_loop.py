@@ -80,7 +80,7 @@ class SessionConnection(HubConnection):
         if self.unsent_size == 0 and not self.is_lost:
             self.watch(READABLE)
             session = self.session
-            if session is not None and not session.decoder.is_idle():
+            if session is not None and (self.has_more or not session.decoder.is_idle()):
                 self.has_more = True
                 self.hub.put_off(self)
 

@@ -35,6 +35,12 @@ class MemoryReplication(Replication):
     def follow(self, host: str, port: int) -> None:
         self.primary = (host, port)
 
+    def prepare_promotion(self) -> bool:
+        return True
+
+    def leave_group(self) -> None:
+        """There is no min-sync-replicas here."""
+
     def promote(self) -> None:
         self.primary = ("", 0)
 

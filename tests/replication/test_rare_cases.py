@@ -365,6 +365,7 @@ def test_the_replication_interface_is_abstract():
             arguments: tuple[object, ...] = {
                 "follow": ("h", 1),
                 "take_origin": ({},),
+                "take_logged_position": (b"",),
                 "acknowledged_by": (0,),
                 "begin_failover": ("", 0, False, 0),
                 "wait_for_replicas": (0, lambda: None),

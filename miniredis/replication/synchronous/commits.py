@@ -12,9 +12,9 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final
 
+from miniredis.dispatch.clients.reply_barrier import ReplyBarrier
 from miniredis.dispatch.gates import GATE_BUSY
 from miniredis.dispatch.log_buffer import after_log
-from miniredis.dispatch.reply_barrier import ReplyBarrier
 from miniredis.formats.aof import encode_command
 from miniredis.replication.primary import PING, Primary
 from miniredis.replication.replica import Replica
@@ -22,6 +22,7 @@ from miniredis.replication.synchronous.ledger import Ledger
 from miniredis.replication.synchronous.members import Roster, is_name, name_of, own_name
 
 TOO_FEW_REPLICAS: Final = b"NOREPLICAS Not enough replicas are connected for min-sync-replicas."
+TOO_FEW_DISKS: Final = TOO_FEW_REPLICAS + b" Under appendfsync always, only those with appendonly yes count."
 HEARTBEAT_MS: Final = 1000
 #: Replicas acknowledge at least once a second; one that was silent for this long and for the time limit is missing.
 SILENCE_MS: Final = 2000
@@ -133,10 +134,7 @@ class Commits:
             return self._announced < self._data_end <= committed
         if not self._is_durable or self._is_short:
             return False
-        return any(
-            not each.claim and 0 <= each.synced_offset < self._asked and each.acked_offset >= self._asked
-            for each in self._counted
-        )
+        return any(0 <= each.synced_offset < self._asked and each.acked_offset >= self._asked for each in self._counted)
 
     # -- acknowledgements
 
@@ -215,7 +213,7 @@ class Commits:
         self._is_short = roster is None or len(present & roster.voters) < self._replicas_needed(roster)
         # A voter that has just connected will count in a moment: let commands wait for it.
         may_run = roster is not None and len(heard & roster.voters) >= self._replicas_needed(roster)
-        self.barrier.refusal = b"" if may_run else TOO_FEW_REPLICAS
+        self.barrier.refusal = b"" if may_run else TOO_FEW_DISKS if self._is_durable else TOO_FEW_REPLICAS
 
     def _review_roster(self, present: set[bytes], now_ms: int) -> None:
         """Found the group, or take a step toward a roster of the replicas that are there."""

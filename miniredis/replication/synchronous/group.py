@@ -1,7 +1,7 @@
 """Synchronous replication of one server: its standing in the group, and why no acknowledged write is lost.
 
 With `min-sync-replicas N`, an offset is *committed* when the primary and N more voters have it, and output waits for
-the commit of everything that it may reveal (commits.py, dispatch/reply_barrier.py).  Sentinels, the cluster and
+the commit of everything that it may reveal (commits.py, dispatch/clients/reply_barrier.py).  Sentinels, the cluster and
 operators only choose who tries to become the primary; the servers themselves decide whether that is safe.
 
 1. *Quorum.*  A commit involves N + 1 members.  A candidate needs all but N of the members as witnesses, so at least one
@@ -33,8 +33,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final, Protocol
 
+from miniredis.dispatch.clients.reply_barrier import ReplyBarrier
 from miniredis.dispatch.gates import GATE_BUSY, GATE_SYNC
-from miniredis.dispatch.reply_barrier import ReplyBarrier
 from miniredis.replication.interfaces import Network, Storage
 from miniredis.replication.primary import Primary
 from miniredis.replication.primary_link import PrimaryLink
@@ -149,7 +149,7 @@ class Group:
                 self.takeover.advance()
         elif self.engine.is_replica and now_ms > self._wanted_until_ms:
             self._end_promotion(self.problem)
-        elif now_ms >= self._next_attempt_ms and not any(each.claim for each in self.primary.replicas):
+        elif now_ms >= self._next_attempt_ms and not any(map(self.is_fetching, self.primary.replicas)):
             self._attempt()
         self._choose_refusal()
 

@@ -11,8 +11,8 @@ import re
 from dataclasses import dataclass
 from typing import Final
 
+from miniredis.dispatch.clients.reply_barrier import ReplyBarrier
 from miniredis.dispatch.log_buffer import after_log
-from miniredis.dispatch.reply_barrier import ReplyBarrier
 from miniredis.replication.connection import LinkGuard
 from miniredis.replication.primary_link import PrimaryLink
 from miniredis.replication.synchronous.ledger import Ledger
@@ -20,7 +20,7 @@ from miniredis.replication.synchronous.members import host_in, is_name, name_of,
 from miniredis.replication.synchronous.terms import Position, parse_reign
 
 UNCONFIRMED_DATA: Final = b"MASTERDOWN Link with MASTER is down, and this replica has writes that may still be undone."
-_CLAIM: Final = re.compile(rb"sync:([0-9a-f]{6}):([0-9]{1,17}):(member|new|fetch)\Z")
+_CLAIM: Final = re.compile(rb"sync:([0-9a-f]{6}):([0-9]{1,16}):(member|new|fetch)\Z")
 
 
 @dataclass(frozen=True)

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
+from miniredis.dispatch.clients.reply_barrier import UNCONFIRMED
 from miniredis.dispatch.gates import GATE_SYNC
-from miniredis.dispatch.reply_barrier import UNCONFIRMED
 from replication.synchronous.machines import Client, Files, Server, formed, is_settled, isolate
 from replication.world import World
 

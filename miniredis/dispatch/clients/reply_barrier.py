@@ -86,8 +86,13 @@ class ReplyBarrier(Rule):
         """
         port = session.port
         has_used_data = port.has_used_data
-        if not session.out or not (has_used_data or _receives_pushes(session)):
+        if not session.out:
             return False
+        if not has_used_data and not _receives_pushes(session):
+            if session.waiting is None:
+                return False
+            port.release()  # if the log held it, the reply of the delayed command could leave with it
+            return True
         if session.waiting is None and session.drawn is None:
             port.has_used_data = False
         is_partial = port.is_in_reply or session.drawn is not None
