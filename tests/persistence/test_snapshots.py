@@ -12,6 +12,7 @@ import pytest
 
 from miniredis.config.config import Config
 from miniredis.dispatch.roles import Replication
+from miniredis.formats.aof import position_line
 from miniredis.persistence import snapshots as snapshots_module
 from miniredis.persistence import writers as writers_module
 from miniredis.persistence.child import may_fork, start_child
@@ -324,12 +325,31 @@ class Position(Replication):
     def __init__(self) -> None:
         super().__init__()
         self.taken: list[dict[bytes, bytes]] = []
+        self.logged = b""
 
     def snapshot_origin(self) -> list[tuple[bytes, bytes]]:
         return [(b"repl-id", b"a" * 40), (b"repl-offset", b"17")]
 
     def take_origin(self, aux: dict[bytes, bytes]) -> None:
         self.taken.append(aux)
+
+    def take_logged_position(self, position: bytes) -> None:
+        self.logged = position
+
+
+def test_the_last_position_in_the_log_survives_a_rewrite(start: Start, tmp_path: Path) -> None:
+    server = start(appendonly="yes")
+    for position in (b"000001:5:10", b"000001:5:20"):
+        server.engine.log_buffer.annotate(position_line(position))
+        server.client().run("INCR n")
+    server.client().run("BGREWRITEAOF")
+    server.wait_for_child()
+    server.client().run("INCR n")
+    restarted = DiskServer(tmp_path, appendonly="yes")
+    restarted.engine.replication = Position()
+    restarted.load()
+    assert restarted.engine.replication.logged == b"000001:5:20"
+    assert restarted.client().run("GET n") == b"$1\r\n3\r\n"
 
 
 def test_the_replication_offset_is_saved_and_restored(start: Start, tmp_path: Path) -> None:

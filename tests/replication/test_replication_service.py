@@ -279,3 +279,16 @@ def test_a_replica_follows_its_primary_over_real_sockets(reactor: PollReactor, t
     for _, edge, _ in servers:
         edge.stop()
     assert first.replication.replicas() != []
+
+
+def test_the_state_of_min_sync_replicas_is_a_file_for_each_port(tmp_path: Path):
+    server = MemoryServer()
+    server.engine.config.assign("dir", bytes(tmp_path))
+    storage = FileStorage(server.engine)
+    storage.save_state(b"")
+    assert storage.load_state() == b""
+    storage.save_state(b"group 000001\n")
+    assert [path.name for path in tmp_path.iterdir()] == ["sync-6379.state"]
+    assert storage.load_state() == b"group 000001\n"
+    storage.save_state(b"")
+    assert not list(tmp_path.iterdir())
