@@ -21,7 +21,6 @@ IMPORTED_AS = {
     "service-identity": {"service_identity"},
     "prometheus_client": {"prometheus_client"},
     "PyStemmer": {"Stemmer"},
-    "shapely": {"shapely", "numpy"},
 }
 #: Requirements that our code does not import, with the reason.
 NEVER_IMPORTED = {

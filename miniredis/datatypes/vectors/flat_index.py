@@ -1,30 +1,25 @@
-"""A vector index without a graph, in Python; used where native/vectors was not built.
+"""A vector index without a graph, with numpy; used where native/vectors was not built.
 
 It stores the vectors of the graph in hnsw.py too.  vector_index.py documents the methods.
 """
 
 from __future__ import annotations
 
-from array import array
 from collections.abc import Callable
-from dataclasses import dataclass
-from heapq import heappush, heapreplace
-from operator import mul
+from math import inf
 from typing import Final
 
-from miniredis.datatypes.vectors.vector_numbers import Point, VectorSpace, rounded
+import numpy
+
+from miniredis.datatypes.vectors.vector_numbers import Array, Point, VectorSpace, quietly
 
 MAX_LABELS: Final = 0x7FFFFFFF
+#: Rows are measured in blocks of this many numbers, whose copies stay in the processor's cache.
+BLOCK_NUMBERS: Final = 1 << 16
+#: More than the relative error of a sum with 32 bits.
+TOLERANCE: Final = 1e-4
 
 Neighbour = tuple[float, int]
-
-
-@dataclass(slots=True)
-class GraphNode:
-    """A vector and its links at each level, starting with level 0."""
-
-    point: Point
-    levels: list[list[int]]
 
 
 class LabelFilter:
@@ -65,19 +60,33 @@ class FlatIndexInPython:
 
     def __init__(self, dimension: int, metric: bytes, storage: bytes) -> None:
         self._space: VectorSpace = VectorSpace(dimension, metric, storage)
-        self._nodes: dict[int, GraphNode] = {}
+        #: The links of each label at each level, starting with level 0; no level without a graph.
+        self._nodes: dict[int, list[list[int]]] = {}
+        self._end: int = 0
 
     def __len__(self) -> int:
         return len(self._nodes)
 
+    @quietly
     def add(self, label: int, vector: bytes, effort: int = 0) -> None:
         if not 0 <= label < MAX_LABELS:
             raise ValueError("a label must be from 0 to 2147483646")
-        self._nodes[label] = GraphNode(self._space.read(vector), [])
+        self._put(label, self._space.read(vector), [])
+
+    def _put(self, label: int, point: Point, levels: list[list[int]]) -> None:
+        self._space.put(label, point)
+        self._nodes[label] = levels
+        self._end = max(self._end, label + 1)
 
     def remove(self, label: int) -> bool:
-        return self._nodes.pop(label, None) is not None
+        if self._nodes.pop(label, None) is None:
+            return False
+        self._space.is_used[label] = False
+        while self._end > 0 and self._end - 1 not in self._nodes:
+            self._end -= 1
+        return True
 
+    @quietly
     def search(
         self,
         query: bytes,
@@ -92,89 +101,107 @@ class FlatIndexInPython:
         if count < 1 or not self._nodes:
             return []
         chosen = None if allowed is None else LabelFilter(allowed, known, ask, effort)
-        return self._search(point, count, ef, chosen)[:count]
+        return self._search(point, count, ef, chosen)
 
     def _search(self, point: Point, count: int, ef: int, chosen: LabelFilter | None) -> list[Neighbour]:
-        return self._scan(point, count, chosen)
+        if chosen is None or chosen.known is None:
+            return self._scan(point, count, inf, None if chosen is None else chosen.allowed, 0, self._end)
+        labels = self._labels(None, 0, self._end)
+        accepted: list[int] = []
+        for label in labels[self._distances(point, labels).argsort(kind="stable")].tolist():
+            if chosen.accepts(label):
+                accepted.append(label)
+                if len(accepted) == count:
+                    break
+        return self.measured(point, accepted)
 
-    def _scan(self, point: Point, width: int, chosen: LabelFilter | None) -> list[Neighbour]:
-        found: list[Neighbour] = []
-        for label, node in self._nodes.items():
-            if chosen is not None and chosen.known is None and not chosen.accepts(label):
-                continue
-            near = (-self._space.between(point, node.point), -label)
-            if len(found) >= width and near < found[0]:
-                continue
-            if chosen is not None and chosen.known is not None and not chosen.accepts(label):
-                continue
-            if len(found) < width:
-                heappush(found, near)
-            else:
-                heapreplace(found, near)
-        return nearest_first(found)
+    def _labels(self, allowed: bytearray | None, first: int, end: int) -> Array:
+        is_wanted = self._space.is_used[first:end]
+        if allowed is not None:
+            part = bytes(allowed[first >> 3 : (end + 7) >> 3]) + b"\0"
+            bits = numpy.unpackbits(numpy.frombuffer(part, "u1"), count=(first & 7) + len(is_wanted), bitorder="little")
+            is_wanted = is_wanted & bits[first & 7 :].astype(bool)
+        return is_wanted.nonzero()[0] + first
+
+    def _distances(self, point: Point, labels: Array, is_exact: bool = False) -> Array:
+        """The distances to any number of ascending labels.  Rows that follow each other need no copy."""
+        found = numpy.empty(len(labels))
+        step = max(BLOCK_NUMBERS // self._space.dimension, 1)
+        for at in range(0, len(labels), step):
+            block = labels[at : at + step]
+            first, end = block.item(0), block.item(-1) + 1
+            rows = slice(first, end) if end - first == len(block) else block
+            found[at : at + step] = self._space.distances(point, rows, is_exact)
+        return found
+
+    def measured(self, point: Point, labels: list[int]) -> list[Neighbour]:
+        """The labels with their exact distances, nearest first."""
+        labels = sorted(labels)
+        return sorted(zip(self._distances(point, numpy.array(labels), is_exact=True).tolist(), labels, strict=True))
+
+    def _scan(
+        self, point: Point, count: int, radius: float, allowed: bytearray | None, first: int, end: int
+    ) -> list[Neighbour]:
+        labels = self._labels(allowed, first, min(end, self._end))
+        distances = self._distances(point, labels)
+        limit = (
+            min(radius, float(numpy.partition(distances, count - 1)[count - 1])) if 0 < count < len(labels) else radius
+        )
+        is_near = ~(distances > limit + TOLERANCE * max(abs(limit), 1))
+        found = [near for near in self.measured(point, labels[is_near].tolist()) if near[0] <= radius]
+        return found[:count] if count else found
 
     def within(self, query: bytes, radius: float, epsilon: float, allowed: bytearray | None) -> list[Neighbour]:
         """Measure every vector, even if there is a graph, so that none is missed."""
-        point = self._space.read(query)
-        chosen = None if allowed is None else LabelFilter(allowed, None, None, 0)
-        return [near for near in self._scan(point, max(len(self._nodes), 1), chosen) if near[0] <= radius]
+        return self.scan(query, 0, radius, allowed, 0, self._end)
 
+    @quietly
     def scan(
         self, query: bytes, count: int, radius: float, allowed: bytearray | None, first: int, end: int
     ) -> list[Neighbour]:
         if count < 0 or first < 0 or end < first:
             raise ValueError("no such part of an index: `count` or `first` is negative, or `end` is below `first`")
-        point = self._space.read(query)
-        chosen = None if allowed is None else LabelFilter(allowed, None, None, 0)
-        found: list[Neighbour] = []
-        for label in range(first, min(end, self.end())):
-            node = self._nodes.get(label)
-            if node is not None and (chosen is None or chosen.accepts(label)):
-                distance = self._space.between(point, node.point)
-                if distance <= radius:
-                    found.append((distance, label))
-        found.sort()
-        return found[:count] if count else found
+        return self._scan(self._space.read(query), count, radius, allowed, first, end)
 
     def end(self) -> int:
-        return max(self._nodes, default=-1) + 1
+        return self._end
 
+    @quietly
     def vector(self, label: int) -> bytes | None:
-        node = self._nodes.get(label)
-        return None if node is None else self._space.write(node.point)
+        return self._space.write(self._space.point(label)) if label in self._nodes else None
 
+    @quietly
     def stored(self, label: int) -> tuple[bytes, float, float] | None:
-        node = self._nodes.get(label)
-        return None if node is None else (node.point.raw, node.point.norm, node.point.range)
+        if label not in self._nodes:
+            return None
+        point = self._space.point(label)
+        return self._space.raw(point), point.norm, point.range
 
     def links(self, label: int) -> list[list[int]]:
-        node = self._nodes.get(label)
-        return [] if node is None else [list(links) for links in node.levels]
+        return [list(links) for links in self._nodes.get(label, [])]
 
+    @quietly
     def distance(self, one: int, other: int) -> float:
-        return self._space.between(self._nodes[one].point, self._nodes[other].point)
+        for label in (one, other):
+            if label not in self._nodes:
+                raise KeyError(label)
+        return float(self._space.distances(self._space.point(one), [other], is_exact=True)[0])
 
     def load(self, nodes: list[tuple[bytes, float, float, list[list[int]]]]) -> None:
         raise ValueError("the vectors or their links are corrupt")
 
     def highest_level(self) -> int:
-        return max([len(node.levels) for node in self._nodes.values()], default=1) - 1
+        return max(map(len, self._nodes.values()), default=1) - 1
 
     def memory(self) -> int:
-        """An estimate: a list holds a float and a reference for each number."""
-        return len(self._nodes) * (500 + 32 * self._space.dimension)
+        """An estimate: the rows, and about 500 bytes for the lists of a node."""
+        return len(self._nodes) * (500 + self._space.row_bytes())
 
 
+@quietly
 def project_in_python(matrix: bytes, vector: bytes) -> bytes:
     if not vector or len(vector) % 4 or len(matrix) % len(vector):
         raise ValueError("the length of the vector is not that of a row of the matrix")
-    weights = array("f", matrix)
-    numbers = array("f", vector)
-    width = len(numbers)
-    projected: list[float] = []
-    for row in range(0, len(weights), width):
-        total = 0.0
-        for product in array("f", list(map(mul, weights[row : row + width], numbers))):
-            total = rounded(total + product)
-        projected.append(total)
-    return array("f", projected).tobytes()
+    numbers = numpy.frombuffer(vector, "f4")
+    products = numpy.frombuffer(matrix, "f4").reshape(-1, len(numbers)) * numbers
+    return bytes((products.cumsum(axis=1, dtype="f4")[:, -1] + numpy.float32(0)).tobytes())  # summed in order, from 0

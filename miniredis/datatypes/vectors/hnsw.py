@@ -1,4 +1,4 @@
-"""HNSW in Python: a graph of vectors in levels, for approximate nearest neighbours; used where C was not built.
+"""HNSW in Python with numpy: a graph of vectors in levels, for approximate nearest neighbours; used without C.
 
 Source: Malkov and Yashunin, "Efficient and robust approximate nearest neighbor search using Hierarchical Navigable
 Small World graphs" (2016).  Each node is in level 0, and in each higher one with the chance 1 / m.  A search descends
@@ -15,27 +15,35 @@ Departures from the paper:
 - A search compares all vectors if it wants many of them, or if its filter allows few.
 
 native/vectors/vector_links.h and vector_graph.h are the same in C, with the same names: the same vectors give the same
-graph.  vector_index.py documents the methods.
+graph, up to LARGE_GRAPH nodes.  From there on a search without a filter visits many nodes at once (`BeamSearch`), to
+measure all their neighbours with one call of numpy.  vector_index.py documents the methods.
 """
 
 from __future__ import annotations
 
-from heapq import heappop, heappush
+from heapq import heappop, heappush, heapreplace
+from itertools import chain
 from typing import Final
+
+import numpy
 
 from miniredis.datatypes.vectors.flat_index import (
     MAX_LABELS,
     FlatIndexInPython,
-    GraphNode,
     LabelFilter,
     Neighbour,
     nearest_first,
 )
-from miniredis.datatypes.vectors.vector_numbers import Point, VectorSpace
+from miniredis.datatypes.vectors.vector_numbers import Array, Point, quietly
 
 HIGHEST_LEVEL: Final = 16
 #: At most this many neighbours of a node are compared with each other.
 MANY: Final = 64
+#: So many neighbours are compared with the others in one call.
+AT_ONCE: Final = 12
+LARGE_GRAPH: Final = 1000
+#: In a large graph, a search visits up to this many nodes at once.
+MAX_BEAM: Final = 64
 WORD: Final = (1 << 64) - 1
 
 
@@ -54,18 +62,20 @@ class VectorIndexInPython(FlatIndexInPython):
 
     # -- changing
 
+    @quietly
     def add(self, label: int, vector: bytes, effort: int = 0) -> None:
         if not 0 <= label < MAX_LABELS:
             raise ValueError("a label must be from 0 to 2147483646")
         point = self._space.read(vector)
         self.remove(label)
         level = self._draw_level()
-        self._nodes[label] = GraphNode(point, [[] for _ in range(level + 1)])
+        self._put(label, point, [[] for _ in range(level + 1)])
         if self._entry >= 0:
             self._link_node(label, effort or self._effort)
-        if self._entry < 0 or level >= len(self._nodes[self._entry].levels):
+        if self._entry < 0 or level >= len(self._nodes[self._entry]):
             self._entry = label
 
+    @quietly
     def remove(self, label: int) -> bool:
         """Delete a node and repair the graph around it; `take_out` in C.
 
@@ -74,19 +84,20 @@ class VectorIndexInPython(FlatIndexInPython):
         3. If it was the entry, take a neighbour at its top level, or else the highest node.
         4. Link a neighbour that has no link left at some level as if it were new.
         """
-        gone = self._nodes.pop(label, None)
+        gone = self._nodes.get(label)
         if gone is None:
             return False
-        for level in range(len(gone.levels) - 1, -1, -1):
-            for other in gone.levels[level]:
-                drop_link(self._nodes[other].levels[level], label)
-            self._join(gone.levels[level], level)
+        super().remove(label)
+        for level in range(len(gone) - 1, -1, -1):
+            for other in gone[level]:
+                drop_link(self._nodes[other][level], label)
+            self._join(gone[level], level)
         if self._entry == label:
-            top = gone.levels[-1]
+            top = gone[-1]
             self._entry = top[0] if top else self._highest_but(label)
-        for level in range(len(gone.levels) - 1, -1, -1):
-            for other in gone.levels[level]:
-                if not self._nodes[other].levels[level] and len(self._nodes) > 1:
+        for level in range(len(gone) - 1, -1, -1):
+            for other in gone[level]:
+                if not self._nodes[other][level] and len(self._nodes) > 1:
                     self._link_node(other, self._effort)
         return True
 
@@ -95,19 +106,14 @@ class VectorIndexInPython(FlatIndexInPython):
         for label, (raw, norm, range_, levels) in enumerate(nodes):
             if len(raw) != self._space.stored_bytes or not 1 <= len(levels) <= HIGHEST_LEVEL + 1:
                 raise ValueError("the vectors or their links are corrupt")
-            self._nodes[label] = GraphNode(
-                Point(raw, norm, range_, self._space.kind), [sorted(each) for each in levels]
-            )
-            if self._entry < 0 or len(levels) > len(self._nodes[self._entry].levels):
+            self._put(label, self._space.from_raw(raw, norm, range_), [sorted(each) for each in levels])
+            if self._entry < 0 or len(levels) > len(self._nodes[self._entry]):
                 self._entry = label
         both_ways = {
-            (one, other, at)
-            for one, node in self._nodes.items()
-            for at, links in enumerate(node.levels)
-            for other in links
+            (one, other, at) for one, node in self._nodes.items() for at, links in enumerate(node) for other in links
         }
         for label, node in self._nodes.items():
-            for level, links in enumerate(node.levels):
+            for level, links in enumerate(node):
                 if len(links) > (most if level == 0 else 2 * self._m) or len(set(links)) < len(links) or label in links:
                     raise ValueError("the vectors or their links are corrupt")
                 for other in links:
@@ -132,20 +138,20 @@ class VectorIndexInPython(FlatIndexInPython):
         best = -1
         highest = 0
         for each in sorted(self._nodes):
-            if each != label and len(self._nodes[each].levels) > highest:
-                highest = len(self._nodes[each].levels)
+            if each != label and len(self._nodes[each]) > highest:
+                highest = len(self._nodes[each])
                 best = each
         return best
 
     def _link_node(self, label: int, effort: int) -> None:
         """Find neighbours for a node at each of its levels and link them; it must not be the only node."""
-        node = self._nodes[label]
+        node, point = self._nodes[label], self._space.point(label)
         entry = self._highest_but(label) if self._entry == label else self._entry
-        level = min(len(node.levels), len(self._nodes[entry].levels)) - 1
+        level = min(len(node), len(self._nodes[entry])) - 1
         self._hidden = label
-        near = self._enter(node.point, entry, level)
+        near = self._enter(point, entry, level)
         while level >= 0:
-            found = self._search_level(node.point, near, effort, level, None)
+            found = self._search_level(point, near, effort, level, None)
             if found:
                 near = found[0]
             self._choose_links(label, found, level)
@@ -154,61 +160,73 @@ class VectorIndexInPython(FlatIndexInPython):
 
     def _choose_links(self, label: int, found: list[Neighbour], level: int) -> None:
         """Link a node to near nodes in different directions, then, if it has few links, to any other near ones."""
-        links = self._nodes[label].levels[level]
+        links = self._nodes[label][level]
         most = self._m if level else 2 * self._m
-        for is_needed in (False, True):
-            for at, (distance, near) in enumerate(found):
-                if len(links) >= (self._m // 2 if is_needed else self._m):
-                    break
-                if not is_needed and at > 0 and self._are_copies(found[at], found[at - 1]):
-                    continue
-                if near == label or near in links or (not is_needed and self._is_behind(near, distance, links)):
-                    continue
-                back = self._nodes[near].levels[level]
-                if len(back) >= most and not self._make_place(near, (distance, label), level, is_needed):
-                    continue
-                links.append(near)
-                back.append(label)
+        ahead = numpy.arange(len(found))  # the places of the candidates that are not behind a link
+        distances, labels = numpy.array([near[0] for near in found]), numpy.array([near[1] for near in found], int)
+
+        def drop_those_behind(link: int) -> Array:
+            """A search reaches a node from a link that is nearer to it; of equal vectors one link is enough."""
+            to_link = self._space.distances(self._space.point(link), labels[ahead])
+            return ahead[(to_link >= distances[ahead]) & (to_link != 0)]
+
+        def link(near: Neighbour, is_needed: bool) -> bool:
+            distance, other = near
+            back = self._nodes[other][level]
+            if other == label or other in links:
+                return False
+            if len(back) >= most and not self._make_place(other, (distance, label), level, is_needed):
+                return False
+            links.append(other)
+            back.append(label)
+            return True
+
+        for other in links:
+            ahead = drop_those_behind(other)
+        while len(ahead) and len(links) < self._m:
+            at, ahead = ahead.item(0), ahead[1:]
+            if not (at > 0 and self._are_copies(found[at], found[at - 1])) and link(found[at], is_needed=False):
+                ahead = drop_those_behind(found[at][1])
+        for near in found:
+            if len(links) >= self._m // 2:
+                break
+            link(near, is_needed=True)
 
     def _are_copies(self, one: Neighbour, other: Neighbour) -> bool:
         """Whether two nodes with their distances from a third one have the same vector.
 
         Their own distance does not tell: it is not 0 for inner products, nor for cosines after rounding.
         """
-        return one[0] == other[0] and self._nodes[one[1]].point.raw == self._nodes[other[1]].point.raw
+        return one[0] == other[0] and self._space.are_equal(one[1], other[1])
 
-    def _is_behind(self, far: int, distance: float, others: list[int]) -> bool:
-        """Whether one of the `others` is nearer to the node `far` than `distance`, so that a search can reach it from
-        there.
-
-        Of several equal vectors one link is enough; the others should lead elsewhere.
-        """
-        point = self._nodes[far].point
-        for other in others:
-            to_other = self._space.between(point, self._nodes[other].point)
-            if to_other < distance or to_other == 0:
-                break
-        else:
-            return False
-        return True
+    def _from(self, label: int, others: list[int]) -> list[float]:
+        """The distances from a node to others."""
+        found: list[float] = self._space.distances(self._space.point(label), others).tolist() if others else []
+        return found
 
     def _make_place(self, owner: int, fresh: Neighbour, level: int, is_needed: bool) -> bool:
         """Remove a link of a full node to make room for one to `fresh`; True if that is possible."""
-        point = self._nodes[owner].point
-        links = self._nodes[owner].levels[level]
-        near = [(self._space.between(point, self._nodes[label].point), label) for label in links]
+        links = self._nodes[owner][level]
+        near = list(zip(self._from(owner, links), links, strict=True))
         near.append(fresh)
         near.sort()
+        to_nearer: dict[int, list[float]] = {}
         for at in range(len(near) - 1, 0, -1):
             distance, far = near[at]
-            back = self._nodes[far].levels[level]
+            back = self._nodes[far][level]
             if is_needed if far == fresh[1] else len(back) <= self._m // 2:
                 continue
-            for other in near[: min(at, MANY)]:
+            nearer = near[: min(at, MANY)]
+            if nearer[0][0] == distance and all(self._are_copies(near[at], other) for other in nearer):
+                to_nearer[far] = [0.0] * len(nearer)
+            elif far not in to_nearer:
+                next_ones = [each[1] for each in near[max(at + 1 - AT_ONCE, 1) : at + 1]]
+                rows = self._space.between(next_ones, [other[1] for other in nearer])
+                to_nearer.update(zip(next_ones, rows, strict=True))
+            for other, to_other in zip(nearer, to_nearer[far], strict=False):
                 by = other[1]
-                to_other = 0.0
-                if not self._are_copies(near[at], other):
-                    to_other = self._space.between(self._nodes[far].point, self._nodes[by].point)
+                if other[0] == distance and self._are_copies(near[at], other):
+                    to_other = 0.0
                 if to_other >= distance and to_other > 0:
                     continue
                 if far == fresh[1]:
@@ -217,7 +235,7 @@ class VectorIndexInPython(FlatIndexInPython):
                     drop_link(links, far)
                     drop_link(back, owner)
                     return True
-        own = self._nodes[fresh[1]].levels[level]
+        own = self._nodes[fresh[1]][level]
         if not is_needed or len(own) + 2 > (self._m if level else 2 * self._m):
             return False
         # `owner` is full, but `fresh` has room: it is put between `owner` and one of its neighbours.
@@ -226,9 +244,9 @@ class VectorIndexInPython(FlatIndexInPython):
             at -= 1
         far = near[at][1]
         drop_link(links, far)
-        drop_link(self._nodes[far].levels[level], owner)
+        drop_link(self._nodes[far][level], owner)
         own.append(far)
-        self._nodes[far].levels[level].append(fresh[1])
+        self._nodes[far][level].append(fresh[1])
         return True
 
     def _join(self, labels: list[int], level: int) -> None:
@@ -241,12 +259,11 @@ class VectorIndexInPython(FlatIndexInPython):
         groups = list(range(count))
         pairs: list[tuple[float, int]] = []
         for one in range(count):
-            node = self._nodes[labels[one]]
-            for other in range(one + 1, min(count, one + MANY + 1)):
-                if labels[other] in node.levels[level]:
+            linked = self._nodes[labels[one]][level]
+            for other, distance in enumerate(self._from(labels[one], labels[one + 1 : one + MANY + 1]), one + 1):
+                if labels[other] in linked:
                     groups[group_of(groups, one)] = group_of(groups, other)
                 else:
-                    distance = self._space.between(node.point, self._nodes[labels[other]].point)
                     pairs.append((distance, one * count + other))
         pairs.sort()
         most = self._m if level else 2 * self._m
@@ -255,8 +272,8 @@ class VectorIndexInPython(FlatIndexInPython):
             for _, pair in pairs:
                 first = labels[pair // count]
                 second = labels[pair % count]
-                links = self._nodes[first].levels[level]
-                back = self._nodes[second].levels[level]
+                links = self._nodes[first][level]
+                back = self._nodes[second][level]
                 if len(links) >= most or len(back) >= most or second in links:
                     continue
                 group = group_of(groups, pair // count)
@@ -274,46 +291,49 @@ class VectorIndexInPython(FlatIndexInPython):
     def _search(self, point: Point, count: int, ef: int, chosen: LabelFilter | None) -> list[Neighbour]:
         width = min(max(count, ef), len(self._nodes))
         if ef < 0:
-            return self._scan(point, count, chosen)
+            return super()._search(point, count, ef, chosen)
         if chosen is None or chosen.known is None:
             # Measuring all vectors is faster if most of them are wanted, or if few are allowed.
             if width >= len(self._nodes) // 8:
-                return self._scan(point, count, chosen)
+                return super()._search(point, count, ef, chosen)
             allowed = len(self._nodes) if chosen is None else int.from_bytes(chosen.allowed, "little").bit_count()
             if chosen is not None and allowed * allowed <= 10 * width * len(self._nodes):
-                return self._scan(point, count, chosen)
-        return self._search_level(point, self._enter(point, self._entry, 0), width, 0, chosen)
+                return super()._search(point, count, ef, chosen)
+        found = self._search_level(point, self._enter(point, self._entry, 0), width, 0, chosen)
+        return self.measured(point, [label for _, label in found[:count]])
 
     def _enter(self, point: Point, entry: int, level: int) -> Neighbour:
         """The node nearest to `point` that a search through the levels above `level` finds."""
-        near = (self._space.between(point, self._nodes[entry].point), entry)
-        for above in range(len(self._nodes[entry].levels) - 1, level, -1):
-            while True:
-                best = near
-                for label in self._nodes[near[1]].levels[above]:
-                    each = (self._space.between(point, self._nodes[label].point), label)
-                    if each[0] < best[0] and label != self._hidden:
-                        best = each
-                if best[1] == near[1]:
+        near = (float(self._space.distances(point, [entry])[0]), entry)
+        for above in range(len(self._nodes[entry]) - 1, level, -1):
+            while links := [label for label in self._nodes[near[1]][above] if label != self._hidden]:
+                distances = self._space.distances(point, links)
+                best = int(distances.argmin())
+                if not distances[best] < near[0]:
                     break
-                near = best
+                near = (float(distances[best]), links[best])
         return near
 
     def _search_level(
         self, point: Point, start: Neighbour, width: int, level: int, chosen: LabelFilter | None
     ) -> list[Neighbour]:
         """The `width` nearest nodes of a level, nearest first."""
-        search = GraphSearchInPython(self._nodes, self._space, point, width, level, chosen)
+        search = self._new_search(point, width, level, chosen)
         search.begin(start, self._hidden)
         search.step(MAX_LABELS)
-        return search.found(0)
+        return search.nearest()
 
+    def _new_search(self, point: Point, width: int, level: int, chosen: LabelFilter | None) -> GraphSearchInPython:
+        kind = BeamSearch if len(self._nodes) > LARGE_GRAPH and chosen is None else GraphSearchInPython
+        return kind(self, point, width, level, chosen)
+
+    @quietly
     def begin(
         self, query: bytes, width: int, radius: float, epsilon: float, allowed: bytearray | None
     ) -> GraphSearchInPython:
         point = self._space.read(query)
         chosen = None if allowed is None else LabelFilter(allowed, None, None, 0)
-        search = GraphSearchInPython(self._nodes, self._space, point, width, 0, chosen)
+        search = self._new_search(point, width, 0, chosen) if width else GraphSearchInPython(self, point, 0, 0, None)
         if width and self._nodes:
             search.begin(self._enter(point, self._entry, 0), self._hidden)
         elif not width:
@@ -325,22 +345,16 @@ class GraphSearchInPython:
     """A search for the `width` nearest nodes of a level."""
 
     def __init__(
-        self,
-        nodes: dict[int, GraphNode],
-        space: VectorSpace,
-        point: Point,
-        width: int,
-        level: int,
-        chosen: LabelFilter | None,
+        self, graph: VectorIndexInPython, point: Point, width: int, level: int, chosen: LabelFilter | None
     ) -> None:
-        self._nodes = nodes
-        self._space: VectorSpace = space
+        self._graph = graph
         self._point = point
         self._width: int = width
         self._level: int = level
         self._chosen = chosen
         self._visited: set[int] = set()
         self._open: list[Neighbour] = []
+        #: A heap of the nearest nodes so far, negated, so that the farthest is on top.
         self._found: list[Neighbour] = []
 
     def begin(self, start: Neighbour, hidden: int) -> None:
@@ -354,10 +368,9 @@ class GraphSearchInPython:
         """Set the result of a search that needs no steps."""
         self._found = [(-distance, -label) for distance, label in found]
 
+    @quietly
     def step(self, nodes: int) -> bool:
-        open_ = self._open
-        found = self._found
-        chosen = self._chosen
+        open_, found, chosen = self._open, self._found, self._chosen
         looked_at = 1
         while open_:
             near = open_[0]
@@ -369,27 +382,69 @@ class GraphSearchInPython:
                 break
             looked_at += 1
             heappop(open_)
-            node = self._nodes.get(near[1])
-            if node is None:
-                continue  # removed since the last step
-            for label in node.levels[self._level]:
-                if label in self._visited:
-                    continue
-                self._visited.add(label)
-                distance = self._space.between(self._point, self._nodes[label].point)
+            levels = self._graph._nodes.get(near[1])  # None if it was removed since the last step
+            fresh = [label for label in levels[self._level] if label not in self._visited] if levels else []
+            if not fresh:
+                continue
+            self._visited.update(fresh)
+            for distance, label in zip(self._graph._space.distances(self._point, fresh).tolist(), fresh, strict=True):
                 # An equal distance is no progress: the search would walk through all copies of a vector.
                 if len(found) >= self._width and -distance <= found[0][0]:
                     continue
                 heappush(open_, (distance, label))
                 if chosen is None or chosen.accepts(label):
-                    heappush(found, (-distance, -label))
-                    if len(found) > self._width:
-                        heappop(found)
+                    (heappush if len(found) < self._width else heapreplace)(found, (-distance, -label))
         return False
 
+    def nearest(self) -> list[Neighbour]:
+        return nearest_first(self._found)
+
+    @quietly
     def found(self, count: int) -> list[Neighbour]:
-        near = [each for each in nearest_first(self._found) if each[1] in self._nodes]
-        return near[:count] if count else near
+        labels = [label for _, label in self.nearest() if label in self._graph._nodes]
+        return self._graph.measured(self._point, labels[:count] if count else labels)
+
+
+class BeamSearch(GraphSearchInPython):
+    """Visits the nearest unvisited candidates together, and keeps all in sorted arrays; the beam of DiskANN (2019)."""
+
+    def begin(self, start: Neighbour, hidden: int) -> None:
+        self._distances, self._labels = numpy.array([start[0]]), numpy.array([start[1]])
+        self._is_open = numpy.ones(1, bool)
+        self._is_fresh = numpy.ones(self._graph.end(), bool)
+        self._is_fresh[[start[1], hidden if hidden >= 0 else start[1]]] = False
+
+    @quietly
+    def step(self, nodes: int) -> bool:
+        graph, level = self._graph._nodes, self._level
+        added = self._graph.end() - len(self._is_fresh)
+        if added > 0:
+            self._is_fresh = numpy.concatenate((self._is_fresh, numpy.ones(added, bool)))
+        beam = min(max(self._width // 3, 4), MAX_BEAM)
+        while len(places := self._is_open.nonzero()[0][:beam]):
+            if nodes <= 0:
+                return True
+            nodes -= len(places)
+            self._is_open[places] = False
+            links = [graph[label][level] for label in self._labels[places].tolist() if label in graph]
+            linked = numpy.fromiter(chain.from_iterable(links), numpy.intp)
+            linked = linked[self._is_fresh[linked]]
+            if len(linked):
+                linked.sort()
+                fresh = linked[numpy.concatenate(([True], linked[1:] != linked[:-1]))]
+                self._is_fresh[fresh] = False
+                self._merge(fresh, self._graph._space.distances(self._point, fresh))
+        return False
+
+    def _merge(self, labels: Array, distances: Array) -> None:
+        """The sort is stable, so an equal distance displaces no candidate: copies of a vector are no progress."""
+        distances = numpy.concatenate((self._distances, distances))
+        best = distances.argsort(kind="stable")[: self._width]
+        self._distances, self._labels = distances[best], numpy.concatenate((self._labels, labels))[best]
+        self._is_open = numpy.concatenate((self._is_open, numpy.ones(len(labels), bool)))[best]
+
+    def nearest(self) -> list[Neighbour]:
+        return list(zip(self._distances.tolist(), self._labels.tolist(), strict=True))
 
 
 def group_of(groups: list[int], place: int) -> int:

@@ -1,7 +1,7 @@
 """Indexes of vectors by label: find the nearest ones, or all within a radius, exactly or with a graph (HNSW).
 
 `VectorIndex` has a graph; `FlatIndex` measures every vector.  The C versions (native/vectors/vectors.c) are used if
-they were built.  They are hundreds of times as fast as the classes in Python and return the same results.
+they were built.  Otherwise flat_index.py and hnsw.py do the same with numpy, which is imported only then.
 
 No library is used because vector sets need deletion, filters that run during a search, one byte or one bit per number,
 and access to the links, which are part of Redis's files.  usearch and hnswlib cannot read or write links, and only mark
@@ -13,10 +13,10 @@ the same recall of 0.98.
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
+from importlib import import_module
 from typing import Final, Protocol
 
-from miniredis.datatypes.vectors.flat_index import FlatIndexInPython, project_in_python
-from miniredis.datatypes.vectors.hnsw import VectorIndexInPython
 from miniredis.native import from_native, native_module
 
 #: The highest number of dimensions of a vector.
@@ -119,10 +119,20 @@ class Graph(Vectors, Protocol):
         """Begin a search of the graph with `width` candidates; 0: for all vectors within the radius."""
 
 
+def _call_twin(module: str, name: str, *arguments: object) -> object:
+    return getattr(import_module(f"miniredis.datatypes.vectors.{module}"), name)(*arguments)
+
+
 IS_NATIVE: Final = native_module("vectors") is not None
 #: (dimension, metric, storage, m=16, ef_construction=200): a node has up to 2 * m links.
-VectorIndex: Final[Callable[..., Graph]] = from_native("vectors", "VectorIndex", VectorIndexInPython)
+VectorIndex: Final[Callable[..., Graph]] = from_native(
+    "vectors", "VectorIndex", partial(_call_twin, "hnsw", "VectorIndexInPython")
+)
 #: (dimension, metric, storage)
-FlatIndex: Final[Callable[..., Vectors]] = from_native("vectors", "FlatIndex", FlatIndexInPython)
+FlatIndex: Final[Callable[..., Vectors]] = from_native(
+    "vectors", "FlatIndex", partial(_call_twin, "flat_index", "FlatIndexInPython")
+)
 #: (matrix, vector): multiply each row of the matrix with the vector; all are bytes of 32-bit floats.
-project: Final[Callable[[bytes, bytes], bytes]] = from_native("vectors", "project", project_in_python)
+project: Final[Callable[[bytes, bytes], bytes]] = from_native(
+    "vectors", "project", partial(_call_twin, "flat_index", "project_in_python")
+)

@@ -1,163 +1,212 @@
-"""Storage formats of vectors, and distances, in Python; see datatypes/vectors/vector_index.py.
+"""Storage formats of vectors, and distances, with numpy; see datatypes/vectors/vector_index.py.
 
-Numbers are rounded to 32 bits where the C code and Redis use floats, so that scores and files are the same.
+The vectors of an index are the rows of one matrix, so that one call measures many.  Numbers are rounded to 32 bits
+where the C code and Redis use floats, so that scores and files are the same.  Rows are multiplied one by one, or a few
+with a few: for a large matrix BLAS would start threads, and may round equal rows differently.
 """
 
 from __future__ import annotations
 
-import struct
-from array import array
+from collections.abc import Callable
+from dataclasses import dataclass
+from functools import wraps
 from math import inf, sqrt
-from operator import mul
-from typing import Final
+from typing import Any, Final, ParamSpec, TypeAlias, TypeVar
 
-KINDS: Final = (b"f32", b"f64", b"f16", b"bf16", b"q8", b"bin")
+import numpy
+
+Array: TypeAlias = Any
+#: The type of the matrix for each storage format; a bit is stored as 1 or -1.
+ROW_TYPES: Final = {b"f32": "f4", b"f64": "f8", b"f16": "f4", b"bf16": "f4", b"q8": "i1", b"bin": "i1"}
 METRICS: Final = (b"COSINE", b"L2", b"IP")
+MAX_HALF: Final = 65504.0
+_STEPS: Final = numpy.float32(127)
+_Arguments = ParamSpec("_Arguments")
+_Result = TypeVar("_Result")
 
 
-def unpack_numbers(data: bytes, kind: bytes) -> list[float]:
+def quietly(function: Callable[_Arguments, _Result]) -> Callable[_Arguments, _Result]:
+    """Decorates what computes: overflows and NaN are valid in vectors, and need no warning."""
+
+    @wraps(function)
+    def run(*arguments: _Arguments.args, **keywords: _Arguments.kwargs) -> _Result:
+        with numpy.errstate(all="ignore"):
+            return function(*arguments, **keywords)
+
+    return run
+
+
+def unpack_numbers(data: bytes, kind: bytes) -> Array:
     """Decode a vector from the format used by callers."""
-    if kind == b"f64":
-        return list(array("d", data))
     if kind == b"f16":
-        return list(struct.unpack(f"{len(data) // 2}e", data))
+        return numpy.frombuffer(data, "f2").astype("f4")
     if kind == b"bf16":
-        return list(array("f", b"".join([b"\0\0" + data[at : at + 2] for at in range(0, len(data), 2)])))
-    return list(array("f", data))
+        return (numpy.frombuffer(data, "u2").astype("u4") << 16).view("f4")
+    return numpy.frombuffer(data, "f8" if kind == b"f64" else "f4")
 
 
-def pack_numbers(numbers: list[float], kind: bytes) -> bytes:
-    if kind == b"f64":
-        return array("d", numbers).tobytes()
+def pack_numbers(numbers: Array, kind: bytes) -> bytes:
     if kind == b"f16":
-        return struct.pack(f"{len(numbers)}e", *[min(max(number, -65504.0), 65504.0) for number in numbers])
-    if kind == b"bf16":
-        words = array("I", array("f", numbers).tobytes())
-        return array("H", [(word + 0x7FFF + (word >> 16 & 1)) >> 16 & 0xFFFF for word in words]).tobytes()
-    return array("f", numbers).tobytes()
+        numbers = numbers.clip(-MAX_HALF, MAX_HALF).astype("f2")
+    elif kind == b"bf16":
+        words = numbers.astype("f4").view("u4")
+        numbers = ((words + 0x7FFF + (words >> 16 & 1)) >> 16).astype("u2")
+    else:
+        numbers = numbers.astype("f8" if kind == b"f64" else "f4")
+    return bytes(numbers.tobytes())
 
 
-def rounded(number: float) -> float:
-    """Round to the nearest 32-bit float."""
-    return array("f", [number])[0]
-
-
-def length_of(numbers: list[float]) -> float:
-    """The length of a vector, summed in groups of four as in Redis; 1 for a vector of zeros."""
-    squares = array("f", [number * number for number in numbers])
-    total = 0.0
+def length_of(numbers: Array) -> float:
+    """The length of a vector of 32-bit floats, summed in groups of four as in Redis; 1 for a vector of zeros."""
+    squares = numbers * numbers
     whole = len(squares) // 4 * 4
-    for at in range(0, whole, 4):
-        four = rounded(rounded(squares[at] + squares[at + 1]) + squares[at + 2])
-        total = rounded(total + rounded(four + squares[at + 3]))
-    for at in range(whole, len(squares)):
-        total = rounded(total + squares[at])
-    return rounded(sqrt(total)) if total != 0 else 1.0
+    fours = squares[0:whole:4] + squares[1:whole:4] + squares[2:whole:4] + squares[3:whole:4]
+    total = numpy.concatenate((fours, squares[whole:])).cumsum(dtype="f4")[-1]  # unlike `sum`, it adds in order
+    return float(numpy.sqrt(total)) if total != 0 else 1.0
 
 
+@dataclass(slots=True)
 class Point:
-    """A vector in storage format (`raw`), and the same as `numbers` or `bits` for measuring distances."""
+    """A vector as a row of the matrix, its original length (for COSINE), and its largest number (for q8).
 
-    def __init__(self, raw: bytes, norm: float, range_: float, kind: bytes) -> None:
-        self.raw: bytes = raw
-        self.norm: float = norm
-        self.range: float = range_
-        #: the size of one step of 8-bit numbers
-        self.step: float = rounded(range_ / 127)
-        self.numbers: list[float] = []
-        self.bits: int = 0
-        if kind == b"q8":
-            self.numbers = [float(number) for number in array("b", raw)]
-        elif kind == b"bin":
-            self.bits = int.from_bytes(raw, "little")
-        else:
-            self.numbers = unpack_numbers(raw, kind)
+    For several vectors, each of the three is a matrix with a row for each.
+    """
+
+    numbers: Array
+    norm: float | Array
+    range: float | Array
 
 
 class VectorSpace:
-    """Converts and compares the vectors of one index."""
+    """Converts, stores and compares the vectors of one index; a label is the number of its row."""
 
     def __init__(self, dimension: int, metric: bytes, kind: bytes) -> None:
-        if not 1 <= dimension <= 65536 or metric not in METRICS or kind not in KINDS:
+        if not 1 <= dimension <= 65536 or metric not in METRICS or kind not in ROW_TYPES:
             raise ValueError("the dimension, metric or storage of the index is invalid")
         self.dimension: int = dimension
         self.metric: bytes = metric
         self.kind: bytes = kind
         width = 8 if kind == b"f64" else 2 if kind in (b"f16", b"bf16") else 4
         self.given_bytes: int = dimension * width
-        self.stored_bytes: int = dimension * width
-        if kind == b"q8":
-            self.stored_bytes = dimension
-        elif kind == b"bin":
-            self.stored_bytes = (dimension + 63) // 64 * 8
+        self.stored_bytes: int = {b"q8": dimension, b"bin": (dimension + 63) // 64 * 8}.get(kind, self.given_bytes)
+        self._rows = numpy.zeros((0, dimension), ROW_TYPES[kind])
+        self._norms = numpy.zeros(0)
+        self._ranges = numpy.zeros(0, "f4")
+        self.is_used = numpy.zeros(0, bool)
+
+    def row_bytes(self) -> int:
+        return int(self.dimension * self._rows.itemsize)
+
+    def put(self, label: int, point: Point) -> None:
+        if label >= len(self._rows):
+            self._rows, self._norms, self._ranges, self.is_used = (
+                _longer(each, label + label // 2 + 4) for each in (self._rows, self._norms, self._ranges, self.is_used)
+            )
+        self._rows[label], self._norms[label], self._ranges[label] = point.numbers, point.norm, point.range
+        self.is_used[label] = True
+
+    def point(self, label: int) -> Point:
+        return Point(self._rows[label], self._norms.item(label), self._ranges.item(label))
+
+    def are_equal(self, one: int, other: int) -> bool:
+        return bool(self._rows[one].tobytes() == self._rows[other].tobytes())
 
     def read(self, given: bytes) -> Point:
         """Convert a vector from the format used by callers.  Raises ValueError."""
         if len(given) != self.given_bytes:
             raise ValueError(f"a vector of this index has {self.given_bytes} bytes")
         kind = self.kind
+        numbers = unpack_numbers(bytes(given), kind)
         norm = 1.0
         if self.metric == b"COSINE":
-            numbers = unpack_numbers(given, kind)
-            norm = (sqrt(sum(map(mul, numbers, numbers))) or 1.0) if kind == b"f64" else length_of(numbers)
-            numbers = [number / norm for number in numbers]
-            given = pack_numbers(numbers, kind)
+            norm = (sqrt((numbers * numbers).cumsum()[-1]) or 1.0) if kind == b"f64" else length_of(numbers)
+            numbers = unpack_numbers(pack_numbers(numbers.astype("f8") / norm, kind), kind)
         if kind == b"q8":
-            return self._quantize(list(array("f", given)), norm)
-        if kind == b"bin":
-            bits = 0
-            for at, number in enumerate(array("f", given)):
-                if number > 0:
-                    bits |= 1 << at
-            return Point(bits.to_bytes(self.stored_bytes, "little"), norm, 0.0, kind)
-        return Point(bytes(given), norm, 0.0, kind)
+            return self._quantize(numbers, norm)
+        return Point(numpy.where(numbers > 0, 1, -1).astype("i1") if kind == b"bin" else numbers, norm, 0.0)
 
-    def _quantize(self, numbers: list[float], norm: float) -> Point:
-        largest = max([abs(number) for number in numbers if number == number], default=0.0)
-        quants = array("b", bytes(self.dimension))
+    def _quantize(self, numbers: Array, norm: float) -> Point:
+        numbers = numpy.where(numbers == numbers, numbers, 0).astype("f4")
+        largest = float(abs(numbers).max())
+        quants = numpy.zeros(self.dimension, "i1")
         if 0 < largest < inf:
-            scale = rounded(127.0 / largest)
-            for at, number in enumerate(array("f", [number * scale for number in numbers])):
-                if number == number:
-                    size = int(abs(number) + 0.5)
-                    quants[at] = -size if number < 0 else size
+            scaled = (numbers * numpy.float32(127.0 / largest)).astype("f8")
+            quants = numpy.nan_to_num(numpy.trunc(scaled + numpy.copysign(0.5, scaled))).clip(-127, 127).astype("i1")
         if self.metric == b"L2":
-            norm = sum([float(quant * quant) for quant in quants]) * (largest / 127) ** 2
-        return Point(quants.tobytes(), norm, largest, self.kind)
+            norm = float(numpy.square(quants, dtype="f8").sum()) * (largest / 127) ** 2
+        return Point(quants, norm, largest)
+
+    def raw(self, point: Point) -> bytes:
+        """A vector in storage format."""
+        if self.kind == b"bin":
+            return bytes(numpy.packbits(point.numbers > 0, bitorder="little").tobytes()).ljust(self.stored_bytes, b"\0")
+        if self.kind in (b"q8", b"f16"):
+            return bytes(point.numbers.astype("i1" if self.kind == b"q8" else "f2").tobytes())
+        return pack_numbers(point.numbers, self.kind)
+
+    def from_raw(self, raw: bytes, norm: float, range_: float) -> Point:
+        if self.kind == b"bin":
+            bits = numpy.unpackbits(numpy.frombuffer(raw, "u1"), count=self.dimension, bitorder="little")
+            return Point(bits.astype("i1") * 2 - 1, norm, range_)
+        return Point(
+            numpy.frombuffer(raw, "i1") if self.kind == b"q8" else unpack_numbers(raw, self.kind), norm, range_
+        )
 
     def write(self, point: Point) -> bytes:
         """Convert a vector to the format used by callers."""
         norm = point.norm if self.metric == b"COSINE" else 1.0
-        if self.kind == b"bin":
-            return array("f", [1.0 if point.bits >> at & 1 else -1.0 for at in range(self.dimension)]).tobytes()
         numbers = point.numbers
-        if self.kind == b"q8":
-            scaled = array("f", [number * point.range for number in numbers])
-            numbers = list(array("f", [number / 127 for number in scaled]))
-        elif norm == 1.0:
-            return point.raw
-        return pack_numbers([number * norm for number in numbers], self.kind)
-
-    def between(self, one: Point, other: Point) -> float:
         if self.kind == b"bin":
-            differ = (one.bits ^ other.bits).bit_count()
-            if self.metric == b"COSINE":
-                return rounded(differ * 2 / self.dimension)
-            return 4.0 * differ if self.metric == b"L2" else 1.0 - (self.dimension - 2 * differ)
-        distance: float
-        if self.metric == b"L2" and self.kind != b"q8":
-            distance = sum([(a - b) * (a - b) for a, b in zip(one.numbers, other.numbers, strict=True)])
-            return distance if distance == distance else inf
-        product: float = sum(map(mul, one.numbers, other.numbers))
-        if self.kind == b"f64":
-            distance = 1.0 - product
+            return pack_numbers(numbers, self.kind)
+        if self.kind == b"q8":
+            numbers = numbers.astype("f4") * numpy.float32(point.range) / _STEPS
+        elif norm == 1.0:
+            return self.raw(point)
+        return pack_numbers(numbers.astype("f8") * norm, self.kind)
+
+    def between(self, ones: list[int], others: list[int]) -> list[list[float]]:
+        """For each of a few labels, the distances to the others."""
+        labels = numpy.array(ones)
+        points = Point(self._rows.take(labels, axis=0), self._norms[labels, None], self._ranges[labels, None])
+        found: list[list[float]] = self.distances(points, others).tolist()
+        return found
+
+    def distances(self, point: Point, labels: Array | slice, is_exact: bool = False) -> Array:
+        """From a point to rows.  `is_exact` sums with 64 bits, for results; 32 are faster, and enough to find them."""
+        kind = self.kind
+        if isinstance(labels, slice):
+            rows = self._rows[labels]
         else:
-            product = rounded(product)
-            if self.kind == b"q8":
-                product = rounded(product * rounded(one.step * other.step))
-            distance = rounded(1.0 - product)
-        if self.kind == b"q8" and self.metric == b"L2":
-            distance = max(one.norm + other.norm - 2 * product, 0.0)
-        elif self.kind == b"q8" and self.metric == b"COSINE" and distance == distance:
-            distance = min(max(distance, 0.0), 2.0)  # rounding can give distances outside the possible range
-        return distance if distance == distance else inf
+            labels = numpy.asarray(labels)
+            rows = self._rows.take(labels, axis=0)
+        summed_as = "f8" if is_exact or kind == b"f64" else "f4"
+        rows, numbers = rows.astype(summed_as, copy=False), point.numbers.astype(summed_as, copy=False)
+        if self.metric == b"L2" and kind not in (b"q8", b"bin"):
+            differences = rows - numbers[..., None, :]
+            squares = numpy.matmul(differences[..., None, :], differences[..., None])[..., 0, 0]
+            return numpy.fmin(squares, inf)  # NaN becomes infinite
+        products = numpy.matmul(rows[:, None], numbers)[:, 0] if numbers.ndim == 1 else numbers @ rows.T
+        if kind == b"bin":
+            twice_differing = self.dimension - products.astype("f8")
+            if self.metric == b"COSINE":
+                return (twice_differing / self.dimension).astype("f4")
+            return 2 * twice_differing if self.metric == b"L2" else 1 - products
+        if kind != b"f64":
+            products = products.astype("f4", copy=False)
+        if kind != b"q8":
+            return numpy.fmin(1 - products, inf)
+        if is_exact:
+            products *= self._ranges[labels] / _STEPS * (numpy.float32(point.range) / _STEPS)
+        else:
+            products *= self._ranges[labels] * (point.range / 127**2)
+        if self.metric == b"L2":
+            return numpy.fmin(numpy.maximum(point.norm + self._norms[labels] - 2 * products.astype("f8"), 0), inf)
+        if self.metric == b"COSINE" and is_exact:  # rounding can give distances outside the possible range
+            return numpy.fmin(numpy.minimum(numpy.maximum(1 - products, 0), 2), inf)
+        return numpy.fmin(1 - products, inf)
+
+
+def _longer(array: Array, length: int) -> Array:
+    longer = numpy.zeros((length, *array.shape[1:]), array.dtype)
+    longer[: len(array)] = array
+    return longer

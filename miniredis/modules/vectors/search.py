@@ -20,7 +20,7 @@ FILTERED_PER_SLICE_IN_C: Final = 8000
 #: Distances that one slice of an exact search computes.
 DISTANCES_PER_SLICE: Final = 1 << 17
 #: Numbers that one slice of a search with a large EF compares, in Python less; and the most nodes that it visits.
-NUMBERS_PER_SLICE: Final = 2_000_000 if IS_NATIVE else 10_000
+NUMBERS_PER_SLICE: Final = 2_000_000 if IS_NATIVE else 500_000
 NODES_PER_SLICE: Final = 500
 
 Found = list[tuple[float, int]]

@@ -10,9 +10,10 @@ from typing import Any
 
 import pytest
 
+from miniredis.datatypes.vectors import hnsw
 from miniredis.datatypes.vectors.flat_index import FlatIndexInPython, project_in_python
 from miniredis.datatypes.vectors.hnsw import VectorIndexInPython
-from miniredis.datatypes.vectors.vector_numbers import Point, VectorSpace
+from miniredis.datatypes.vectors.vector_numbers import VectorSpace
 from native_build import build_native
 
 
@@ -457,14 +458,15 @@ def test_a_search_in_steps_refuses_wrong_arguments(native: Any) -> None:
 def test_copies_of_a_vector_are_added_with_no_more_distances_than_different_vectors(
     metric: bytes, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    between = VectorSpace.between
+    distances = VectorSpace.distances
     counts: list[int] = []
 
-    def counted(measure: VectorSpace, one: Point, other: Point) -> float:
-        counts[-1] += 1
-        return between(measure, one, other)
+    def counted(*arguments: Any) -> Any:
+        found = distances(*arguments)
+        counts[-1] += len(found)
+        return found
 
-    monkeypatch.setattr(VectorSpace, "between", counted)
+    monkeypatch.setattr(VectorSpace, "distances", counted)
     chance = random.Random(3)
     for vectors in ([f32(0.1, 0.7, 0.3)] * 300, [f32(*[chance.gauss(0, 1) for _ in range(3)]) for _ in range(300)]):
         counts.append(0)
@@ -497,3 +499,29 @@ def test_the_memory_of_an_index_has_room_for_its_vectors(kinds: tuple[Any, Any])
     for label in range(200):
         index.add(label, f32(*range(label, label + 100)))
     assert index.memory() >= empty + 200 * 400
+
+
+@pytest.mark.parametrize(("metric", "storage"), [(b"COSINE", b"q8"), (b"L2", b"f32")])
+def test_a_beam_finds_the_nearest_vectors_while_the_graph_changes(metric, storage, monkeypatch) -> None:
+    monkeypatch.setattr(hnsw, "LARGE_GRAPH", 20)
+    chance = random.Random(8)
+
+    def vector() -> bytes:
+        return f32(*[chance.gauss(0, 1) for _ in range(8)])
+
+    index = VectorIndexInPython(8, metric, storage, 8, 40)
+    for label in range(300):
+        index.add(label, vector())
+    check_graph(index, list(range(300)), 8)
+    hits = 0
+    for label in range(300, 320):
+        query = vector()
+        search = index.begin(query, 30, inf, 0.0, None)
+        assert isinstance(search, hnsw.BeamSearch)
+        assert search.step(1)
+        index.add(label, vector())
+        index.remove(label - 300)
+        while search.step(5):
+            pass
+        hits += len(set(search.found(5)) & set(index.search(query, 5, -1, None)))
+    assert hits >= 95

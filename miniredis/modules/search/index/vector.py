@@ -34,8 +34,8 @@ MAX_M: Final = 4096
 MAX_EF: Final = (1 << 31) - 1
 #: Also compare all if at least one in so many vectors is wanted.
 MANY_WANTED: Final = 8
-#: The number of elements compared in one step: about a millisecond, in pure Python more.
-NUMBERS_AT_ONCE: Final = 2_000_000 if IS_NATIVE else 10_000
+#: The number of elements compared in one step: about a millisecond.
+NUMBERS_AT_ONCE: Final = 2_000_000 if IS_NATIVE else 500_000
 #: The highest number of vectors compared in one step, since each may be a result.
 MAX_AT_ONCE: Final = 2048
 #: The highest number of nodes of a graph that are visited in one step.
@@ -200,7 +200,7 @@ def _bytes_per_vector(options: VectorOptions, has_several: bool) -> int:
     size = 200 if has_several else 60
     links = 0 if options.algorithm == b"FLAT" else 2 * min(options.m, MAX_M) + 2
     if not IS_NATIVE:
-        return size + 500 + 32 * options.dimension + 8 * links
+        return size + 500 + 6 * options.dimension + 8 * links
     return size + 24 + 4 * links + (4 * options.dimension if options.data_type in WHOLE else options.vector_bytes())
 
 
