@@ -43,17 +43,35 @@ local is_over, touch = native.is_over or as_function(host.is_over), native.touch
 local SCRIPT, LIBRARY = "@user_script", "@user_function"
 local READONLY = "Attempt to modify a readonly table"
 
+-- A function in C that calls `wrapper` only for arguments that need it (native/scripting/lua_shortcuts.h).
+local is_shortcut = {}
+local function shortcut(kind, original, wrapper)
+  if not native.shortcut then return wrapper end
+  local made = native.shortcut(kind, original, wrapper)
+  is_shortcut[made] = true
+  return made
+end
+
+-- For the helpers of a wrapper: the level of the function that the script called, which may be its shortcut.
+local function called_level()
+  local outer = getinfo(4, "f")
+  return outer and is_shortcut[outer.func] and 3 or 2
+end
+
+-- Raise an error at the line that called the wrapped function.
+local function refuse(message) raise(message, called_level() + 1) end
+
 -- Raise the error for a wrong argument at the line that called the wrapped function.  The message contains the name by
 -- which the script called it, or `name` if Lua does not know it, as after a tail call.  For a method, the object is not
 -- counted as an argument.
 local function bad_argument(number, name, expected, ...)
-  local got = select("#", ...) == 0 and "no value" or type((...))
-  local called, caller = getinfo(2, "n"), getinfo(3, "S")
+  local got, level = select("#", ...) == 0 and "no value" or type((...)), called_level()
+  local called, caller = getinfo(level, "n"), getinfo(level + 1, "S")
   if caller and caller.source ~= "=\1" then name = called.name or name end
   if called.namewhat == "method" then number = number - 1 end
   local problem = " (" .. expected .. " expected, got " .. got .. ")"
-  if number == 0 then raise("calling '" .. name .. "' on bad self" .. problem, 3) end
-  raise("bad argument #" .. number .. " to '" .. name .. "'" .. problem, 3)
+  if number == 0 then raise("calling '" .. name .. "' on bad self" .. problem, level + 1) end
+  raise("bad argument #" .. number .. " to '" .. name .. "'" .. problem, level + 1)
 end
 
 -- Ending a script.  The count hook raises an error when the script must end.  The script may catch it with pcall, so a
@@ -105,8 +123,9 @@ local function copy(library, names)
 end
 
 local base = {
-  error = raise, select = select, type = type, rawequal = rawequal, ipairs = ipairs, tostring = tostring,
-  tonumber = tonumber, assert = assert, gcinfo = gcinfo, _VERSION = _VERSION,
+  error = raise, select = select, type = type, rawequal = rawequal, ipairs = ipairs, assert = assert, gcinfo = gcinfo,
+  tostring = shortcut("tostring", tostring, tostring), tonumber = shortcut("tonumber", tonumber, tonumber),
+  _VERSION = _VERSION,
 }
 
 -- Remove the position before an error message if it is in one of our own chunks, not in the script.
@@ -176,13 +195,15 @@ function base.unpack(t, i, j)
   if type(t) ~= "table" then bad_argument(1, "unpack", "table", t) end
   local has_first, has_last = i ~= nil, j ~= nil
   i, j = i == nil and 1 or tonumber(i), j == nil and #t or tonumber(j)
-  if type(i) ~= "number" or type(j) ~= "number" then raise("bad argument to 'unpack' (number expected)", 2) end
-  if not (j - i < 7999) or i < -2147483648 or j > 2147483647 then raise("too many results to unpack", 2) end
+  if type(i) ~= "number" or type(j) ~= "number" then refuse("bad argument to 'unpack' (number expected)") end
+  if not (j - i < 7999) or i < -2147483648 or j > 2147483647 then refuse("too many results to unpack") end
   -- The arguments and the results share 8,000 places on the stack, so pass no more arguments than were given.
   if has_last then return raw_unpack(t, i, j) end
   if has_first then return raw_unpack(t, i) end
   return raw_unpack(t)
 end
+base.pairs, base.next = shortcut("pairs", next, base.pairs), shortcut("next", next, base.next)
+base.unpack = shortcut("unpack", raw_unpack, base.unpack)
 
 -- Scripts cannot stop or slow down the garbage collector: garbage would then grow up to the memory limit.
 function base.collectgarbage(option)
@@ -206,7 +227,7 @@ function base.coroutine.wrap(f)
   return function(...) return result_of(finish(co_resume(co, ...))) end
 end
 
-for name, library in pairs(make_libraries(MAX_STRING, READONLY, bad_argument, contents_of, copy)) do
+for name, library in pairs(make_libraries(MAX_STRING, READONLY, bad_argument, refuse, shortcut, contents_of, copy)) do
   base[name] = library
 end
 base.os = {clock = os.clock}

@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import Final
 
 LIBRARIES: Final = rb"""
-local MAX_STRING, READONLY, bad_argument, contents_of, copy = ...
+local MAX_STRING, READONLY, bad_argument, refuse, shortcut, contents_of, copy = ...
 local raise, select, type, pairs, tostring, tonumber = error, select, type, pairs, tostring, tonumber
 local rep, find, match, gmatch, gsub = string.rep, string.find, string.match, string.gmatch, string.gsub
 local insert = table.insert
@@ -32,28 +32,31 @@ end
 function library.string.find(s, p, init, plain)
   if not is_text(s) then bad_argument(1, "find", "string", s) end
   if not is_text(p) then bad_argument(2, "find", "string", p) end
-  if not plain and is_long(p) then raise("pattern too long", 2) end
+  if not plain and is_long(p) then refuse("pattern too long") end
   return find(s, p, init, plain)
 end
 function library.string.match(s, p, ...)
   if not is_text(s) then bad_argument(1, "match", "string", s) end
   if not is_text(p) then bad_argument(2, "match", "string", p) end
-  if is_long(p) then raise("pattern too long", 2) end
+  if is_long(p) then refuse("pattern too long") end
   return match(s, p, ...)
 end
 function library.string.gmatch(s, p)
   if not is_text(s) then bad_argument(1, "gmatch", "string", s) end
   if not is_text(p) then bad_argument(2, "gmatch", "string", p) end
-  if is_long(p) then raise("pattern too long", 2) end
+  if is_long(p) then refuse("pattern too long") end
   return gmatch(s, p)
 end
-library.string.gfind = library.string.gmatch
 function library.string.gsub(s, p, ...)
   if not is_text(s) then bad_argument(1, "gsub", "string", s) end
   if not is_text(p) then bad_argument(2, "gsub", "string", p) end
-  if is_long(p) then raise("pattern too long", 2) end
+  if is_long(p) then refuse("pattern too long") end
   return gsub(s, p, ...)
 end
+for name, original in pairs({find = find, match = match, gmatch = gmatch, gsub = gsub}) do
+  library.string[name] = shortcut("match", original, library.string[name])
+end
+library.string.gfind = library.string.gmatch
 
 library.table = copy(table, {"concat", "remove", "sort", "maxn", "getn", "setn", "foreach", "foreachi"})
 -- A position far before the list makes insert shift up to 2^31 elements in C, which cannot be interrupted.
@@ -61,15 +64,16 @@ function library.table.insert(t, ...)
   if type(t) ~= "table" then bad_argument(1, "insert", "table", t) end
   if contents_of[t] then raise(READONLY, 0) end
   local count = select("#", ...)
-  if count == 1 then t[#t + 1] = (...) return end
-  if count ~= 2 then raise("wrong number of arguments to 'insert'", 2) end
+  if count == 1 then return insert(t, ...) end
+  if count ~= 2 then refuse("wrong number of arguments to 'insert'") end
   local position = tonumber((...))
   if position == nil then bad_argument(2, "insert", "number", (...)) end
   if not (#t - position < 1000000) then
-    raise("bad argument #2 to 'insert' (position out of bounds)", 2)
+    refuse("bad argument #2 to 'insert' (position out of bounds)")
   end
   return insert(t, ...)
 end
+library.table.insert = shortcut("insert", insert, library.table.insert)
 
 library.math = {}
 for name, value in pairs(math) do library.math[name] = value end

@@ -1,5 +1,5 @@
-/* The library `bit` for arguments that are numbers; part of lua_bridge.c.  The twin is miniredis/scripting/bits.py, which
- * is called if a function here returns nothing.
+/* The library `bit` for arguments that are numbers; part of lua_bridge.c.  The twin is miniredis/scripting/bits.py,
+ * which is called if a function here returns nothing.
  */
 
 enum { TOBIT, BNOT, BSWAP, BAND, BOR, BXOR, LSHIFT, RSHIFT, ARSHIFT, ROL, ROR, BIT_FUNCTIONS };

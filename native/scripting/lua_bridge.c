@@ -59,6 +59,10 @@ enum { LUA_TNIL, LUA_TBOOLEAN, LUA_TLIGHTUSERDATA, LUA_TNUMBER, LUA_TSTRING, LUA
     X(void, lua_setfield, (lua_State *, int, const char *))                                                            \
     X(int, lua_next, (lua_State *, int))                                                                               \
     X(int, lua_rawequal, (lua_State *, int, int))                                                                      \
+    X(void, lua_insert, (lua_State *, int))                                                                            \
+    X(int, lua_getmetatable, (lua_State *, int))                                                                       \
+    X(size_t, lua_objlen, (lua_State *, int))                                                                          \
+    X(lua_CFunction, lua_tocfunction, (lua_State *, int))                                                              \
     X(void, lua_call, (lua_State *, int, int))                                                                         \
     X(int, lua_pcall, (lua_State *, int, int, int))                                                                    \
     X(int, lua_error, (lua_State *))                                                                                   \
@@ -101,6 +105,8 @@ enum { STATUS = 1, TABLE, FAILURE, EXHAUSTED, ENCODED };
 /* Deeper tables and longer results are left to code in Lua, which has a limit on its memory and can be interrupted. */
 #define MAX_LEVELS 100
 #define MAX_OUTPUT (8 << 20)
+#define NAME_SLOTS 128
+#define LONGEST_NAME 32
 /* Libraries convert so many bytes in about a millisecond. */
 #define BYTES_PER_CHECK (1 << 17)
 
@@ -115,7 +121,7 @@ typedef struct {
     PyObject *call_words, *call, *is_exhausted, *is_over;
     PyObject *memory_error, *lua_error;
     PyObject *reply;
-    PyObject *name; /* of the last command; reused because its hash is cached */
+    PyObject *names[NAME_SLOTS]; /* of recent commands; reused because their hashes are cached */
     size_t work;    /* bytes that libraries have converted since they asked `is_over` */
     Output out;
 } Bridge;
@@ -130,7 +136,6 @@ Bridge_traverse(Bridge *self, visitproc visit, void *arg)
     Py_VISIT(self->memory_error);
     Py_VISIT(self->lua_error);
     Py_VISIT(self->reply);
-    Py_VISIT(self->name);
     return 0;
 }
 
@@ -144,7 +149,8 @@ Bridge_clear(Bridge *self)
     Py_CLEAR(self->memory_error);
     Py_CLEAR(self->lua_error);
     Py_CLEAR(self->reply);
-    Py_CLEAR(self->name);
+    for (int slot = 0; slot < NAME_SLOTS; slot++)
+        Py_CLEAR(self->names[slot]);
     return 0;
 }
 
@@ -259,206 +265,7 @@ value_at(lua_State *L, int index)
 }
 
 #include "lua_replies.h"
-
-/* -- from Lua to Python */
-
-/* The name of a command as bytes: a new reference, or NULL with an exception. */
-static PyObject *
-name_at(lua_State *L, Bridge *self)
-{
-    size_t size;
-    const char *text = lua_tolstring(L, 1, &size);
-    if (self->name == NULL || (size_t)PyBytes_GET_SIZE(self->name) != size
-        || memcmp(PyBytes_AS_STRING(self->name), text, size) != 0)
-        Py_XSETREF(self->name, PyBytes_FromStringAndSize(text, (Py_ssize_t)size));
-    return Py_XNewRef(self->name);
-}
-
-/* The arguments of redis.call as a list of bytes: a new reference, or NULL with an exception.  Arguments that Python
- * must convert or reject are numbers or None in the list; `is_plain` is 0 if there are any.
- */
-static PyObject *
-words_of(lua_State *L, Bridge *self, int count, int *is_plain)
-{
-    int index;
-    PyObject *words = PyList_New(count);
-    *is_plain = count > 0;
-    for (index = 0; words != NULL && index < count; index++) {
-        PyObject *word;
-        int type = lua_type(L, index + 1);
-        if (type == LUA_TNUMBER) {
-            double number = lua_tonumber(L, index + 1);
-            if (is_whole(number) && fabs(number) < 1e17) {
-                char digits[INTEGER_TEXT];
-                word = PyBytes_FromStringAndSize(digits, put_signed(digits, (long long)number) - digits);
-            }
-            else if (isfinite(number)) {
-                char digits[DOUBLE_TEXT];
-                int size = double_text(number, digits);
-                word = size < 0 ? NULL : PyBytes_FromStringAndSize(digits, size);
-            }
-            else {
-                word = PyFloat_FromDouble(number);
-                *is_plain = 0;
-            }
-        }
-        else if (type == LUA_TSTRING)
-            word = index == 0 ? name_at(L, self) : value_at(L, index + 1);
-        else {
-            word = Py_NewRef(Py_None);
-            *is_plain = 0;
-        }
-        if (word == NULL)
-            Py_CLEAR(words);
-        else
-            PyList_SET_ITEM(words, index, word);
-    }
-    return words;
-}
-
-/* Raise or return {err = ..., ignore_error_stats_update = true}. */
-static int
-fail(lua_State *L, const char *text, size_t size, int raises)
-{
-    lua_createtable(L, 0, 2);
-    lua_pushlstring(L, "err", 3);
-    lua_pushlstring(L, text, size);
-    lua_rawset(L, -3);
-    lua_pushlstring(L, "ignore_error_stats_update", 25);
-    lua_pushboolean(L, 1);
-    lua_rawset(L, -3);
-    return raises ? lua_error(L) : 1;
-}
-
-#define INTERNAL_ERROR "ERR internal error"
-#define MAX_ENCODED_LEVELS 1000
-
-/* Push the reply of the host in `self->reply`. */
-static int
-give(lua_State *L, Bridge *self, int raises)
-{
-    PyObject *reply = self->reply;
-    long kind = 0;
-    if (reply == NULL) {
-        PyErr_Clear();
-        return fail(L, INTERNAL_ERROR, sizeof(INTERNAL_ERROR) - 1, raises);
-    }
-    if (PyTuple_CheckExact(reply) && PyTuple_GET_SIZE(reply) == 2) {
-        kind = PyLong_AsLong(PyTuple_GET_ITEM(reply, 1));
-        reply = PyTuple_GET_ITEM(reply, 0);
-    }
-    if (kind == FAILURE && PyBytes_CheckExact(reply))
-        return fail(L, PyBytes_AS_STRING(reply), (size_t)PyBytes_GET_SIZE(reply), raises);
-    if (kind == STATUS) {
-        lua_createtable(L, 0, 1);
-        lua_pushlstring(L, "ok", 2);
-    }
-    if (kind == ENCODED && PyBytes_CheckExact(reply)) {
-        const char *data = PyBytes_AS_STRING(reply);
-        if (push_encoded(L, data, data + PyBytes_GET_SIZE(reply), MAX_ENCODED_LEVELS) == NULL)
-            return fail(L, INTERNAL_ERROR, sizeof(INTERNAL_ERROR) - 1, raises);
-    }
-    else if (!push(L, reply)) {
-        PyErr_Clear();
-        return fail(L, INTERNAL_ERROR, sizeof(INTERNAL_ERROR) - 1, raises);
-    }
-    if (kind == STATUS)
-        lua_rawset(L, -3);
-    Py_CLEAR(self->reply);
-    return 1;
-}
-
-/* Whether so little memory is left that the script must end. */
-static int
-is_exhausted(lua_State *L, Bridge *self)
-{
-    int answer;
-    PyObject *said;
-    if (lua_gc(L, LUA_GCCOUNT, 0) < self->most_kb)
-        return 0;
-    said = PyObject_CallNoArgs(self->is_exhausted);
-    answer = said != Py_False;
-    if (said == NULL)
-        PyErr_Clear();
-    Py_XDECREF(said);
-    return answer;
-}
-
-#define OUTSIDE "ERR redis.call can only be called inside a script invocation"
-
-static int
-answer(lua_State *L, int raises)
-{
-    Bridge *self = lua_touserdata(L, UPVALUE(1));
-    PyObject *words, *reply;
-    int is_plain;
-    if (!self->is_inside)
-        return fail(L, OUTSIDE, sizeof(OUTSIDE) - 1, raises);
-    if (is_exhausted(L, self)) {
-        lua_rawgeti(L, LUA_REGISTRYINDEX, self->stop);
-        lua_call(L, 0, 0); /* raises an error */
-    }
-    words = words_of(L, self, lua_gettop(L), &is_plain);
-    if (words != NULL && !is_plain)
-        Py_SETREF(words, PyList_AsTuple(words));
-    reply = words == NULL ? NULL : PyObject_CallOneArg(is_plain ? self->call_words : self->call, words);
-    Py_XDECREF(words);
-    Py_XSETREF(self->reply, reply);
-    return give(L, self, raises);
-}
-
-static int
-redis_call(lua_State *L)
-{
-    return answer(L, 1);
-}
-
-static int
-redis_pcall(lua_State *L)
-{
-    return answer(L, 0);
-}
-
-/* Whether the script must end.  Lets other Python threads run. */
-static int
-must_end(Bridge *self)
-{
-    PyGILState_STATE state = PyGILState_UNLOCKED;
-    int is_inside = self->is_inside, over;
-    PyObject *said;
-    if (is_inside) {
-        Py_BEGIN_ALLOW_THREADS
-        Py_END_ALLOW_THREADS
-    }
-    else
-        state = PyGILState_Ensure();
-    said = PyObject_CallNoArgs(self->is_over);
-    over = said != Py_False;
-    if (said == NULL)
-        PyErr_Clear();
-    Py_XDECREF(said);
-    if (!is_inside)
-        PyGILState_Release(state);
-    return over;
-}
-
-/* Called regularly by Lua's hook. */
-static int
-is_over(lua_State *L)
-{
-    lua_pushboolean(L, must_end(lua_touserdata(L, UPVALUE(1))));
-    return 1;
-}
-
-/* Called when `outcome` must reset or report something after the script. */
-static int
-touch(lua_State *L)
-{
-    Bridge *self = lua_touserdata(L, UPVALUE(1));
-    self->is_touched = 1;
-    self->client_resp = 0;
-    return 0;
-}
+#include "lua_calls.h" /* uses the replies */
 
 /* -- libraries */
 
@@ -491,6 +298,7 @@ give_output(lua_State *L, Bridge *self, int is_complete)
 #include "lua_bit.h"
 #include "lua_cjson.h"
 #include "lua_cmsgpack.h"
+#include "lua_shortcuts.h"
 #include "lua_struct.h"
 
 /* -- from Python to Lua */
@@ -604,7 +412,8 @@ Bridge_run(Bridge *self, PyObject *const *args, Py_ssize_t nargs)
     Py_CLEAR(self->reply);
     count = lua_gettop(L) - before;
     if (failed)
-        PyErr_SetString(failed == LUA_ERRMEM ? self->memory_error : self->lua_error, "the script did not end by itself");
+        PyErr_SetString(failed == LUA_ERRMEM ? self->memory_error : self->lua_error,
+                        "the script did not end by itself");
     else if (visit.is_encoded)
         result = Py_BuildValue("(y#i)", self->out.start, (Py_ssize_t)output_size(&self->out), ENCODED_REPLY);
     else if (count == 1)
@@ -650,8 +459,9 @@ attach_bridge(lua_State *L)
         const char *name;
         lua_CFunction function;
     } given[] = {
-        {"call", redis_call},   {"pcall", redis_pcall},   {"is_over", is_over},   {"touch", touch},
-        {"enter_by", enter_by}, {"json", json_functions}, {"pack", msgpack_pack}, {"unpack_at", msgpack_unpack_at},
+        {"call", redis_call},         {"pcall", redis_pcall},           {"is_over", is_over},
+        {"touch", touch},             {"enter_by", enter_by},           {"shortcut", make_shortcut},
+        {"json", json_functions},     {"pack", msgpack_pack},           {"unpack_at", msgpack_unpack_at},
         {"struct_pack", struct_pack}, {"struct_unpack", struct_unpack},
     };
     Bridge *self = (Bridge *)(uintptr_t)lua_tonumber(L, 1);

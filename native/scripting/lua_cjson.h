@@ -1,8 +1,8 @@
 /* cjson.encode and cjson.decode for the usual values; part of lua_bridge.c.
  *
  * The twins are in miniredis/scripting/lua_json.py.  They are called if a function here returns nothing: for errors,
- * deep nesting, long results, sparse arrays and numbers that JSON lacks.  Tables are filled in the order of the text and
- * not sized in advance, because that decides the order of `pairs`.
+ * deep nesting, long results, sparse arrays and numbers that JSON lacks.  Tables are filled in the order of the text
+ * and not sized in advance, because that decides the order of `pairs`.
  */
 
 enum { JSON_NULL = 2, JSON_LIMITS }; /* upvalues */
@@ -25,7 +25,7 @@ limit_of(lua_State *L, int which)
     return value;
 }
 
-/* Write a finite number as printf's %g does, for a precision of at most 14.
+/* Write a number as printf's %g does, for a precision of at most 14.
  *
  * Rounding the shortest digits gives the same as rounding the exact value, unless they are a tie: any tie between the
  * two would have at most 15 digits, and so be the shortest.

@@ -26,7 +26,8 @@ local ok, v = pcall(function()
 end)
 return not ok and v:find('index is') and 'a key is nil or NaN' or v"""
 NUMBER = b"""local json = cjson.new() json.encode_number_precision(ARGV[2]) local n = struct.unpack('d', ARGV[1])
-return {json.encode(n), cjson.encode({[n] = -n, [0.5] = 1}):len(), cmsgpack.pack(n, -n)}"""
+return {json.encode(n), cjson.encode({[n] = -n, [0.5] = 1}):len(), cmsgpack.pack(n, -n), tostring(n),
+  cmsgpack.pack(tonumber(string.format('%.17g', n)))}"""
 BITS = b"""local a, b, all = tonumber(ARGV[1]), tonumber(ARGV[2]), {}
 for name in ('tobit bnot bswap band bor bxor lshift rshift arshift rol ror'):gmatch('%a+') do
   all[#all + 1] = bit[name](a, b, -3)
@@ -67,7 +68,7 @@ class CountingHost(ScriptHost):
             return problem.message, problem.line
         if isinstance(value, ErrorReply):
             return value.message, value.counted
-        return (value.data, value.errors) if isinstance(value, EncodedReply) else value
+        return (value.data, value.errors) if isinstance(value, EncodedReply) else repr(value)
 
 
 def _struct_call(random: Random) -> list[bytes]:
