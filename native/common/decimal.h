@@ -1,7 +1,7 @@
 /* Converts between doubles and decimal digits, with the results of Python's float() and repr() but without big numbers.
  *
- * Reading: Clinger's exact case ("How to read floating point numbers accurately", 1990), then the algorithm of Eisel and
- * Lemire ("Number parsing at a gigabyte per second", 2021), which gives up in rare cases.  Writing: Schubfach
+ * Reading: Clinger's exact case ("How to read floating point numbers accurately", 1990), then the algorithm of Eisel
+ * and Lemire ("Number parsing at a gigabyte per second", 2021), which gives up in rare cases.  Writing: Schubfach
  * (Giulietti, "The Schubfach way to render doubles", 2020), without its minimum of two digits.  Both multiply by the
  * first 128 bits of a power of ten; `prepare_decimals` computes these once.
  */

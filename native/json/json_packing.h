@@ -143,17 +143,12 @@ pack_value(Packer *packer, int is_member)
 static inline const char *
 after_string(const char *at, const char *end)
 {
-    const char *near = end - at > 24 ? at + 24 : end;
-    for (at++; at < end; at++) {
-        if (at >= near) { /* a long string */
-            const char *quote = memchr(at, '"', (size_t)(end - at));
-            if (quote != NULL && quote[-1] != '\\')
-                return quote + 1;
-            near = end;
-        }
-        if (*at == '"')
+    while ((at = memchr(at + 1, '"', (size_t)(end - at - 1))) != NULL) {
+        const char *before = at - 1;
+        while (*before == '\\') /* it stops at the opening quote */
+            before--;
+        if ((at - before) % 2 == 1)
             return at + 1;
-        at += *at == '\\' && at + 1 < end;
     }
     return end;
 }
@@ -170,9 +165,14 @@ end_of_numbers(const char *at, const char *end)
 static const char *
 after_value(const char *at, const char *end)
 {
+    static const char is_mark[256] = {[0] = 1, ['"'] = 1, [','] = 1, ['['] = 1, [']'] = 1, ['{'] = 1, ['}'] = 1};
     int depth = 0;
-    while (at < end) {
-        char letter = *at;
+    for (;;) {
+        char letter;
+        while (!is_mark[(unsigned char)(letter = *at)])
+            at++;
+        if (at == end)
+            break;
         if (letter == '"') {
             at = after_string(at, end);
             continue;

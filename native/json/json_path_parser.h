@@ -1,7 +1,7 @@
 /* Parses the usual JSONPaths by recursive descent; part of json_paths.c.
  *
- * It accepts a part of the grammar of miniredis/modules/json/path_parser.py: no functions, arithmetic, patterns, sets or
- * escapes, and in a condition only constants and paths from @ to a single node.  For all else, and for errors, its
+ * It accepts a part of the grammar of miniredis/modules/json/path_parser.py: no functions, arithmetic, patterns, sets
+ * or escapes, and in a condition only constants and paths from @ to a single node.  For all else, and for errors, its
  * functions return NULL without an exception.
  */
 

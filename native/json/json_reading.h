@@ -4,15 +4,17 @@
  */
 
 #define NAME_SLOTS 4096
-#define LONGEST_SHARED 64
+#define WORD_SLOTS 512
+#define LONGEST_NAME 64
+#define LONGEST_WORD 12
 
 typedef struct {
     const char *at, *end;
     int levels; /* how many more containers may be opened */
 } Reader;
 
-/* Names that were read lately, by their hash.  Documents repeat few names, so they share these objects. */
-static PyObject *shared_names[NAME_SLOTS];
+/* Names and short strings that were read lately, by their hash.  Documents repeat them, and so share these objects. */
+static PyObject *shared_names[NAME_SLOTS], *shared_words[WORD_SLOTS];
 
 static PyObject *
 ascii_string(const char *text, Py_ssize_t size)
@@ -23,15 +25,15 @@ ascii_string(const char *text, Py_ssize_t size)
     return string;
 }
 
-static PyObject *
-shared_name(const char *text, Py_ssize_t size)
+static inline PyObject *
+shared_string(PyObject **slots, uint32_t count, const char *text, Py_ssize_t size)
 {
     uint32_t hash = 2166136261u; /* FNV-1a */
     PyObject **slot;
     Py_ssize_t at;
     for (at = 0; at < size; at++)
         hash = (hash ^ (unsigned char)text[at]) * 16777619u;
-    slot = &shared_names[(hash ^ hash >> 16) % NAME_SLOTS];
+    slot = &slots[(hash ^ hash >> 16) % count];
     if (*slot == NULL || PyUnicode_GET_LENGTH(*slot) != size
         || memcmp(PyUnicode_1BYTE_DATA(*slot), text, (size_t)size) != 0)
         Py_XSETREF(*slot, ascii_string(text, size));
@@ -44,7 +46,10 @@ parse_string(Reader *reader, int is_name)
     const char *first = reader->at + 1, *stop = plain_end(first, reader->end);
     if (*stop == '"') {
         reader->at = stop + 1;
-        return (is_name && stop - first <= LONGEST_SHARED ? shared_name : ascii_string)(first, stop - first);
+        if (stop - first > (is_name ? LONGEST_NAME : LONGEST_WORD))
+            return ascii_string(first, stop - first);
+        return is_name ? shared_string(shared_names, NAME_SLOTS, first, stop - first)
+                       : shared_string(shared_words, WORD_SLOTS, first, stop - first);
     }
     scratch.at = scratch.start;
     reader->at = read_unescaped(first, reader->end, &scratch, ' ');

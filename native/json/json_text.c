@@ -121,6 +121,49 @@ locate(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
     return span;
 }
 
+static int
+add_text(PyObject *text)
+{
+    return add_bytes(&scratch, PyBytes_AS_STRING(text), (size_t)PyBytes_GET_SIZE(text));
+}
+
+static int
+add_line(PyObject *indent, PyObject *newline, int depth)
+{
+    int done = add_text(newline);
+    while (done && depth-- > 0)
+        done = add_text(indent);
+    return done;
+}
+
+/* Write the compact text, and copy it with blanks between its tokens. */
+static PyObject *
+serialize_spaced(PyObject *module, PyObject *args)
+{
+    PyObject *node, *indent, *newline, *space, *compact;
+    const char *at, *next, *end;
+    int depth = 0, done = 1;
+    if (!PyArg_ParseTuple(args, "OSSS", &node, &indent, &newline, &space) || !(compact = serialize(module, node)))
+        return NULL;
+    at = PyBytes_AS_STRING(compact);
+    for (end = at + PyBytes_GET_SIZE(compact); done && at < end; at = next) {
+        int opens = *at == '[' || *at == '{', is_empty = opens && (at[1] == ']' || at[1] == '}');
+        next = *at == '"' ? after_string(at, end) : at + 1 + is_empty;
+        if (*at == ']' || *at == '}')
+            done = add_line(indent, newline, --depth);
+        done = done && add_bytes(&scratch, at, (size_t)(next - at));
+        if (*at == ',' || (opens && !is_empty))
+            done = done && add_line(indent, newline, depth += opens);
+        else if (*at == ':')
+            done = done && add_text(space);
+    }
+    Py_DECREF(compact);
+    if (done)
+        return take_scratch();
+    clear_output(&scratch);
+    return PyErr_NoMemory();
+}
+
 /* -- trees; these functions return -1 or NULL with an exception */
 
 static int
@@ -203,6 +246,7 @@ copy_of(PyObject *module, PyObject *node)
 static PyMethodDef methods[] = {
     {"decode", FAST(decode), "Parse a text that is one valid JSON value."},
     {"serialize", serialize, METH_O, "The most compact JSON text."},
+    {"serialize_spaced", serialize_spaced, METH_VARARGS, "The text with INDENT, NEWLINE and SPACE."},
     {"pack", FAST(pack), "The packed form of a JSON text; empty if it has none."},
     {"locate", FAST(locate), "The start and end of a node in a packed document."},
     {"depth_of", depth_of, METH_O, "The nesting depth."},

@@ -108,6 +108,8 @@ def compare_texts(native: Any, data: bytes, deepest: int = text.DEEPEST) -> bool
         text.measure_in_python(node),
         text.depth_of_in_python(node),
     )
+    spacing = (b"<>", b"\n", b"_")
+    assert native.serialize_spaced(node, *spacing) == text.serialize_spaced_in_python(node, *spacing), data
     assert repr(native.copy_of(node)) == expected
     return True
 

@@ -96,9 +96,9 @@ def test_a_copy_shares_no_container(json_text: ModuleType) -> None:
     assert node == {"a": [[1], {"b": []}]}
 
 
-def test_documents_share_their_names(json_text: ModuleType) -> None:
-    (one,), (other,) = json_text.decode(b'{"some name":1}', 9), json_text.decode(b'{"some name":2}', 9)
-    assert one is other
+def test_documents_share_their_names_and_short_strings(json_text: ModuleType) -> None:
+    one, other = [json_text.decode(b'{"status":"active"}', 9).popitem() for _ in range(2)]
+    assert one[0] is other[0] and one[1] is other[1]
 
 
 def test_what_is_no_document_is_refused(json_text: ModuleType, json_paths: ModuleType) -> None:

@@ -1,6 +1,6 @@
 """Packed documents: a document with few values is stored as its most compact JSON text.
 
-That takes a fifth of the memory of Python's objects, and a client that reads or writes whole documents causes no
+That takes a fraction of the memory of Python's objects, and a client that reads or writes whole documents causes no
 conversion.  A node is found by scanning the text, so the number of values is limited.  Doubles in arrays do not count:
 the scan skips an embedding at once.  The twins of these functions are in native/json/json_packing.h.
 """

@@ -170,7 +170,7 @@ def written_double(number: float) -> str:
     return f"{mantissa}e{int(exponent)}"
 
 
-def serialize_spaced(document: Json, indent: bytes, newline: bytes, space: bytes) -> bytes:
+def serialize_spaced_in_python(document: Json, indent: bytes, newline: bytes, space: bytes) -> bytes:
     """Format a document with the options INDENT, NEWLINE and SPACE of JSON.GET."""
     parts: list[bytes] = []
     _write_spaced(document, parts, newline, indent, space, 1)
@@ -236,6 +236,9 @@ def type_of(node: Json) -> bytes:
 
 decode: Final[Callable[[bytes, int], Json]] = from_native("json_text", "decode", decode_in_python)
 serialize: Final[Callable[[Json], bytes]] = from_native("json_text", "serialize", serialize_in_python)
+serialize_spaced: Final[Callable[[Json, bytes, bytes, bytes], bytes]] = from_native(
+    "json_text", "serialize_spaced", serialize_spaced_in_python
+)
 depth_of: Final[Callable[[Json], int]] = from_native("json_text", "depth_of", depth_of_in_python)
 copy_of: Final[Callable[[Json], Json]] = from_native("json_text", "copy_of", copy_of_in_python)
 measure: Final[Callable[..., int]] = from_native("json_text", "measure", measure_in_python)
