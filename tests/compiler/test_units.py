@@ -79,3 +79,8 @@ def test_a_traceback_keeps_its_file_function_and_line():
         '{"log.py", "write", &CPyStatic_log___globals},\n    {"log.py", "read", &CPyStatic_log___globals},\n};' in code
     )
     assert code.endswith(f"add_traceback(7);\nadd_traceback({65536 + 20});\nadd_traceback(9);\n")
+
+
+def test_exceptions_of_the_named_class_get_no_traceback():
+    code = shorten_tracebacks('CPy_AddTraceback("log.py", "write", 7, CPyStatic_log___globals);\n', "CPyType_Refusal")
+    assert "if (PyErr_ExceptionMatches((PyObject *)CPyType_Refusal))\n        return;" in code

@@ -39,6 +39,7 @@ FLAGS = [
     "-ffp-contract=off",
 ]
 RARE = Path("native", "common", "rare.h")
+SHORTCUTS = [RARE.with_name("shortcuts.h"), RARE.with_name("shortcut_calls.h")]
 #: Warnings about generated code help nobody, but a missing declaration would give wrong code.
 GENERATED_FLAGS = ["-Wno-all", "-Wno-cpp", "-Werror=implicit-function-declaration", "-include", str(RARE)]
 
@@ -158,9 +159,10 @@ class BuildExtensions(build_ext):
             # -Og still keeps values in registers, and takes hardly longer than no optimisation.
             units.append((source.stat().st_size * (3 if is_hot else 1), source, self._level if is_hot else "-Og"))
         jobs: dict[Future[str], int] = {}
+        folders = [*listing["include_dirs"], str(RARE.parent)]
         for work, source, level in sorted(units, reverse=True):  # the longest first, so that all cores end together
             flags = [*FLAGS, *GENERATED_FLAGS, level]
-            jobs[pool.submit(self._objects.compile, source, flags, [RARE], listing["include_dirs"])] = work
+            jobs[pool.submit(self._objects.compile, source, flags, [RARE, *SHORTCUTS], folders)] = work
         done, total, shown = 0, sum(jobs.values()), -1
         for job in as_completed(jobs):
             job.result()

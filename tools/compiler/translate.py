@@ -44,7 +44,9 @@ def translate(folder: Path, options: list[str]) -> None:
         hot_functions(),
     )
     runtime = sorted({Path(path).name for path in library.sources if "__native" not in str(path)})
-    units.append(Unit("runtime", "".join(f'#include "{name}"\n' for name in runtime), is_hot=True))
+    units.append(
+        Unit("runtime", "".join(f'#include "{name}"\n' for name in [*runtime, "shortcut_calls.h"]), is_hot=True)
+    )
     for unit in units:
         (folder / f"{unit.name}.c").write_text(unit.text, "utf-8")
     listing = {"units": {unit.name: unit.is_hot for unit in units}, "include_dirs": library.include_dirs}

@@ -38,6 +38,10 @@ _FUNCTION = re.compile(r"^( *)\w+ \*?CPyDef_(\w+)\([^\n]*\) \{\n", re.MULTILINE)
 _LITERAL = re.compile(r"CPyStatics\[(\d+)\]")
 _LABEL = re.compile(r"__LL(\d+)")
 _TRACEBACK = re.compile(r'CPy_AddTraceback\(("[^"]*", "[^"]*"), (\d+), (\w+)\);')
+#: An error reply is no defect, and its traceback would take longer than most commands.
+_REPLY_ERROR = re.compile(r"CPyType_(?:resp___)?errors___ReplyError")
+#: Faster versions of mypyc's most frequent calls, from native/common.
+_SHORTCUTS = '#include "shortcuts.h"\n'
 
 
 @dataclass(frozen=True)
@@ -59,6 +63,10 @@ class Declarations:
         self._includes = "".join(_INCLUDE.findall(functions_header))
         found = [*_STRUCT.finditer(structs_header), *_DECLARATION.finditer(functions_header)]
         self._texts = {match[1]: match[0] for match in found}
+
+    def find(self, pattern: re.Pattern[str]) -> str | None:
+        """The first name that matches."""
+        return next(filter(pattern.fullmatch, self._texts), None)
 
     def needed_by(self, code: str) -> str:
         """The declarations that `code` uses, each after those that it uses itself."""
@@ -101,8 +109,11 @@ def _renumber(pattern: re.Pattern[str], template: str, code: str) -> tuple[str, 
     return renumbered, list(numbers)
 
 
-def shorten_tracebacks(code: str) -> str:
-    """Let each error path pass one number instead of a file, a function, a line and the globals."""
+def shorten_tracebacks(code: str, untraced: str = "NULL") -> str:
+    """Let each error path pass one number instead of a file, a function, a line and the globals.
+
+    Exceptions of the class with the C name `untraced` get no traceback.
+    """
     places: dict[str, int] = {}
 
     def call(match: re.Match[str]) -> str:
@@ -110,7 +121,7 @@ def shorten_tracebacks(code: str) -> str:
         return f"add_traceback({place << 16 | int(match[2])});"
 
     code = _TRACEBACK.sub(call, code)
-    return _ADD_TRACEBACK % "".join(places) + code if places else code
+    return _ADD_TRACEBACK % ("".join(places), untraced) + code if places else code
 
 
 _ADD_TRACEBACK = """static const struct { const char *file, *function; PyObject **globals; } places[] = {
@@ -119,6 +130,8 @@ _ADD_TRACEBACK = """static const struct { const char *file, *function; PyObject 
 static CPy_NOINLINE CPy_COLD void
 add_traceback(int number)
 {
+    if (PyErr_ExceptionMatches((PyObject *)%s))
+        return;
     CPy_AddTraceback(places[number >> 16].file, places[number >> 16].function, number & 65535,
                      *places[number >> 16].globals);
 }
@@ -146,13 +159,15 @@ def arrange(
     """The units for the code of these modules and for `shared`, mypyc's file with the literals and the entry point."""
     units: list[Unit] = []
     tables, copies = [], []
+    untraced = declarations.find(_REPLY_ERROR) or "NULL"
     for unit in _group(modules, hot):
         table = f"literals_of_{unit.name}"
         code, literals = _renumber(_LITERAL, table + "[%d]", unit.text)
         code, _ = _renumber(_LABEL, "__LL%d", code)
-        code = shorten_tracebacks(code)
+        code = shorten_tracebacks(code, untraced)
         definition = f"PyObject *{table}[{len(literals) or 1}];\n"
-        units.append(Unit(unit.name, declarations.needed_by(code) + definition + code, unit.is_hot))
+        shortcuts = ("#define HOT_UNIT\n" if unit.is_hot else "") + _SHORTCUTS
+        units.append(Unit(unit.name, declarations.needed_by(code) + shortcuts + definition + code, unit.is_hot))
         tables.append(f"extern PyObject *{table}[];\n")
         if literals:
             copies.append(f"    COPY({table}, {', '.join(literals)});\n")

@@ -1,0 +1,104 @@
+/* Shortcuts for the calls that mypyc generates most often; included in each generated unit, after CPy.h.
+ *
+ * mypyc reaches an item of a list, a method of a built-in type and a function in C through the general calls of its
+ * runtime or of Python, which cost more than the work itself.  Each function here handles the usual case in place and
+ * leaves every other, and every error, to the call that it replaces.  tests/compiler/test_shortcuts.py compares them.
+ */
+
+#ifndef Py_GIL_DISABLED
+
+/* These are in shortcut_calls.h. */
+bool is_less_if_long(CPyTagged left, CPyTagged right);
+PyObject *get_item(PyObject *container, PyObject *key);
+PyObject *call_object(PyObject *callable, PyObject *const *args, size_t flagged_count, PyObject *names);
+PyObject *call_method(PyObject *name, PyObject *const *args, size_t flagged_count, PyObject *names);
+
+#define CPyTagged_IsLt_ is_less_if_long
+#define PyObject_GetItem get_item
+#define PyObject_Vectorcall call_object
+#define PyObject_VectorcallMethod call_method
+
+/* Inline code gains only where it is optimised, and would make the other units slow to compile. */
+#ifdef HOT_UNIT
+
+/* -- lists */
+
+static inline int
+has_item(PyObject *list, int64_t index)
+{
+    return (uint64_t)index < (uint64_t)PyList_GET_SIZE(list);
+}
+
+/* Whether a tagged integer is a short one that indexes an item from the start. */
+static inline int
+has_tagged_item(PyObject *list, CPyTagged index)
+{
+    return CPyTagged_CheckShort(index) && has_item(list, (int64_t)(index >> 1));
+}
+
+static inline PyObject *
+item_by_tagged(PyObject *list, CPyTagged index)
+{
+    return likely(has_tagged_item(list, index)) ? Py_NewRef(PyList_GET_ITEM(list, index >> 1))
+                                                : CPyList_GetItem(list, index);
+}
+
+static inline PyObject *
+item_by_int64(PyObject *list, int64_t index)
+{
+    return likely(has_item(list, index)) ? Py_NewRef(PyList_GET_ITEM(list, index)) : CPyList_GetItemInt64(list, index);
+}
+
+static inline PyObject *
+borrowed_by_tagged(PyObject *list, CPyTagged index)
+{
+    return likely(has_tagged_item(list, index)) ? PyList_GET_ITEM(list, index >> 1)
+                                                : CPyList_GetItemBorrow(list, index);
+}
+
+static inline PyObject *
+borrowed_by_int64(PyObject *list, int64_t index)
+{
+    return likely(has_item(list, index)) ? PyList_GET_ITEM(list, index) : CPyList_GetItemInt64Borrow(list, index);
+}
+
+/* mypyc calls this for lists only. */
+static inline int
+append_item(PyObject *list, PyObject *item)
+{
+    const Py_ssize_t size = PyList_GET_SIZE(list);
+    if (size >= ((PyListObject *)list)->allocated)
+        return PyList_Append(list, item);
+    PyList_SET_ITEM(list, size, Py_NewRef(item));
+    Py_SET_SIZE(list, size + 1);
+    return 0;
+}
+
+/* -- comparisons */
+
+static inline int
+are_equal_bytes(PyObject *left, PyObject *right)
+{
+    if (PyBytes_CheckExact(left) && PyBytes_CheckExact(right) && PyBytes_GET_SIZE(left) != PyBytes_GET_SIZE(right))
+        return 0;
+    return CPyBytes_Compare(left, right);
+}
+
+static inline int
+is_true(PyObject *object)
+{
+    return PyBytes_CheckExact(object) ? PyBytes_GET_SIZE(object) != 0 : PyObject_IsTrue(object);
+}
+
+#define CPyList_GetItem item_by_tagged
+#define CPyList_GetItemShort item_by_tagged
+#define CPyList_GetItemInt64 item_by_int64
+#define CPyList_GetItemBorrow borrowed_by_tagged
+#define CPyList_GetItemShortBorrow borrowed_by_tagged
+#define CPyList_GetItemInt64Borrow borrowed_by_int64
+#define PyList_Append append_item
+#define CPyBytes_Compare are_equal_bytes
+#define PyObject_IsTrue is_true
+
+#endif
+#endif

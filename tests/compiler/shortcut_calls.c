@@ -1,0 +1,69 @@
+/* Offers the calls of native/common/shortcuts.h to test_shortcuts.py, under the names that mypyc's code uses. */
+
+#include <Python.h>
+#include <CPy.h>
+
+#define HOT_UNIT
+#include "shortcuts.h"
+
+static PyObject *
+call(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
+{
+    return PyObject_Vectorcall(args[0], args + 1, (size_t)nargs - 1, NULL);
+}
+
+static PyObject *
+method(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
+{
+    return PyObject_VectorcallMethod(args[0], args + 1, (size_t)nargs - 1, NULL);
+}
+
+/* An item of a list, by each of the ways to it. */
+static PyObject *
+items(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
+{
+    const int64_t index = PyLong_AsLongLong(args[1]);
+    const CPyTagged tagged = CPyTagged_FromInt64(index);
+    PyObject *first = CPyList_GetItem(args[0], tagged);
+    if (first == NULL)
+        return NULL;
+    return Py_BuildValue("NNOO", first, CPyList_GetItemInt64(args[0], index), CPyList_GetItemBorrow(args[0], tagged),
+                         CPyList_GetItemInt64Borrow(args[0], index));
+}
+
+static PyObject *
+item(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
+{
+    return PyObject_GetItem(args[0], args[1]);
+}
+
+static PyObject *
+append(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
+{
+    return PyList_Append(args[0], args[1]) < 0 ? NULL : Py_NewRef(Py_None);
+}
+
+static PyObject *
+is_less(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
+{
+    return PyBool_FromLong(CPyTagged_IsLt_(CPyTagged_BorrowFromObject(args[0]), CPyTagged_BorrowFromObject(args[1])));
+}
+
+static PyObject *
+compare(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
+{
+    return Py_BuildValue("ii", CPyBytes_Compare(args[0], args[1]), PyObject_IsTrue(args[0]));
+}
+
+#define ENTRY(name) {#name, (PyCFunction)(void (*)(void))name, METH_FASTCALL, NULL}
+
+static PyMethodDef methods[] = {
+    ENTRY(call), ENTRY(method), ENTRY(items), ENTRY(item), ENTRY(append), ENTRY(is_less), ENTRY(compare), {0},
+};
+static struct PyModuleDef module = {PyModuleDef_HEAD_INIT, "shortcut_calls", NULL, -1, methods};
+
+PyMODINIT_FUNC
+PyInit_shortcut_calls(void)
+{
+    return PyModule_Create(&module);
+}

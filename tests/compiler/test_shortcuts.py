@@ -1,0 +1,110 @@
+"""The shortcuts for mypyc's calls, which are compiled here with its runtime, give what Python gives."""
+
+from __future__ import annotations
+
+import operator
+import shutil
+import subprocess
+import sys
+import sysconfig
+from array import array
+from bisect import bisect_left
+from collections.abc import Callable
+from itertools import product
+from pathlib import Path
+from random import Random
+from types import ModuleType
+
+import pytest
+from mypyc.build import include_dir
+from mypyc.common import RUNTIME_C_FILES
+
+from native_build import COMPILER, SOURCES, load_native
+
+pytestmark = pytest.mark.external
+
+
+@pytest.fixture(scope="module")
+def calls(tmp_path_factory: pytest.TempPathFactory) -> ModuleType:
+    folder = tmp_path_factory.mktemp("shortcuts")
+    runtime = folder / "runtime.c"
+    names = ["CPy.h", "static_data.c", *RUNTIME_C_FILES, "shortcut_calls.h"]
+    runtime.write_text("".join(f'#include "{name}"\n' for name in names))
+    source = shutil.copy(Path(__file__).with_name("shortcut_calls.c"), folder)
+    library = folder / f"shortcut_calls{sysconfig.get_config_var('EXT_SUFFIX')}"
+    includes = [f"-I{path}" for path in (sysconfig.get_paths()["include"], include_dir(), SOURCES / "common")]
+    subprocess.run([*COMPILER, "-shared", "-fPIC", *includes, source, runtime, "-o", library], check=True)
+    return load_native(library)
+
+
+def outcome(function: Callable[..., object], *arguments: object) -> object:
+    """The result with its type, or the type of the exception."""
+    try:
+        result = function(*arguments)
+    except Exception as error:
+        return type(error)
+    return type(result), result
+
+
+class Shouting(bytes):
+    def lower(self) -> bytes:
+        return self.upper()
+
+
+def test_functions_and_conversions(calls: ModuleType) -> None:
+    functions = [int, bytes, len, abs, divmod, bisect_left, max, sys.getdefaultencoding, lambda *words: words]
+    texts = [b"", b"007", b"-1", b" 1", b"1_0", b"9" * 18, b"9" * 19, b"1x", bytearray(b"12"), bytearray(), 3]
+    for function, arguments in product(functions, [(), *zip(texts), (7, 2), ([1, 5], 2), (b"11", 2)]):
+        assert outcome(calls.call, function, *arguments) == outcome(function, *arguments)
+
+
+def test_methods_of_any_type(calls: ModuleType) -> None:
+    makers = [
+        lambda: b"aB",
+        lambda: "aB",
+        lambda: Shouting(b"aB"),
+        lambda: [2, 1],
+        lambda: array("d", [1]),
+        lambda: int,
+    ]
+    names = ["lower", "isdigit", "count", "insert", "sort", "pop", "maketrans", "__len__", "mro", "missing"]
+    for make, name, arguments in product(makers * 2, names, [(), (1,), (0, 1), (b"a",)]):
+        expected = outcome(operator.methodcaller(name, *arguments), make())
+        assert outcome(calls.method, name, make(), *arguments) == expected
+
+
+def test_searches_in_bytes(calls: ModuleType) -> None:
+    random = Random(1)
+    for _ in range(5000):
+        text, sought = (
+            bytes(random.choices(b"ab\0", k=random.choice(sizes))) for sizes in ([0, 5, 40, 2000], range(5))
+        )
+        arguments = random.choice(
+            [(sought,), (sought, random.randint(-3, 45)), (sought, 1 << 70), (97,), (sought, 1, 9)]
+        )
+        assert calls.method("find", text, *arguments) == text.find(*arguments)
+
+
+def test_items_of_lists(calls: ModuleType) -> None:
+    items: list[object] = []
+    for number in range(20):
+        calls.append(items, str(number))
+    assert items == list(map(str, range(20)))
+    for index in range(-22, 22):
+        assert outcome(calls.items, items, index) == outcome(lambda at: (items[at],) * 4, index)
+
+
+def test_items_of_other_containers(calls: ModuleType) -> None:
+    containers = [bytearray(b"a\xff"), bytearray(), b"ab", {1: 2}]
+    for container, key in product(containers, [-3, -1, 0, 1, 2, 1 << 70, True, slice(1), "x"]):
+        assert outcome(calls.item, container, key) == outcome(operator.getitem, container, key)
+
+
+def test_comparisons(calls: ModuleType) -> None:
+    numbers = [
+        sign * size + step for sign in (1, -1) for size in (0, 1 << 62, 1 << 63, 1 << 128) for step in (-1, 0, 1)
+    ]
+    for left, right in product(numbers, repeat=2):
+        assert calls.is_less(left, right) == (left < right)
+    for first, second in product([b"", b"a", b"b", b"ab", Shouting(b"a"), bytearray(b"ab")], repeat=2):
+        assert calls.compare(first, second) == (first == second, bool(first))
