@@ -81,12 +81,12 @@ def parse_timeout(argument: bytes, now_ms: int) -> int:
         if parse_long_double(argument) is None:
             raise timeout_not_a_float()
         seconds = _beyond_double(argument)
-    if seconds != seconds or seconds * 1000 > INT64_MAX:
+    if seconds != seconds or seconds * 1000 >= 9223372036854775808.0:
         raise timeout_out_of_range()
     if seconds * 1000 <= -1:  # negative values nearer to 0 are rounded up to it
         raise timeout_negative()
     timeout_ms = int(seconds * 1000)
-    if timeout_ms > INT64_MAX - now_ms:
+    if timeout_ms + now_ms > INT64_MAX:
         raise timeout_out_of_range()
     return timeout_ms + 1 if timeout_ms < seconds * 1000 else timeout_ms
 
@@ -119,6 +119,6 @@ def parse_milliseconds(argument: bytes, now_ms: int) -> int:
         raise timeout_not_an_integer()
     if timeout_ms < 0:
         raise timeout_negative()
-    if timeout_ms > INT64_MAX - now_ms:
+    if timeout_ms + now_ms > INT64_MAX:
         raise timeout_out_of_range()
     return timeout_ms

@@ -124,7 +124,7 @@ class Context:
 
     def notify(self, kind: int, name: bytes, key: bytes) -> None:
         """Record a keyspace event that does not come from a modification of `key`."""
-        if self.effects.records_all:
+        if self.effects.listening:
             self.effects.notify(self.db.index, kind, name, key)
 
     def touch(self, key: bytes) -> None:

@@ -4,14 +4,29 @@ from __future__ import annotations
 
 from typing import Final
 
+from mypy_extensions import mypyc_attr
+
 from miniredis.commands.arguments import parse_int
 from miniredis.resp.errors import error, invalid_cursor, syntax_error
 from miniredis.resp.glob import Glob
 from miniredis.resp.numbers import parse_uint64
 
 DEFAULT_COUNT: Final = 10
+#: The pattern of the last call, unless it was longer than this: all calls of a scan have the same.
+LONGEST_KEPT_PATTERN: Final = 256
+_last_glob: Final[list[Glob]] = [Glob(b"*")]
 
 
+def _glob_of(pattern: bytes) -> Glob:
+    glob = _last_glob[0]
+    if glob.pattern != pattern:
+        glob = Glob(pattern)
+        if len(pattern) <= LONGEST_KEPT_PATTERN:
+            _last_glob[0] = glob
+    return glob
+
+
+@mypyc_attr(acyclic=True, free_list_len=1)
 class ScanOptions:
     """MATCH and COUNT, and the option of one command: NOVALUES (HSCAN), NOSCORES (ZSCAN) or TYPE (SCAN)."""
 
@@ -31,7 +46,7 @@ class ScanOptions:
                     raise syntax_error()
                 at += 2
             elif word == b"MATCH" and at + 1 < end:
-                pattern = Glob(argv[at + 1])
+                pattern = _glob_of(argv[at + 1])
                 self.pattern = None if pattern.matches_everything else pattern
                 at += 2
             elif word == allowed and word in (b"NOVALUES", b"NOSCORES"):

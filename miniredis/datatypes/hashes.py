@@ -35,12 +35,14 @@ from miniredis.datatypes.packed import (
     packed_rank,
     packed_replace_at,
     packed_replace_value,
+    packed_reply,
     packed_value,
     packed_values,
 )
 from miniredis.datatypes.shared_names import LONGEST_NAMES, SHARED_FROM, SHARED_NAMES
 from miniredis.datatypes.table import Table
 from miniredis.datatypes.value import Collection
+from miniredis.resp.bytework import IS_NATIVE
 
 _OBJECT_BYTES: Final = 96  # the object itself and the header of the garbage collector
 _BYTES_HEADER: Final = 48  # of a bytes object without its text, rounded up
@@ -271,8 +273,10 @@ class HashValue(Collection):
     def replies(self, with_fields: bool, with_values: bool) -> list[bytes] | None:
         """Fields, values or both (alternating), encoded for a reply, in pieces; None if the caller must encode them."""
         table = self._table
-        if table is None or (self._expiry is not None and self._expiry.hidden):
+        if self._expiry is not None and self._expiry.hidden:
             return None
+        if table is None:
+            return [packed_reply(self._names, self._blob)] if IS_NATIVE and with_fields and with_values else None
         return table.replies(with_fields, with_values)
 
     def scan(self, cursor: int, count: int) -> tuple[int, list[bytes]]:

@@ -10,15 +10,39 @@ Everything is O(length of the blob).  An item longer than `ITEM_LIMIT` cannot be
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from itertools import zip_longest
 from typing import Final
 
 from mypy_extensions import i64
+
+from miniredis.native import from_native
+from miniredis.resp.bytework import encode_bulk
 
 ITEM_LIMIT: Final = 255
 ENTRY_LIMIT: Final = 128  # searching more entries would take longer than a look-up in a `Table`
 BLOB_LIMIT: Final = 4096
 
 _LENGTHS: Final[list[bytes]] = [bytes([length]) for length in range(ITEM_LIMIT + 1)]
+
+
+def packed_splice_in_python(blob: bytes, start: int, end: int, *items: bytes) -> bytes:
+    """Replace blob[start:end] by these items."""
+    spliced = blob[:start]
+    for item in items:
+        spliced += _LENGTHS[len(item)] + item
+    return spliced + blob[end:]
+
+
+def packed_reply_in_python(first: bytes, second: bytes) -> bytes:
+    """The items of two blobs as bulk strings, alternating while both have some."""
+    pairs = zip_longest(packed_items(first), packed_items(second))
+    return b"".join([encode_bulk(item) for pair in pairs for item in pair if item is not None])
+
+
+# The versions of native/datatypes/packed.c if it was built.
+packed_splice: Final[Callable[..., bytes]] = from_native("packed", "packed_splice", packed_splice_in_python)
+packed_reply: Final[Callable[[bytes, bytes], bytes]] = from_native("packed", "packed_reply", packed_reply_in_python)
 
 
 def packed_find(blob: bytes, item: bytes, width: i64) -> i64:
@@ -40,12 +64,12 @@ def packed_find(blob: bytes, item: bytes, width: i64) -> i64:
 
 def packed_append(blob: bytes, item: bytes) -> bytes:
     """Append an entry of one item; the caller has checked that it is new."""
-    return blob + _LENGTHS[len(item)] + item
+    return packed_splice(blob, len(blob), len(blob), item)
 
 
 def packed_append_pair(blob: bytes, field: bytes, value: bytes) -> bytes:
     """Append an entry of two items; the caller has checked that the field is new."""
-    return blob + _LENGTHS[len(field)] + field + _LENGTHS[len(value)] + value
+    return packed_splice(blob, len(blob), len(blob), field, value)
 
 
 def packed_value(blob: bytes, at: i64) -> bytes:
@@ -57,7 +81,7 @@ def packed_value(blob: bytes, at: i64) -> bytes:
 def packed_replace_value(blob: bytes, at: i64, value: bytes) -> bytes:
     """Replace the second item of the entry at offset `at`."""
     start: i64 = at + 1 + blob[at]
-    return blob[:start] + _LENGTHS[len(value)] + value + blob[start + 1 + blob[start] :]
+    return packed_splice(blob, start, start + 1 + blob[start], value)
 
 
 def packed_delete(blob: bytes, at: i64, width: i64) -> bytes:
@@ -65,7 +89,7 @@ def packed_delete(blob: bytes, at: i64, width: i64) -> bytes:
     end: i64 = at + 1 + blob[at]
     if width == 2:
         end += 1 + blob[end]
-    return blob[:at] + blob[end:]
+    return packed_splice(blob, at, end)
 
 
 def packed_items(blob: bytes) -> list[bytes]:
@@ -144,7 +168,7 @@ def packed_replace_at(blob: bytes, rank: i64, item: bytes) -> bytes:
     while rank > 0:
         at += 1 + blob[at]
         rank -= 1
-    return blob[:at] + _LENGTHS[len(item)] + item + blob[at + 1 + blob[at] :]
+    return packed_splice(blob, at, at + 1 + blob[at], item)
 
 
 def packed_values(blob: bytes) -> bytes:

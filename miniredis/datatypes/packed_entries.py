@@ -23,7 +23,7 @@ def pack_entry(element: bytes) -> bytes:
     length = len(element)
     if length < LONG:
         edge = LENGTH_BYTES[length]
-        return edge + element + edge
+        return b"%b%b%b" % (edge, element, edge)
     wide = length.to_bytes(4, "little")
     return b"\xff" + wide + element + wide + b"\xff"
 

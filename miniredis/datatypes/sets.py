@@ -28,9 +28,11 @@ from miniredis.datatypes.packed import (
     packed_find,
     packed_item_at,
     packed_items,
+    packed_reply,
 )
 from miniredis.datatypes.table import Table
 from miniredis.datatypes.value import Collection
+from miniredis.resp.bytework import IS_NATIVE
 from miniredis.resp.numbers import parse_int64
 
 INTSET: Final = 0
@@ -227,13 +229,15 @@ class SetValue(Collection):
 
     def replies(self) -> list[bytes] | None:
         """All members, encoded for a reply, in pieces; None if the caller must encode them."""
-        return None if self._table is None else self._table.replies(with_keys=True, with_values=False)
+        if self._table is not None:
+            return self._table.replies(with_keys=True, with_values=False)
+        return [packed_reply(self._blob, b"")] if IS_NATIVE and self._integers is None else None
 
     def _stored_members(self) -> list[bytes]:
         if self._table is not None:
             return self._table.keys()
         if self._integers is not None:
-            return [str(number).encode() for number in self._integers]
+            return [b"%d" % number for number in self._integers]
         return packed_items(self._blob)
 
     def scan(self, cursor: int, count: int) -> tuple[int, list[bytes]]:

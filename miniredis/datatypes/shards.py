@@ -16,6 +16,8 @@ from miniredis.resp.bytework import encode_bulk
 #: The bits of a key's hash that are its position in a table.
 POSITION_BITS: Final = 48
 POSITION_MASK: Final = (1 << POSITION_BITS) - 1
+#: A scan orders keys by their *scan position*, which lacks the lowest bits: C stores the others with each key.
+LOW_BITS: Final = 16
 #: A shard has at most this many keys, unless their hashes are almost equal.
 RANKS: Final = 63
 #: The number of keys that the C version draws, or prefetches, at once.
@@ -89,6 +91,40 @@ def shard_set_in_python(directory: list[Shard], shift: int, key: bytes, value: o
     if old is None:
         return len(shard) - 1
     return REPLACED_BYTES if type(old) is bytes else REPLACED_OBJECT
+
+
+def shard_pop_in_python(directory: list[Shard], shift: int, key: bytes) -> object:
+    """Remove a key and return its value, or None."""
+    return directory[(hash(key) & POSITION_MASK) >> shift].take(key)
+
+
+def shard_scan_in_python(shard: Shard, first: int, wanted: int, found: list[bytes]) -> int:
+    """Append the `wanted` keys with the lowest scan positions from `first` on; return the next position, or 0 if no
+    key follows.  Keys with the same position are appended together, because a cursor cannot point between them.
+    """
+    positions = {key: (hash(key) & POSITION_MASK) >> LOW_BITS for key in shard}
+    ahead = sorted([position for position in positions.values() if position >= first])
+    if not ahead:
+        return 0
+    last = ahead[min(wanted, len(ahead)) - 1]
+    found.extend([key for key, position in positions.items() if first <= position <= last])
+    return last + 1 if last < ahead[-1] else 0
+
+
+def shard_lengths_in_python(shard: Shard, longest: int, counts: list[int], others: list[object]) -> int:
+    """The length of all pairs that have a `bytes` value and at most `longest` bytes.
+
+    Each of them adds 1 to `counts`, at the bit length of its value's length.  The other keys are appended to `others`,
+    each followed by its value.
+    """
+    total = 0
+    for key, value in shard.pairs():
+        if isinstance(value, bytes) and len(key) + len(value) <= longest:
+            counts[len(value).bit_length()] += 1
+            total += len(key) + len(value)
+        else:
+            others += (key, value)
+    return total
 
 
 def shard_divide_in_python(shard: Shard, border: int, lower: Shard, upper: Shard) -> None:
@@ -265,6 +301,13 @@ new_shard: Final[Callable[[], Shard]] = from_native("shards", "Shard", ShardInPy
 shard_get: Final[Callable[[list[Shard], int, bytes], object]] = from_native("shards", "shard_get", shard_get_in_python)
 shard_set: Final[Callable[[list[Shard], int, bytes, object], int]] = from_native(
     "shards", "shard_set", shard_set_in_python
+)
+shard_pop: Final[Callable[[list[Shard], int, bytes], object]] = from_native("shards", "shard_pop", shard_pop_in_python)
+shard_scan: Final[Callable[[Shard, int, int, list[bytes]], int]] = from_native(
+    "shards", "shard_scan", shard_scan_in_python
+)
+shard_lengths: Final[Callable[[Shard, int, list[int], list[object]], int]] = from_native(
+    "shards", "shard_lengths", shard_lengths_in_python
 )
 shard_divide: Final[Callable[[Shard, int, Shard, Shard], None]] = from_native(
     "shards", "shard_divide", shard_divide_in_python

@@ -25,6 +25,7 @@ from mypy_extensions import i64
 from miniredis.datatypes.discarded import DISCARDED, LARGE
 from miniredis.datatypes.guards import TableGuard
 from miniredis.datatypes.shards import (
+    LOW_BITS,
     POSITION_BITS,
     POSITION_MASK,
     RANKS,
@@ -40,10 +41,12 @@ from miniredis.datatypes.shards import (
     shard_fetch,
     shard_find,
     shard_get,
+    shard_pop,
     shard_prefixed,
     shard_records,
     shard_replies,
     shard_sample,
+    shard_scan,
     shard_set,
     shard_store,
 )
@@ -51,6 +54,7 @@ from miniredis.datatypes.shards import (
 FETCHED_FROM: Final = 10_000  # keys; a smaller table is in the cache of the processor anyway
 EXPECTED_KEYS: Final = 40  # average per new shard; low enough that few are split later
 SHARD_LIMIT: Final = RANKS - 1  # larger shards make random keys and scans slow
+SPARSE_KEYS: Final = 20  # with more keys for each place of the directory, no shards are merged
 
 
 def position_of(key: bytes) -> i64:
@@ -242,15 +246,13 @@ class Table:
         """Remove a key and return its value, or None."""
         if self.guards is not None:
             self._before_change(key)
-        shard = self._directory[position_of(key) >> self._shift]
-        value = shard.take(key)
+        value = shard_pop(self._directory, self._shift, key)
         if value is not None:
             self._size -= 1
             if self._text_bytes >= 0:
                 self._text_bytes -= _text_length(key, value)
-            # Merging costs more than removing, so it is only tried at a few sizes.
-            if len(shard) <= SHARD_LIMIT // 4 and len(shard) & 3 == 0 and self._shift < POSITION_BITS:
-                self._merge(position_of(key) >> self._shift)
+            if self._shift < POSITION_BITS and self._size <= len(self._directory) * SPARSE_KEYS:
+                self._merge_if_small(position_of(key) >> self._shift)
         return value
 
     def clear(self) -> None:
@@ -347,21 +349,9 @@ class Table:
         places = len(self._directory)
         while place < places:
             shard = self._directory[place]
-            last = POSITION_MASK
-            greatest = POSITION_MASK
-            if len(found) + len(shard) > count:
-                ahead = [position_of(key) for key in shard if position_of(key) >= cursor]
-                wanted = max(count - len(found), 1)
-                if len(ahead) > wanted:
-                    ahead.sort()
-                    # Keys with the same position must be returned together: a cursor cannot point between them.
-                    last = ahead[wanted - 1]
-                    greatest = ahead[-1]
-            for key in shard:
-                if cursor <= position_of(key) <= last:
-                    found.append(key)
-            if last < greatest:
-                return last + 1, found
+            following = shard_scan(shard, cursor >> LOW_BITS, max(min(count - len(found), len(shard)), 1), found)
+            if following > 0:
+                return following << LOW_BITS, found
             place += 1
             while place < places and self._directory[place] is shard:
                 place += 1
@@ -448,6 +438,12 @@ class Table:
             self._directory[index] = lower
         for index in range(middle, last):
             self._directory[index] = upper
+
+    def _merge_if_small(self, place: int) -> None:
+        # Merging costs more than removing, so it is only tried at a few sizes.
+        size = len(self._directory[place])
+        if size <= SHARD_LIMIT // 4 and size & 3 == 0:
+            self._merge(place)
 
     def _merge(self, place: int) -> None:
         """Merge the shard at `place` with the one it was split from, if both have become small."""

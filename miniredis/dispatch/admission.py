@@ -9,6 +9,8 @@ from __future__ import annotations
 
 from typing import Final
 
+from mypy_extensions import i64
+
 from miniredis.commands.declaration import (
     ALLOW_BUSY,
     LOADING,
@@ -74,9 +76,9 @@ def refuse_by_state(state: ServerState, session: Session, command: Command, argv
 
 def admit_queued(state: ServerState, session: Session, command: Command, argv: list[bytes]) -> object:
     """Check one command that EXEC runs: only what `admit` has not checked for the whole transaction."""
-    gates = state.gates | session.gates
+    gates: i64 = state.gates | session.gates
     if gates & GATE_ACL:
-        state.rules[GATE_ACL].apply(session, command, argv)
+        state.acl_rule.apply(session, command, argv)
     if gates & GATE_NO_TOUCH:
         state.keyspace.clock.is_no_touch = True
     if gates & GATE_CLUSTER and not gates & GATE_PRIMARY_LINK:
@@ -86,11 +88,11 @@ def admit_queued(state: ServerState, session: Session, command: Command, argv: l
 
 def admit(state: ServerState, session: Session, command: Command, argv: list[bytes]) -> object:
     """None if the command may run; otherwise the reply to send instead."""
-    gates = state.gates | session.gates
+    gates: i64 = state.gates | session.gates
     if gates == GATE_CLUSTER:
         # The usual state of a cluster node: only the slot has to be checked.
         return state.slot_rule.apply(session, command, argv)
-    flags = command.flags
+    flags: i64 = command.flags
     if gates & GATE_INTERCEPTED:
         instead = state.rules[GATE_INTERCEPTED].apply(session, command, argv)
         if instead is not None:
@@ -102,7 +104,7 @@ def admit(state: ServerState, session: Session, command: Command, argv: list[byt
     if gates & GATE_MULTI and flags & NO_MULTI and command.full_name not in NEVER_QUEUED:
         raise ReplyError(b"ERR Command not allowed inside a transaction")
     if gates & GATE_ACL:
-        state.rules[GATE_ACL].apply(session, command, argv)
+        state.acl_rule.apply(session, command, argv)
     if gates & GATE_PRIMARY_LINK:
         return None
     if gates & GATE_CLUSTER:
@@ -110,7 +112,7 @@ def admit(state: ServerState, session: Session, command: Command, argv: list[byt
         if redirection is not None:
             return redirection
     if gates & GATE_MEMORY:
-        state.rules[GATE_MEMORY].apply(session, command, argv)
+        state.memory_rule.apply(session, command, argv)
     if gates & REFUSING:
         refuse_by_state(state, session, command, argv)
         if command.name == b"exec":

@@ -258,8 +258,9 @@ class Delivery(ServerState):
         block = self._block
         self._block = None
         if block:
+            is_for_all = all(replay.audience == FOR_ALL for replay in block)
             for sink in self.log_sinks:
-                own = [replay for replay in block if replay.audience == FOR_ALL or sink.concerns(replay.audience)]
+                own = block if is_for_all else [replay for replay in block if sink.concerns(replay.audience)]
                 if len(own) == 1:
                     sink.append(own[0].db_index, own[0].argv, own[0].raw)
                 elif own:
@@ -346,7 +347,7 @@ class Delivery(ServerState):
         try:
             if session.gates & GATE_ACL and session.last_command is not None:
                 # The user's permissions may have changed since the client blocked.
-                self.rules[GATE_ACL].apply(session, session.last_command, waiter.argv)
+                self.acl_rule.apply(session, session.last_command, waiter.argv)
             reply = waiter.serve(session.context, key)
         except ReplyError as problem:
             self.count_error(problem.message)
@@ -362,5 +363,6 @@ class Delivery(ServerState):
         return reply
 
     def unwatch(self, session: Session) -> None:
-        self.watching.unwatch(session)
-        self.refresh_listening()
+        if len(session.watched) > 0 or session.watch_is_broken:
+            self.watching.unwatch(session)
+            self.refresh_listening()

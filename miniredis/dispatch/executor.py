@@ -57,7 +57,7 @@ from miniredis.resp.errors import (
     transaction_refused,
     wrong_number_of_arguments,
 )
-from miniredis.resp.replies import EncodedItems, Preencoded
+from miniredis.resp.replies import EncodedItems, MapReply, NullArray, Preencoded, SetReply
 
 #: Upper limit for the bytes that a bulk string's header and line end add.
 HEADER_BYTES: Final = 24
@@ -77,10 +77,6 @@ class Engine(Replying):
     ) -> None:
         super().__init__(keyspace, config, commands, random, time, log)
         self._by_name: dict[bytes, Command] = commands.by_name
-        # The result of the last look-up, by the name exactly as the client sent it.
-        self._found_name: bytes = b""
-        self._found: Command | None = None
-        commands.on_removal.append(self._forget_found)
         self.acl = AccessControl(self)
         self.on_reset.append(self.acl.begin)
         self.pause = Pause(self, self.execute_delayed, self.begin_turn)
@@ -265,7 +261,7 @@ class Engine(Replying):
                 self._append_and_log(session, argv, reply)
             elif isinstance(reply, int):
                 append_integer(out, reply)
-            elif isinstance(reply, EncodedItems):
+            elif isinstance(reply, (EncodedItems, MapReply, SetReply, NullArray)) or isinstance(reply, float):  # noqa: SIM101
                 self._append_and_log(session, argv, reply)
             elif isinstance(reply, Deferred):  # isinstance() on Deferred is slow, so it comes after the common types
                 self._hold(session, argv, reply)
@@ -299,13 +295,7 @@ class Engine(Replying):
 
     def execute(self, session: Session, argv: list[bytes]) -> object:
         """Run one request and return its reply, which may be an error."""
-        name = argv[0]
-        if name == self._found_name:
-            command = self._found
-        else:
-            command = self._by_name.get(name)
-            self._found_name = name
-            self._found = command
+        command = self._by_name.get(argv[0])
         try:
             if command is None or command.subcommands is not None:
                 command = None  # so that errors are not counted for the container command
@@ -359,6 +349,9 @@ class Engine(Replying):
                 # Do this after `_deliver`, which removes changed keys from the tracking table: a GET that deletes an
                 # expired key must still be recorded.
                 self.tracking.remember(session, command, argv)
+        if effects.memory is not None:
+            self.keyspace.settle_memory()
+            session.context.db.recount_tables()
         return reply
 
     def call_queued(self, session: Session, queued: QueuedCommand) -> object:
@@ -389,19 +382,14 @@ class Engine(Replying):
         for listener in self.on_call:
             listener(session, command, argv)
 
-    def _forget_found(self) -> None:
-        self._found_name = b""
-        self._found = None  # a request with an empty command name must not find the last command
-
     def _find(self, session: Session, argv: list[bytes]) -> Command | None:
-        """Look up a command that is not in the cache; None if the client is a browser and was disconnected."""
-        if argv[0].lower() in CROSS_PROTOCOL:
+        """Look up a subcommand or an unusual spelling; None if the client is a browser and was disconnected."""
+        if 4 <= len(argv[0]) <= 5 and argv[0].lower() in CROSS_PROTOCOL:
             warning = "Possible SECURITY ATTACK detected: a browser may be talking to this port. Closed."
             self.log_client("warning", warning, session.id)
             session.closing = True
             session.port.close(abort=True)
             return None
-        self._forget_found()  # find() may change the command table
         return self.commands.find(argv)
 
     def _reject(self, session: Session, command: Command | None, refusal: ReplyError) -> ReplyError:

@@ -19,8 +19,8 @@ from miniredis.resp.bytework import add_request
 
 #: Larger commands become a part of their own, which avoids copying them.
 SMALL_BYTES: Final = 16 * 1024
-MULTI: Final = b"*1\r\n$5\r\nMULTI\r\n"
-EXEC: Final = b"*1\r\n$4\r\nEXEC\r\n"
+MULTI: Final = [b"MULTI"]
+EXEC: Final = [b"EXEC"]
 
 
 @mypyc_attr(allow_interpreted_subclasses=True)
@@ -55,10 +55,10 @@ class LogBuffer(LogSink):
 
     def append_block(self, commands: list[Replay]) -> None:
         # The block may contain SELECT within the transaction, as in Redis.
-        self._put(MULTI)
+        self.appended += add_request(self._small, MULTI, SMALL_BYTES)
         for command in commands:
             self.append(command.db_index, command.argv, command.raw)
-        self._put(EXEC)
+        self.appended += add_request(self._small, EXEC, SMALL_BYTES)
 
     def annotate(self, line: bytes) -> None:
         """Add a line about the commands before it."""

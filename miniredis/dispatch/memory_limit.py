@@ -9,7 +9,6 @@ from __future__ import annotations
 from typing import Final
 
 from miniredis.commands.declaration import DENYOOM, Command
-from miniredis.datatypes.value import Value
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.delivery import Delivery
 from miniredis.dispatch.gates import GATE_BUSY, GATE_LOADING, GATE_MEMORY
@@ -34,9 +33,8 @@ class MemoryLimit(Rule):
         self._session = Session(0, state, Port(), 0)
         self.eviction = Eviction(state.keyspace)
         self.limit: int = 0
-        self._recount = RecountedValues(state)
         self._modifications = ModifiedKeys(state)
-        state.rules[GATE_MEMORY] = self
+        state.memory_rule = self
 
     def set_limit(self, limit: int) -> None:
         """Set the limit in bytes; 0 for none."""
@@ -47,18 +45,14 @@ class MemoryLimit(Rule):
             state.gates |= GATE_MEMORY
         else:
             state.gates &= ~GATE_MEMORY
-        self._listen(self._recount, limit > 0)
 
     def note_modifications(self, wanted: bool) -> None:
         """Record modification times if the eviction policy needs them."""
-        self._listen(self._modifications, wanted)
-
-    def _listen(self, sink: EventSink, wanted: bool) -> None:
         sinks = self.state.event_sinks
-        if wanted and sink not in sinks:
-            sinks.append(sink)
-        elif not wanted and sink in sinks:
-            sinks.remove(sink)
+        if wanted and self._modifications not in sinks:
+            sinks.append(self._modifications)
+        elif not wanted and self._modifications in sinks:
+            sinks.remove(self._modifications)
         self.state.refresh_listening()
 
     def apply(self, session: Session, command: Command, argv: list[bytes]) -> object:
@@ -102,22 +96,6 @@ class MemoryLimit(Rule):
         return True
 
 
-class RecountedValues(EventSink):
-    """Updates the memory estimate of values that commands changed in place."""
-
-    def __init__(self, state: ServerState) -> None:
-        self.state = state
-
-    def on_effects(self, effects: Effects, client_id: int) -> None:
-        for event in effects.events:
-            # Also events that are no modification: a new consumer group is one.
-            database = self.state.keyspace.databases[event.db_index]
-            value = database.table.get(event.key)
-            if isinstance(value, Value):
-                database.recount(value)
-            database.recount_tables()
-
-
 class ModifiedKeys(EventSink):
     """Records when commands changed a value in place."""
 
@@ -130,3 +108,6 @@ class ModifiedKeys(EventSink):
                 database = self.state.keyspace.databases[event.db_index]
                 if database.access is not None and database.table.contains(event.key):
                     database.access.modified(event.key)
+
+    def unwanted_classes(self) -> int:
+        return -1

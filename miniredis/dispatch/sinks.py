@@ -18,6 +18,7 @@ FOR_REPLICAS: Final = 2
 FOR_ALL: Final = 3
 
 
+@mypyc_attr(acyclic=True)
 class Replay:
     """A command to replay.  `raw`: its request as received, if available; otherwise `argv` is encoded."""
 
@@ -54,3 +55,7 @@ class EventSink:
 
     def on_effects(self, effects: Effects, client_id: int) -> None:
         """Process the effects of this client's command; `effects` is valid only during the call."""
+
+    def unwanted_classes(self) -> int:
+        """NOTIFY_ classes whose events this sink ignores unless a key was modified."""
+        return 0

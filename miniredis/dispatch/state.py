@@ -25,6 +25,7 @@ from miniredis.dispatch.registry import CommandTable
 from miniredis.dispatch.roles import Replication
 from miniredis.dispatch.rules import Rule
 from miniredis.dispatch.sinks import EventSink, LogSink
+from miniredis.keyspace.effects import NOTIFY_KEY_MISS, NOTIFY_NEW
 from miniredis.keyspace.expiry import ActiveExpiry
 from miniredis.keyspace.key_prefixes import KeyPrefixes
 from miniredis.keyspace.keyspace import Keyspace
@@ -155,8 +156,10 @@ class ServerState(Server):
         self.log_event: Callable[[str, str, int, BaseException | None], None] | None = None
         self.effects = keyspace.effects
         self.gates: int = 0
-        #: The checks of features, by the bit of their gate.
+        #: The checks of features, by the bit of their gate; those that are often set need no look-up.
         self.rules: dict[int, Rule] = {}
+        self.acl_rule = Rule()
+        self.memory_rule = Rule()
         self.counters = ServerCounters()
         self.error_counts: dict[bytes, int] = {}
         self.sessions: dict[int, Session] = {}
@@ -267,7 +270,7 @@ class ServerState(Server):
     def count_error(self, message: bytes) -> None:
         """Count an error reply by its code, for INFO errorstats.  Scripts can invent any number of codes."""
         self.counters.errors += 1
-        code = message.split(b" ", 1)[0]
+        code = message.partition(b" ")[0]
         if self.counters.has_too_many_error_codes:
             return
         if code in self.error_counts or len(self.error_counts) < MAX_ERROR_CODES:
@@ -281,7 +284,13 @@ class ServerState(Server):
 
     def total_commands(self) -> int:
         """Commands run since the start or CONFIG RESETSTAT."""
-        return self.counters.commands + sum([command.calls for command in self.commands])
+        total = self.counters.commands
+        for command in self.commands.commands.values():
+            total += command.calls
+            if command.subcommands is not None:
+                for subcommand in command.subcommands.values():
+                    total += subcommand.calls
+        return total
 
     def total_bytes_in(self) -> int:
         """Bytes received from clients and from our primary."""
@@ -326,7 +335,7 @@ class ServerState(Server):
     def counted_memory(self) -> int:
         """`used_memory` in constant time, for use while maxmemory is set."""
         memory = self.keyspace.memory
-        if len(memory.unsettled) > 0:
+        if memory.resized_key is not None:
             self.keyspace.settle_memory()
         return EMPTY_BYTES + memory.used + memory.tables + self.client_memory.total + memory.reported()
 
@@ -399,6 +408,9 @@ class ServerState(Server):
         """Collect effects only while they are needed; call this when sinks, blocked clients or watched keys change."""
         records_all = len(self.event_sinks) > 0 or self.effects.keeps_removed
         records_all = records_all or not self.waiting.is_empty() or not self.watching.is_empty()
+        self.effects.muted = NOTIFY_KEY_MISS | NOTIFY_NEW
+        for sink in self.event_sinks:
+            self.effects.muted &= sink.unwanted_classes()
         self.effects.choose_records(records_all, len(self.log_sinks) > 0)
         self.only_sink = self.log_sinks[0] if len(self.log_sinks) == 1 and not records_all else None
 

@@ -18,6 +18,7 @@ from mypy_extensions import i64
 
 from miniredis.formats.crc64 import crc64
 from miniredis.formats.errors import FormatError, IncompleteError
+from miniredis.resp.bytework import split_requests
 
 # Events of AofReader, with the attributes that are set.
 NEED_INPUT: Final = 0  # call feed() or finish()
@@ -90,6 +91,7 @@ class AofReader:
         self._verify: bool = verify
         self._needed: int = 0  # size of _data at which another attempt can succeed
         self._after: i64 = 0  # start of the line after the number that _number has parsed
+        self._parsed: list[list[bytes]] = []  # receives a command from the parser in C
         self._waiting: list[bytes] = []
         self._waiting_size: int = 0
         self._finished: bool = False
@@ -186,6 +188,10 @@ class AofReader:
                 return self._end()
             self._needed = position + 1
             raise IncompleteError
+        if split_requests is not None:
+            after = split_requests(data, position, 1, len(data), self._parsed)
+            if after > position:
+                return self._take_command(self._parsed.pop(), after)
         first = data[position]
         if first == 35:  # "#"
             return self._read_annotation()
@@ -214,12 +220,15 @@ class AofReader:
             argv.append(data[start:end])
             place = end + 2
             count -= 1
-        if len(argv) == 2 and argv[1].startswith(_CHECKSUM_WORD) and argv[0] == b"PING":
-            self._take_checksum(argv[1], place)
+        return self._take_command(argv, int(place))
+
+    def _take_command(self, argv: list[bytes], end: int) -> int:
+        """The event for a command that ends at this position."""
+        if len(argv) == 2 and argv[0] == b"PING" and argv[1].startswith(_CHECKSUM_WORD):
+            self._take_checksum(argv[1], end)
             return COVERED
-        position = place
         self.argv = argv
-        self._position = position
+        self._position = end
         self._follow_transaction(argv)
         return COMMAND
 

@@ -9,6 +9,8 @@ from __future__ import annotations
 from random import Random
 from typing import Final
 
+from mypy_extensions import i64
+
 from miniredis.datatypes.shards import REPLACED_OBJECT, value_records
 from miniredis.datatypes.table import Table
 from miniredis.datatypes.value import Value
@@ -81,7 +83,9 @@ class Database:
         #: Keys whose values may be too large to be sampled, and the size from which they are; see memory_estimate.py.
         self.outliers: dict[bytes, None] = {}
         self.outlier_bytes: int = 0
-        self._table_bytes: int = 0  # this database's part of `memory.tables`
+        #: Counts how often all contents were replaced.
+        self.generation: int = 0
+        self._table_bytes: i64 = 0  # this database's part of `memory.tables`
 
     # -- reading
 
@@ -100,7 +104,8 @@ class Database:
                     self.access.used(key)
                 return value
         self.statistics.misses += 1
-        self.effects.notify(self.index, NOTIFY_KEY_MISS, b"keymiss", key)
+        if self.effects.records_all:
+            self.effects.notify(self.index, NOTIFY_KEY_MISS, b"keymiss", key)
         return None
 
     def lookup_all(self, words: list[bytes], first: int) -> list[object]:
@@ -132,11 +137,12 @@ class Database:
         return value
 
     def fetch(self, requests: list[list[bytes]]) -> None:
-        """Prefetch what these requests will read: keys, or the contents of the key that the first two share."""
+        """Prefetch what these requests will read: keys, or the contents of the key that they seem to share."""
         if len(requests) > 1:
             first = requests[0]
             second = requests[1]
-            if len(first) > 2 and len(second) > 2 and first[1] == second[1]:
+            last = requests[len(requests) - 1]
+            if len(first) > 2 and len(second) > 2 and len(last) > 1 and first[1] == second[1] == last[1]:
                 value = self.table.peek(first[1])
                 if value is None and len(first) > 3:
                     self.table.fetch(requests, 3)  # probably a script or a function: this word is its first key
@@ -144,6 +150,9 @@ class Database:
                     value.fetch(requests)
                 return
         self.table.fetch(requests, 1)
+        self.expires.fetch(requests, 1)
+        if self.access is not None:
+            self.access.records.fetch(requests, 1)
 
     def examine(self, key: bytes) -> object:
         """The value for a command that inspects the key: counts a hit or a miss, records no access."""
@@ -164,6 +173,12 @@ class Database:
 
     def exists(self, key: bytes) -> bool:
         return self.peek(key) is not None
+
+    def without_expired(self, keys: list[bytes]) -> list[bytes]:
+        """Those of these stored keys that have not expired."""
+        if self.expires.size() == 0 or not self._has_expired(keys, 0):
+            return keys
+        return [key for key in keys if not self._expire_if_due(key)]
 
     def expiry(self, key: bytes) -> int:
         """Unix time in milliseconds at which `key` expires; -1 if it does not."""
@@ -217,15 +232,20 @@ class Database:
             return False
         return self.access is None and self.slots is None
 
-    def set_key(self, key: bytes, value: object) -> None:
-        """Store `value` and remove the key's expiry, as SET does."""
+    def set_key(self, key: bytes, value: object, when_ms: int = -1) -> None:
+        """Store `value` and replace the key's expiry, as SET does; -1 for none."""
         if self.expires.size() > 0:
-            if self._expire_if_due(key):  # the expiry is reported before the new value
-                self._delete_hidden(key)
-            self.expires.pop(key)
+            before = self.expires.get(key)
+            if isinstance(before, int):
+                if before <= self.clock.now_ms and self._expire_if_due(key):  # it is reported before the new value
+                    self._delete_hidden(key)
+                if when_ms < 0:
+                    self.expires.pop(key)
         if self.notifies_overwriting:
             self.notify_overwriting(key, value)
         self.put(key, value)
+        if when_ms >= 0:
+            self.expires.set(key, when_ms)
 
     def notify_overwriting(self, key: bytes, value: object) -> None:
         """Report that `value` will overwrite another one; call only while `notifies_overwriting`."""
@@ -270,6 +290,7 @@ class Database:
 
     def clear(self) -> None:
         """Delete all keys.  Keyspace.flush corrects the memory count."""
+        self.generation += 1
         guards = self.table.guards
         self.table = Table()
         self.table.guards = guards  # MOVE may bring a value that a snapshot has not written yet
@@ -283,6 +304,8 @@ class Database:
             self.slots.clear()
 
     def swap_contents(self, other: Database) -> None:
+        self.generation += 1
+        other.generation += 1
         self.table, other.table = other.table, self.table
         self.expires, other.expires = other.expires, self.expires
         self.volatile_keys, other.volatile_keys = other.volatile_keys, self.volatile_keys
@@ -343,7 +366,7 @@ class Database:
             self.memory.used += len(key) + KEY_OVERHEAD
         elif old is not value or not isinstance(value, Value):
             self.memory.used -= self._accounted(old)
-        if isinstance(value, Value):
+        if not isinstance(value, bytes) and isinstance(value, Value):
             self.recount(value)
         else:
             self.memory.used += value_memory(value)
@@ -366,18 +389,27 @@ class Database:
 
     def recount_later(self, key: bytes) -> None:
         """Count the value again before memory is next checked; for changes that record no event."""
-        self.memory.unsettled[(self.index, key)] = None
+        self.memory.note_resized(self.index, key)
+
+    def recount_key(self, key: bytes) -> None:
+        """Count the present size of a key's value, if it has one, and of the tables beside the keys."""
+        value = self.table.peek(key)
+        if value is not None and not isinstance(value, bytes) and isinstance(value, Value):
+            self.recount(value)
+        self.recount_tables()
 
     def recount_tables(self) -> None:
         """Count the present size of the tables beside the keys."""
-        records = self.volatile_keys.size() + self.kept.size()
+        records: i64 = self.volatile_keys.size() + self.kept.size()
         if self.access is not None:
             records += self.access.size()
         if self.slots is not None:
             records += self.table.size()
-        now = self.expires.size() * EXPIRY_OVERHEAD + records * RECORD_OVERHEAD
-        self.memory.tables += now - self._table_bytes
-        self._table_bytes = now
+        expiries: i64 = self.expires.size()
+        now = expiries * EXPIRY_OVERHEAD + records * RECORD_OVERHEAD
+        if now != self._table_bytes:
+            self.memory.tables += now - self._table_bytes
+            self._table_bytes = now
 
     def counted(self) -> int:
         """The bytes that are counted for this database."""

@@ -2,13 +2,17 @@
 
 Commands and the keyspace fill one record; the engine passes it to its listeners and clears it.  Events and touched keys
 are recorded only while something listens, so that otherwise a write costs one addition and one comparison.  If search
-indexes are the only listener, only changes of their documents are recorded.
+indexes are the only listener, only changes of their documents are recorded.  While maxmemory is set, the keys of values
+that changed in place are passed to the memory count, which needs no events.
 """
 
 from __future__ import annotations
 
 from typing import Final
 
+from mypy_extensions import mypyc_attr
+
+from miniredis.keyspace.clock import MemoryCount
 from miniredis.keyspace.key_prefixes import KeyPrefixes
 
 # Classes of keyspace events; the letters are those of notify-keyspace-events.
@@ -42,6 +46,7 @@ NOT_DOCUMENTS: Final = NOTIFY_STRING | NOTIFY_LIST | NOTIFY_SET | NOTIFY_ZSET | 
 GROUP_DESTROYED: Final = b"xgroup-destroy"
 
 
+@mypyc_attr(acyclic=True)
 class Event:
     """A keyspace event; `modified` says whether the key changed."""
 
@@ -59,6 +64,7 @@ class Event:
         self.removed: list[bytes] | None = None
 
 
+@mypyc_attr(acyclic=True)
 class Removal:
     """A deletion by expiry or eviction: replayed before the command during which it happened."""
 
@@ -76,6 +82,11 @@ def _may_write_document(kind: int, name: bytes) -> bool:
     return kind & NOT_DOCUMENTS == 0
 
 
+def _may_resize(kind: int, name: bytes) -> bool:
+    """Whether a value may have changed in place with such an event.  Strings are counted as they change."""
+    return kind & (NOTIFY_STRING | NOTIFY_KEY_MISS | NOTIFY_NEW) == 0 and name != b"expire" and name != b"del"
+
+
 class Effects:
     """The effects of one command, transaction, script or module command."""
 
@@ -88,7 +99,11 @@ class Effects:
         self.records_all = False
         #: The keys of database 0 whose documents (hashes and JSON) the engine's follower needs; None without one.
         self.followed: KeyPrefixes | None = None
-        #: Whether such a change, a flush or a swap was recorded since `clear`.
+        #: The count that needs the keys of changed values; None while memory is not counted.
+        self.memory: MemoryCount | None = None
+        #: Of the classes of misses and new keys, which most commands would report, those that no listener wants.
+        self.muted: int = 0
+        #: Whether a change of a followed document, a flush or a swap was recorded since `clear`.
         self.concerns_follower = False
         #: `followed` keys whose document may have been deleted or overwritten; their events may be missing.
         self.dropped: list[bytes] = []
@@ -116,17 +131,18 @@ class Effects:
     def choose_records(self, records_all: bool, replaying: bool) -> None:
         """Set what is recorded from now on, beside the changes of `followed` documents."""
         self.records_all = records_all
-        self.listening = records_all or self.followed is not None
+        self.listening = records_all or self.followed is not None or self.memory is not None
         self.replaying = replaying
         self.active = records_all or replaying or self.concerns_follower
 
     def changed_event(self, db_index: int, kind: int, name: bytes, key: bytes) -> None:
         """Record an event for a modified key; call only while `listening`."""
-        if self.followed is not None:
-            if _may_write_document(kind, name) and self._follows(db_index, key):
-                self._alert_follower()
-            elif not self.records_all:
-                return
+        if self.memory is not None and _may_resize(kind, name):
+            self.memory.note_resized(db_index, key)
+        if self.followed is not None and _may_write_document(kind, name) and self._follows(db_index, key):
+            self._alert_follower()
+        elif not self.records_all:
+            return
         self.events.append(Event(db_index, kind, name, key, modified=True))
 
     def note_dropped(self, db_index: int, key: bytes) -> None:
@@ -155,7 +171,9 @@ class Effects:
 
     def notify(self, db_index: int, kind: int, name: bytes, key: bytes) -> None:
         """Record an event for a key that did not change."""
-        if self.records_all:
+        if self.memory is not None and _may_resize(kind, name):  # a new consumer group is no modification
+            self.memory.note_resized(db_index, key)
+        if self.records_all and not kind & self.muted:
             self.events.append(Event(db_index, kind, name, key, modified=False))
 
     def touch(self, db_index: int, key: bytes) -> None:

@@ -6,7 +6,9 @@ candidates in a pool, and evicts the best one.
 
 from __future__ import annotations
 
-from typing import Final
+from typing import Final, cast
+
+from mypy_extensions import mypyc_attr
 
 from miniredis.datatypes.table import Table
 from miniredis.keyspace.database import Database
@@ -17,6 +19,7 @@ POOL: Final = 16
 DRAWS: Final = 32
 
 
+@mypyc_attr(acyclic=True)
 class Candidate:
     """A key that may be evicted; the highest score is evicted first."""
 
@@ -28,24 +31,41 @@ class Candidate:
         self.key = key
 
 
+def _is_kept(database: Database, key: bytes) -> bool:
+    return database.kept.size() > 0 and database.kept.contains(key)
+
+
 class Eviction:
     """Evicts one key at a time."""
 
     def __init__(self, keyspace: Keyspace) -> None:
         self.keyspace = keyspace
-        self.policy = b"noeviction"
+        self._policy = b"noeviction"
+        self._takes_all_keys = False
+        self._is_random = False
         self.samples: int = 5
         self._pool: list[Candidate] = []
         self._next_database: int = 0
 
+    @property
+    def policy(self) -> bytes:
+        """The value of maxmemory-policy."""
+        return self._policy
+
+    @policy.setter
+    def policy(self, policy: bytes) -> None:
+        self._policy = policy
+        self._takes_all_keys = policy.startswith(b"allkeys-")
+        self._is_random = policy.endswith(b"-random")
+
     def _candidates(self, database: Database) -> Table:
-        return database.table if self.policy.startswith(b"allkeys-") else database.expires
+        return database.table if self._takes_all_keys else database.expires
 
     def evict_one(self) -> bool:
         """Evict the best candidate; False if there is none or the policy is noeviction."""
-        if self.policy == b"noeviction":
+        if self._policy == b"noeviction":
             return False
-        chosen: Candidate | None = self._random_key() if self.policy.endswith(b"-random") else self._best_key()
+        chosen: Candidate | None = self._random_key() if self._is_random else self._best_key()
         if chosen is None:
             return False
         self.keyspace.databases[chosen.db_index].evict(chosen.key)
@@ -66,7 +86,7 @@ class Eviction:
         table = self._candidates(database)
         for _ in range(DRAWS):
             key = table.random_key(self.keyspace.random)
-            if key is None or not database.kept.contains(key):
+            if key is None or not _is_kept(database, key):
                 return key
         return None
 
@@ -76,34 +96,69 @@ class Eviction:
             best = self._pool.pop()
             # A key sampled earlier may be deleted by now, or no longer covered by the policy.
             database = self.keyspace.databases[best.db_index]
-            if self._candidates(database).contains(best.key) and not database.kept.contains(best.key):
+            if self._candidates(database).contains(best.key) and not _is_kept(database, best.key):
                 return best
         return None
 
     def _fill_pool(self) -> None:
         for database in self.keyspace.databases:
-            table = self._candidates(database)
-            for _ in range(min(self.samples, table.size())):
-                key = self._draw(database)
-                if key is not None:
-                    self._offer(Candidate(self._score(database, key), database.index, key))
+            size = self._candidates(database).size()
+            if size > self.samples:
+                self._sample(database, self.samples)
+            elif size > 0:
+                self._offer_all(database)
 
-    def _score(self, database: Database, key: bytes) -> int:
-        if self.policy == b"volatile-ttl":
-            return -database.expiry(key)
+    def _offer_all(self, database: Database) -> None:
+        scored = self._scored(database)
+        keys = self._candidates(database).keys()
+        for key in keys:
+            if not _is_kept(database, key):
+                self._offer(self._score(database, scored.peek(key)), database.index, key)
+
+    def _sample(self, database: Database, count: int) -> None:
+        """Offer `count` random keys of a database to the pool."""
+        scored = self._scored(database)
+        if database.kept.size() > 0:
+            for _ in range(count):
+                drawn = self._draw(database)
+                if drawn is not None:
+                    self._offer(self._score(database, scored.peek(drawn)), database.index, drawn)
+            return
+        # If the table of scores has exactly the candidates, drawing from it saves looking up each key.
+        table = self._candidates(database)
+        has_scores = scored is table or (self._takes_all_keys and scored.size() == table.size())
+        found = (scored if has_scores else table).sample(self.keyspace.random, count, is_unique=False, has_values=True)
+        for at in range(0, len(found), 2):
+            key = cast(bytes, found[at])
+            self._offer(self._score(database, found[at + 1] if has_scores else scored.peek(key)), database.index, key)
+
+    def _scored(self, database: Database) -> Table:
+        """The table whose values decide which key goes first."""
         access = database.access
-        if access is None:
-            return 0
-        return 255 - access.frequency(key) if access.counts else access.idle_ms(key)
+        return database.expires if access is None or self._policy == b"volatile-ttl" else access.records
 
-    def _offer(self, candidate: Candidate) -> None:
+    def _score(self, database: Database, record: object) -> int:
+        """The score of a key that has this value, or None, in the table of `_scored`."""
+        if self._policy == b"volatile-ttl":
+            return -cast(int, record)
+        return 0 if database.access is None else database.access.coldness_of(record)
+
+    def _offer(self, score: int, db_index: int, key: bytes) -> None:
         """Insert into the pool, which is sorted with the best last and has no duplicates."""
-        for known in self._pool:
-            if known.key == candidate.key and known.db_index == candidate.db_index:
-                return
+        pool = self._pool
+        if len(pool) >= POOL and score < pool[0].score:
+            return
         place = 0
-        while place < len(self._pool) and self._pool[place].score <= candidate.score:
-            place += 1
-        self._pool.insert(place, candidate)
-        if len(self._pool) > POOL:
-            del self._pool[0]
+        for known in pool:
+            if known.key == key and known.db_index == db_index:
+                return
+            if known.score <= score:
+                place += 1
+        if len(pool) < POOL:
+            pool.insert(place, Candidate(score, db_index, key))
+            return
+        reused = pool[0]
+        reused.score, reused.db_index, reused.key = score, db_index, key
+        for at in range(1, place):
+            pool[at - 1] = pool[at]
+        pool[place - 1] = reused

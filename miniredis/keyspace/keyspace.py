@@ -6,7 +6,6 @@ from random import Random
 
 from miniredis.datatypes.discarded import DISCARDED
 from miniredis.datatypes.limits import EncodingLimits
-from miniredis.datatypes.value import Value
 from miniredis.formats.lzf import LzfCompressor
 from miniredis.formats.rdb_values import build_registry
 from miniredis.keyspace.clock import KeyspaceClock, MemoryCount, Statistics
@@ -121,12 +120,17 @@ class Keyspace:
         return self._unused_since_ms
 
     def settle_memory(self) -> None:
-        """Count the values of `Database.recount_later`."""
-        unsettled, self.memory.unsettled = self.memory.unsettled, {}
-        for index, key in unsettled:
-            value = self.databases[index].table.peek(key)
-            if isinstance(value, Value):
-                self.databases[index].recount(value)
+        """Count the values that may have changed in place since the last call."""
+        memory = self.memory
+        first = memory.resized_key
+        if first is None:
+            return
+        memory.resized_key = None
+        self.databases[memory.resized_index].recount_key(first)
+        if len(memory.unsettled) > 0:
+            unsettled, memory.unsettled = memory.unsettled, {}
+            for index, key in unsettled:
+                self.databases[index].recount_key(key)
 
     def count_memory(self, active: bool) -> None:
         """Start or stop counting the bytes that maxmemory limits."""
@@ -134,5 +138,8 @@ class Keyspace:
             self.memory.used = sum(database.count_all() for database in self.databases)
         elif not active:
             self.memory.used = 0
+            self.memory.resized_key = None
             self.memory.unsettled = {}
         self.memory.active = active
+        self.effects.memory = self.memory if active else None
+        self.effects.choose_records(self.effects.records_all, self.effects.replaying)

@@ -7,24 +7,19 @@ these *outliers* are looked for separately: among the keys of large requests, an
 
 from __future__ import annotations
 
-from typing import Final
+from typing import Final, cast
 
-from miniredis.keyspace.database import KEY_OVERHEAD, Database, value_memory
+from miniredis.datatypes.shards import shard_lengths
+from miniredis.keyspace.database import Database
 from miniredis.keyspace.keyspace import Keyspace
+from miniredis.keyspace.samples import BUCKETS, LARGE_BYTES, Purpose, Sample, Samples, key_bytes
 
 #: Keys in the samples of all databases together, and the minimum for each.
 SAMPLE_KEYS: Final = 1000
 MIN_SAMPLE_KEYS: Final = 100
 #: An outlier has at least this many bytes, and at least 1 / MAX_OUTLIERS of the bytes of its database.
-MIN_OUTLIER_BYTES: Final = 16 * 1024
+MIN_OUTLIER_BYTES: Final = LARGE_BYTES
 MAX_OUTLIERS: Final = 256
-
-
-def _key_bytes(key: bytes, value: object) -> int:
-    try:
-        return len(key) + KEY_OVERHEAD + value_memory(value)
-    except Exception:  # a module's defect: MEMORY USAGE reports it, and INFO must go on working
-        return len(key) + KEY_OVERHEAD
 
 
 class MemoryEstimate:
@@ -32,6 +27,7 @@ class MemoryEstimate:
 
     def __init__(self, keyspace: Keyspace) -> None:
         self._keyspace: Keyspace = keyspace
+        self.samples: Samples = Samples()
         #: Where the walk continues: a database, and a position in its table.
         self._db_index: int = 0
         self._position: int = 0
@@ -44,7 +40,8 @@ class MemoryEstimate:
         total = 0
         for database in self._keyspace.databases:
             if database.size() > 0:
-                total += _estimate(database, max(SAMPLE_KEYS * database.size() // keys, MIN_SAMPLE_KEYS))
+                wanted = max(SAMPLE_KEYS * database.size() // keys, MIN_SAMPLE_KEYS)
+                total += _estimate(database, self.samples.of(database, wanted, Purpose.MEMORY_TOTAL))
         return total
 
     def suspect(self, database: Database, key: bytes) -> None:
@@ -65,9 +62,11 @@ class MemoryEstimate:
         if database.size() > MIN_SAMPLE_KEYS and place < len(directory):
             if not database.table.is_repeated(place):
                 least = max(database.outlier_bytes, MIN_OUTLIER_BYTES)
-                for key, value in directory[place].pairs():
-                    if (len(value) if isinstance(value, bytes) else _key_bytes(key, value)) >= least:
-                        self.suspect(database, key)
+                others: list[object] = []
+                shard_lengths(directory[place], least - 1, [0] * BUCKETS, others)
+                for at in range(0, len(others), 2):
+                    if key_bytes(cast(bytes, others[at]), others[at + 1]) >= least:
+                        self.suspect(database, cast(bytes, others[at]))
             self._position = (place + 1) << shift
             return True
         self._db_index = (self._db_index + 1) % len(databases)
@@ -75,30 +74,31 @@ class MemoryEstimate:
         return self._db_index != 0
 
 
-def _estimate(database: Database, wanted: int) -> int:
-    """The bytes of a database, from its outliers and a sample of at least `wanted` keys."""
-    table = database.table
-    sampled: dict[bytes, int] = {}
-    place = 0
-    while place < table.shard_count() and len(sampled) < wanted:
-        if not table.is_repeated(place):
-            for key, value in table.shard(place).pairs():
-                sampled[key] = _key_bytes(key, value)
-        place += 1
-    if len(sampled) == table.size():
+def _sizes_of(database: Database, keys: list[bytes]) -> dict[bytes, int]:
+    """The present sizes of those keys that exist."""
+    sizes: dict[bytes, int] = {}
+    for key in keys:
+        value = database.table.peek(key)
+        if value is not None:
+            sizes[key] = key_bytes(key, value)
+    return sizes
+
+
+def _estimate(database: Database, sample: Sample) -> int:
+    """The bytes of a database, from its outliers and a sample."""
+    sampled = _sizes_of(database, sample.large_keys)
+    sampled_bytes = sample.small_bytes + sum(sampled.values())
+    if sample.keys == database.size():
         database.outliers = {}
         database.outlier_bytes = 0
-        return sum(sampled.values())
-    large: dict[bytes, int] = {key: size for key, size in sampled.items() if size >= MIN_OUTLIER_BYTES}
-    for key in database.outliers:
-        found = table.peek(key)
-        if found is not None:
-            large[key] = _key_bytes(key, found)
+        return sampled_bytes
+    large = {**sampled, **_sizes_of(database, list(database.outliers))}
     # A lower bound of the total: extrapolating the largest value of the sample could multiply an outlier.
-    sizes = list(sampled.values())
-    least = max((sum(sizes) - max(sizes)) * table.size() // len(sizes), sum(large.values()))
+    largest = max([sample.most_small_bytes, *sampled.values()])
+    least = max((sampled_bytes - largest) * database.size() // sample.keys, sum(large.values()))
     database.outlier_bytes = max(least // MAX_OUTLIERS, MIN_OUTLIER_BYTES)
     database.outliers = {key: None for key, size in large.items() if size >= database.outlier_bytes}
     usual = [size for key, size in sampled.items() if key not in database.outliers]
-    of_outliers = sum([large[key] for key in database.outliers])
-    return of_outliers + sum(usual) * (table.size() - len(database.outliers)) // max(len(usual), 1)
+    usual_keys = sample.keys - len(sample.large_keys) + len(usual)
+    of_usual = (sample.small_bytes + sum(usual)) * (database.size() - len(database.outliers)) // max(usual_keys, 1)
+    return sum([large[key] for key in database.outliers]) + of_usual

@@ -6,6 +6,7 @@ when any key was last used before that, so its idle time is never too long.
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from random import Random
 from typing import Final
 
@@ -25,56 +26,74 @@ class KeyUsage:
 
     def __init__(self, clock: KeyspaceClock, random: Random, counts: bool) -> None:
         self.clock = clock
-        self.random = random
         self.counts = counts
         self.log_factor: int = 10
         self.decay_minutes: int = 1
         #: Only modifications count as uses (LRM).
         self.ignores_reads = False
         self.since_ms = clock.now_ms
-        self._records = Table()  # key -> time in ms; with counters: minute * 256 + counter
+        self.records = Table()  # key -> time in ms; with counters: minute * 256 + counter
+        self._draw: Callable[[], float] = random.random
+        self._stamp_ms: int = -1
+        self._stamp: object = -1  # the same number; the records of one millisecond share this object
 
     def size(self) -> int:
         """The number of keys that have a record."""
-        return self._records.size()
+        return self.records.size()
 
     def used(self, key: bytes) -> None:
         if self.clock.is_no_touch or self.ignores_reads:
             return
-        if self.counts:
-            counter = self.frequency(key)
-            if counter < LFU_LIMIT:
-                above = max(counter - LFU_START, 0)
-                if self.random.random() * (above * self.log_factor + 1) < 1:
-                    counter += 1
-            self._records.set(key, self.clock.now_ms // 60000 * 256 + counter)
-        else:
-            self._records.set(key, self.clock.now_ms)
+        if not self.counts:
+            self.modified(key)
+            return
+        before = self.records.get(key)
+        counter = self._counter_of(before)
+        above = counter - LFU_START
+        if counter < LFU_LIMIT and (above <= 0 or self._draw() * (above * self.log_factor + 1) < 1):
+            counter += 1
+        record = self.clock.now_ms // 60000 * 256 + counter
+        if not isinstance(before, int) or before != record:
+            self.records.set(key, record)
 
     def created(self, key: bytes) -> None:
-        self._records.set(key, self.clock.now_ms // 60000 * 256 + LFU_START if self.counts else self.clock.now_ms)
+        if self.counts:
+            self.set_frequency(key, LFU_START)
+        else:
+            self.modified(key)
 
     def modified(self, key: bytes) -> None:
-        """Record a modification, for LRM."""
-        self._records.set(key, self.clock.now_ms)
+        """Record the present time for a key: after a use, or for LRM after a modification."""
+        if self._stamp_ms != self.clock.now_ms:
+            self._stamp_ms = self.clock.now_ms
+            self._stamp = self._stamp_ms
+        self.records.set(key, self._stamp)
 
     def removed(self, key: bytes) -> None:
-        self._records.pop(key)
+        self.records.pop(key)
 
     def clear(self) -> None:
-        self._records = Table()
+        self.records = Table()
         self.since_ms = self.clock.now_ms
 
     def idle_ms(self, key: bytes) -> int:
         """Milliseconds since the last use; with counters, whole minutes."""
-        record = self._records.get(key)
+        return self._idle_ms_of(self.records.get(key))
+
+    def _idle_ms_of(self, record: object) -> int:
         if not isinstance(record, int):
             return max(self.clock.now_ms - self.since_ms, 0)
         return max(self.clock.now_ms - (record // 256 * 60000 if self.counts else record), 0)
 
     def frequency(self, key: bytes) -> int:
         """The counter, 0 to 255, after its decay since the last use."""
-        record = self._records.get(key)
+        return self._counter_of(self.records.get(key))
+
+    def coldness_of(self, record: object) -> int:
+        """The rank of a key with this record, or with None, for eviction: the highest goes first."""
+        return LFU_LIMIT - self._counter_of(record) if self.counts else self._idle_ms_of(record)
+
+    def _counter_of(self, record: object) -> int:
         if not isinstance(record, int):
             return LFU_START
         counter = record % 256
@@ -84,12 +103,12 @@ class KeyUsage:
 
     def for_records(self) -> UseOfKeys:
         """The arguments with which `Table.records` writes `idle_ms` and `frequency` of each key."""
-        directory, shift = self._records.layout()
+        directory, shift = self.records.layout()
         return directory, shift, self.counts, self.clock.now_ms, self.since_ms, self.decay_minutes
 
     def set_idle(self, key: bytes, idle_ms: int) -> None:
         """Set the idle time given by RESTORE or an RDB file."""
-        self._records.set(key, max(self.clock.now_ms - idle_ms, 0))
+        self.records.set(key, max(self.clock.now_ms - idle_ms, 0))
 
     def set_frequency(self, key: bytes, counter: int) -> None:
-        self._records.set(key, self.clock.now_ms // 60000 * 256 + counter)
+        self.records.set(key, self.clock.now_ms // 60000 * 256 + counter)

@@ -45,8 +45,8 @@ def resident_bytes() -> int:
             size = _proc_pidinfo(os.getpid(), PROC_PIDTASKINFO, ctypes.c_uint64(0), found, TASK_INFO.size)
             if size == TASK_INFO.size:
                 return int(TASK_INFO.unpack(found.raw)[0])
-        with suppress(FileNotFoundError, PermissionError), open("/proc/self/statm", "rb") as file:
-            return int(file.read().split()[1]) * mmap.PAGESIZE
+        with suppress(FileNotFoundError, PermissionError), open("/proc/self/statm", "rb", buffering=0) as file:
+            return int(file.read(256).split()[1]) * mmap.PAGESIZE
         peak = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
         return peak if sys.platform == "darwin" else peak * 1024
 

@@ -18,9 +18,9 @@ LENGTH_BYTES: Final[list[bytes]] = [bytes([length]) for length in range(LONG)]
 #: Replies that are nested deeper are encoded by encoder.py.
 MAX_DEPTH: Final = 32
 
-#: (data, position, most, max_bulk, expected command name, out) -> position after the parsed requests, which are added
-#: to `out`.  It parses complete requests in canonical spelling and stops at any other.
-SplitRequests = Callable[[bytes, int, int, int, bytes, list[list[bytes]]], int]
+#: (data, position, most, max_bulk, out) -> position after the parsed requests, which are added to `out`.  It parses
+#: complete requests in canonical spelling and stops at any other.
+SplitRequests = Callable[[bytes, int, int, int, list[list[bytes]]], int]
 
 
 def make_room_in_python(size: int) -> bytes | bytearray:
@@ -36,10 +36,7 @@ def fill_in_python(target: bytes | bytearray, at: int, data: bytes, start: int, 
 
 
 def encode_plain_in_python(reply: object, resp: int) -> bytes | None:
-    """Encode a reply of bytes, numbers, None and lists of these; None if it holds anything else.
-
-    The C version returns None for some doubles too.
-    """
+    """Encode a reply of bytes, numbers, None and lists of these; None if it holds anything else."""
     parts: list[bytes] = []
     return b"".join(parts) if _append_plain(parts, reply, resp, 0) else None
 

@@ -67,8 +67,7 @@ class RequestDecoder:
         self._taken: i64 = 0
         #: Whether requests follow in `_ready` that `upcoming` has not returned yet.
         self.has_upcoming = False
-        self._split = False  # whether the last request came from `_ready`
-        self._likely: bytes = b""  # name of the command that probably comes next
+        self._split = False  # whether `start` and `position` may include other requests than the last
         self._argv: list[bytes] | None = None  # arguments of the incomplete request
         self._missing: i64 = 0  # number of arguments that are still missing
         self._bulk_length: i64 = -1  # announced length of the next argument; -1: not read yet
@@ -185,18 +184,12 @@ class RequestDecoder:
             return self._take(ready)
         data = self.data
         position = self.position
-        if (
-            split_requests is not None
-            and self._argv is None
-            and self.authenticated
-            and self.may_split
-            and position < len(data)
-        ):
-            self.position = split_requests(data, int(position), SPLIT, self.max_bulk, self._likely, ready)
+        if split_requests is not None and self._argv is None and self.authenticated and position < len(data):
+            self.position = split_requests(data, int(position), SPLIT if self.may_split else 1, self.max_bulk, ready)
             if len(ready) > 0:
                 self.has_upcoming = len(ready) > 1
-                self._likely = ready[0][0]
-                self._split = True
+                self._split = self.may_split
+                self.start = position
                 self.whole = True
                 return self._take(ready)
         self._split = False

@@ -10,7 +10,6 @@ from typing import Final
 
 from miniredis.resp.bytework import IS_NATIVE, encode_bulk, encode_plain
 from miniredis.resp.errors import ReplyError
-from miniredis.resp.numbers import format_double
 from miniredis.resp.replies import (
     Attribute,
     BigNumber,
@@ -66,6 +65,8 @@ def append_bulk(out: list[bytes], value: bytes) -> None:
 def append_integer(out: list[bytes], number: int) -> None:
     if 0 <= number < READY_HEADERS:
         out.append(INTEGERS[number])
+    elif IS_NATIVE:
+        out.append(encode_plain(number, 2) or b":%d\r\n" % number)
     elif 0 <= number < 1_000_000:
         out.append(INTEGER_HEADS[number // 1000] + INTEGER_TAILS[number % 1000])
     else:
@@ -155,7 +156,9 @@ def append_rare_reply(out: list[bytes], reply: object, resp: int) -> None:
         else:
             append_items(out, b"~%d\r\n" % len(reply.members), reply.members, resp)
     elif isinstance(reply, float):
-        append_double(out, format_double(reply), resp)
+        encoded = encode_plain(reply, resp)
+        assert encoded is not None
+        out.append(encoded)
     elif isinstance(reply, Double):
         append_double(out, reply.digits, resp)
     elif isinstance(reply, ReplyError):

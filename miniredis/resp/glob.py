@@ -10,6 +10,8 @@ proportional to len(pattern) * len(text), and there is no recursion.
 
 from typing import Final
 
+from mypy_extensions import i64
+
 _ANY_BYTE: Final = -1
 _STAR: Final = -2
 # Tokens at or below this stand for classes: the table of 256 bytes is classes[_FIRST_CLASS - token].
@@ -27,6 +29,7 @@ class Glob:
     """A compiled pattern, for matching many texts."""
 
     def __init__(self, pattern: bytes, nocase: bool = False) -> None:
+        self.pattern = pattern
         self.nocase = nocase
         self._tokens: list[int] = []
         self._classes: list[bytes] = []
@@ -62,21 +65,21 @@ class Glob:
         if shape == _SUFFIX:
             return text.endswith(self._literal)
         if shape == _INSIDE:
-            return self._literal in text
+            return text.find(self._literal) >= 0
         return self._walk(text)
 
     def _walk(self, text: bytes) -> bool:
         tokens = self._tokens
         classes = self._classes
-        token_count = len(tokens)
-        text_length = len(text)
-        at_token = 0
-        at_text = 0
-        retry_token = -1
-        retry_text = 0
+        token_count: i64 = len(tokens)
+        text_length: i64 = len(text)
+        at_token: i64 = 0
+        at_text: i64 = 0
+        retry_token: i64 = -1
+        retry_text: i64 = 0
         while at_text < text_length:
             if at_token < token_count:
-                token = tokens[at_token]
+                token: i64 = tokens[at_token]
                 if token == _STAR:
                     at_token += 1
                     if at_token == token_count:
@@ -84,7 +87,7 @@ class Glob:
                     retry_token = at_token
                     retry_text = at_text
                     continue
-                byte = text[at_text]
+                byte: i64 = text[at_text]
                 if token in (byte, _ANY_BYTE) or (token <= _FIRST_CLASS and classes[_FIRST_CLASS - token][byte]):
                     at_token += 1
                     at_text += 1

@@ -22,6 +22,15 @@ RANGE: Final = 0
 KEYNUM: Final = 1
 
 
+def _positions(first: int, last: int, step: int) -> list[int]:
+    """list(range(first, last + 1, step)), which compiled code would leave to the interpreter."""
+    found: list[int] = []
+    while first <= last:
+        found.append(first)
+        first += step
+    return found
+
+
 class KeySpec:
     """One key specification: where the search begins and how it finds the keys from there."""
 
@@ -91,7 +100,7 @@ class KeySpec:
                 last = first + (count - first) // self.limit + self.last
             if last >= count:
                 return None
-            return list(range(first, last + 1, self.step))
+            return _positions(first, last, self.step)
         at = first + self.keynum_index
         if at >= count or not argv[at].isdigit() or len(argv[at]) > 10:
             return None
@@ -100,4 +109,4 @@ class KeySpec:
         end = start + (keys - 1) * self.step
         if keys == 0 or end >= count:
             return None
-        return list(range(start, end + 1, self.step))
+        return _positions(start, end, self.step)

@@ -7,10 +7,13 @@ machine.  Parsers return None for invalid text; the caller chooses the error.
 """
 
 import re
-from math import copysign, ulp
+from collections.abc import Callable
+from math import copysign, inf, ulp
 from typing import Final
 
 from mypy_extensions import i64
+
+from miniredis.native import from_native
 
 INT64_MIN: Final = -(1 << 63)
 INT64_MAX: Final = (1 << 63) - 1
@@ -39,6 +42,10 @@ _FRACTION_DIGITS: Final = 17
 #: Numbers of up to this many digits are parsed digit by digit, which is faster than int().
 _SHORT: Final = 8
 _READY: Final[list[bytes]] = [b"%d" % number for number in range(1000)]
+
+# Shortcuts in C for plain decimals (native/resp/decimals.c), or None.  They return None for any other text.
+_parse_decimal: Final[Callable[[bytes], float | None] | None] = from_native("decimals", "parse_decimal", None)
+_add_decimals: Final[Callable[[bytes, bytes], bytes | None] | None] = from_native("decimals", "add_decimals", None)
 
 
 def parse_int64(text: bytes) -> int | None:
@@ -74,11 +81,13 @@ def format_int(number: int) -> bytes:
     """Format an integer; small ones are precomputed."""
     if 0 <= number < 1000:
         return _READY[number]
-    return str(number).encode()
+    return b"%d" % number
 
 
 def parse_uint64(text: bytes) -> int | None:
     """Parse an unsigned 64-bit integer as C's strtoull does (`+5`, ` 5` and `05` are valid); None for anything else."""
+    if len(text) < 20 and text.isdigit():
+        return int(text)
     found = _UNSIGNED.fullmatch(text)
     if found is None:
         return None
@@ -103,8 +112,12 @@ def parse_double(text: bytes) -> float | None:
             at += 1
         if at == length:
             return float(whole)
-    elif length < 300 and text.isdigit():
-        return float(text)
+    if _parse_decimal is not None:
+        plain = _parse_decimal(text)
+        if plain is not None:
+            return plain
+    if text == b"-inf" or text == b"+inf":  # the usual bounds of ranges
+        return -inf if text == b"-inf" else inf
     if _DECIMAL.fullmatch(text) is not None:
         value = float(text)
         if value - value != 0.0 or (value == 0.0 and not _spells_zero(text)):
@@ -267,6 +280,11 @@ def parse_long_double(text: bytes) -> LongDouble | None:
         # Overflow and underflow to zero are errors if the text is finite and not zero.
         return None
     return value
+
+
+def add_plain_decimals(a_text: bytes, b_text: bytes) -> bytes | None:
+    """The result of `add_long_double` if a shortcut finds it; None says nothing about the texts."""
+    return None if _add_decimals is None else _add_decimals(a_text, b_text)
 
 
 def add_long_double(a_text: bytes, b_text: bytes) -> bytes | None:

@@ -7,6 +7,8 @@ from __future__ import annotations
 
 from typing import Final
 
+from mypy_extensions import mypyc_attr
+
 
 class Status:
     """A simple string such as `+OK`."""
@@ -26,6 +28,7 @@ class Preencoded:
         self.data = data
 
 
+@mypyc_attr(acyclic=True, free_list_len=1)
 class EncodedItems:
     """`size` items that are already encoded, in `pieces`: an array, or in RESP3 a map or a set.
 
@@ -49,6 +52,7 @@ class NoReply:
     """No reply: the command has sent its own, or the client wants none."""
 
 
+@mypyc_attr(acyclic=True, free_list_len=1)
 class MapReply:
     """Alternating keys and values: a map in RESP3, one flat array in RESP2."""
 
@@ -58,6 +62,7 @@ class MapReply:
         self.flat = flat
 
 
+@mypyc_attr(acyclic=True, free_list_len=1)
 class SetReply:
     """A set in RESP3, an array in RESP2."""
 
@@ -67,6 +72,7 @@ class SetReply:
         self.members = members
 
 
+@mypyc_attr(acyclic=True, free_list_len=1)
 class Push:
     """An out-of-band message: a push in RESP3, an array in RESP2."""
 

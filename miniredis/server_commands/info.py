@@ -14,7 +14,7 @@ from miniredis.dispatch.state import Rate
 from miniredis.dispatch.stats.hot_keys import HotKeys
 from miniredis.dispatch.stats.latency import percentile_us
 from miniredis.resp.replies import Verbatim
-from miniredis.server_commands.info_lines import info_line
+from miniredis.server_commands.info_lines import fixed, info_line, info_lines
 from miniredis.server_commands.key_sizes import size_fields
 from miniredis.server_commands.memory_report import MemoryReport
 
@@ -23,19 +23,33 @@ group = CommandGroup("server")
 Fields = list[tuple[str, object]]
 #: A client counts as active if it sent something within this time.
 ACTIVE_MS: Final = 1000
+
+
+def _zeros(names: str) -> Fields:
+    return [(name, 0) for name in names.split()]
+
+
 #: Slot migration has no buffers of its own here, so these fields are always 0.
-SLOT_BUFFERS: Final = ("output_buffer", "input_buffer", "input_buffer_peak")
+SLOT_BUFFERS: Final = _zeros(
+    "mem_cluster_slot_migration_output_buffer mem_cluster_slot_migration_input_buffer "
+    "mem_cluster_slot_migration_input_buffer_peak"
+)
+#: Fields that are 0 outside of cluster mode; a cluster node adds its own.
+CLUSTER_CLIENTS: Final = _zeros("cluster_connections")
+CLUSTER_MEMORY: Final = _zeros("mem_cluster_links mem_cluster_slot_import mem_cluster_slot_export")
+CLUSTER_STATS: Final = _zeros("total_net_cluster_slot_import_bytes total_net_cluster_slot_export_bytes")
 
 
-def human(size: float) -> str:
+def human(size: int) -> str:
     """A size in readable form: 512B, 1.50K, 2.00G."""
     if size < 1024:
-        return f"{int(size)}B"
+        return f"{size}B"
+    scaled = float(size)
     for unit in "KMGT":
-        size /= 1024
-        if size < 1024 or unit == "T":
+        scaled /= 1024
+        if scaled < 1024 or unit == "T":
             break
-    return f"{size:.2f}{unit}"
+    return fixed(scaled, 2) + unit
 
 
 def server_section(engine: Engine) -> Fields:
@@ -99,9 +113,8 @@ def tls_section(engine: Engine) -> Fields:
     return fields
 
 
-def _outside_cluster(engine: Engine, names: list[str]) -> Fields:
-    """Fields that are 0 outside of cluster mode; a cluster node adds its own."""
-    return [] if engine.mode == b"cluster" else [(name, 0) for name in names]
+def _outside_cluster(engine: Engine, fields: Fields) -> Fields:
+    return [] if engine.mode == b"cluster" else fields
 
 
 def clients_section(engine: Engine) -> Fields:
@@ -110,7 +123,7 @@ def clients_section(engine: Engine) -> Fields:
     now_ms = engine.keyspace.clock.now_ms
     return [
         ("connected_clients", sum(1 for session in sessions if not session.is_replica)),
-        *_outside_cluster(engine, ["cluster_connections"]),
+        *_outside_cluster(engine, CLUSTER_CLIENTS),
         ("maxclients", engine.config.int("maxclients")),
         ("client_recent_max_input_buffer", max([each.decoder.pending_bytes() for each in sessions], default=0)),
         ("client_recent_max_output_buffer", max([each.port.unsent_bytes() for each in sessions], default=0)),
@@ -141,17 +154,17 @@ def memory_section(engine: Engine) -> Fields:
         ("used_memory_peak", report.peak),
         ("used_memory_peak_human", human(report.peak)),
         ("used_memory_peak_time", engine.counters.peak_memory_ms // 1000),
-        ("used_memory_peak_perc", f"{report.used * 100 / report.peak:.2f}%"),
+        ("used_memory_peak_perc", f"{fixed(report.used * 100 / report.peak, 2)}%"),
         ("used_memory_overhead", report.overhead),
         ("used_memory_startup", report.startup),
         ("used_memory_dataset", report.dataset),
-        ("used_memory_dataset_perc", f"{report.dataset_percent():.2f}%"),
+        ("used_memory_dataset_perc", f"{fixed(report.dataset_percent(), 2)}%"),
         ("allocator_allocated", report.allocated),
         ("allocator_active", report.rss),
         ("allocator_resident", report.rss),
         ("allocator_muzzy", 0),
         # The fragmentation within Python's allocator is not known.
-        ("allocator_frag_ratio", f"{report.fragmentation():.2f}"),
+        ("allocator_frag_ratio", fixed(report.fragmentation(), 2)),
         ("allocator_frag_bytes", wasted),
         ("allocator_rss_ratio", "1.00"),
         ("allocator_rss_bytes", 0),
@@ -162,7 +175,7 @@ def memory_section(engine: Engine) -> Fields:
         ("maxmemory", limit),
         ("maxmemory_human", human(limit)),
         ("maxmemory_policy", engine.config.text("maxmemory-policy")),
-        ("mem_fragmentation_ratio", f"{report.fragmentation():.2f}"),
+        ("mem_fragmentation_ratio", fixed(report.fragmentation(), 2)),
         ("mem_fragmentation_bytes", wasted),
         ("mem_not_counted_for_evict", 0),
         ("mem_replica_full_sync_buffer", 0),  # part of the backlog
@@ -170,8 +183,8 @@ def memory_section(engine: Engine) -> Fields:
         ("mem_clients_normal", report.clients),
         ("mem_clients_normal_shared", 0),  # clients share no buffers
         ("mem_clients_normal_unshared", report.clients),
-        *((f"mem_cluster_slot_migration_{name}", 0) for name in SLOT_BUFFERS),
-        *_outside_cluster(engine, [f"mem_cluster_{name}" for name in ("links", "slot_import", "slot_export")]),
+        *SLOT_BUFFERS,
+        *_outside_cluster(engine, CLUSTER_MEMORY),
         ("mem_overhead_db_hashtable_rehashing", 0),  # the hash tables grow in small parts
         ("mem_allocator", "python"),
         ("active_defrag_running", 0),
@@ -182,40 +195,26 @@ def memory_section(engine: Engine) -> Fields:
 
 #: Statistics of other servers that are always 0 here: memory is not defragmented, clients are not served by I/O
 #: threads, reply buffers have no fixed size, and payloads are always checked completely.
-NEVER_HERE: Final = (
-    "active_defrag_hits",
-    "active_defrag_misses",
-    "active_defrag_key_hits",
-    "active_defrag_key_misses",
-    "total_active_defrag_time",
-    "current_active_defrag_time",
-    "dump_payload_sanitizations",
-    "io_threaded_reads_processed",
-    "io_threaded_writes_processed",
-    "io_threaded_freed_objects",
-    "io_threaded_accept_processed",
-    "io_threaded_poll_processed",
-    "io_threaded_total_prefetch_batches",
-    "io_threaded_total_prefetch_entries",
-    "reply_buffer_shrinks",
-    "reply_buffer_expands",
+NEVER_HERE: Final = _zeros(
+    """active_defrag_hits active_defrag_misses active_defrag_key_hits active_defrag_key_misses total_active_defrag_time
+    current_active_defrag_time dump_payload_sanitizations io_threaded_reads_processed io_threaded_writes_processed
+    io_threaded_freed_objects io_threaded_accept_processed io_threaded_poll_processed io_threaded_total_prefetch_batches
+    io_threaded_total_prefetch_entries reply_buffer_shrinks reply_buffer_expands"""
 )
-
-
 #: Field names -> reasons in the counters of denied access.
-DENIALS: Final = (
-    ("auth", b"auth"),
-    ("cmd", b"command"),
-    ("key", b"key"),
-    ("channel", b"channel"),
-    ("db", b"database"),
-    ("tls_cert", b"tls_cert"),
-)
+DENIALS: Final = [
+    ("acl_access_denied_auth", b"auth"),
+    ("acl_access_denied_cmd", b"command"),
+    ("acl_access_denied_key", b"key"),
+    ("acl_access_denied_channel", b"channel"),
+    ("acl_access_denied_db", b"database"),
+    ("acl_access_denied_tls_cert", b"tls_cert"),
+]
 
 
 def kilobytes(rate: Rate) -> str:
     """The rate in kilobytes per second."""
-    return f"{rate.per_second() / 1024:.2f}"
+    return fixed(rate.per_second() / 1024, 2)
 
 
 def stats_section(engine: Engine) -> Fields:
@@ -244,8 +243,8 @@ def stats_section(engine: Engine) -> Fields:
         ("expired_keys", statistics.expired),
         ("expired_keys_active", statistics.expired_actively),
         ("expired_fields", statistics.expired_fields),
-        ("expired_stale_perc", f"{engine.active_expiry.stale_percent:.2f}"),
-        ("expired_keys_with_volatile_items_stale_perc", f"{engine.active_expiry.stale_hash_percent:.2f}"),
+        ("expired_stale_perc", fixed(engine.active_expiry.stale_percent, 2)),
+        ("expired_keys_with_volatile_items_stale_perc", fixed(engine.active_expiry.stale_hash_percent, 2)),
         ("expired_time_cap_reached_count", engine.active_expiry.times_cut_short),
         ("expire_cycle_cpu_milliseconds", counters.expiry_ns // 1_000_000),
         ("evicted_keys", statistics.evicted),
@@ -281,13 +280,13 @@ def stats_section(engine: Engine) -> Fields:
         ("total_client_processing_events", reads),
         ("avg_pipeline_length_sum", commands),
         ("avg_pipeline_length_cnt", reads),
-        ("avg_pipeline_length", f"{commands / max(reads, 1):.2f}"),
+        ("avg_pipeline_length", fixed(commands / max(reads, 1), 2)),
         ("slowlog_commands_count", logs.slow_commands),
-        ("slowlog_commands_time_ms_max", f"{logs.slowest_us / 1000:.2f}"),
-        ("slowlog_commands_time_ms_sum", f"{logs.slow_us / 1000:.2f}"),
-        *((f"acl_access_denied_{name}", engine.acl.denied[reason]) for name, reason in DENIALS),
-        *_outside_cluster(engine, [f"total_net_cluster_slot_{way}_bytes" for way in ("import", "export")]),
-        *((name, 0) for name in NEVER_HERE),
+        ("slowlog_commands_time_ms_max", fixed(logs.slowest_us / 1000, 2)),
+        ("slowlog_commands_time_ms_sum", fixed(logs.slow_us / 1000, 2)),
+        *[(name, engine.acl.denied[reason]) for name, reason in DENIALS],
+        *_outside_cluster(engine, CLUSTER_STATS),
+        *NEVER_HERE,
     ]
 
 
@@ -321,13 +320,13 @@ def cpu_section(engine: Engine) -> Fields:
     user, system, child_user, child_system = engine.platform.cpu_seconds()
     thread_user, thread_system = engine.platform.thread_cpu_seconds()
     return [
-        ("used_cpu_sys", f"{system:.6f}"),
-        ("used_cpu_user", f"{user:.6f}"),
-        ("used_cpu_sys_children", f"{child_system:.6f}"),
-        ("used_cpu_user_children", f"{child_user:.6f}"),
-        ("used_cpu_sys_main_thread", f"{thread_system:.6f}"),
-        ("used_cpu_user_main_thread", f"{thread_user:.6f}"),
-        ("used_active_time_main_thread", f"{engine.counters.turn_ns / 1e9:.6f}"),
+        ("used_cpu_sys", fixed(system, 6)),
+        ("used_cpu_user", fixed(user, 6)),
+        ("used_cpu_sys_children", fixed(child_system, 6)),
+        ("used_cpu_user_children", fixed(child_user, 6)),
+        ("used_cpu_sys_main_thread", fixed(thread_system, 6)),
+        ("used_cpu_user_main_thread", fixed(thread_user, 6)),
+        ("used_active_time_main_thread", fixed(engine.counters.turn_ns / 1e9, 6)),
     ]
 
 
@@ -339,7 +338,7 @@ def commandstats_section(engine: Engine) -> Fields:
             fields.append(
                 (
                     f"cmdstat_{command.full_name.decode()}",
-                    f"calls={command.calls},usec={spent_us},usec_per_call={spent_us / max(command.calls, 1):.2f},"
+                    f"calls={command.calls},usec={spent_us},usec_per_call={fixed(spent_us / max(command.calls, 1), 2)},"
                     f"rejected_calls={command.rejected},failed_calls={command.failed}",
                 )
             )
@@ -383,7 +382,8 @@ def hotkeys_section(engine: Engine) -> Fields:
 
 
 def keysizes_section(engine: Engine) -> Fields:
-    return size_fields(engine.keyspace.databases, engine.config.flag("key-memory-histograms"))
+    with_memory = engine.config.flag("key-memory-histograms")
+    return size_fields(engine.keyspace.databases, engine.memory_estimate.samples, with_memory=with_memory)
 
 
 def debug_section(engine: Engine) -> Fields:
@@ -437,20 +437,20 @@ SECTIONS: Final[list[tuple[bytes, str, Section]]] = [
 ]
 #: Sections that INFO shows only for "all", "everything" or their own name.
 NOT_BY_DEFAULT: Final = (b"tls", b"commandstats", b"latencystats", b"cluster_info", b"scriptingengines")
+EVERY_SECTION: Final = {name for name, _, _ in SECTIONS if name != b"debug"}  # that is shown only by its name
+DEFAULT_SECTIONS: Final = EVERY_SECTION - set(NOT_BY_DEFAULT)
 
 
 def chosen_sections(words: list[bytes]) -> set[bytes]:
-    every = {name for name, _, _ in SECTIONS if name != b"debug"}  # that is shown only by its name
-    default = every - set(NOT_BY_DEFAULT)
     if not words:
-        return default
+        return DEFAULT_SECTIONS
     chosen: set[bytes] = set()
     for word in words:
         name = word.lower()
         if name in (b"all", b"everything"):
-            chosen |= every
+            chosen |= EVERY_SECTION
         elif name == b"default":
-            chosen |= default
+            chosen |= DEFAULT_SECTIONS
         else:
             chosen.add(name)
     return chosen
@@ -465,11 +465,8 @@ def render_info(engine: Engine, words: list[bytes]) -> bytes:
             continue
         fields = section(engine)
         for source in engine.info_sources.get(name, []):
-            fields = fields + source()
-        block = b"# " + title.encode() + b"\r\n"
-        for field, value in fields:
-            block += info_line(field, value)
-        blocks.append(block)
+            fields += source()
+        blocks.append(b"# %b\r\n%b" % (title.encode(), info_lines(fields, info_line)))
     return b"\r\n".join(blocks)
 
 

@@ -7,12 +7,25 @@ from the operator, so characters that would be taken for separators are replaced
 from __future__ import annotations
 
 import re
+from collections.abc import Callable
 from typing import Final
+
+from miniredis.native import from_native
 
 #: Control characters, and the others at which Python's `splitlines` splits.
 _BREAKS: Final = "\\x00-\\x1f\\x85\\u2028\\u2029"
 UNSAFE_IN_NAME: Final = re.compile(f"[{_BREAKS}:#]")
 UNSAFE_IN_VALUE: Final = re.compile(f"[{_BREAKS}]")
+
+
+def fixed(number: float, places: int) -> str:
+    """A number with so many decimals; for compiled code this is several times as fast as a format."""
+    scale = 100 if places == 2 else 10**places
+    exact = number * float(scale)
+    if not 0.0 <= exact < 1e9 or abs(exact - float(int(exact)) - 0.5) < 1e-6:  # the product may be rounded wrongly
+        return f"{number:.{places}f}"
+    scaled = int(exact + 0.5)
+    return f"{scaled // scale}.{str(scale + scaled % scale)[1:]}"
 
 
 def info_line(name: str, value: object) -> bytes:
@@ -25,6 +38,16 @@ def info_line(name: str, value: object) -> bytes:
     if "," in text and "=" in text:
         text = _as_pairs(text)
     return f"{name}:{text}\r\n".encode("utf-8", "replace")
+
+
+def info_lines_in_python(fields: list[tuple[str, object]], safe_line: Callable[[str, object], bytes]) -> bytes:
+    """The lines of these fields; `safe_line` is `info_line`, which the C version calls only for unusual ones."""
+    return b"".join([safe_line(name, value) for name, value in fields])
+
+
+info_lines: Final[Callable[[list[tuple[str, object]], Callable[[str, object], bytes]], bytes]] = from_native(
+    "info_lines", "info_lines", info_lines_in_python
+)
 
 
 def _as_pairs(text: str) -> str:

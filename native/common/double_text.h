@@ -67,15 +67,42 @@ text_with_exponent(const char *python, char *text)
     return (int)(to - text) + snprintf(to, 8, "e%+d", exponent);
 }
 
+/* Write a number that is not whole and has at most six decimals and 15 digits; NULL for any other.  No two decimals of
+ * 15 digits are the same double, so these digits are the shortest.
+ */
+static inline char *
+put_short_decimal(char *to, double value)
+{
+    const double size = fabs(value);
+    unsigned long long scaled;
+    char *point;
+    if (!(size < 1e9))
+        return NULL;
+    scaled = (unsigned long long)(size * 1e6 + 0.5);
+    if ((double)scaled / 1e6 != size || scaled % 1000000 == 0)
+        return NULL;
+    if (value < 0)
+        *to++ = '-';
+    point = put_digits(to, scaled / 1000000);
+    to = put_digits(point, 1000000 + scaled % 1000000); /* a 1 keeps the leading zeros, and the point replaces it */
+    *point = '.';
+    while (to[-1] == '0')
+        to--;
+    return to;
+}
+
 /* Return the length of the text, which may not be zero-terminated; -1 with an exception. */
 static int
 double_text(double value, char *text)
 {
-    char *python;
+    char *python, *end;
     int length;
     if (value >= -LARGEST_WHOLE && value <= LARGEST_WHOLE && value == (double)(long long)value
         && (value != 0 || !signbit(value)))
         return (int)(put_signed(text, (long long)value) - text);
+    end = put_short_decimal(text, value);
+    if (end != NULL)
+        return (int)(end - text);
     python = PyOS_double_to_string(value, 'r', 0, Py_DTSF_ADD_DOT_0, NULL);
     if (python == NULL)
         return -1;

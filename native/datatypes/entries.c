@@ -1,5 +1,5 @@
-/* Entries of streams in C: encodes them for a block, as append_entry_in_python does, and decodes them for the reply of
- * XRANGE.  miniredis/datatypes/streams/stream_entries.py documents the format, and is used if this file was not
+/* Entries of streams in C: encodes them for a block, as append_entry_in_python does, and decodes them, as objects or for
+ * a reply.  miniredis/datatypes/streams/stream_entries.py documents the format, and is used if this file was not
  * compiled.  The tests compare both.
  */
 
@@ -133,6 +133,23 @@ read_id(PyObject *number, uint64_t *ms, uint64_t *seq)
     return 1;
 }
 
+/* The ID with these halves; NULL with an exception. */
+static PyObject *
+new_id(uint64_t ms, uint64_t seq)
+{
+    unsigned char bytes[16];
+    int at;
+    for (at = 0; at < 8; at++) {
+        bytes[at] = (unsigned char)(seq >> 8 * at);
+        bytes[8 + at] = (unsigned char)(ms >> 8 * at);
+    }
+#if PY_VERSION_HEX >= 0x030D0000
+    return PyLong_FromUnsignedNativeBytes(bytes, sizeof(bytes), Py_ASNATIVEBYTES_LITTLE_ENDIAN);
+#else
+    return _PyLong_FromByteArray(bytes, sizeof(bytes), 1, 0);
+#endif
+}
+
 static int
 has_fields(PyObject *items, PyObject *fields)
 {
@@ -239,10 +256,14 @@ is_before(Id one, Id other)
 }
 
 /* Decode the number at `*at` and move `*at` after it; 0 if it exceeds `end`. */
-static int
+static inline int
 get_varint(const char **at, const char *end, uint64_t *number)
 {
     int shift = 0;
+    if (*at < end && (unsigned char)**at < 128) {
+        *number = (unsigned char)*(*at)++;
+        return 1;
+    }
     *number = 0;
     while (*at < end && shift < 64) {
         const unsigned char byte = (unsigned char)*(*at)++;
@@ -255,7 +276,7 @@ get_varint(const char **at, const char *end, uint64_t *number)
 }
 
 /* Decode the entry at `*at` and move `*at` after it; 0 if the block ends within the entry. */
-static int
+static inline int
 read_entry(const char **at, const char *end, Id master, Entry *entry)
 {
     uint64_t ms, seq, length;
@@ -398,6 +419,118 @@ encode_entries(PyObject *module, PyObject *args)
     return encoded;
 }
 
+/* -- decoding entries as objects */
+
+/* The fields and values of an entry, alternating; NULL with an exception. */
+static PyObject *
+items_of(const Entry *entry, PyObject *fields)
+{
+    const char *at = entry->body;
+    const int same = entry->flags & SAME_FIELDS;
+    uint64_t count = (uint64_t)PyList_GET_SIZE(fields), index, length;
+    PyObject *items = NULL;
+    if (!same && (!get_varint(&at, entry->end, &count) || count > (uint64_t)(entry->end - at)))
+        goto torn;
+    items = PyList_New((Py_ssize_t)(2 * count));
+    for (index = 0; items != NULL && index < 2 * count; index++) {
+        PyObject *item;
+        if (same && index % 2 == 0)
+            item = Py_NewRef(PyList_GET_ITEM(fields, (Py_ssize_t)(index / 2)));
+        else if (!get_varint(&at, entry->end, &length) || length > (uint64_t)(entry->end - at))
+            goto torn;
+        else {
+            item = PyBytes_FromStringAndSize(at, (Py_ssize_t)length);
+            at += length;
+        }
+        if (item == NULL)
+            Py_CLEAR(items);
+        else
+            PyList_SET_ITEM(items, (Py_ssize_t)index, item);
+    }
+    return items;
+torn:
+    Py_XDECREF(items);
+    PyErr_SetString(PyExc_IndexError, "an entry goes beyond its block");
+    return NULL;
+}
+
+/* Append a new reference, which is NULL after an exception; 0 with an exception. */
+static int
+append_new(PyObject *list, PyObject *item)
+{
+    const int is_added = item != NULL && PyList_Append(list, item) == 0;
+    Py_XDECREF(item);
+    return is_added;
+}
+
+/* decode_entries(data, skipped, master_id, fields, start, end, limit) -> list of IDs, each followed by its items */
+static PyObject *
+decode_entries(PyObject *module, PyObject *const *args, Py_ssize_t count)
+{
+    Py_ssize_t skipped, limit;
+    const char *at, *end;
+    Id master, first, last;
+    Entry entry;
+    Py_buffer view;
+    PyObject *found;
+    if (count != 7 || !are_bytes(args[3])) {
+        PyErr_SetString(PyExc_TypeError, "decode_entries(data, skipped, master_id, fields, start, end, limit)");
+        return NULL;
+    }
+    skipped = PyLong_AsSsize_t(args[1]);
+    limit = PyLong_AsSsize_t(args[6]);
+    if (PyErr_Occurred() || !read_id(args[2], &master.ms, &master.seq) || !read_id(args[4], &first.ms, &first.seq)
+        || !read_id(args[5], &last.ms, &last.seq) || PyObject_GetBuffer(args[0], &view, PyBUF_SIMPLE) < 0)
+        return NULL;
+    end = (const char *)view.buf + view.len;
+    at = skipped >= 0 && skipped < view.len ? (const char *)view.buf + skipped : end;
+    for (found = PyList_New(0); found != NULL && at < end && limit > 0;) {
+        if (!read_entry(&at, end, master, &entry)) {
+            PyErr_SetString(PyExc_IndexError, "an entry goes beyond its block");
+            Py_CLEAR(found);
+        }
+        else if (is_before(entry.id, first) || entry.flags & DELETED)
+            continue;
+        else if (is_before(last, entry.id))
+            break;
+        else if (append_new(found, new_id(entry.id.ms, entry.id.seq)) && append_new(found, items_of(&entry, args[3])))
+            limit--;
+        else
+            Py_CLEAR(found);
+    }
+    PyBuffer_Release(&view);
+    return found;
+}
+
+/* -- IDs as text */
+
+/* Parse 1 to 19 digits, which cannot overflow; return the position after them, or NULL. */
+static const char *
+read_half(const char *at, const char *end, uint64_t *half)
+{
+    const char *const start = at;
+    for (*half = 0; at < end && at - start < 19 && *at >= '0' && *at <= '9'; at++)
+        *half = *half * 10 + (uint64_t)(*at - '0');
+    return at == start ? NULL : at;
+}
+
+/* parse_plain_id(text: bytes) -> int */
+static PyObject *
+parse_plain_id(PyObject *module, PyObject *text)
+{
+    const char *at, *end;
+    uint64_t ms, seq;
+    if (!PyBytes_Check(text)) {
+        PyErr_SetString(PyExc_TypeError, "parse_plain_id(text: bytes)");
+        return NULL;
+    }
+    end = PyBytes_AS_STRING(text) + PyBytes_GET_SIZE(text);
+    at = read_half(PyBytes_AS_STRING(text), end, &ms);
+    if (at == NULL || at == end || *at != '-' || read_half(at + 1, end, &seq) != end)
+        return PyLong_FromLong(-1);
+    return new_id(ms, seq);
+}
+
 /* format_id(entry_id: int) -> bytes */
 static PyObject *
 format_id(PyObject *module, PyObject *number)
@@ -414,6 +547,8 @@ format_id(PyObject *module, PyObject *number)
 
 static PyMethodDef methods[] = {
     {"format_id", format_id, METH_O, NULL},
+    {"parse_plain_id", parse_plain_id, METH_O, NULL},
+    {"decode_entries", (PyCFunction)(void (*)(void))decode_entries, METH_FASTCALL, NULL},
     {"encode_entries", encode_entries, METH_VARARGS, NULL},
     {"append_entry", (PyCFunction)(void (*)(void))append_entry, METH_FASTCALL, NULL},
     {NULL, NULL, 0, NULL},

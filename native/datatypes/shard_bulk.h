@@ -135,8 +135,9 @@ shard_sample(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
     }
     found = PyList_New(0);
     for (left = count, tries = 0; found != NULL && left > 0 && tries < FETCHED * (count + 16);) {
+        const Py_ssize_t batch = left < FETCHED / 2 ? 2 * left + 2 : FETCHED; /* about every second draw fails */
         Py_ssize_t at, chosen = 0;
-        for (at = 0; at < FETCHED; at++) {
+        for (at = 0; at < batch; at++) {
             const uint64_t number = next_random(&state) % ((uint64_t)places * RANKS);
             const Py_ssize_t place = (Py_ssize_t)(number / RANKS);
             PyObject *shard = PyList_GET_ITEM(args[0], place);
@@ -146,7 +147,7 @@ shard_sample(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
             draws[chosen].shard = (Shard *)shard;
             draws[chosen++].rank = (Py_ssize_t)(number % RANKS);
         }
-        tries += FETCHED;
+        tries += batch;
         for (at = 0; at < chosen; at++)
             if (IS_SHARD(draws[at].shard) && draws[at].rank < draws[at].shard->count)
                 FETCH(&draws[at].shard->pairs[draws[at].rank]);

@@ -90,6 +90,7 @@ shard_fetch(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
 {
     Shard *shards[FETCHED];
     Py_hash_t hashes[FETCHED];
+    const PyObject *previous = NULL;
     Py_ssize_t at, word, count = 0;
     long shift;
     if (nargs != 4 || !PyList_CheckExact(args[0]) || !PyList_CheckExact(args[2])) {
@@ -110,9 +111,10 @@ shard_fetch(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
         if (!PyList_CheckExact(request) || PyList_GET_SIZE(request) <= word)
             continue;
         key = PyList_GET_ITEM(request, word);
-        if (!PyBytes_CheckExact(key) || PyBytes_GET_SIZE(key) > 256)
+        if (key == previous || !PyBytes_CheckExact(key) || PyBytes_GET_SIZE(key) > 256)
             continue;
-        hashes[count] = PyObject_Hash(key);
+        previous = key;
+        hashes[count] = PyBytes_Type.tp_hash(key);
         place = place_of(hashes[count], shift);
         if (place < (size_t)PyList_GET_SIZE(args[0]))
             shards[count++] = (Shard *)PyList_GET_ITEM(args[0], place);

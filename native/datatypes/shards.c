@@ -42,14 +42,14 @@ new_shard(void)
     return shard; /* not tracked by the garbage collector until a value may be part of a cycle */
 }
 
-static int
+static inline int
 is_key(PyObject *key, Py_hash_t *hash)
 {
     if (!PyBytes_CheckExact(key)) {
         PyErr_SetString(PyExc_TypeError, "a key must be bytes");
         return 0;
     }
-    *hash = PyObject_Hash(key); /* bytes objects cache their hash */
+    *hash = PyBytes_Type.tp_hash(key); /* bytes objects cache their hash */
     return *hash != -1 || !PyErr_Occurred();
 }
 
@@ -61,7 +61,7 @@ is_same(Key held, Text text)
 }
 
 /* The index of the key, or -1. */
-static Py_ssize_t
+static inline Py_ssize_t
 find(Shard *shard, Text text, unsigned char tag)
 {
     Py_ssize_t at;
@@ -261,15 +261,13 @@ shard_pairs(Shard *shard, PyObject *unused)
     return items;
 }
 
+/* Remove a key and return its value, or None. */
 static PyObject *
-shard_take(Shard *shard, PyObject *name)
+take(Shard *shard, PyObject *name, Py_hash_t hash)
 {
-    Py_hash_t hash;
     Py_ssize_t at, last;
     Pair pair;
     PyObject *value;
-    if (!is_key(name, &hash))
-        return NULL;
     at = find(shard, text_of_bytes(name), TAG_OF(hash));
     if (at < 0)
         Py_RETURN_NONE;
@@ -294,6 +292,13 @@ shard_take(Shard *shard, PyObject *name)
     }
     free_pair(pair);
     return value;
+}
+
+static PyObject *
+shard_take(Shard *shard, PyObject *name)
+{
+    Py_hash_t hash;
+    return is_key(name, &hash) ? take(shard, name, hash) : NULL;
 }
 
 /* Add the key and the value of a pair in another shard. */
@@ -386,7 +391,7 @@ joins_values(PyObject *directory)
 }
 
 /* The shard of a key, as a borrowed reference; NULL with an exception. */
-static Shard *
+static inline Shard *
 shard_of(PyObject *directory, PyObject *shift, PyObject *key, Py_hash_t *hash)
 {
     Py_ssize_t place;
@@ -434,6 +439,20 @@ shard_get(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
         return NULL;
     at = find(shard, text_of_bytes(args[2]), TAG_OF(hash));
     return at < 0 ? Py_NewRef(Py_None) : value_object(shard->pairs[at]);
+}
+
+/* shard_pop(directory, shift, key) -> object */
+static PyObject *
+shard_pop(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
+{
+    Shard *shard;
+    Py_hash_t hash;
+    if (nargs != 3) {
+        PyErr_SetString(PyExc_TypeError, "shard_pop(directory, shift, key)");
+        return NULL;
+    }
+    shard = shard_of(args[0], args[1], args[2], &hash);
+    return shard == NULL ? NULL : take(shard, args[2], hash);
 }
 
 /* shard_set(directory, shift, key, value) -> int */
@@ -537,10 +556,14 @@ untrack(PyObject *module, PyObject *container)
 #include "../formats/rdb_records.h"
 #include "shard_keys.h"
 #include "shard_bulk.h"
+#include "shard_scan.h"
 #include "../formats/rdb_loading.h"
 
 static PyMethodDef methods[] = {
     {"shard_get", (PyCFunction)(void (*)(void))shard_get, METH_FASTCALL, NULL},
+    {"shard_pop", (PyCFunction)(void (*)(void))shard_pop, METH_FASTCALL, NULL},
+    {"shard_scan", (PyCFunction)(void (*)(void))shard_scan, METH_FASTCALL, NULL},
+    {"shard_lengths", (PyCFunction)(void (*)(void))shard_lengths, METH_FASTCALL, NULL},
     {"shard_set", (PyCFunction)(void (*)(void))shard_set, METH_FASTCALL, NULL},
     {"shard_divide", (PyCFunction)(void (*)(void))shard_divide, METH_FASTCALL, NULL},
     {"append_pairs", (PyCFunction)(void (*)(void))append_pairs, METH_FASTCALL, NULL},

@@ -161,27 +161,10 @@ sort_pairs(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
 #define MEMBER_ROOM 26
 #define SCORE_ROOM (DOUBLE_TEXT + 16)
 
-static char *
-put_length(char *to, size_t length)
-{
-    char digits[20];
-    int count = 0;
-    *to++ = '$';
-    do {
-        digits[count++] = (char)('0' + length % 10);
-        length /= 10;
-    } while (length);
-    while (count)
-        *to++ = digits[--count];
-    *to++ = '\r';
-    *to++ = '\n';
-    return to;
-}
-
-static char *
+static inline char *
 put_bulk(char *to, const char *text, size_t length)
 {
-    to = put_length(to, length);
+    to = put_header(to, '$', length);
     memcpy(to, text, length);
     to += length;
     *to++ = '\r';
@@ -189,25 +172,14 @@ put_bulk(char *to, const char *text, size_t length)
     return to;
 }
 
-/* Format a whole number below 2**32 here, and other scores with double_text; NULL with an exception. */
-static char *
+/* NULL with an exception. */
+static inline char *
 put_score(char *to, double score, int is_resp3)
 {
     char text[DOUBLE_TEXT];
-    int length = 0;
-    if (score > 0 && score < 4294967296.0 && score == (double)(unsigned int)score) {
-        unsigned int left = (unsigned int)score;
-        int at = DOUBLE_TEXT;
-        for (; left; left /= 10)
-            text[--at] = (char)('0' + left % 10);
-        length = DOUBLE_TEXT - at;
-        memmove(text, text + at, (size_t)length);
-    }
-    else {
-        length = double_text(score, text);
-        if (length < 0)
-            return NULL;
-    }
+    const int length = double_text(score, text);
+    if (length < 0)
+        return NULL;
     if (!is_resp3)
         return put_bulk(to, text, (size_t)length);
     *to++ = ',';
@@ -216,6 +188,36 @@ put_score(char *to, double score, int is_resp3)
     *to++ = '\r';
     *to++ = '\n';
     return to;
+}
+
+/* The text of a reply whose size is known only afterwards.  A short one is written to the stack and then copied. */
+typedef struct {
+    PyObject *large;
+    char small[4096];
+} Output;
+
+/* Where to write at most `room` bytes; NULL with an exception. */
+static char *
+begin_output(Output *output, Py_ssize_t room)
+{
+    output->large = NULL;
+    if (room <= (Py_ssize_t)sizeof(output->small))
+        return output->small;
+    output->large = PyBytes_FromStringAndSize(NULL, room);
+    return output->large == NULL ? NULL : PyBytes_AS_STRING(output->large);
+}
+
+/* The bytes up to `end`, which is NULL after an exception. */
+static PyObject *
+end_output(Output *output, const char *end)
+{
+    if (end == NULL)
+        Py_CLEAR(output->large);
+    else if (output->large == NULL)
+        return PyBytes_FromStringAndSize(output->small, end - output->small);
+    else
+        _PyBytes_Resize(&output->large, end - PyBytes_AS_STRING(output->large));
+    return output->large;
 }
 
 /* Read the arguments (start, stop, backwards, resp) of both functions below. */
@@ -240,7 +242,8 @@ static PyObject *
 encode_range(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
 {
     Py_ssize_t at, start, stop, room = 0;
-    PyObject *members, *scores, *data;
+    PyObject *members, *scores;
+    Output output;
     int backwards, is_resp3;
     char *to;
     if (nargs != 6 || !PyList_CheckExact(args[0]) || !(args[1] == Py_None || PyList_CheckExact(args[1]))) {
@@ -269,11 +272,8 @@ encode_range(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
         }
         room += PyBytes_GET_SIZE(member) + MEMBER_ROOM;
     }
-    data = PyBytes_FromStringAndSize(NULL, room + (scores == NULL ? 0 : (stop - start) * SCORE_ROOM));
-    if (data == NULL)
-        return NULL;
-    to = PyBytes_AS_STRING(data);
-    for (at = start; at < stop; at++) {
+    to = begin_output(&output, room + (scores == NULL ? 0 : (stop - start) * SCORE_ROOM));
+    for (at = start; to != NULL && at < stop; at++) {
         const Py_ssize_t rank = backwards ? start + stop - 1 - at : at;
         PyObject *member = PyList_GET_ITEM(members, rank);
         if (scores != NULL && is_resp3) {
@@ -281,16 +281,10 @@ encode_range(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
             to += 4;
         }
         to = put_bulk(to, PyBytes_AS_STRING(member), (size_t)PyBytes_GET_SIZE(member));
-        if (scores != NULL) {
+        if (scores != NULL)
             to = put_score(to, PyFloat_AS_DOUBLE(PyList_GET_ITEM(scores, rank)), is_resp3);
-            if (to == NULL) {
-                Py_DECREF(data);
-                return NULL;
-            }
-        }
     }
-    _PyBytes_Resize(&data, to - PyBytes_AS_STRING(data));
-    return data;
+    return end_output(&output, to);
 }
 
 /* encode_packed_range(names, scores, with_scores, start, stop, backwards, resp) -> bytes */
@@ -303,6 +297,7 @@ encode_packed_range(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
     const double *scores;
     Py_buffer view;
     PyObject *data = NULL;
+    Output output;
     char *to;
     if (nargs != 7 || !PyBytes_CheckExact(args[0])) {
         PyErr_SetString(PyExc_TypeError, "encode_packed_range(names, scores, with_scores, start, stop, backwards, resp)");
@@ -327,26 +322,18 @@ encode_packed_range(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
             room += *names + MEMBER_ROOM + (with_scores ? SCORE_ROOM : 0);
         names += *names + 1;
     }
-    data = PyBytes_FromStringAndSize(NULL, room);
-    if (data == NULL)
-        goto done;
-    to = PyBytes_AS_STRING(data);
-    for (at = start; at < stop; at++) {
+    to = begin_output(&output, room);
+    for (at = start; to != NULL && at < stop; at++) {
         const Py_ssize_t rank = backwards ? start + stop - 1 - at : at;
         if (with_scores && is_resp3) {
             memcpy(to, "*2\r\n", 4);
             to += 4;
         }
         to = put_bulk(to, (const char *)places[rank] + 1, *places[rank]);
-        if (with_scores) {
+        if (with_scores)
             to = put_score(to, scores[rank], is_resp3);
-            if (to == NULL) {
-                Py_CLEAR(data);
-                goto done;
-            }
-        }
     }
-    _PyBytes_Resize(&data, to - PyBytes_AS_STRING(data));
+    data = end_output(&output, to);
 done:
     PyBuffer_Release(&view);
     return data;

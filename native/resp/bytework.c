@@ -2,7 +2,7 @@
  * miniredis/resp/bytework.py (receive_into: miniredis/server/receiving.py), which document them and are used if this
  * file was not compiled.  The tests compare both.
  *
- * These functions have no state, do not call Python code, and know no commands.
+ * These functions have no state but a cache of names, do not call Python code, and know no commands.
  */
 
 #define PY_SSIZE_T_CLEAN
@@ -12,7 +12,7 @@
 #include <string.h>
 #include <sys/uio.h>
 
-#include "../common/digits.h"
+#include "../common/double_text.h"
 
 #define MAX_DEPTH 32
 #define PREFETCHED_BYTES 1024
@@ -67,9 +67,48 @@ read_length(const char *at, const char *end, Py_ssize_t *length)
     return at + 2;
 }
 
+static inline int
+has_text(PyObject *bytes, const char *text, Py_ssize_t length)
+{
+    return bytes != NULL && PyBytes_GET_SIZE(bytes) == length
+        && memcmp(PyBytes_AS_STRING(bytes), text, (size_t)length) == 0;
+}
+
+#define NAME_BITS 10
+#define LONGEST_NAME 24
+
+/* The name of a command, of two bytes or more.  Recent names are reused: they have their hash already. */
+static PyObject *
+read_name(const char *text, Py_ssize_t length)
+{
+    static PyObject *names[1 << NAME_BITS];
+    const unsigned char *at = (const unsigned char *)text;
+    const uint32_t letters = (uint32_t)at[0] << 24 | at[1] << 16 | at[length / 2] << 8 | at[length - 1];
+    PyObject **known = &names[(letters + (uint32_t)length * 32) * 0x9E3779B1u >> (32 - NAME_BITS)];
+    if (!has_text(*known, text, length)) {
+        PyObject *name = PyBytes_FromStringAndSize(text, length);
+        if (name == NULL)
+            return NULL;
+        Py_XSETREF(*known, name);
+    }
+    return Py_NewRef(*known);
+}
+
+/* `key`: the first argument of an earlier request, or NULL.  Successive requests often have the same. */
+static inline PyObject *
+read_argument(const char *text, Py_ssize_t length, Py_ssize_t index, PyObject *key)
+{
+    if (index == 0 && length >= 2 && length <= LONGEST_NAME)
+        return read_name(text, length);
+    if (index == 1 && length > 0 && key != NULL && PyBytes_GET_SIZE(key) == length
+        && PyBytes_AS_STRING(key)[length - 1] == text[length - 1] && has_text(key, text, length))
+        return Py_NewRef(key);
+    return PyBytes_FromStringAndSize(text, length);
+}
+
 /* Parse the request at `at`; NULL without an exception if it is incomplete or Python must parse it. */
 static PyObject *
-read_request(const char *at, const char *end, Py_ssize_t max_bulk, const char **after, PyObject *likely)
+read_request(const char *at, const char *end, Py_ssize_t max_bulk, const char **after, PyObject *key)
 {
     Py_ssize_t count, length, index;
     PyObject *argv;
@@ -89,17 +128,9 @@ read_request(const char *at, const char *end, Py_ssize_t max_bulk, const char **
         at = read_length(at + 1, end, &length);
         if (at == NULL || length > max_bulk || end - at < length + 2 || at[length] != '\r' || at[length + 1] != '\n')
             break;
-        /* The command name is often the same as in the previous request. */
-        if (index == 0 && likely != NULL && PyBytes_GET_SIZE(likely) == length
-            && memcmp(PyBytes_AS_STRING(likely), at, (size_t)length) == 0) {
-            argument = likely;
-            Py_INCREF(argument);
-        }
-        else {
-            argument = PyBytes_FromStringAndSize(at, length);
-            if (argument == NULL)
-                break;
-        }
+        argument = read_argument(at, length, index, key);
+        if (argument == NULL)
+            break;
         PyList_SET_ITEM(argv, index, argument);
         at += length + 2;
     }
@@ -111,15 +142,15 @@ read_request(const char *at, const char *end, Py_ssize_t max_bulk, const char **
     return argv;
 }
 
-/* split_requests(data: bytes, position: int, most: int, max_bulk: int, likely: bytes, out: list) -> int */
+/* split_requests(data: bytes, position: int, most: int, max_bulk: int, out: list) -> int */
 static PyObject *
 split_requests(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
 {
     Py_ssize_t position, most, max_bulk, size;
     const char *start, *at, *end;
-    PyObject *out, *likely;
-    if (nargs != 6 || !PyBytes_CheckExact(args[0]) || !PyBytes_CheckExact(args[4]) || !PyList_CheckExact(args[5])) {
-        PyErr_SetString(PyExc_TypeError, "split_requests(data, position, most, max_bulk, likely, out)");
+    PyObject *out, *key = NULL;
+    if (nargs != 5 || !PyBytes_CheckExact(args[0]) || !PyList_CheckExact(args[4])) {
+        PyErr_SetString(PyExc_TypeError, "split_requests(data, position, most, max_bulk, out)");
         return NULL;
     }
     position = PyLong_AsSsize_t(args[1]);
@@ -129,8 +160,7 @@ split_requests(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
         return NULL;
     start = PyBytes_AS_STRING(args[0]);
     size = PyBytes_GET_SIZE(args[0]);
-    likely = args[4];
-    out = args[5];
+    out = args[4];
     if (position < 0 || position > size) {
         PyErr_SetString(PyExc_ValueError, "the position is outside the data");
         return NULL;
@@ -138,14 +168,15 @@ split_requests(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
     at = start + position;
     end = start + size;
     while (most-- > 0) {
-        PyObject *argv = read_request(at, end, max_bulk, &at, likely);
+        PyObject *argv = read_request(at, end, max_bulk, &at, key);
         int failed;
         if (argv == NULL) {
             if (PyErr_Occurred())
                 return NULL;
             break;
         }
-        likely = PyList_GET_ITEM(argv, 0);
+        if (PyList_GET_SIZE(argv) > 1)
+            key = PyList_GET_ITEM(argv, 1);
         failed = PyList_Append(out, argv);
         Py_DECREF(argv);
         if (failed)
@@ -247,40 +278,7 @@ receive_into(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
 /* -- replies */
 
 /* The maximum length of a double as text, with sign, point and exponent. */
-#define DOUBLE_ROOM 25
-
-/* Format a double as format_double in miniredis/resp/numbers.py does; NULL if Python must do it, or with an exception.
- */
-static char *
-put_double(char *to, double value)
-{
-    char *text, *point;
-    size_t length;
-    if (value >= -4611686018427387904.0 && value <= 4611686018427387904.0 && value == (double)(long long)value
-        && (value != 0 || !signbit(value))) {
-        if (value < 0)
-            *to++ = '-';
-        return put_digits(to, (unsigned long long)fabs(value));
-    }
-    if (value == 0) {
-        memcpy(to, "-0", 2);
-        return to + 2;
-    }
-    text = PyOS_double_to_string(value, 'r', 0, 0, NULL);
-    if (text == NULL)
-        return NULL;
-    length = strlen(text);
-    point = strchr(text, '.');
-    if (strchr(text, 'e') != NULL
-        || (point != NULL && length - (size_t)(point - text) > 7 && !(fabs(value) >= 0.001 && fabs(value) < 10000)))
-        to = NULL;
-    else {
-        memcpy(to, text, length);
-        to += length;
-    }
-    PyMem_Free(text);
-    return to;
-}
+#define DOUBLE_ROOM 26
 
 /* The maximum size of `item` as a reply; -1 if Python must encode it, -2 with an exception. */
 static Py_ssize_t
@@ -346,14 +344,15 @@ put_reply(char *to, PyObject *item, int is_resp3)
         return put_header(to, ':', (unsigned long long)number);
     }
     if (PyFloat_CheckExact(item)) {
-        char digits[DOUBLE_ROOM], *end = put_double(digits, PyFloat_AS_DOUBLE(item));
-        if (end == NULL)
+        char digits[DOUBLE_TEXT];
+        const int length = double_text(PyFloat_AS_DOUBLE(item), digits);
+        if (length < 0)
             return NULL;
         if (!is_resp3)
-            return put_bulk(to, digits, end - digits);
+            return put_bulk(to, digits, length);
         *to++ = ',';
-        memcpy(to, digits, (size_t)(end - digits));
-        to += end - digits;
+        memcpy(to, digits, (size_t)length);
+        to += length;
         *to++ = '\r';
         *to++ = '\n';
         return to;

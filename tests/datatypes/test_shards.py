@@ -25,9 +25,12 @@ from miniredis.datatypes.shards import (
     shard_divide_in_python,
     shard_find_in_python,
     shard_get_in_python,
+    shard_lengths_in_python,
+    shard_pop_in_python,
     shard_prefixed_in_python,
     shard_replies_in_python,
     shard_sample_in_python,
+    shard_scan_in_python,
     shard_set_in_python,
     shard_store_in_python,
 )
@@ -479,3 +482,39 @@ def test_short_strings_of_a_large_table_are_encoded_and_drawn(native: ModuleType
     drawn = native.shard_sample(there[:1], 20, 1, True, True)
     assert len(drawn) == 40
     assert drawn == shard_sample_in_python(here[:1], 20, 1, True, True)
+
+
+@pytest.mark.parametrize("size", [0, 1, 30, 64, 200])
+@pytest.mark.parametrize("wanted", [1, 2, 10, 64, 500])
+def test_a_scan_of_a_shard_returns_the_same_keys_in_c_and_python(native: ModuleType, size: int, wanted: int) -> None:
+    here, there = fill(native, [b"key:%d" % number for number in range(size)])
+    first, seen = 0, 0
+    while True:
+        in_python: list[bytes] = []
+        in_c: list[bytes] = []
+        following = shard_scan_in_python(here, first, wanted, in_python)
+        assert native.shard_scan(there, first, wanted, in_c) == following
+        assert in_c == in_python
+        seen += len(in_c)
+        first = following
+        if first == 0:
+            break
+    assert seen == size
+
+
+@settings(max_examples=examples(50))
+@given(pairs=st.dictionaries(names_of_any_length, stored_values, max_size=80), longest=st.sampled_from([0, 9, 300]))
+def test_lengths_are_counted_and_keys_popped_equally_in_c_and_python(
+    native: ModuleType, pairs: dict[bytes, object], longest: int
+) -> None:
+    here, there = large_directory(ShardInPython), large_directory(native.Shard)
+    for key, value in pairs.items():
+        shard_set_in_python(here, LARGE_SHIFT, key, value)
+        native.shard_set(there, LARGE_SHIFT, key, value)
+    in_python: tuple[list[int], list[object]] = ([1] * 64, [])
+    in_c: tuple[list[int], list[object]] = ([1] * 64, [])
+    assert native.shard_lengths(there[0], longest, *in_c) == shard_lengths_in_python(here[0], longest, *in_python)
+    assert in_c == in_python
+    for key in [*pairs, b"missing"]:
+        assert native.shard_pop(there, LARGE_SHIFT, key) == shard_pop_in_python(here, LARGE_SHIFT, key)
+    assert len(there[0]) == 0

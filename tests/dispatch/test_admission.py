@@ -50,14 +50,14 @@ def test_each_gate_refuses_only_its_commands(gate: int, stopped: bytes, reply: b
 def test_the_rule_of_a_set_gate_can_refuse_a_command(gate: int) -> None:
     server = MemoryServer()
     client = server.connect()
-    server.engine.rules[gate] = Refusal(b"NOPE not today")
+    server.engine.rules[gate] = server.engine.acl_rule = Refusal(b"NOPE not today")
     server.engine.gates |= gate
     assert client.call(b"SET", b"k", b"v") == b"-NOPE not today\r\n"
 
 
 def test_a_rule_without_a_reply_lets_the_command_run() -> None:
     server = MemoryServer()
-    server.engine.rules[gates.GATE_ACL] = Rule()
+    server.engine.acl_rule = Rule()
     server.engine.gates |= gates.GATE_ACL
     assert server.connect().call(b"PING") == b"+PONG\r\n"
 

@@ -26,7 +26,6 @@ from miniredis.resp.bytework import (
 from miniredis.resp.decoder import RequestDecoder
 from miniredis.resp.encoder import append_bulk, append_reply, encode_command
 from miniredis.resp.errors import ProtocolError
-from miniredis.resp.numbers import format_double
 from native_build import build_native
 
 
@@ -43,18 +42,11 @@ plain = st.recursive(st.none() | integers | texts | doubles, lambda inner: st.li
 replies = plain | st.booleans() | st.lists(st.booleans() | texts, max_size=3)
 
 
-def has_exponent(reply: object) -> bool:
-    """Whether a reply contains a double that Python writes with an exponent or otherwise than Redis."""
-    if isinstance(reply, list):
-        return any(has_exponent(item) for item in reply)
-    return isinstance(reply, float) and (b"e" in (text := format_double(reply)) or text != repr(reply).encode())
-
-
 @given(reply=replies, resp=st.sampled_from([2, 3]))
 def test_replies_are_encoded_equally_in_c_and_python(native: ModuleType, reply: object, resp: int) -> None:
     in_python = encode_plain_in_python(reply, resp)
     in_c = native.encode_plain(reply, resp)
-    assert in_c == in_python or (in_c is None and has_exponent(reply))
+    assert in_c == in_python
     for is_native in (False, True):
         out: list[bytes] = []
         with pytest.MonkeyPatch.context() as patch:
@@ -201,9 +193,9 @@ def test_deeply_nested_replies_are_left_to_the_general_encoder(native: ModuleTyp
         ("encode_entries", (b"x", "0", 1)),
         ("unpack_entries", ([], "x", 0, 1)),
         ("unpack_entries", ([], b"x", "0", 1)),
-        ("split_requests", (b"", 0, 1, 1, b"")),
-        ("split_requests", (b"", "0", 1, 1, b"", [])),
-        ("split_requests", (b"", 1, 1, 1, b"", [])),
+        ("split_requests", (b"", 0, 1, 1)),
+        ("split_requests", (b"", "0", 1, 1, [])),
+        ("split_requests", (b"", 1, 1, 1, [])),
     ],
 )
 def test_functions_in_c_refuse_invalid_arguments(native: ModuleType, function: str, arguments: tuple[Any, ...]) -> None:
@@ -288,3 +280,11 @@ def test_key_slot_and_mark_of_key_refuse_other_types(native: ModuleType) -> None
         native.mark_of_key(bytes(16384), b"k")
     with pytest.raises(IndexError, match="more slots than marks"):
         native.mark_of_key(bytearray(10), b"foo")
+
+
+def test_names_and_repeated_keys_of_a_pipeline_are_shared_objects(native: ModuleType) -> None:
+    sent = [[b"GET", b"key:1"], [b"MULTI"], [b"TTL", b"key:1"], [b"GET", b"key:2"], [b"GXT", b"key:2"]]
+    found: list[list[bytes]] = []
+    native.split_requests(b"".join(map(encode_command, sent)), 0, 10, 100, found)
+    assert found == sent
+    assert found[0][0] is found[3][0] and found[0][1] is found[2][1]

@@ -9,6 +9,7 @@ from miniredis.config.config import Config
 from miniredis.datatypes.shards import POSITION_BITS
 from miniredis.datatypes.table import position_of
 from miniredis.dispatch.port import Port
+from miniredis.keyspace.samples import Purpose, Sample
 from miniredis.server_commands import key_sizes
 from miniredis.testing.memory import MemoryClient, MemoryServer
 
@@ -200,8 +201,9 @@ def test_keysizes_of_a_large_database_are_extrapolated_from_a_sample() -> None:
     database = server.engine.keyspace.databases[0]
     for number in range(20_000):
         database.put(b"%d" % number, b"xy")
-    counts = key_sizes.count_sizes(database, False)
-    assert counts[b"string"] == {2: 20_000}
+    sample = Sample(database, key_sizes.MAX_KEYS, Purpose.ELEMENT_COUNTS)
+    assert sample.keys < 5000
+    assert key_sizes.count_sizes(sample, b"string", database.size()) == {2: 20_000}
 
 
 def test_keysizes_counts_the_keys_of_each_shard_once() -> None:
@@ -211,7 +213,9 @@ def test_keysizes_counts_the_keys_of_each_shard_once() -> None:
     for key in [*keys, *(b"other %d" % number for number in range(10))]:
         database.put(key, b"xy")
     assert any(map(database.table.is_repeated, range(database.table.shard_count())))
-    assert key_sizes.count_sizes(database, False)[b"string"] == {2: len(keys) + 10}
+    sample = Sample(database, key_sizes.MAX_KEYS, Purpose.ELEMENT_COUNTS)
+    assert sample.keys == len(keys) + 10
+    assert key_sizes.count_sizes(sample, b"string", database.size()) == {2: len(keys) + 10}
 
 
 @pytest.mark.parametrize(

@@ -16,6 +16,7 @@ COMPILED = """
     resp.* datatypes.* formats.* keyspace.* commands.* dispatch.* scripting.*
     config.config config.directive
     server_commands.connection server_commands.pubsub_commands server_commands.transactions
+    server_commands.info server_commands.info_lines server_commands.key_sizes server_commands.memory_report
     server.*_loop
     persistence.aof_log
     replication.backlog replication.replica replication.stream

@@ -36,19 +36,15 @@ def write_hash(ctx: Context, key: bytes) -> HashValue | None:
 
 
 def store_hash(ctx: Context, key: bytes, value: HashValue, is_new: bool) -> None:
-    """Store a new hash, or update the memory count of an existing one, after fields were set."""
+    """Store a hash after fields were set, if it is new."""
     if is_new:
         ctx.db.put(key, value)
-    elif ctx.db.memory.active:
-        ctx.db.recount(value)
 
 
 def shrink_hash(ctx: Context, key: bytes, value: HashValue) -> None:
-    """Delete the hash if it is empty, or update its memory count; call it after the event for the removed fields."""
+    """Delete the hash if it is empty; call it after the event for the removed fields."""
     if value.stored_size() == 0:
         ctx.remove_empty(key)
-    elif ctx.db.memory.active:
-        ctx.db.recount(value)
 
 
 def fields_changed(ctx: Context, key: bytes, event: bytes, fields: list[bytes]) -> None:

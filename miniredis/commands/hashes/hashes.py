@@ -26,7 +26,7 @@ from miniredis.resp.errors import (
     value_not_finite,
     wrong_number_of_arguments,
 )
-from miniredis.resp.numbers import add_long_double, parse_int64, parse_long_double
+from miniredis.resp.numbers import add_long_double, add_plain_decimals, format_int, parse_int64, parse_long_double
 from miniredis.resp.replies import EMPTY_ARRAY, OK, EncodedItems, MapReply
 
 group = CommandGroup("hash")
@@ -301,7 +301,7 @@ def hincrby(ctx: Context, argv: list[bytes]) -> object:
     number += amount
     if number > INT64_MAX or number < INT64_MIN:
         raise increment_would_overflow()
-    text = str(number).encode()
+    text = format_int(number)
     at_ms = _replace_value(ctx, key, value, field, text, b"hincrby")
     if at_ms != NO_EXPIRY:
         # Replay the result: the field may have expired by then, and an HINCRBY would start from 0.
@@ -319,18 +319,21 @@ def hincrby(ctx: Context, argv: list[bytes]) -> object:
 )
 def hincrbyfloat(ctx: Context, argv: list[bytes]) -> object:
     key, field = argv[1], argv[2]
-    amount = parse_long_double(argv[3])
-    if amount is None:
-        raise not_a_float()
-    if not amount.is_finite:
-        raise value_not_finite()
+    if add_plain_decimals(b"0", argv[3]) is None:
+        amount = parse_long_double(argv[3])
+        if amount is None:
+            raise not_a_float()
+        if not amount.is_finite:
+            raise value_not_finite()
     value = write_hash(ctx, key)
     old = None if value is None else value.get(field)
     if old is None:
         old = b"0"
-    elif parse_long_double(old) is None:
-        raise hash_value_not_a_float()
-    text = add_long_double(old, argv[3])
+    text = add_plain_decimals(old, argv[3])
+    if text is None:
+        if parse_long_double(old) is None:
+            raise hash_value_not_a_float()
+        text = add_long_double(old, argv[3])
     if text is None:
         raise increment_not_finite()
     at_ms = _replace_value(ctx, key, value, field, text, b"hincrbyfloat")

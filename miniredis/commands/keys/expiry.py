@@ -73,9 +73,9 @@ def expiry_time(ctx: Context, text: bytes, seconds: bool, absolute: bool, comman
     if seconds:
         value *= 1000
     if not absolute:
-        if value > INT64_MAX - ctx.now_ms:
-            raise invalid_expire(command)
         value += ctx.now_ms
+        if value > INT64_MAX:
+            raise invalid_expire(command)
     return value
 
 
@@ -117,9 +117,9 @@ def _expire(ctx: Context, argv: list[bytes], command: bytes, seconds: bool, abso
             raise invalid_expire(command)
         when_ms *= 1000
     if not absolute:
-        if when_ms > INT64_MAX - ctx.now_ms:
-            raise invalid_expire(command)
         when_ms += ctx.now_ms
+        if when_ms > INT64_MAX:
+            raise invalid_expire(command)
     key = argv[1]
     if ctx.db.lookup_write(key) is None:
         return 0

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Final
+from typing import Final, cast
 
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
@@ -31,13 +31,12 @@ def scan(ctx: Context, argv: list[bytes]) -> object:
     options = ScanOptions(argv, 2, b"TYPE")
     db = ctx.db
     cursor, keys = db.table.scan(cursor, options.count)
+    if options.type_name is None:
+        return scan_reply(cursor, cast("list[object]", db.without_expired(options.matching(keys))))
     found: list[object] = []
-    if options.type_name is None and db.expires.size() == 0:
-        found.extend(options.matching(keys))
-        return scan_reply(cursor, found)
     for key in options.matching(keys):
         value = db.peek(key)
-        if value is not None and (options.type_name is None or type_name(value).lower() == options.type_name):
+        if value is not None and type_name(value).lower() == options.type_name:
             found.append(key)
     return scan_reply(cursor, found)
 
@@ -96,9 +95,7 @@ def keys_(ctx: Context, argv: list[bytes]) -> object:
             for key in shard:
                 if pattern.matches(key):
                     names.append(key)
-    if db.expires.size() > 0:
-        return [key for key in names if db.peek(key) is not None]
-    return names
+    return db.without_expired(names)
 
 
 @group.command(

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import Final
 
+from mypy_extensions import mypyc_attr
+
 from miniredis.commands.arguments import parse_multiple_pop
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
@@ -102,6 +104,7 @@ def parse_side(argument: bytes) -> bool:
     raise syntax_error()
 
 
+@mypyc_attr(acyclic=True, free_list_len=1)
 class ListPop:
     """A pop from the first key that has a list.  `count` is -1 for BLPOP and BRPOP, which reply one element."""
 

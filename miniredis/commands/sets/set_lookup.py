@@ -35,16 +35,12 @@ def write_set(ctx: Context, key: bytes) -> SetValue | None:
 
 
 def store_set(ctx: Context, key: bytes, value: SetValue, is_new: bool) -> None:
-    """Store a new set, or update the memory count of an existing one, after members were added."""
+    """Store a set after members were added, if it is new."""
     if is_new:
         ctx.db.put(key, value)
-    elif ctx.db.memory.active:
-        ctx.db.recount(value)
 
 
 def shrink_set(ctx: Context, key: bytes, value: SetValue) -> None:
-    """Delete the set if it is empty, or update its memory count; call it after the event for the removed members."""
+    """Delete the set if it is empty; call it after the event for the removed members."""
     if value.stored_size() == 0:
         ctx.remove_empty(key)
-    elif ctx.db.memory.active:
-        ctx.db.recount(value)

@@ -6,6 +6,8 @@ import math
 from operator import itemgetter
 from typing import Final
 
+from mypy_extensions import mypyc_attr
+
 from miniredis.commands.arguments import parse_int
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
@@ -53,6 +55,7 @@ def parse_length(argument: bytes, problem: bytes) -> float:
     return length
 
 
+@mypyc_attr(acyclic=True, free_list_len=1)
 class GeoQuery:
     """The arguments of a search; a member at its centre is looked up in `value`."""
 

@@ -8,6 +8,8 @@ from __future__ import annotations
 
 from typing import Final
 
+from mypy_extensions import mypyc_attr
+
 from miniredis.commands.arguments import parse_int
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
@@ -51,6 +53,7 @@ def _parse_score(text: bytes) -> float:
     return value
 
 
+@mypyc_attr(acyclic=True, free_list_len=1)
 class ScoreRange:
     """A range of scores; each bound may be inclusive or exclusive."""
 
@@ -117,6 +120,7 @@ def limited(start: int, stop: int, offset: int, count: int, reverse: bool) -> tu
     return start, (stop if count < 0 else min(stop, start + count))
 
 
+@mypyc_attr(acyclic=True, free_list_len=1)
 class RangeQuery:
     """A range of any kind with its options; all arguments are parsed before the key is looked up."""
 

@@ -8,6 +8,8 @@ from __future__ import annotations
 
 from typing import Final
 
+from mypy_extensions import mypyc_attr
+
 from miniredis.commands.arguments import INT64_MAX, parse_float, parse_int
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
@@ -75,6 +77,7 @@ def reversed_pairs(pairs: list[object]) -> list[object]:
     return pairs
 
 
+@mypyc_attr(acyclic=True, free_list_len=1)
 class AddOptions:
     """The options of ZADD between the key and the first score."""
 
@@ -147,6 +150,24 @@ def _add_one(ctx: Context, key: bytes, score: float, member: bytes) -> object:
     if done:
         ctx.changed(NOTIFY_ZSET, b"zadd", key)
     return 1 if done == ADDED else 0
+
+
+def _increment(ctx: Context, key: bytes, score: float, member: bytes) -> float:
+    """Add to the score of a member; a new member starts at 0."""
+    value = write_sorted_set(ctx, key)
+    is_new = value is None
+    if value is None:
+        value = SortedSet(ctx.keyspace.limits)
+    known = value.score(member)
+    if known is not None:
+        score += known
+        if score != score:
+            raise not_a_number()
+    if value.put(member, score):
+        if is_new:
+            ctx.db.put(key, value)
+        ctx.changed(NOTIFY_ZSET, b"zincr", key)
+    return score
 
 
 def add_pairs(ctx: Context, argv: list[bytes], options: AddOptions) -> object:
@@ -224,6 +245,10 @@ def _needs_known(options: AddOptions) -> bool:
     syntax="key increment member",
 )
 def zincrby(ctx: Context, argv: list[bytes]) -> object:
+    amount = parse_double(argv[2])
+    if amount is not None:
+        return _increment(ctx, argv[1], amount, argv[3])
+    # The error is that of ZADD, to which an option in this place means that the score is missing.
     options = AddOptions()
     options.parse(argv, 2, with_increment=True)
     options.increment = True

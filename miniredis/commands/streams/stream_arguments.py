@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import Final
 
+from mypy_extensions import mypyc_attr
+
 from miniredis.commands.arguments import parse_int
 from miniredis.commands.context import Context
 from miniredis.datatypes.limits import EncodingLimits
@@ -126,6 +128,7 @@ TRIM_LENGTH: Final = 1
 TRIM_ID: Final = 2
 
 
+@mypyc_attr(acyclic=True, free_list_len=1)
 class Trimming:
     """The options MAXLEN, MINID and LIMIT, and KEEPREF, DELREF or ACKED."""
 
@@ -257,6 +260,8 @@ def replay_claim(
 
 def replay_group_position(ctx: Context, key: bytes, group_name: bytes, group: Group) -> None:
     """Replay up to which entry a group has read."""
+    if not ctx.effects.replaying:
+        return
     ctx.replay_as(
         [
             b"XGROUP", b"SETID", key, group_name, format_id(group.last_id),

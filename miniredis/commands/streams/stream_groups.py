@@ -209,7 +209,7 @@ def xack(ctx: Context, argv: list[bytes]) -> object:
     found = None if stream is None else stream.groups.get(argv[2])
     if found is None:
         return 0
-    ids = [parse_strict_id(argument) for argument in argv[3:]]
+    ids = [parse_strict_id(argv[index]) for index in range(3, len(argv))]
     acknowledged = 0
     for entry_id in ids:
         if found.acknowledge(entry_id):

@@ -10,6 +10,8 @@ from __future__ import annotations
 
 from typing import Final
 
+from mypy_extensions import mypyc_attr
+
 from miniredis.commands.arguments import parse_int, parse_milliseconds
 from miniredis.commands.context import NOT_READY, Context
 from miniredis.commands.declaration import CommandGroup
@@ -44,6 +46,7 @@ BATCH: Final = 64
 SHORTEST_WAIT_MS: Final = 10
 
 
+@mypyc_attr(acyclic=True, free_list_len=1)
 class Reading:
     """The arguments of XREAD or XREADGROUP, and the code that reads their keys."""
 

@@ -2,12 +2,19 @@
 
 from __future__ import annotations
 
+from typing import Final
+
+from mypy_extensions import mypyc_attr
+
 from miniredis.datatypes.streams.stream_blocks import StreamEntry
 from miniredis.datatypes.streams.stream_ids import format_id
-from miniredis.datatypes.streams.streams import EVERYTHING
 from miniredis.resp.replies import NULL_ARRAY, MapReply
 
+#: More entries than any stream has, and small enough for compiled code to compute without objects.
+UNLIMITED: Final = 1 << 60
 
+
+@mypyc_attr(acyclic=True, free_list_len=1)
 class ReadReply:
     """Collects entries: up to `count` for each key, and up to `most` (0: no limit) and about `most_bytes` in total.
 
@@ -16,8 +23,8 @@ class ReadReply:
 
     def __init__(self, resp: int, count: int, most: int, most_bytes: int) -> None:
         self._resp: int = resp
-        self._count: int = count if count > 0 else EVERYTHING
-        self._left: int = most if most > 0 else EVERYTHING
+        self._count: int = count if count > 0 else UNLIMITED
+        self._left: int = most if most > 0 else UNLIMITED
         self._most_bytes: int = most_bytes
         self._bytes: int = 0
         self._is_begun: bool = False  # the reply has an entry
@@ -80,7 +87,7 @@ class ReadReply:
         if self._entries or shows_nothing:
             self._flat.append(self._key)
             self._flat.append(self._entries)
-            self._bytes += array_bytes(len(self._entries))
+            self._bytes += array_bytes(len(self._entries)) if self._most_bytes > 0 else 0
         elif self._most_bytes > 0:
             self._bytes -= bulk_bytes(len(self._key)) + (4 if self._resp == 2 else 0)
 

@@ -2,6 +2,10 @@
 
 from __future__ import annotations
 
+from typing import Final
+
+from mypy_extensions import mypyc_attr
+
 from miniredis.commands.arguments import parse_int
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
@@ -28,7 +32,11 @@ from miniredis.resp.replies import EMPTY_ARRAY, NULL_ARRAY, OK, EncodedItems
 
 group = CommandGroup("stream")
 
+#: "A": options begin with a letter, IDs with a lower byte.
+FIRST_LETTER: Final = 65
 
+
+@mypyc_attr(acyclic=True, free_list_len=1)
 class Addition:
     """The arguments of XADD up to the ID."""
 
@@ -42,13 +50,14 @@ class Addition:
         index = 2
         count = len(argv)
         while index < count and argv[index] != b"*":
-            after = self.trimming.take(argv, index)
+            is_option = len(argv[index]) > 0 and argv[index][0] >= FIRST_LETTER
+            after = self.trimming.take(argv, index) if is_option else index
             if after > index:
                 index = after
-            elif argv[index].lower() == b"nomkstream":
+            elif is_option and argv[index].lower() == b"nomkstream":
                 self.create = False
                 index += 1
-            elif after := self._take_message(argv, index):
+            elif is_option and (after := self._take_message(argv, index)):
                 index = after
             else:
                 self._parse_id(argv[index])

@@ -21,6 +21,7 @@ from miniredis.resp.numbers import (
     LOWEST_LONG_DOUBLE,
     LongDouble,
     add_long_double,
+    add_plain_decimals,
     format_int,
     parse_int64,
     parse_long_double,
@@ -110,9 +111,11 @@ def incrbyfloat(ctx: Context, argv: list[bytes]) -> object:
     key = argv[1]
     value = write_string(ctx, key)
     number = b"0" if value is None else bytes(value)
-    if parse_long_double(number) is None or parse_long_double(argv[2]) is None:
-        raise not_a_float()
-    total = add_long_double(number, argv[2])
+    total = add_plain_decimals(number, argv[2])
+    if total is None:
+        if parse_long_double(number) is None or parse_long_double(argv[2]) is None:
+            raise not_a_float()
+        total = add_long_double(number, argv[2])
     if total is None:
         raise error(b"increment would produce NaN or Infinity")
     ctx.db.put(key, total)

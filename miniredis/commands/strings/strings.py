@@ -7,11 +7,13 @@ from __future__ import annotations
 
 from typing import Final
 
+from mypy_extensions import mypyc_attr
+
 from miniredis.commands.arguments import INT32_MAX
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.commands.key_specs import CHANGE_KEY, OVERWRITE_KEY, READ_KEY, READ_KEYS, TAKE_KEY
-from miniredis.commands.keys.expiry import EXPIRY_UNITS, expire_key, expiry_time, is_over
+from miniredis.commands.keys.expiry import expire_key, expiry_time, is_over
 from miniredis.commands.lookup import read_string
 from miniredis.commands.strings.string_conditions import CONDITIONS, condition_holds, delete_key
 from miniredis.keyspace.effects import NOTIFY_GENERIC, NOTIFY_STRING
@@ -37,6 +39,11 @@ _FOR_MSETEX: Final = _TAKES_KEEPTTL | _TAKES_CONDITION
 _EXPIRY_SYNTAX: Final = "EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds"
 
 
+def _is_unit(word: bytes) -> bool:
+    return word in (b"EX", b"PX", b"EXAT", b"PXAT")
+
+
+@mypyc_attr(acyclic=True, free_list_len=1)
 class SetOptions:
     """The options after key and value; others raise a syntax error."""
 
@@ -66,13 +73,13 @@ class SetOptions:
                 self.existence = _XX
             elif at == count:
                 raise syntax_error()
+            elif _is_unit(word) and not self.keep_ttl and not self.persist and self.unit in (b"", word):
+                self.unit = word
+                self.time = argv[at]
+                at += 1
             elif word in CONDITIONS and takes & _TAKES_IFEQ and self._allows(CONDITIONS[word]):
                 self.condition = CONDITIONS[word]
                 self.comparison = argv[at]
-                at += 1
-            elif word in EXPIRY_UNITS and not self.keep_ttl and not self.persist and self.unit in (b"", word):
-                self.unit = word
-                self.time = argv[at]
                 at += 1
             else:
                 raise syntax_error()
@@ -91,7 +98,8 @@ class SetOptions:
         """The expiry in Unix milliseconds, or -1 if none was given."""
         if not self.unit:
             return -1
-        seconds, absolute = EXPIRY_UNITS[self.unit]
+        seconds = self.unit == b"EX" or self.unit == b"EXAT"
+        absolute = self.unit == b"EXAT" or self.unit == b"PXAT"
         return expiry_time(ctx, self.time, seconds, absolute, command)
 
 
@@ -105,11 +113,9 @@ def _store(
             ctx.db.notify_overwriting(key, value)
         ctx.db.put(key, value)
     else:
-        ctx.db.set_key(key, value)
-    if when_ms >= 0:
-        ctx.db.expire_at(key, when_ms)
-        if tells_expiry_first:
-            ctx.notify(NOTIFY_GENERIC, b"expire", key)
+        ctx.db.set_key(key, value, when_ms)
+    if when_ms >= 0 and tells_expiry_first:
+        ctx.notify(NOTIFY_GENERIC, b"expire", key)
     ctx.changed(NOTIFY_STRING, b"set", key)
     if when_ms >= 0 and not tells_expiry_first:
         ctx.notify(NOTIFY_GENERIC, b"expire", key)
@@ -118,12 +124,10 @@ def _store(
 def _replay_set(ctx: Context, key: bytes, value: bytes, when_ms: int, keep_ttl: bool) -> None:
     """Replay a plain SET: the conditions are met, and the expiry is absolute."""
     if ctx.effects.replaying:
-        argv = [b"SET", key, value]
         if when_ms >= 0:
-            argv += [b"PXAT", b"%d" % when_ms]
-        elif keep_ttl:
-            argv.append(b"KEEPTTL")
-        ctx.replay_as(argv)
+            ctx.replay_as([b"SET", key, value, b"PXAT", b"%d" % when_ms])
+        else:
+            ctx.replay_as([b"SET", key, value, b"KEEPTTL"] if keep_ttl else [b"SET", key, value])
 
 
 @group.command(

@@ -189,11 +189,11 @@ class Block(GuardedBlock):
         """Remove and return the first element of `data`; in a larger block, also move some elements to `front`."""
         if self.back is not None:
             self.pack_ends()
-        raw = bytes(self.data)
         taken = LOOSE if self.count > LOOSE else 1
         found: list[bytes] = []
-        offset = unpack_entries(found, raw, 0, taken)
-        del self.data[:offset]
+        offset = unpack_entries(found, self.data, 0, taken)
+        if self.count > 1:  # otherwise the list drops this block
+            del self.data[:offset]
         found.reverse()
         element = found.pop()
         self.front = found if len(found) > 0 else None
@@ -251,10 +251,10 @@ class Block(GuardedBlock):
 
     def drop(self, indexes: list[int]) -> None:
         """Remove the entries at these ascending indexes, possibly all; the block must not be compressed."""
-        if self.large is not None:
+        if len(indexes) == self.count:  # the list drops this block
             self.count = 0
             return
-        if len(indexes) == 1 and self.count > 1:
+        if len(indexes) == 1:
             self.delete(indexes[0], 1)
             return
         entries: list[bytes] = []

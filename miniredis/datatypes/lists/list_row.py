@@ -76,7 +76,11 @@ class BlockRow(Value):
 
     def _forget(self, place: int) -> None:
         """Invalidate the starts after this block: its size changed, or blocks were added or removed after it."""
-        del self._starts[place + 1 if place > 0 else 0 :]
+        self._keep_starts(place + 1 if place > 0 else 0)
+
+    def _keep_starts(self, count: int) -> None:
+        if count < len(self._starts):
+            del self._starts[count:]
 
     def _single(self, element: bytes, large: bool) -> Block:
         """A new block of one element, which the caller adds to the list."""

@@ -47,9 +47,13 @@ class ListValue(BlockRow):
     def memory(self) -> int:
         blocks = self._blocks
         step = len(blocks) // SAMPLED_BLOCKS + 1
-        sampled = blocks[::step]
-        packed = sum([block.stored_bytes() for block in sampled if block.large is None])
-        return 120 + len(blocks) * OBJECT_BYTES + self._large_bytes + packed * len(blocks) // max(len(sampled), 1)
+        packed = sampled = 0
+        while sampled * step < len(blocks):
+            block = blocks[sampled * step]
+            sampled += 1
+            if block.large is None:
+                packed += block.stored_bytes()
+        return 120 + len(blocks) * OBJECT_BYTES + self._large_bytes + packed * len(blocks) // max(sampled, 1)
 
     # Blocks, for code that reads the whole list: persistence, digests, DEBUG.
 
@@ -124,8 +128,9 @@ class ListValue(BlockRow):
         element = block.pop_first()
         self._size -= 1
         if block.count == 0:
-            del self._blocks[0]
-            del self._starts[:1]
+            self._blocks.pop(0)
+            if self._starts:
+                del self._starts[0]
             self._compress_ends()
         if not self._is_listpack and len(self._blocks) == 1:
             self._shrink(half=True)
@@ -140,8 +145,8 @@ class ListValue(BlockRow):
         element = block.pop_last()
         self._size -= 1
         if block.count == 0:
-            del self._blocks[-1]
-            del self._starts[len(self._blocks) :]
+            self._blocks.pop()
+            self._keep_starts(len(self._blocks))
             self._compress_ends()
         if not self._is_listpack and len(self._blocks) == 1:
             self._shrink(half=True)
@@ -301,8 +306,9 @@ class ListValue(BlockRow):
             last -= 1
             excess -= blocks[last].count
             self._uncount(blocks[last])
-        del blocks[last:]
-        del self._starts[last:]
+        if last < len(blocks):
+            del blocks[last:]
+        self._keep_starts(last)
         if excess > 0:
             blocks[-1].decompress(compressor)
             blocks[-1].delete(blocks[-1].count - excess, excess)
@@ -311,8 +317,9 @@ class ListValue(BlockRow):
             start -= blocks[first].count
             self._uncount(blocks[first])
             first += 1
-        del blocks[:first]
-        del self._starts[:first]
+        if first > 0:
+            del blocks[:first]
+            del self._starts[:first]
         if start > 0:
             blocks[0].decompress(compressor)
             blocks[0].delete(0, start)

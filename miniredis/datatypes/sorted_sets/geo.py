@@ -16,6 +16,8 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable
 from typing import Final
 
+from mypy_extensions import i64
+
 from miniredis.native import from_native
 
 LONGITUDE_LIMIT: Final = 180.0
@@ -26,23 +28,9 @@ MERCATOR_REACH_M: Final = 20037726.37
 RADIANS_PER_DEGREE: Final = math.pi / 180.0
 HASH_LETTERS: Final = b"0123456789bcdefghjkmnpqrstuvwxyz"
 
-# Steps that spread 32 bits to the even bits of 64, halving the shift each time.
-SPREAD: Final = (
-    (16, 0x0000FFFF0000FFFF),
-    (8, 0x00FF00FF00FF00FF),
-    (4, 0x0F0F0F0F0F0F0F0F),
-    (2, 0x3333333333333333),
-    (1, 0x5555555555555555),
-)
-GATHER: Final = (
-    (1, 0x3333333333333333),
-    (2, 0x0F0F0F0F0F0F0F0F),
-    (4, 0x00FF00FF00FF00FF),
-    (8, 0x0000FFFF0000FFFF),
-    (16, 0x00000000FFFFFFFF),
-)
+TWO_DIGITS: Final[list[bytes]] = [b"%02d" % number for number in range(100)]
 # Steps east and north from the centre to each of the nine cells, in the order of the search.
-NEIGHBOURS: Final = ((0, 0), (0, 1), (0, -1), (1, 0), (-1, 0), (1, 1), (-1, 1), (1, -1), (-1, -1))
+NEIGHBOURS: Final = [(0, 0), (0, 1), (0, -1), (1, 0), (-1, 0), (1, 1), (-1, 1), (1, -1), (-1, -1)]
 
 
 def is_position(longitude: float, latitude: float) -> bool:
@@ -130,8 +118,12 @@ within: Final[Callable[[list[bytes], list[object], float, float, float], list[Fo
 
 def format_distance(distance: float) -> bytes:
     """Format with four decimals; a value exactly between two results is rounded to the even digit, as in Redis."""
-    scaled = round(distance * 10000.0)
-    return b"%d.%04d" % (scaled // 10000, scaled % 10000)
+    exact = distance * 10000.0
+    scaled = int(exact)
+    rest = exact - float(scaled)
+    if rest > 0.5 or (rest == 0.5 and scaled & 1):
+        scaled += 1
+    return b"%d.%b%b" % (scaled // 10000, TWO_DIGITS[scaled // 100 % 100], TWO_DIGITS[scaled % 100])
 
 
 class SearchArea(ABC):
@@ -304,17 +296,27 @@ def steps_for(reach_m: float, latitude: float) -> int:
     return max(1, min(STEPS, step))
 
 
-def _spread(bits: int) -> int:
-    for shift, mask in SPREAD:
-        bits = (bits | bits << shift) & mask
-    return bits
+def _spread(number: int) -> int:
+    """Move the lowest 32 bits to the even bits of 64."""
+    bits: i64 = number
+    bits = (bits | bits << 16) & 0x0000FFFF0000FFFF
+    bits = (bits | bits << 8) & 0x00FF00FF00FF00FF
+    bits = (bits | bits << 4) & 0x0F0F0F0F0F0F0F0F
+    bits = (bits | bits << 2) & 0x3333333333333333
+    return int((bits | bits << 1) & 0x5555555555555555)
 
 
-def _gather(bits: int) -> int:
-    bits &= 0x5555555555555555
-    for shift, mask in GATHER:
-        bits = (bits | bits >> shift) & mask
-    return bits
+def _gather(number: int) -> int:
+    """Collect the even bits of 64."""
+    return _gather_half(number & 0xFFFFFFFF) | _gather_half(number >> 32) << 16
+
+
+def _gather_half(bits: i64) -> int:
+    bits &= 0x55555555
+    bits = (bits | bits >> 1) & 0x33333333
+    bits = (bits | bits >> 2) & 0x0F0F0F0F
+    bits = (bits | bits >> 4) & 0x00FF00FF
+    return int((bits | bits >> 8) & 0x0000FFFF)
 
 
 def _cell_of(longitude: float, latitude: float, step: int, latitude_limit: float) -> int:

@@ -17,12 +17,15 @@ from typing import Final
 from mypy_extensions import mypyc_attr
 
 from miniredis.datatypes.collector import untrack
+from miniredis.datatypes.packed import packed_splice
 from miniredis.datatypes.sorted_sets.sorting import encode_range_in_python
 from miniredis.native import from_native
 
 PACKED_ENTRIES: Final = 256
 PACKED_MEMBER: Final = 255
 LENGTH_BYTES: Final = [bytes((length,)) for length in range(256)]
+#: Copying this takes a third of the time of array("d").
+NO_SCORES: Final[array[float]] = array("d")
 
 
 def encode_packed_range_in_python(
@@ -50,7 +53,7 @@ class PackedScores:
 
     def __init__(self) -> None:
         self.names: bytes = b""
-        self.scores: array[float] = array("d")
+        self.scores: array[float] = NO_SCORES[:]
         untrack(self.scores)
 
     def find(self, member: bytes) -> int:
@@ -88,7 +91,7 @@ class PackedScores:
             place = after
             rank += 1
         scores.insert(rank, score)
-        self.names = names[:place] + LENGTH_BYTES[len(member)] + member + names[place:]
+        self.names = packed_splice(names, place, place, member)
 
     def delete(self, start: int, stop: int) -> None:
         """Remove the ranks from `start` up to but not including `stop`; both from 0 to the size."""
@@ -97,7 +100,7 @@ class PackedScores:
         last = first
         for _ in range(stop - start):
             last += names[last] + 1
-        self.names = names[:first] + names[last:]
+        self.names = packed_splice(names, first, last)
         del self.scores[start:stop]
 
     def count_below(self, score: float, inclusive: bool) -> int:

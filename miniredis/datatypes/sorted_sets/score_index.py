@@ -373,7 +373,7 @@ class ScoreIndex:
         place = at + 1
         places: i64 = len(tree)
         while place < places:
-            tree[place] += change
+            tree[place] = tree[place] + change  # mypyc compiles += on an item to a slower, generic call
             place += place & -place
 
     def _split(self, at: i64) -> None:

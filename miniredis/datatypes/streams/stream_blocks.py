@@ -6,14 +6,14 @@ number of bytes at the start that contain only deleted entries and are not read.
 
 from __future__ import annotations
 
-from typing import Final
+from typing import Final, cast
 
 from mypy_extensions import mypyc_attr
 
 from miniredis.datatypes.collector import untrack
 from miniredis.datatypes.guards import GuardedBlock
 from miniredis.datatypes.packed_entries import LISTPACK_HEADER, listpack_integer_size, listpack_size
-from miniredis.datatypes.streams.stream_entries import DELETED, SAME_FIELDS, append_entry
+from miniredis.datatypes.streams.stream_entries import DELETED, SAME_FIELDS, append_entry, decode_entries
 from miniredis.datatypes.streams.stream_ids import SEQ_BITS, SEQ_MAX, make_id
 
 
@@ -34,6 +34,7 @@ def read_varint(raw: bytes, offset: int) -> tuple[int, int]:
         shift += 7
 
 
+@mypyc_attr(acyclic=True)
 class StreamEntry:
     """An entry that was read: its ID, and its fields and values, alternating."""
 
@@ -119,6 +120,14 @@ class StreamBlock(GuardedBlock):
 
     def read_into(self, out: list[StreamEntry], start: int, end: int, limit: int) -> None:
         """Append the entries with IDs from `start` to `end` that are not deleted to `out`, at most `limit` of them."""
+        if start > self.last_id or end < self.master_id:
+            return
+        if decode_entries is not None:
+            most = min(limit, self.count)
+            flat = decode_entries(self.data, self.skipped, self.master_id, self.fields, max(start, 0), end, most)
+            for at in range(0, len(flat), 2):
+                out.append(StreamEntry(cast(int, flat[at]), cast("list[bytes]", flat[at + 1]), is_deleted=False))
+            return
         raw = bytes(self.data)
         offset = self._offset_of(raw, start)
         size = len(raw)

@@ -79,10 +79,13 @@ IdPair = tuple[int, int]
 #: entries from the first to the last ID, encoded for a reply, and their number.  Deleted entries are omitted.  With
 #: `backwards` the order is descending, and `limit` counts from the end.
 EncodeEntries = Callable[[bytearray, int, IdPair, list[bytes], IdPair, IdPair, int, bool], tuple[bytes, int]]
-
+#: (data of a block, bytes to skip, ID and fields of its first entry, first ID, last ID, limit) -> the same entries as
+#: objects: each ID followed by a list of fields and values.
+DecodeEntries = Callable[[bytearray, int, int, list[bytes], int, int, int], list[object]]
 
 append_entry: Final[Callable[[bytearray, int, int, list[bytes], list[bytes]], int]] = from_native(
     "entries", "append_entry", append_entry_in_python
 )
 #: None if the C version was not built: XRANGE then reads the entries as objects, as it always does in scripts.
 encode_entries: Final[EncodeEntries | None] = from_native("entries", "encode_entries", None)
+decode_entries: Final[DecodeEntries | None] = from_native("entries", "decode_entries", None)

@@ -52,7 +52,13 @@ class PendingMap:
     def size(self) -> int:
         return self._size
 
+    def _is_beyond(self, entry_id: int) -> bool:
+        """Whether a number is above all others, as that of a new entry usually is."""
+        return self._size == 0 or entry_id > self.last_id()
+
     def get(self, entry_id: int) -> Pending | None:
+        if self._is_beyond(entry_id):
+            return None
         chunk = bisect_right(self._lowest, entry_id) - 1
         if chunk < 0:
             return None
@@ -68,16 +74,17 @@ class PendingMap:
 
     def put_at(self, entry_id: int, pending: Pending) -> None:
         """Add an entry under this number, replacing an existing one."""
-        chunk = max(bisect_right(self._lowest, entry_id) - 1, 0)
         if not self._ids:
             self._lowest.append(entry_id)
             self._ids.append([entry_id])
             self._entries.append([pending])
             self._size = 1
             return
+        is_beyond = self._is_beyond(entry_id)
+        chunk = len(self._ids) - 1 if is_beyond else max(bisect_right(self._lowest, entry_id) - 1, 0)
         ids = self._ids[chunk]
         entries = self._entries[chunk]
-        place = bisect_left(ids, entry_id)
+        place = len(ids) if is_beyond else bisect_left(ids, entry_id)
         if place < len(ids) and ids[place] == entry_id:
             entries[place] = pending
             return
@@ -96,22 +103,28 @@ class PendingMap:
 
     def remove(self, entry_id: int) -> Pending | None:
         """Remove an entry and return it, or None."""
-        chunk = bisect_right(self._lowest, entry_id) - 1
-        if chunk < 0:
-            return None
+        chunk = place = 0
+        if self._size == 0 or entry_id != self._lowest[0]:  # most entries are acknowledged in order
+            chunk = bisect_right(self._lowest, entry_id) - 1
+            if chunk < 0:
+                return None
+            place = bisect_left(self._ids[chunk], entry_id)
+            if place == len(self._ids[chunk]) or self._ids[chunk][place] != entry_id:
+                return None
         ids = self._ids[chunk]
-        place = bisect_left(ids, entry_id)
-        if place == len(ids) or ids[place] != entry_id:
-            return None
         pending = self._entries[chunk][place]
-        del ids[place]
-        del self._entries[chunk][place]
         self._size -= 1
-        if not ids:
+        if self._size == 0:
+            self._lowest.clear()
+            self._ids.clear()
+            self._entries.clear()
+        elif len(ids) == 1:
             del self._lowest[chunk]
             del self._ids[chunk]
             del self._entries[chunk]
         else:
+            del ids[place]
+            del self._entries[chunk][place]
             self._lowest[chunk] = ids[0]
         return pending
 

@@ -27,6 +27,8 @@ def format_in_python(entry_id: int) -> bytes:
 
 #: The version of native/datatypes/entries.c if it was built.
 format_id: Final[Callable[[int], bytes]] = from_native("entries", "format_id", format_in_python)
+#: A shortcut in C for `ms-seq` in plain digits, which returns -1 for any other text; None if it was not built.
+_parse_plain_id: Final[Callable[[bytes], int] | None] = from_native("entries", "parse_plain_id", None)
 
 
 def parse_unsigned(text: bytes) -> int:
@@ -56,8 +58,9 @@ def parse_unsigned(text: bytes) -> int:
 
 def parse_id(text: bytes, missing_seq: int) -> int:
     """Parse `ms-seq`, or `ms` alone, which gets `missing_seq`; -1 if it is invalid."""
-    if len(text) > MAX_ID_TEXT:
-        return -1
+    plain = -1 if _parse_plain_id is None else _parse_plain_id(text)
+    if plain >= 0 or len(text) > MAX_ID_TEXT:
+        return plain
     text = text.partition(b"\0")[0]
     dash = text.find(b"-")
     if dash < 0:

@@ -32,7 +32,10 @@ WHEN_ACKNOWLEDGED: Final = 2  # only entries that all groups have read and ackno
 
 
 def _block_bytes(block: StreamBlock) -> int:
-    return BLOCK_OVERHEAD + len(block.data) + sum([len(field) for field in block.fields])
+    total = BLOCK_OVERHEAD + len(block.data)
+    for field in block.fields:
+        total += len(field)
+    return total
 
 
 @mypyc_attr(acyclic=True)
@@ -189,7 +192,9 @@ class StreamValue(Value):
         """The first `count` entries with IDs from `start` to `end`, without deleted ones."""
         found: list[StreamEntry] = []
         blocks = self._blocks
-        place = max(bisect_right(self._master_ids, start) - 1, 0)
+        place = len(blocks) - 1
+        if place < 0 or start < blocks[place].master_id:  # most consumers read at the end
+            place = max(bisect_right(self._master_ids, start) - 1, 0)
         while place < len(blocks) and blocks[place].master_id <= end and len(found) < count:
             blocks[place].read_into(found, start, end, count - len(found))
             place += 1

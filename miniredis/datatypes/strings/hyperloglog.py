@@ -20,6 +20,8 @@ import math
 from collections.abc import Callable
 from typing import Final
 
+from mypy_extensions import i64
+
 from miniredis.datatypes.murmur import MASK_64, hash64
 from miniredis.native import from_native
 
@@ -56,7 +58,7 @@ def hash_element(element: bytes) -> int:
 
 def is_hyperloglog(value: bytes | bytearray) -> bool:
     """Whether the header is valid, and for a dense value the length; the runs of a sparse value are not checked."""
-    if len(value) < HEADER_SIZE or value[:4] != b"HYLL":
+    if len(value) < HEADER_SIZE or not value.startswith(b"HYLL"):
         return False
     encoding = value[4]
     return encoding == SPARSE or (encoding == DENSE and len(value) == DENSE_SIZE)
@@ -104,7 +106,7 @@ def set_register(blob: bytearray, index: int, count: int, sparse_max_bytes: int)
     bit = index * 6
     at = HEADER_SIZE + (bit >> 3)
     shift = bit & 7
-    pair = int.from_bytes(blob[at : at + 2], "little")
+    pair = blob[at] | blob[at + 1] << 8 if shift > 2 else blob[at]
     if (pair >> shift) & 63 >= count:
         return False
     pair = (pair & ~(63 << shift)) | (count << shift)
@@ -125,13 +127,13 @@ def _value_run(count: int, length: int) -> int:
     return 0x80 | ((count - 1) << 2) | (length - 1)
 
 
-def _run_length(blob: bytes, at: int) -> int:
+def _run_length(blob: bytes, at: i64) -> i64:
     """The number of registers in the run at `at`.  A long zero run that is cut off reads as if a zero byte followed."""
-    opcode = blob[at]
+    opcode: i64 = blob[at]
     if opcode & 0x80:
         return (opcode & 3) + 1
     if opcode & 0x40:
-        low = blob[at + 1] if at + 1 < len(blob) else 0
+        low: i64 = blob[at + 1] if at + 1 < len(blob) else 0
         return (((opcode & 63) << 8) | low) + 1
     return opcode + 1
 
@@ -139,13 +141,13 @@ def _run_length(blob: bytes, at: int) -> int:
 def _set_sparse(blob: bytearray, index: int, count: int, sparse_max_bytes: int) -> bool:
     if count > _SPARSE_VALUE_MAX:
         return _promote_and_set(blob, index, count, sparse_max_bytes)
-    length = len(blob)
+    length: i64 = len(blob)
     # In compiled code, bytes are indexed several times as fast as a bytearray, and the loop dominates the cost.
     runs = bytes(blob)
-    at = HEADER_SIZE
-    before = -1
-    first = 0
-    run = 0
+    at: i64 = HEADER_SIZE
+    before: i64 = -1
+    first: i64 = 0
+    run: i64 = 0
     while at < length:
         run = _run_length(runs, at)
         if index < first + run:

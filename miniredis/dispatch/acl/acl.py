@@ -88,7 +88,7 @@ class AccessControl(Rule):
         self.file_name = b""
         self.default: User = self._new_default()
         self.users[DEFAULT] = self.default
-        state.rules[GATE_ACL] = self
+        state.acl_rule = self
 
     def _new_default(self) -> User:
         user = User(DEFAULT, self.state.commands, all_channels=True)

@@ -196,7 +196,7 @@ class Selector:
             if access >= 0:
                 if not self.allows_key(argv[1], access):
                     return DENIED_KEY | 1 << REASON_BITS
-            elif command.key_specs or command.key_search is not None:
+            elif (command.key_specs or command.key_search is not None) and not self._owns_keys(command, argv):
                 for position, flags in command.keys_with_flags(argv):
                     if not self.allows_key(argv[position], access_of(flags)):
                         return DENIED_KEY | position << REASON_BITS
@@ -207,6 +207,17 @@ class Selector:
                 if not self.allows_channel(argv[position], is_pattern):
                     return DENIED_CHANNEL | position << REASON_BITS
         return ALLOWED
+
+    def _owns_keys(self, command: Command, argv: list[bytes]) -> bool:
+        """Whether the keys are easy to find and may be used in every way, so that no option matters."""
+        if command.has_one_key:
+            return self.allows_key(argv[1], READ | WRITE)
+        if len(command.key_specs) != 1 or command.key_search is not None or command.last_key != -1:
+            return False
+        position = command.first_key
+        while position < len(argv) and self.allows_key(argv[position], READ | WRITE):
+            position += command.key_step
+        return position >= len(argv)
 
     def _allows(self, command: Command, argv: list[bytes]) -> bool:
         if command.id >= len(self._allowed):

@@ -26,7 +26,7 @@ from miniredis.keyspace.effects import (
     Effects,
     Event,
 )
-from miniredis.resp.encoder import encode_reply
+from miniredis.resp.encoder import encode_command
 from miniredis.resp.errors import ReplyError
 from miniredis.resp.glob import Glob
 from miniredis.resp.replies import Push, Several
@@ -159,7 +159,8 @@ class PubSub(Rule):
 
     def publish(self, channel: bytes, message: bytes) -> int:
         """Send a message to the subscribers of the channel and of matching patterns; return how many received it."""
-        receivers = deliver(self.channels.get(channel), [b"message", channel, message])
+        subscribers = self.channels.get(channel) if len(self.channels) > 0 else None
+        receivers = 0 if subscribers is None else deliver(subscribers, [b"message", channel, message])
         if self.patterns:
             for pattern, glob in self._globs.items():
                 if glob.matches(channel):
@@ -197,7 +198,7 @@ def drop(table: dict[bytes, Subscribers], name: bytes, session: Session) -> None
         del table[name]
 
 
-def deliver(subscribers: Subscribers | None, items: list[object]) -> int:
+def deliver(subscribers: Subscribers | None, items: list[bytes]) -> int:
     """Send a message to each subscriber; it is encoded once for each protocol version."""
     if not subscribers:
         return 0
@@ -206,11 +207,11 @@ def deliver(subscribers: Subscribers | None, items: list[object]) -> int:
     for session in subscribers:
         if session.context.resp == 2:
             if not old:
-                old = encode_reply(Push(items), 2)
+                old = encode_command(items)
             session.push(old)
         else:
             if not new:
-                new = encode_reply(Push(items), 3)
+                new = b">" + (old or encode_command(items))[1:]
             session.push(new)
     return len(subscribers)
 
@@ -222,15 +223,19 @@ class KeyspaceNotifications(EventSink):
         self.pubsub = pubsub
         self.classes: int = 0
 
+    def unwanted_classes(self) -> int:
+        return ~self.classes
+
     def on_effects(self, effects: Effects, client_id: int) -> None:
+        if len(self.pubsub.channels) == 0 and len(self.pubsub.patterns) == 0:
+            return
         classes = self.classes
         for event in effects.events:
             if event.kind & classes:
-                index = str(event.db_index).encode()
                 if classes & NOTIFY_KEYSPACE:
-                    self.pubsub.publish(b"__keyspace@" + index + b"__:" + event.key, event.name)
+                    self.pubsub.publish(b"__keyspace@%d__:%b" % (event.db_index, event.key), event.name)
                 if classes & NOTIFY_KEYEVENT:
-                    self.pubsub.publish(b"__keyevent@" + index + b"__:" + event.name, event.key)
+                    self.pubsub.publish(b"__keyevent@%d__:%b" % (event.db_index, event.name), event.key)
                 if event.fields and classes & NOTIFY_FIELDS:
                     self._publish_fields(event, event.fields)
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final
 
+from mypy_extensions import mypyc_attr
 from twisted.internet.defer import Deferred
 
 from miniredis.commands.context import Client, Context, Server
@@ -43,6 +44,7 @@ CHECKED_STEP: Final = 7  # not a multiple of 3: the chunks of a reply often repe
 BORROWED_GATES: Final = GATE_TRACKING | GATE_NO_TOUCH | GATE_PRIMARY_LINK | GATE_ACL
 
 
+@mypyc_attr(acyclic=True)
 class QueuedCommand:
     """A command that waits in a transaction."""
 

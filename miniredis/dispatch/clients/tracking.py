@@ -22,7 +22,7 @@ from miniredis.dispatch.gates import GATE_MULTI, GATE_TRACKING
 from miniredis.dispatch.sinks import EventSink
 from miniredis.dispatch.state import ServerState
 from miniredis.keyspace.effects import Effects
-from miniredis.resp.encoder import encode_reply
+from miniredis.resp.encoder import encode_command, encode_reply
 from miniredis.resp.replies import Push
 
 PUSH_HEAD: Final = b">2\r\n$10\r\ninvalidate\r\n"
@@ -182,6 +182,9 @@ class Tracking(EventSink):
                     self._note_change(event.key, client_id)
                 self._invalidate(event.key, client_id, by_change=True)
 
+    def unwanted_classes(self) -> int:
+        return -1
+
     def _invalidate(self, key: bytes, client_id: int, by_change: bool) -> None:
         """Notify the clients that have read `key`, and remove it from the table.
 
@@ -206,7 +209,7 @@ class Tracking(EventSink):
         if session is None or session.tracking is None or session.tracking.broadcasts:
             return
         if reader != client_id:
-            self._send(session, b"*1\r\n" + encode_reply(key, 2))
+            self._send(session, encode_command([key]))
         elif not (session.tracking.no_loop and by_change):
             session.tracking.pending.append(key)
 
@@ -269,7 +272,7 @@ class Tracking(EventSink):
                 if key is None:
                     self._send_null(session)
                 else:
-                    self._send(session, b"*1\r\n" + encode_reply(key, 2))
+                    self._send(session, encode_command([key]))
         if options.caching_given and not session.gates & GATE_MULTI and argv[0].lower() != b"client":
             options.caching_given = False
 

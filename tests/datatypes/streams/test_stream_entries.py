@@ -10,6 +10,7 @@ from hypothesis import strategies as st
 
 from budget import examples
 from miniredis.datatypes.limits import EncodingLimits
+from miniredis.datatypes.streams import stream_blocks, stream_ids
 from miniredis.datatypes.streams.stream_entries import append_entry_in_python
 from miniredis.datatypes.streams.stream_ids import MAX_ID, format_in_python, make_id
 from miniredis.datatypes.streams.streams import StreamValue
@@ -130,3 +131,42 @@ def test_an_incomplete_entry_is_refused(native: ModuleType) -> None:
             native.encode_entries(data[:size], 0, (1, 1), [b"f"], (0, 0), (9, 9), 5, False)
     with pytest.raises(ValueError):
         native.encode_entries(data, len(data) + 1, (1, 1), [b"f"], (0, 0), (9, 9), 5, False)
+
+
+@pytest.mark.interpreted
+@settings(max_examples=examples(60))
+@given(
+    ids=st.lists(st.tuples(numbers, numbers), min_size=1, max_size=12, unique=True),
+    limit=st.integers(1, 20),
+    data=st.data(),
+)
+def test_entries_are_decoded_equally_in_c_and_python(
+    native: ModuleType, ids: list[tuple[int, int]], limit: int, data: st.DataObject
+) -> None:
+    stream = StreamValue(EncodingLimits())
+    numbered = sorted({max(make_id(*halves), 1) for halves in ids})
+    for entry_id in numbered:
+        stream.add(entry_id, data.draw(st.sampled_from([[b"f", b"v" * 200], [b"f", b""], [b"a", b"1", b"b", b"2"]])))
+    stream.delete(data.draw(st.sampled_from(numbered)))
+    start, end = (data.draw(st.sampled_from([0, MAX_ID, *numbered])) for _ in range(2))
+    found = []
+    for decode in (None, native.decode_entries):
+        with pytest.MonkeyPatch.context() as patch:
+            patch.setattr(stream_blocks, "decode_entries", decode)
+            found.append([(entry.id, entry.items) for entry in stream.range(start, end, limit)])
+    assert found[0] == found[1]
+
+
+@pytest.mark.parametrize("block", [b"\x00\x00", b"\x00\x00\x00\x01\x7f", b"\x00\x00\x00\x03\x01\x05a"])
+def test_an_incomplete_entry_is_not_decoded(native: ModuleType, block: bytes) -> None:
+    with pytest.raises(IndexError):
+        native.decode_entries(bytearray(block), 0, 1, [b"f"], 0, MAX_ID, 5)
+
+
+@given(first=texts, second=texts, separator=st.sampled_from([b"-", b"", b"--", b"\0"]))
+def test_plain_ids_are_parsed_equally_in_c_and_python(
+    native: ModuleType, first: bytes, second: bytes, separator: bytes
+) -> None:
+    text = first + separator + second
+    assert native.parse_plain_id(text) in (-1, stream_ids.parse_id(text, 0))
+    assert native.parse_plain_id(b"1700000000000-12") == make_id(1700000000000, 12)

@@ -1,0 +1,55 @@
+"""Fuzz targets for functions in C that take a user's bytes; the result must be that of Python."""
+
+from __future__ import annotations
+
+import contextlib
+
+from fuzz.loop import Target
+from miniredis.datatypes.packed import packed_items, packed_reply, packed_splice
+from miniredis.datatypes.streams.stream_ids import format_id, parse_id
+from miniredis.resp.encoder import encode_command, encode_reply
+from miniredis.resp.numbers import add_long_double, add_plain_decimals, format_double, parse_double, round_double
+from miniredis.server_commands.info_lines import info_line, info_lines
+
+
+def run_decimals(data: bytes) -> None:
+    first, _, second = data[:200].partition(b" ")
+    total = add_plain_decimals(first, second)
+    assert total is None or total == add_long_double(first, second)
+    value = parse_double(first)
+    if value is not None:
+        assert value == round_double(first)
+        assert encode_reply([value], 2) == encode_command([format_double(value)])
+    entry_id = parse_id(second, 0)
+    assert entry_id < 0 or parse_id(format_id(entry_id), 0) == entry_id
+
+
+DECIMALS = Target(
+    "decimals",
+    run_decimals,
+    [b"0.25 10.1", b"-1234.56000000000000005 0.000001", b"13.361389338970184 1700000000000-3", b"1 -1"],
+    [b".", b"-", b" ", b"0", b"99999999", b"5"],
+)
+
+
+def run_packed(data: bytes) -> None:
+    with contextlib.suppress(IndexError):  # any bytes must be refused or encoded
+        packed_reply(data, data[1:])
+    items = [item[:255] for item in data.split(b" ")]
+    blob = packed_splice(packed_splice(b"", 0, 0, *items[1:]), 0, 0, items[0])
+    assert packed_items(blob) == items
+    assert b"*%d\r\n" % len(items) + packed_reply(blob, b"") == encode_command(items)
+
+
+PACKED = Target("packed", run_packed, [b"name Ada age 36", b"\x01a\x02bc\x00"], [b" ", b"\xff", b"x" * 250])
+
+
+def run_info_lines(data: bytes) -> None:
+    name, _, value = data.partition(b" ")
+    fields: list[tuple[str, object]] = [(name.decode("latin-1"), value), ("text", value.decode("latin-1"))]
+    assert info_lines(fields, info_line) == b"".join(info_line(*field) for field in fields)
+
+
+INFO_LINES = Target(
+    "info_lines", run_info_lines, [b"db0 keys=1,expires=0", b"os Linux 6.1"], [b",", b"=", b":", b"#", b"\r\n", b"\x85"]
+)

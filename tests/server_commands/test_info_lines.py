@@ -1,0 +1,34 @@
+"""The lines of INFO are the same in C, which is compiled here, and in Python; numbers have the digits of a format."""
+
+from __future__ import annotations
+
+from types import ModuleType
+
+import pytest
+from hypothesis import example, given
+from hypothesis import strategies as st
+
+from miniredis.server_commands.info_lines import fixed, info_line, info_lines_in_python
+from native_build import build_native
+
+texts = st.text("ab_1 ,=:#\r\n\x7f\x85é", max_size=8)
+values = texts | texts.map(str.encode) | st.integers(-(1 << 65), 1 << 65) | st.floats() | st.booleans()
+
+
+@pytest.fixture(scope="session")
+def native(tmp_path_factory: pytest.TempPathFactory) -> ModuleType:
+    return build_native("info_lines", tmp_path_factory.mktemp("native"))
+
+
+@given(fields=st.lists(st.tuples(texts, values), max_size=6))
+@example(fields=[("long", "x" * 10_000), ("db0", "keys=1,expires=0"), ("lowest", -(1 << 63))])
+def test_lines_are_equal_in_c_and_python(native: ModuleType, fields: list[tuple[str, object]]) -> None:
+    assert native.info_lines(fields, info_line) == info_lines_in_python(fields, info_line)
+
+
+@given(number=st.floats() | st.decimals(0, 10_000, places=3).map(float), places=st.sampled_from([2, 6]))
+@example(number=0.125, places=2)
+@example(number=0.999, places=2)
+@example(number=-0.0, places=2)
+def test_fixed_numbers_have_the_digits_of_a_format(number: float, places: int) -> None:
+    assert fixed(number, places) == f"{number + 0.0:.{places}f}"
