@@ -17,7 +17,7 @@ from miniredis.testing.in_memory import spare_servers
 #: Attributes that depend on the time, or that say that a command was copied for this server.
 OF_THE_MOMENT = {
     "now_ms", "mark_ns", "_from_s", "started_ms", "active_ms", "connected_ms", "is_shared", "by_name", "_by_name",
-    "_uncalled", "run_id", "import_commands", "_sampled_ms", "_stage", "argv", "_found",
+    "_uncalled", "run_id", "import_commands", "_sampled_ms", "_stage", "argv", "_found", "generation", "_latest",
 }  # fmt: skip
 PLAIN = (int, float, str, bytes, bool, type(None), set, frozenset, bytearray)
 
