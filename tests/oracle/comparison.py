@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 
 from oracle.differences import known
-from oracle.normalise import UNORDERED, Normaliser, elements
+from oracle.normalise import UNORDERED, Normaliser, elements, without_search_codes
 from oracle.wire import Command, Connection, encode, words
 
 #: Commands that a report shows before the one that differs.
@@ -161,6 +161,8 @@ class Peer:
     def _agree(
         self, command: Sequence[bytes], theirs: bytes, ours: bytes, normalisers: Mapping[bytes, Normaliser]
     ) -> bool:
+        if b"SEARCH_" not in theirs:
+            ours = without_search_codes(ours)
         if theirs == ours:
             return True
         normaliser = normalisers.get(command[0].upper()) if command else None

@@ -107,3 +107,9 @@ UNORDERED: dict[bytes, Normaliser] = {
     b"HGETALL": unordered_pairs,
     b"CONFIG": unordered_pairs,
 }
+
+
+def without_search_codes(reply: bytes) -> bytes:
+    """Errors and warnings as RediSearch 2.10 has them: without what Redis 8 puts before their texts."""
+    reply = re.sub(rb"(?m)^-SEARCH_INDEX_NOT_FOUND Index not found: (?:.*: (?=Unknown))?", b"-", reply)
+    return re.sub(rb"(?m)^([-+])SEARCH_[A-Z_]+ ", rb"\1", reply)

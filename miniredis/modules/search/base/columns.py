@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from miniredis.modules.search.base.errors import Code, search_error
 from miniredis.modules.search.base.schema import Definition, Field
-from miniredis.resp.errors import ReplyError
 
 #: A row: one value for each column; None if the document lacks it.
 Row = list[object]
@@ -89,7 +89,7 @@ class Columns:
         """The place of the column that an expression uses.  Raises an error reply if there is none."""
         place = self.find(name)
         if place < 0:
-            raise ReplyError(b"Property `" + name + b"` not loaded nor in pipeline")
+            raise search_error(Code.PROP_NOT_FOUND, b"Property `" + name + b"` not loaded nor in pipeline")
         return place
 
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 import math
 from typing import Final
 
-from miniredis.resp.errors import ReplyError
+from miniredis.modules.search.base.errors import Code, search_error
 
 
 class Null:
@@ -135,7 +135,7 @@ def compare_strictly(one: object, other: object) -> int:
     for value, number in ((one, other), (other, one)):
         if isinstance(value, (bytes, list)) and isinstance(number, float) and number_of(value) is None:
             text = value if isinstance(value, bytes) else b"(null)"
-            raise ReplyError(b"Error converting string '" + text + b"' to number")
+            raise search_error(Code.NUMERIC_VALUE_INVALID, b"Error converting string '" + text + b"' to number")
     return compare(one, other)
 
 

@@ -11,6 +11,7 @@ from typing import Final
 from miniredis.datatypes.sorted_sets.geo import Circle
 from miniredis.modules.search.base.ast import GeoRadius, Keys, Node, Shape, VectorQuery
 from miniredis.modules.search.base.doc_sets import Numbers, mark
+from miniredis.modules.search.base.errors import Code, search_error
 from miniredis.modules.search.base.long_work import Steps
 from miniredis.modules.search.base.schema import FieldType
 from miniredis.modules.search.base.split_dict import SplitDict
@@ -20,7 +21,6 @@ from miniredis.modules.search.index.numeric import NumericIndex
 from miniredis.modules.search.index.search_index import SearchIndex
 from miniredis.modules.search.index.vector import VectorField
 from miniredis.modules.search.query.attributes import UNITS, check_vector_options
-from miniredis.resp.errors import ReplyError
 
 #: More document numbers than this are stored as marks in a byte array, which need no sorting.
 MANY_NUMBERS: Final = 1000
@@ -130,7 +130,7 @@ class GeoShapeSearch(DocumentSearch):
         try:
             self._search = shapes.search(node.relation, node.text)
         except NoShape:
-            raise ReplyError(b"Error querying geoshape index: unknown geometry type") from None
+            raise search_error(Code.QUERY_BAD, b"Error querying geoshape index: unknown geometry type") from None
 
     def run(self) -> Steps:
         while (numbers := self._search.next()) is not None:

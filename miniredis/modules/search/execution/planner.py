@@ -25,6 +25,7 @@ from miniredis.modules.search.base.ast import (
     Word,
 )
 from miniredis.modules.search.base.doc_sets import Numbers, mark
+from miniredis.modules.search.base.errors import Code, search_error
 from miniredis.modules.search.base.long_work import Steps, run_to_end
 from miniredis.modules.search.base.schema import Field, FieldType
 from miniredis.modules.search.base.split_dict import SplitDict
@@ -251,8 +252,9 @@ class Planner:
             return
         for field in self.index.definition.text_fields:
             if mask >> field.text_number & 1 and field.has_several_places():
-                raise ReplyError(
-                    b"slop/inorder are not supported for field `%s` since it has undefined ordering" % field.name
+                raise search_error(
+                    Code.ORDER_OPTION_BAD,
+                    b"slop/inorder are not supported for field `%s` since it has undefined ordering" % field.name,
                 )
 
     def _first_of(self, found: list[TermIterator | None], weight: float) -> DocIterator | None:
@@ -320,8 +322,9 @@ class Planner:
         if self._field(node.field, FieldType.VECTOR) is None:
             return None
         if node.radius < 0:
-            raise ReplyError(
-                b"Error parsing vector similarity query: negative radius (%g) given in a range query" % node.radius
+            raise search_error(
+                Code.QUERY_BAD,
+                b"Error parsing vector similarity query: negative radius (%g) given in a range query" % node.radius,
             )
         search = self._searched(node)
         assert isinstance(search, RadiusSearch)

@@ -7,6 +7,7 @@ from collections.abc import Callable
 from typing import Final
 
 from miniredis.datatypes.sorted_sets.geo import distance_m
+from miniredis.modules.search.base.errors import Code, search_error
 from miniredis.modules.search.base.values import NEGATIVE_NAN, NULL, Null, number_of, parsed_number, text_of
 from miniredis.modules.search.expr.calendar import TIME_FUNCTIONS, format_time, parse_time
 from miniredis.modules.search.expr.nodes import Function
@@ -22,8 +23,9 @@ def _refused(value: object, place: int, function: bytes, demanded: bytes) -> Rep
     kind = _KINDS.get(type(value), 4)
     if isinstance(value, (bytes, float, Null)) and type(value) not in _KINDS and value not in (NULL, NO_TEXT):
         kind = 9  # a value that replies show in another form
-    return ReplyError(
-        b"Invalid type (%d) for argument %d in function '%s'. %s was false." % (kind, place, function, demanded)
+    return search_error(
+        Code.PARSE_ARGS,
+        b"Invalid type (%d) for argument %d in function '%s'. %s was false." % (kind, place, function, demanded),
     )
 
 
@@ -127,7 +129,7 @@ def _substring(arguments: list[object]) -> object:
     """`substr(text, offset, count)`: negative numbers count from the end."""
     text = arguments[0]
     if not isinstance(text, bytes):
-        raise ReplyError(b"Invalid type for substr. Expected string")
+        raise search_error(Code.PARSE_ARGS, b"Invalid type for substr. Expected string")
     numbers: list[int] = []
     for place in (1, 2):
         number = arguments[place]
@@ -147,7 +149,7 @@ def _substring(arguments: list[object]) -> object:
 def _formatted(arguments: list[object]) -> object:
     """`format(text, ...)`: replaces each `%s` by an argument."""
     if not arguments:
-        raise ReplyError(b"Need at least one argument for format")
+        raise search_error(Code.PARSE_ARGS, b"Need at least one argument for format")
     parts = _text(arguments, 0, b"format").split(b"%")
     found = [parts[0]]
     used = 1
@@ -157,14 +159,14 @@ def _formatted(arguments: list[object]) -> object:
         if not part:
             # `%%`, or a single `%` at the end
             if at + 1 == len(parts):
-                raise ReplyError(b"Bad format string!")
+                raise search_error(Code.PARSE_ARGS, b"Bad format string!")
             found.append(b"%" + parts[at + 1])
             at += 2
             continue
         if part[:1] != b"s":
-            raise ReplyError(b"Unknown format specifier passed")
+            raise search_error(Code.PARSE_ARGS, b"Unknown format specifier passed")
         if used == len(arguments):
-            raise ReplyError(b"Not enough arguments for format")
+            raise search_error(Code.PARSE_ARGS, b"Not enough arguments for format")
         value = arguments[used]
         found.append(b"(null)" if value is NULL or value is NO_TEXT else text_of(value) or b"")
         found.append(part[1:])
@@ -196,7 +198,7 @@ def _to_number(arguments: list[object]) -> object:
     number = parsed_number(value) if isinstance(value, bytes) else None
     if number is None:
         shown = value if isinstance(value, bytes) else b"(null)"
-        raise ReplyError(b"to_number: cannot convert string '" + shown + b"'")
+        raise search_error(Code.PARSE_ARGS, b"to_number: cannot convert string '" + shown + b"'")
     return number
 
 
@@ -218,7 +220,7 @@ def _distance(arguments: list[object]) -> object:
             parts = value.split(b"," if b"," in value else b" ")
             numbers = [parsed_number(part) for part in parts]
             if len(parts) != 2 or numbers[0] is None or numbers[1] is None or parts[0] != parts[0].strip():
-                raise ReplyError(b"Invalid geo string")
+                raise search_error(Code.PARSE_ARGS, b"Invalid geo string")
             places += [numbers[0], numbers[1]]
         else:
             return math.nan

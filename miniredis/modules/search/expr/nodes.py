@@ -7,6 +7,7 @@ from collections.abc import Callable
 from typing import Final
 
 from miniredis.modules.search.base.columns import Columns, Row, value_at
+from miniredis.modules.search.base.errors import Code, search_error
 from miniredis.modules.search.base.values import (
     NEGATIVE_NAN,
     NULL,
@@ -15,7 +16,6 @@ from miniredis.modules.search.base.values import (
     is_true,
     number_of,
 )
-from miniredis.resp.errors import ReplyError
 
 #: The highest number of terms that `matched_terms` returns.
 MAX_TERMS: Final = 100
@@ -49,7 +49,7 @@ class Unknown(Expression):
         self.complaint = complaint
 
     def bind(self, columns: Columns) -> None:
-        raise ReplyError(self.complaint)
+        raise search_error(Code.EXPR, self.complaint)
 
 
 class Constant(Expression):
@@ -82,7 +82,9 @@ class Property(Expression):
     def value(self, row: Row) -> object:
         found = value_at(row, self._place)
         if found is None:
-            raise ReplyError(self.property + b": has no value, consider using EXISTS if applicable")
+            raise search_error(
+                Code.VALUE_NOT_FOUND, self.property + b": has no value, consider using EXISTS if applicable"
+            )
         return found
 
 
@@ -176,7 +178,7 @@ class Arithmetic(Operation):
         one = number_of(left)
         other = number_of(self.right.value(row))
         if one is None or other is None:
-            raise ReplyError(b"Could not convert value to a number")
+            raise search_error(Code.EXPR, b"Could not convert value to a number")
         sign = self.sign
         if sign == b"+":
             return one + other
@@ -237,7 +239,7 @@ class FunctionCall(Expression):
     def value(self, row: Row) -> object:
         function = self._function
         if not function.least <= len(self.children) <= function.most:
-            raise ReplyError(function.complaint)
+            raise search_error(Code.EXPR, function.complaint)
         return function.compute([child.value(row) for child in self.children])
 
 
@@ -250,7 +252,7 @@ class Exists(Expression):
 
     def value(self, row: Row) -> object:
         if len(self.children) != 1:
-            raise ReplyError(b"Invalid arguments for function 'exists'")
+            raise search_error(Code.EXPR, b"Invalid arguments for function 'exists'")
         child = self.children[0]
         if isinstance(child, Property):
             return 0.0 if child.found(row) is None else 1.0
@@ -267,7 +269,7 @@ class Case(Expression):
 
     def value(self, row: Row) -> object:
         if len(self.children) != 3:
-            raise ReplyError(b"Invalid arguments for function 'case'")
+            raise search_error(Code.EXPR, b"Invalid arguments for function 'case'")
         return self.children[1 if is_true(self.children[0].value(row)) else 2].value(row)
 
 

@@ -10,6 +10,7 @@ import re
 from enum import Enum, auto
 from typing import Final
 
+from miniredis.modules.search.base.errors import Code, search_error
 from miniredis.modules.search.base.values import NULL
 from miniredis.modules.search.expr.functions import FUNCTIONS
 from miniredis.modules.search.expr.nodes import (
@@ -142,13 +143,13 @@ class _Parser:
             if token.kind not in (_Kind.SIGN, _Kind.END):
                 near = token.text
         reason = b": " + why if why else b""
-        return ReplyError(b"Syntax error at offset %d near '" % self.peek().at + near + b"'" + reason)
+        return search_error(Code.EXPR, b"Syntax error at offset %d near '" % self.peek().at + near + b"'" + reason)
 
     def expression(self, level: int) -> Expression:
         """Parse an expression whose operators have a higher precedence than `level`."""
         self.depth += 1
         if self.depth > MAX_DEPTH:
-            raise ReplyError(b"Expression is nested too deeply")
+            raise search_error(Code.EXPR, b"Expression is nested too deeply")
         left = self._operand()
         operations: Operations | None = None
         while True:
@@ -225,8 +226,8 @@ class _Parser:
         token = self.peek()
         if token.kind is _Kind.END:
             if self.depth == 1:
-                raise ReplyError(complaint)
+                raise search_error(Code.EXPR, complaint)
             return Unknown(complaint)
         if token.kind is not _Kind.SIGN or token.text in (b"(", b"!"):
             raise self.syntax_error(complaint)
-        raise ReplyError(complaint)
+        raise search_error(Code.EXPR, complaint)

@@ -8,6 +8,7 @@ from typing import Final
 from miniredis.modules.search.aggregation.reducers import Reducer
 from miniredis.modules.search.aggregation.steps import Apply, Filter, Group, Limit, Sort, Step
 from miniredis.modules.search.base.columns import Columns
+from miniredis.modules.search.base.errors import Code, search_error
 from miniredis.modules.search.base.schema import Definition, FieldType
 from miniredis.modules.search.expr.parser import parse_expression
 from miniredis.modules.search.ft.aggregate_reducers import make_reducer
@@ -22,7 +23,6 @@ from miniredis.modules.search.ft.aggregate_request import (
 from miniredis.modules.search.ft.catalog import Catalog
 from miniredis.modules.search.ft.request import ReturnField
 from miniredis.modules.search.ft.row_loading import Load
-from miniredis.resp.errors import ReplyError
 
 SCORE: Final = b"__score"
 
@@ -57,7 +57,7 @@ class Plan:
     def _load(self, fields: list[ReturnField] | None) -> None:
         columns = self.last_columns
         if columns.definition is None:
-            raise ReplyError(b"LOAD cannot be applied after projectors or reducers")
+            raise search_error(Code.QUERY_BAD, b"LOAD cannot be applied after projectors or reducers")
         if fields is not None:
             known = [field for field in fields if columns.is_measured(field.path)]
             fields = [field for field in fields if field not in known]
@@ -94,7 +94,7 @@ class Plan:
             field = None if columns.definition is None else columns.definition.field(name)
             if place < 0:
                 if field is None:
-                    raise ReplyError(complaint % name)
+                    raise search_error(Code.PROP_NOT_FOUND, complaint % name)
                 missing.append(ReturnField(name, name))
                 place = columns.place(name)
             if field is not None and field.kind is FieldType.NUMERIC and columns.has_everything:
@@ -137,7 +137,7 @@ class Plan:
         for each in wanted.reducers:
             reducer = make_reducer(each, self._property, self.last_columns, self._random)
             if columns.find(each.name) >= 0:
-                raise ReplyError(b"Property `" + each.name + b"` specified more than once")
+                raise search_error(Code.FIELD_DUP, b"Property `" + each.name + b"` specified more than once")
             columns.place(each.name)
             reducers.append(reducer)
         self.steps.append(Group(columns, places, reducers))

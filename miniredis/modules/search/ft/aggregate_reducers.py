@@ -22,9 +22,9 @@ from miniredis.modules.search.aggregation.reducers import (
     ToList,
 )
 from miniredis.modules.search.base.columns import Columns
+from miniredis.modules.search.base.errors import Code, search_error
 from miniredis.modules.search.ft.aggregate_request import ReduceClause, parse_sort_keys
 from miniredis.modules.search.index.definition import ArgumentReader
-from miniredis.resp.errors import ReplyError
 
 #: Reducers whose only argument is a property.
 PLAIN: Final[dict[bytes, Callable[[], Reducer]]] = {
@@ -49,14 +49,14 @@ def make_reducer(wanted: ReduceClause, find: Find, columns: Columns, random: Ran
     name = wanted.function.upper()
     if name == b"COUNT":
         if wanted.arguments:
-            raise ReplyError(b"Count accepts 0 values only")
+            raise search_error(Code.PARSE_ARGS, b"Count accepts 0 values only")
         return Count()
     if name == b"COLLECT":
         return _collect(ArgumentReader(wanted.arguments, 0), find, columns)
     if name not in PLAIN and name not in (b"QUANTILE", b"FIRST_VALUE", b"RANDOM_SAMPLE"):
-        raise ReplyError(b"No such reducer: " + wanted.function)
+        raise search_error(Code.REDUCER_NOT_FOUND, b"No such reducer: " + wanted.function)
     if not wanted.arguments:
-        raise ReplyError(b"Missing arguments for " + wanted.function)
+        raise search_error(Code.PARSE_ARGS, b"Missing arguments for " + wanted.function)
     place = find(wanted.arguments[0].removeprefix(b"@"))
     words = ArgumentReader(wanted.arguments, 1)
     if name == b"QUANTILE":
@@ -66,7 +66,7 @@ def make_reducer(wanted: ReduceClause, find: Find, columns: Columns, random: Ran
     elif name == b"RANDOM_SAMPLE":
         size = words.count(b"<sample size>")
         if size > MAX_SAMPLES:
-            raise ReplyError(b"Sample size too large")
+            raise search_error(Code.PARSE_ARGS, b"Sample size too large")
         reducer = RandomSample(size, random)
     else:
         reducer = PLAIN[name]()
@@ -79,9 +79,11 @@ def _quantile(words: ArgumentReader) -> Reducer:
     try:
         share = float(words.argument(b"QUANTILE"))
     except ValueError:
-        raise ReplyError(b"Bad arguments for QUANTILE: Could not convert argument to expected type") from None
+        raise search_error(
+            Code.PARSE_ARGS, b"Bad arguments for QUANTILE: Could not convert argument to expected type"
+        ) from None
     if not 0.0 <= share <= 1.0:
-        raise ReplyError(b"Percentage must be between 0.0 and 1.0")
+        raise search_error(Code.PARSE_ARGS, b"Percentage must be between 0.0 and 1.0")
     return Quantile(share)
 
 
@@ -93,7 +95,9 @@ def _first_value(words: ArgumentReader, find: Find) -> Reducer:
         descends = words.take(b"DESC") or (words.take(b"ASC") and False)
     if words.left():
         position = words.at
-        raise ReplyError(b"Unknown argument `" + words.next() + b"` at position %d for FIRST_VALUE" % position)
+        raise search_error(
+            Code.ARG_UNRECOGNIZED, b"Unknown argument `" + words.next() + b"` at position %d for FIRST_VALUE" % position
+        )
     reducer = FirstValue(descends)
     reducer.other_place = place
     return reducer
@@ -102,7 +106,7 @@ def _first_value(words: ArgumentReader, find: Find) -> Reducer:
 def _collect(words: ArgumentReader, find: Find, columns: Columns) -> Reducer:
     """`FIELDS <* | count field ...> [DISTINCT] [SORTBY count field ...] [LIMIT offset count]`"""
     if not words.take(b"FIELDS"):
-        raise ReplyError(b"Missing FIELDS for COLLECT")
+        raise search_error(Code.PARSE_ARGS, b"Missing FIELDS for COLLECT")
     places: list[int] | None = None
     if not words.take(b"*"):
         places = [find(name.removeprefix(b"@")) for name in words.several(b"FIELDS")]
@@ -117,5 +121,7 @@ def _collect(words: ArgumentReader, find: Find, columns: Columns) -> Reducer:
             reducer.count = words.count(b"LIMIT")
         else:
             position = words.at
-            raise ReplyError(b"Unknown argument `" + words.next() + b"` at position %d for COLLECT" % position)
+            raise search_error(
+                Code.ARG_UNRECOGNIZED, b"Unknown argument `" + words.next() + b"` at position %d for COLLECT" % position
+            )
     return reducer

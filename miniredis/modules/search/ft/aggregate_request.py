@@ -6,10 +6,10 @@ from dataclasses import dataclass
 from typing import Final
 
 from miniredis.config.config import Config
+from miniredis.modules.search.base.errors import Code, search_error
 from miniredis.modules.search.ft.request import ReturnField, SearchRequest, choose_dialect, parse_limit, parse_option
 from miniredis.modules.search.index.definition import ArgumentReader
 from miniredis.modules.search_directives import CURSOR_IDLE, MAX_AGGREGATE_RESULTS, UNLIMITED
-from miniredis.resp.errors import ReplyError
 
 #: The number of rows returned by a SORTBY without a LIMIT.
 SORTED_ROWS: Final = 10
@@ -112,7 +112,9 @@ def parse_next(request: AggregateRequest, words: ArgumentReader) -> None:
     if not parse_step(request, words):
         if words.peek() in _SEARCH_ONLY:
             place = words.at - 2
-            raise ReplyError(b"Unknown argument `" + words.next() + b"` at position %d for <main>" % place)
+            raise search_error(
+                Code.ARG_UNRECOGNIZED, b"Unknown argument `" + words.next() + b"` at position %d for <main>" % place
+            )
         parse_option(request, words)
 
 
@@ -151,7 +153,7 @@ def _parse_limit(request: AggregateRequest, words: ArgumentReader) -> None:
     order.offset, order.count = parse_limit(words)
     if 0 <= request.max_rows < min(max(order.offset, order.count), UNLIMITED):
         word = b"LIMIT" if order.count > request.max_rows else b"OFFSET"
-        raise ReplyError(b"%s exceeds maximum of %d" % (word, request.max_rows))
+        raise search_error(Code.LIMIT_OVER, b"%s exceeds maximum of %d" % (word, request.max_rows))
 
 
 def _parse_apply(words: ArgumentReader) -> ApplyClause:
@@ -159,7 +161,7 @@ def _parse_apply(words: ArgumentReader) -> ApplyClause:
     name = expression
     if words.take(b"AS"):
         if words.left() == 0:
-            raise ReplyError(b"AS needs argument")
+            raise search_error(Code.PARSE_ARGS, b"AS needs argument")
         name = words.next()
     return ApplyClause(expression, name)
 
@@ -169,7 +171,7 @@ def _parse_load(words: ArgumentReader) -> LoadClause:
         return LoadClause(None)
     text = words.next() if words.left() else b""
     if not text.isdigit() or int(text) > words.left():
-        raise ReplyError(b"Bad arguments for LOAD: Expected number of fields or `*`")
+        raise search_error(Code.PARSE_ARGS, b"Bad arguments for LOAD: Expected number of fields or `*`")
     end = words.at + int(text)
     fields: list[ReturnField] = []
     while words.at < end:
@@ -177,7 +179,7 @@ def _parse_load(words: ArgumentReader) -> LoadClause:
         name = path
         if words.at < end and words.take(b"AS"):
             if words.at == end:
-                raise ReplyError(b"LOAD path AS name - must be accompanied with NAME")
+                raise search_error(Code.PARSE_ARGS, b"LOAD path AS name - must be accompanied with NAME")
             name = words.next()
         fields.append(ReturnField(path, name))
     return LoadClause(fields)
@@ -187,16 +189,17 @@ def _parse_group(words: ArgumentReader) -> GroupClause:
     properties: dict[bytes, None] = {}
     for word in words.several(b"GROUPBY"):
         if not word.startswith(b"@"):
-            raise ReplyError(
-                b"Bad arguments for GROUPBY: Unknown property `" + word + b"`. Did you mean `@" + word + b"`?"
+            raise search_error(
+                Code.PARSE_ARGS,
+                b"Bad arguments for GROUPBY: Unknown property `" + word + b"`. Did you mean `@" + word + b"`?",
             )
         if word[1:] in properties:
-            raise ReplyError(b"Property `" + word[1:] + b"` specified more than once")
+            raise search_error(Code.FIELD_DUP, b"Property `" + word[1:] + b"` specified more than once")
         properties[word[1:]] = None
     reducers: list[ReduceClause] = []
     while words.take(b"REDUCE"):
         if words.left() == 0:
-            raise ReplyError(b"Bad arguments for REDUCE: Expected an argument, but none provided")
+            raise search_error(Code.PARSE_ARGS, b"Bad arguments for REDUCE: Expected an argument, but none provided")
         function = words.next()
         arguments = words.several(function)
         if words.take(b"AS"):
@@ -218,19 +221,21 @@ def parse_sort_keys(given: list[bytes]) -> list[tuple[bytes, bool]]:
         elif keys and word.upper() in (b"ASC", b"DESC"):
             keys[-1] = (keys[-1][0], word.upper() == b"DESC")
         else:
-            raise ReplyError(b"MISSING ASC or DESC after sort field (" + word + b")")
+            raise search_error(Code.PARSE_ARGS, b"MISSING ASC or DESC after sort field (" + word + b")")
     if len(keys) > MAX_SORT_KEYS:
-        raise ReplyError(b"Cannot sort by more than %d fields" % MAX_SORT_KEYS)
+        raise search_error(Code.LIMIT_OVER, b"Cannot sort by more than %d fields" % MAX_SORT_KEYS)
     return keys
 
 
 def _parse_order(order: OrderClause, words: ArgumentReader) -> None:
     if order.keys is not None:
-        raise ReplyError(b"Multiple SORTBY steps are not allowed. Sort multiple fields in a single step")
+        raise search_error(
+            Code.PARSE_ARGS, b"Multiple SORTBY steps are not allowed. Sort multiple fields in a single step"
+        )
     order.keys = parse_sort_keys(words.several(b"SORTBY"))
     if words.take(b"MAX"):
         text = words.next() if words.left() else b""
         if not text.isdigit():
-            raise ReplyError(b"Bad arguments for MAX: Could not convert argument to expected type")
+            raise search_error(Code.PARSE_ARGS, b"Bad arguments for MAX: Could not convert argument to expected type")
         if int(text):
             order.offset, order.count = 0, int(text)

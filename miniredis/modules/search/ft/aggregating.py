@@ -9,6 +9,7 @@ from miniredis.commands.context import Context
 from miniredis.modules.search.aggregation.pipeline import MatchedRows, Pipeline
 from miniredis.modules.search.base.ast import VectorQuery
 from miniredis.modules.search.base.columns import Columns, Row
+from miniredis.modules.search.base.errors import TIMED_OUT, Code, search_error
 from miniredis.modules.search.execution.matches import Matches
 from miniredis.modules.search.ft.aggregate_plan import Plan
 from miniredis.modules.search.ft.aggregate_request import AggregateRequest, parse_aggregation
@@ -88,8 +89,8 @@ class Aggregation(SlicedQuery):
 
     def time_is_over(self) -> None:
         if self._fails_on_timeout:
-            raise ReplyError(b"Timeout limit was reached")
-        self.warnings = [Status(b"Timeout limit was reached")]
+            raise search_error(Code.TIMEOUT, TIMED_OUT)
+        self.warnings = [Status(TIMED_OUT)]
         self.is_late = True
 
     def is_long(self) -> bool:
@@ -152,7 +153,7 @@ def open_plan(
     matches = Matches(entry.index, tree, options_of(request, definition))
     for name in matches.distance_names():
         if definition.field(name) is not None:
-            raise ReplyError(b"Property `" + name + b"` already exists in schema")
+            raise search_error(Code.INDEX_EXISTS, b"Property `" + name + b"` already exists in schema")
     nearest = tree.count if isinstance(tree, VectorQuery) else -1
     return Plan(catalog, definition, request, matches.distance_names(), random), matches, nearest
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from miniredis.modules.search.analysis.phonetic import shared_phonetic
 from miniredis.modules.search.analysis.tokenizer import SYNONYM_MARK, Stemmer
+from miniredis.modules.search.base.errors import Code, search_error
 from miniredis.modules.search.base.schema import Definition, FieldType
 from miniredis.modules.search.execution.snippets import Marks, Summary, fragments_of, highlighted, summarized
 from miniredis.modules.search.index.definition import ArgumentReader
@@ -46,7 +47,7 @@ class Highlight:
 
     def parse_highlight(self, words: ArgumentReader) -> None:
         """`[FIELDS count field ...] [TAGS opening closing]`"""
-        complaint = ReplyError(b"Bad arguments for HIGHLIGHT")
+        complaint = search_error(Code.PARSE_ARGS, b"Bad arguments for HIGHLIGHT")
         self.marks = Marks(b"<b>", b"</b>")
         self._marked = _fields(words, complaint)
         if words.take(b"TAGS"):
@@ -56,7 +57,7 @@ class Highlight:
 
     def parse_summary(self, words: ArgumentReader) -> None:
         """`[FIELDS count field ...] [FRAGS count] [LEN words] [SEPARATOR text]`"""
-        complaint = ReplyError(b"Bad arguments for SUMMARIZE")
+        complaint = search_error(Code.PARSE_ARGS, b"Bad arguments for SUMMARIZE")
         self.summary = Summary()
         self._summarized = _fields(words, complaint)
         while words.peek() in (b"FRAGS", b"LEN", b"SEPARATOR"):
@@ -86,11 +87,11 @@ class Highlight:
         if names is None:
             for name in self.names():
                 if definition.field(name) is None:
-                    raise ReplyError(b"No such property `" + name + b"`")
+                    raise search_error(Code.PROP_NOT_FOUND, b"No such property `" + name + b"`")
         elif self._marked is None and self._summarized is None:
             for name in names:
                 if definition.field(name) is None:
-                    raise ReplyError(b"Property `" + name + b"` is not in schema")
+                    raise search_error(Code.PROP_NOT_FOUND, b"Property `" + name + b"` is not in schema")
 
     def apply(
         self,

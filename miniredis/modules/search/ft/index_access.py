@@ -13,6 +13,7 @@ from miniredis.commands.key_specs import READ
 from miniredis.dispatch.contexts import engine_of, session_of
 from miniredis.dispatch.gates import GATE_ACL
 from miniredis.modules.api import server_of
+from miniredis.modules.search.base.errors import index_not_found
 from miniredis.modules.search.base.schema import Definition
 from miniredis.modules.search.ft.catalog import Catalog
 from miniredis.modules.search.ft.indexer import Entry
@@ -64,12 +65,12 @@ def find_alias(ctx: Context, argv: list[bytes], alias: bytes) -> Entry | None:
 def readable_index(ctx: Context, argv: list[bytes], missing: bytes = b"") -> Entry:
     """Use the index that the first argument names.
 
-    Raises an error reply if the user may not read its keys, or with the text `missing` if there is none.
+    Raises an error reply if the user may not read its keys, or with the words `missing` if there is none.
     """
     catalog = catalog_of(ctx)
     entry = catalog.find(argv[1])
     if entry is None:
-        raise ReplyError(missing or argv[1] + b": no such index")
+        raise index_not_found(argv[1], missing)
     _demand_access(ctx, catalog, argv, entry.definition, READ)
     catalog.count_use(entry)
     return entry

@@ -11,6 +11,7 @@ from typing import Final
 
 from miniredis.dispatch.executor import Engine
 from miniredis.keyspace.key_prefixes import KeyPrefixes
+from miniredis.modules.search.base.errors import index_not_found
 from miniredis.modules.search.base.long_work import Steps, advance
 from miniredis.modules.search.base.schema import Definition, FieldType
 from miniredis.modules.search.base.values import parsed_number
@@ -24,7 +25,6 @@ from miniredis.modules.search.index.long_documents import LongDocument, is_long,
 from miniredis.modules.search.index.memory import MemoryTotal
 from miniredis.modules.search.index.search_index import SearchIndex
 from miniredis.modules.search.index.shared_values import trim_caches
-from miniredis.resp.errors import ReplyError
 
 #: The pause between two slices of filling or cleaning an index.
 PAUSE_SECONDS: Final = 0.002
@@ -92,7 +92,7 @@ class Entry:
         elif self.scan is not None:
             self._indexer.fill_slice(self, self.scan)
         elif self.awaits_scan:
-            raise ReplyError(self.definition.name + b": no such index")
+            raise index_not_found(self.definition.name)
 
     def forget_changes(self) -> None:
         self.long_document = None

@@ -9,6 +9,7 @@ from mypy_extensions import mypyc_attr
 
 from miniredis.config.config import Config
 from miniredis.modules.search.base.ast import Keys, Node, Range
+from miniredis.modules.search.base.errors import Code, search_error
 from miniredis.modules.search.base.schema import Definition
 from miniredis.modules.search.execution.scoring import SCORERS
 from miniredis.modules.search.ft.highlight import Highlight
@@ -23,7 +24,6 @@ from miniredis.modules.search_directives import (
     SCORER,
     TIMEOUT,
 )
-from miniredis.resp.errors import ReplyError
 
 DIALECTS: Final = (1, 2, 3, 4)
 #: The first dialect that returns all values of a JSON path.
@@ -96,7 +96,7 @@ def parse_request(argv: list[bytes], config: Config, is_for_node: bool = False) 
     while words.left() > 0:
         parse_option(request, words)
     if request.explains_scores and not request.with_scores:
-        raise ReplyError(b"EXPLAINSCORE must be accompanied with WITHSCORES")
+        raise search_error(Code.PARSE_ARGS, b"EXPLAINSCORE must be accompanied with WITHSCORES")
     choose_dialect(request)
     return request
 
@@ -105,16 +105,16 @@ def choose_dialect(request: SearchRequest) -> None:
     """Choose dialect 3 for FORMAT EXPAND if the command names none.  Raises an error reply for an older one."""
     if request.expands and request.dialect < EXPANDING_DIALECT:
         if request.names_dialect:
-            raise ReplyError(b"EXPAND format requires dialect 3 or greater")
+            raise search_error(Code.LIMIT_OVER, b"EXPAND format requires dialect 3 or greater")
         request.dialect = EXPANDING_DIALECT
 
 
 def demand_expandable(request: SearchRequest, definition: Definition, resp: int) -> None:
     """Raise an error reply if FORMAT EXPAND cannot be used for this index or client."""
     if request.expands and resp == 2:
-        raise ReplyError(b"EXPAND format is only supported with RESP3")
+        raise search_error(Code.VALUE_BAD, b"EXPAND format is only supported with RESP3")
     if request.expands and not definition.on_json:
-        raise ReplyError(b"EXPAND format is only supported with JSON")
+        raise search_error(Code.VALUE_BAD, b"EXPAND format is only supported with JSON")
 
 
 def parse_option(request: SearchRequest, words: ArgumentReader) -> None:
@@ -132,10 +132,10 @@ def parse_option(request: SearchRequest, words: ArgumentReader) -> None:
     elif option == b"PARAMS":
         given = words.several(b"PARAMS")
         if len(given) % 2 or not given:
-            raise ReplyError(b"Parameters must be specified in PARAM VALUE pairs")
+            raise search_error(Code.ADD_ARGS, b"Parameters must be specified in PARAM VALUE pairs")
         for at in range(0, len(given), 2):
             if given[at] in request.parameters:
-                raise ReplyError(b"Duplicate parameter `" + given[at] + b"`")
+                raise search_error(Code.ADD_ARGS, b"Duplicate parameter `" + given[at] + b"`")
             request.parameters[given[at]] = given[at + 1]
     elif option == b"DIALECT":
         request.dialect = parse_dialect(words)
@@ -167,11 +167,11 @@ def parse_option(request: SearchRequest, words: ArgumentReader) -> None:
     elif option == b"LANGUAGE":
         request.language = words.argument(b"LANGUAGE").lower()
         if request.language not in LANGUAGES:
-            raise ReplyError(b"No such language")
+            raise search_error(Code.QUERY_BAD, b"No such language")
     elif option == b"SCORER":
         name = words.argument(b"SCORER")
         if name not in SCORERS:
-            raise ReplyError(b"No such scorer " + name)
+            raise search_error(Code.PARSE_ARGS, b"No such scorer " + name)
         request.scorer = SCORERS[name]
     elif option == b"PAYLOAD":
         request.payload = words.argument(b"PAYLOAD")
@@ -186,7 +186,9 @@ def parse_option(request: SearchRequest, words: ArgumentReader) -> None:
     elif option == b"FORMAT":
         request.expands = _parse_format(words)
     elif option not in (b"WITHCOUNT", b"WITHOUTCOUNT"):
-        raise ReplyError(b"Unknown argument `" + written + b"` at position %d for <main>" % place)
+        raise search_error(
+            Code.ARG_UNRECOGNIZED, b"Unknown argument `" + written + b"` at position %d for <main>" % place
+        )
 
 
 def _highlight_of(request: SearchRequest) -> Highlight:
@@ -198,55 +200,55 @@ def _highlight_of(request: SearchRequest) -> Highlight:
 def parse_dialect(words: ArgumentReader) -> int:
     """Parse the number after DIALECT."""
     if words.left() == 0:
-        raise ReplyError(b"Need an argument for DIALECT")
+        raise search_error(Code.PARSE_ARGS, b"Need an argument for DIALECT")
     text = words.next()
     if not text.isdigit() or int(text) not in DIALECTS:
-        raise ReplyError(b"DIALECT requires a non negative integer >=1 and <= %d" % DIALECTS[-1])
+        raise search_error(Code.PARSE_ARGS, b"DIALECT requires a non negative integer >=1 and <= %d" % DIALECTS[-1])
     return int(text)
 
 
 def _parse_format(words: ArgumentReader) -> bool:
     """Whether the format is EXPAND, not STRING."""
     if words.left() == 0:
-        raise ReplyError(b"Need an argument for FORMAT")
+        raise search_error(Code.PARSE_ARGS, b"Need an argument for FORMAT")
     name = words.next()
     if name.upper() not in (b"EXPAND", b"STRING"):
-        raise ReplyError(b"FORMAT " + name + b" is not supported")
+        raise search_error(Code.PARSE_ARGS, b"FORMAT " + name + b" is not supported")
     return name.upper() == b"EXPAND"
 
 
 def _parse_timeout(words: ArgumentReader) -> int:
     if words.left() == 0:
-        raise ReplyError(b"Need argument for TIMEOUT")
+        raise search_error(Code.PARSE_ARGS, b"Need argument for TIMEOUT")
     text = words.next()
     if not text.isdigit():
-        raise ReplyError(b"TIMEOUT requires a non negative integer")
+        raise search_error(Code.PARSE_ARGS, b"TIMEOUT requires a non negative integer")
     return int(text)
 
 
 def parse_limit(words: ArgumentReader) -> tuple[int, int]:
     """Parse the offset and the count after LIMIT."""
     if words.left() < 2:
-        raise ReplyError(b"LIMIT requires two arguments")
+        raise search_error(Code.PARSE_ARGS, b"LIMIT requires two arguments")
     offset, count = words.next(), words.next()
     if not (offset.isdigit() and count.isdigit()):
-        raise ReplyError(b"LIMIT needs two numeric arguments")
+        raise search_error(Code.PARSE_ARGS, b"LIMIT needs two numeric arguments")
     return int(offset), int(count)
 
 
 def _limit_results(request: SearchRequest, words: ArgumentReader) -> None:
     request.offset, request.count = parse_limit(words)
     if 0 <= request.most_results < request.count:
-        raise ReplyError(b"LIMIT exceeds maximum of %d" % request.most_results)
+        raise search_error(Code.LIMIT_OVER, b"LIMIT exceeds maximum of %d" % request.most_results)
     if 0 <= request.most_results < request.offset:
-        raise ReplyError(b"OFFSET exceeds maximum of %d" % request.most_results)
+        raise search_error(Code.LIMIT_OVER, b"OFFSET exceeds maximum of %d" % request.most_results)
 
 
 def _parse_sorting(request: SearchRequest, words: ArgumentReader) -> None:
     if request.sort_by:
-        raise ReplyError(b"Multiple SORTBY steps are not allowed")
+        raise search_error(Code.PARSE_ARGS, b"Multiple SORTBY steps are not allowed")
     if words.left() == 0:
-        raise ReplyError(b"Bad SORTBY arguments")
+        raise search_error(Code.PARSE_ARGS, b"Bad SORTBY arguments")
     request.sort_by = words.next()
     if words.take(b"DESC"):
         request.descends = True
@@ -262,7 +264,7 @@ def _parse_returned(given: list[bytes]) -> list[ReturnField]:
         at += 1
         if at < len(given) and given[at].upper() == b"AS":
             if at + 1 == len(given):
-                raise ReplyError(b"RETURN path AS name - must be accompanied with NAME")
+                raise search_error(Code.PARSE_ARGS, b"RETURN path AS name - must be accompanied with NAME")
             name = given[at + 1]
             at += 2
         found.setdefault(name, ReturnField(path, name))
@@ -271,7 +273,7 @@ def _parse_returned(given: list[bytes]) -> list[ReturnField]:
 
 def _parse_filter(words: ArgumentReader) -> Node:
     if words.left() < 3:
-        raise ReplyError(b"FILTER requires 3 arguments")
+        raise search_error(Code.PARSE_ARGS, b"FILTER requires 3 arguments")
     field = words.next()
     ends: list[float] = []
     is_open: list[bool] = []
@@ -281,13 +283,13 @@ def _parse_filter(words: ArgumentReader) -> Node:
         try:
             ends.append(float(text[1:] if is_open[-1] else text))
         except ValueError:
-            raise ReplyError(b"Bad " + what + b" range: " + text) from None
+            raise search_error(Code.PARSE_ARGS, b"Bad " + what + b" range: " + text) from None
     return Range(field, ends[0], ends[1], is_open[0], is_open[1])
 
 
 def _parse_geo_filter(words: ArgumentReader) -> Node:
     if words.left() < 5:
-        raise ReplyError(b"GEOFILTER requires 5 arguments")
+        raise search_error(Code.PARSE_ARGS, b"GEOFILTER requires 5 arguments")
     field = words.next()
     numbers: list[float] = []
     for what in (b"lon", b"lat", b"radius"):
@@ -295,10 +297,10 @@ def _parse_geo_filter(words: ArgumentReader) -> Node:
         try:
             numbers.append(float(text))
         except ValueError:
-            raise ReplyError(
-                b"Bad arguments for <" + what + b">: Could not convert argument to expected type"
+            raise search_error(
+                Code.PARSE_ARGS, b"Bad arguments for <" + what + b">: Could not convert argument to expected type"
             ) from None
     unit = words.next()
     if unit.lower() not in UNITS:
-        raise ReplyError(b"Unknown distance unit " + unit)
+        raise search_error(Code.PARSE_ARGS, b"Unknown distance unit " + unit)
     return checked_circle(field, numbers[0], numbers[1], numbers[2], unit)

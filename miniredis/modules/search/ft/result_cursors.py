@@ -10,6 +10,7 @@ from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.port import DelayedCall
 from miniredis.modules.search.aggregation.pipeline import Pipeline
 from miniredis.modules.search.base.columns import Columns
+from miniredis.modules.search.base.errors import Code, search_error
 from miniredis.modules.search.base.object_sizes import CURSOR_BYTES
 from miniredis.modules.search.base.schema import Definition
 from miniredis.modules.search.ft.aggregate_request import AggregateRequest
@@ -85,7 +86,7 @@ class ResultCursors:
     def demand_room(self, definition: Definition, wanted: int = 1) -> None:
         """Raise an error reply if an index would have too many cursors."""
         if self.count(definition) + wanted > self.capacity():
-            raise ReplyError(b"Too many cursors allocated for index")
+            raise search_error(Code.LIMIT_OVER, b"Too many cursors allocated for index")
 
     def keep(self, cursor: OpenCursor) -> int:
         """Store a cursor until it is read again; returns its number."""

@@ -10,6 +10,7 @@ from mypy_extensions import mypyc_attr
 
 from miniredis.commands.context import Context
 from miniredis.modules.search.analysis.tokenizer import stemmer_for
+from miniredis.modules.search.base.errors import TIMED_OUT, Code, search_error
 from miniredis.modules.search.base.schema import Definition, Field, FieldType
 from miniredis.modules.search.base.sorted_runs import skip_some
 from miniredis.modules.search.base.values import NULL, Null, number_text
@@ -26,7 +27,6 @@ from miniredis.modules.search.ft.scheduler import QuerySteps, SlicedQuery, reply
 from miniredis.modules.search.ft.search_replies import ReplyHit, SearchReply
 from miniredis.modules.search.ft.sources import Source
 from miniredis.modules.search.index.doc_table import Document
-from miniredis.resp.errors import ReplyError
 from miniredis.resp.replies import Status
 
 #: The number of matches ranked in one step.
@@ -89,7 +89,7 @@ class Search(SlicedQuery):
         )
         for name in self.matches.distance_names():
             if entry.definition.field(name) is not None:
-                raise ReplyError(b"Property `" + name + b"` already exists in schema")
+                raise search_error(Code.INDEX_EXISTS, b"Property `" + name + b"` already exists in schema")
         if request.highlight is not None and not request.no_content:
             returned = request.returned
             names = None if returned is None else [each.path for each in returned]
@@ -113,7 +113,7 @@ class Search(SlicedQuery):
         name = self._request.sort_by
         field = self._definition.field(name)
         if name and field is None and name not in self.matches.distance_names():
-            raise ReplyError(b"Property `" + name + b"` not loaded nor in schema")
+            raise search_error(Code.PROP_NOT_FOUND, b"Property `" + name + b"` not loaded nor in schema")
         return field
 
     def run(self) -> QuerySteps:
@@ -187,13 +187,13 @@ class Search(SlicedQuery):
         source = self._catalog.source(self._definition, hit.document.key, 1)
         value = None if source is None else source.computed(field, field.path)
         if field.kind is FieldType.NUMERIC and isinstance(value, bytes):
-            raise ReplyError(b"Error converting string '" + value + b"' to number")
+            raise search_error(Code.NUMERIC_VALUE_INVALID, b"Error converting string '" + value + b"' to number")
         return value
 
     def time_is_over(self) -> None:
         if self._request.fails_on_timeout:
-            raise ReplyError(b"Timeout limit was reached")
-        self._warnings = [Status(b"Timeout limit was reached")]
+            raise search_error(Code.TIMEOUT, TIMED_OUT)
+        self._warnings = [Status(TIMED_OUT)]
         self.is_late = True
 
     def profile_counts(self) -> list[tuple[bytes, int]]:

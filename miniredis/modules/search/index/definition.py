@@ -6,6 +6,7 @@ import math
 from typing import Final
 
 from miniredis.datatypes.vectors.vector_index import MAX_DIMENSIONS
+from miniredis.modules.search.base.errors import Code, search_error
 from miniredis.modules.search.base.schema import (
     COMPRESSIONS,
     ELEMENT_BYTES,
@@ -103,7 +104,7 @@ class ArgumentReader:
 
 
 def _bad(what: bytes, why: bytes) -> ReplyError:
-    return ReplyError(b"Bad arguments for " + what + b": " + why)
+    return search_error(Code.PARSE_ARGS, b"Bad arguments for " + what + b": " + why)
 
 
 def parse_definition(name: bytes, options: list[bytes]) -> Definition:
@@ -112,10 +113,10 @@ def parse_definition(name: bytes, options: list[bytes]) -> Definition:
     words = ArgumentReader(options, 0)
     while not words.take(b"SCHEMA"):
         if words.left() == 0:
-            raise ReplyError(b"No schema found")
+            raise search_error(Code.PARSE_ARGS, b"No schema found")
         _parse_option(definition, words)
     if words.left() == 0:
-        raise ReplyError(b"Fields arguments are missing")
+        raise search_error(Code.PARSE_ARGS, b"Fields arguments are missing")
     while words.left() > 0:
         add_new_field(definition, parse_field(words))
     return definition
@@ -127,7 +128,7 @@ def _parse_option(definition: Definition, words: ArgumentReader) -> None:
     if option == b"ON":
         kind = words.argument(b"ON")
         if kind.upper() not in (b"HASH", b"JSON"):
-            raise ReplyError(b"Invalid rule type: " + kind)
+            raise search_error(Code.ADD_ARGS, b"Invalid rule type: " + kind)
         definition.on_json = kind.upper() == b"JSON"
     elif option == b"PREFIX":
         definition.prefixes = words.several(b"PREFIX") or [b""]
@@ -139,7 +140,7 @@ def _parse_option(definition: Definition, words: ArgumentReader) -> None:
         definition.language = words.argument(b"LANGUAGE").lower()
         definition.has_language = True
         if definition.language not in LANGUAGES:
-            raise ReplyError(b"Invalid language")
+            raise search_error(Code.ADD_ARGS, b"Invalid language")
     elif option == b"LANGUAGE_FIELD":
         definition.language_field = words.argument(b"LANGUAGE_FIELD")
     elif option == b"SCORE":
@@ -154,7 +155,7 @@ def _parse_option(definition: Definition, words: ArgumentReader) -> None:
         definition.stopwords = frozenset([word.lower() for word in words.several(b"STOPWORDS")])
     elif option == b"INDEXALL":
         if words.argument(b"INDEXALL").upper() not in (b"ENABLE", b"DISABLE"):
-            raise ReplyError(b"Invalid argument for `INDEXALL`, use ENABLE or DISABLE")
+            raise search_error(Code.PARSE_ARGS, b"Invalid argument for `INDEXALL`, use ENABLE or DISABLE")
     elif option == b"MAXTEXTFIELDS":
         definition.max_text_fields = True
     elif option == b"NOOFFSETS":
@@ -168,7 +169,7 @@ def _parse_option(definition: Definition, words: ArgumentReader) -> None:
     elif option == b"SKIPINITIALSCAN":
         definition.skip_initial_scan = True
     elif option not in (b"ASYNC", b"NOSCOREIDX"):
-        raise ReplyError(b"Unknown argument `" + written + b"`")
+        raise search_error(Code.ARG_UNRECOGNIZED, b"Unknown argument `" + written + b"`")
 
 
 def _score(text: bytes) -> float:
@@ -177,18 +178,18 @@ def _score(text: bytes) -> float:
     except ValueError:
         score = -1.0
     if not 0.0 <= score <= 1.0:
-        raise ReplyError(b"Invalid score")
+        raise search_error(Code.ADD_ARGS, b"Invalid score")
     return score
 
 
 def add_new_field(definition: Definition, field: Field) -> None:
     """Add a field to the schema.  Raises an error reply if its name is taken or there are too many fields."""
     if definition.field(field.name) is not None:
-        raise ReplyError(b"Duplicate field in schema - " + field.name)
+        raise search_error(Code.QUERY_BAD, b"Duplicate field in schema - " + field.name)
     if len(definition.fields) >= MAX_FIELDS:
-        raise ReplyError(b"Schema is limited to %d fields" % MAX_FIELDS)
+        raise search_error(Code.LIMIT_OVER, b"Schema is limited to %d fields" % MAX_FIELDS)
     if field.kind is FieldType.TEXT and len(definition.text_fields) >= MAX_TEXT_FIELDS:
-        raise ReplyError(b"Schema is limited to %d TEXT fields" % MAX_TEXT_FIELDS)
+        raise search_error(Code.LIMIT_OVER, b"Schema is limited to %d TEXT fields" % MAX_TEXT_FIELDS)
     if definition.on_json and field.is_sortable:
         field.keeps_case = True
     definition.add_field(field)
@@ -200,13 +201,13 @@ def parse_field(words: ArgumentReader) -> Field:
     name = path
     if words.take(b"AS"):
         if words.left() == 0:
-            raise ReplyError(b"AS requires an argument")
+            raise search_error(Code.PARSE_ARGS, b"AS requires an argument")
         name = words.next()
     if words.left() == 0:
-        raise ReplyError(b"Field `" + name + b"` does not have a type")
+        raise search_error(Code.PARSE_ARGS, b"Field `" + name + b"` does not have a type")
     kind = words.peek()
     if kind not in FIELD_TYPES:
-        raise ReplyError(b"Invalid field type for field `" + name + b"`")
+        raise search_error(Code.PARSE_ARGS, b"Invalid field type for field `" + name + b"`")
     words.next()
     field = Field(path, name, FIELD_TYPES[kind])
     if field.kind is FieldType.VECTOR:
@@ -256,17 +257,20 @@ def _parse_field_option(field: Field, words: ArgumentReader) -> bool:
     elif field.kind is FieldType.TEXT and words.take(b"PHONETIC"):
         field.phonetic = words.next().lower() if words.left() else b""
         if field.phonetic not in PHONETICS:
-            raise ReplyError(
+            raise search_error(
+                Code.PARSE_ARGS,
                 b"Matcher Format: <2 chars algorithm>:<2 chars language>. Support algorithms: double metaphone (dm). "
-                b"Supported languages: English (en), French (fr), Portuguese (pt) and Spanish (es)"
+                b"Supported languages: English (en), French (fr), Portuguese (pt) and Spanish (es)",
             )
     elif field.kind is FieldType.TAG and words.take(b"SEPARATOR"):
         if words.left() == 0:
-            raise ReplyError(b"SEPARATOR requires an argument")
+            raise search_error(Code.PARSE_ARGS, b"SEPARATOR requires an argument")
         field.separator = words.next()
         field.has_own_separator = True
         if len(field.separator) != 1:
-            raise ReplyError(b"Tag separator must be a single character. Got `" + field.separator + b"`")
+            raise search_error(
+                Code.PARSE_ARGS, b"Tag separator must be a single character. Got `" + field.separator + b"`"
+            )
     elif field.kind is FieldType.TAG and words.take(b"CASESENSITIVE"):
         field.case_sensitive = True
     else:
@@ -280,9 +284,10 @@ def _parse_vector(words: ArgumentReader) -> VectorOptions:
         raise _bad(b"vector similarity algorithm", b"Unknown argument")
     count = words.count(b"vector similarity number of parameters")
     if count % 2:
-        raise ReplyError(
+        raise search_error(
+            Code.PARSE_ARGS,
             b"Bad number of arguments for vector similarity index: got %d but expected even number as algorithm "
-            b"parameters (should be submitted as named arguments)" % count
+            b"parameters (should be submitted as named arguments)" % count,
         )
     if count > words.left():
         raise _bad(b"vector similarity number of parameters", _NO_ARGUMENT)
@@ -327,12 +332,13 @@ def _parse_vector(words: ArgumentReader) -> VectorOptions:
         (options.metric, b"DISTANCE_METRIC"),
     ):
         if not given:
-            raise ReplyError(
+            raise search_error(
+                Code.PARSE_ARGS,
                 b"Missing mandatory parameter: cannot create "
                 + algorithm
                 + b" index without specifying "
                 + name
-                + b" argument"
+                + b" argument",
             )
     check_vector(options)
     return options
@@ -341,7 +347,7 @@ def _parse_vector(words: ArgumentReader) -> VectorOptions:
 def check_vector(options: VectorOptions) -> None:
     """Raise an error reply unless an index with these options can be created."""
     if not 1 <= options.dimension <= MAX_DIMENSIONS:
-        raise ReplyError(b"The DIM of a vector field must be between 1 and %d" % MAX_DIMENSIONS)
+        raise search_error(Code.LIMIT_OVER, b"The DIM of a vector field must be between 1 and %d" % MAX_DIMENSIONS)
     if options.algorithm == VAMANA:
         _check_vamana(options)
 
@@ -373,15 +379,15 @@ def _parse_vamana(options: VectorOptions, name: bytes, words: ArgumentReader, of
 
 def _check_vamana(options: VectorOptions) -> None:
     if options.data_type not in (b"FLOAT16", b"FLOAT32"):
-        raise ReplyError(b"Not supported data type is given. Expected: FLOAT16, FLOAT32")
+        raise search_error(Code.PARSE_ARGS, b"Not supported data type is given. Expected: FLOAT16, FLOAT32")
     if options.training_threshold and not options.compression:
-        raise ReplyError(b"TRAINING_THRESHOLD is irrelevant when compression was not requested")
+        raise search_error(Code.PARSE_ARGS, b"TRAINING_THRESHOLD is irrelevant when compression was not requested")
     if options.training_threshold > MAX_TRAINING:
-        raise ReplyError(b"Invalid training threshold: cannot exceed %d" % MAX_TRAINING)
+        raise search_error(Code.PARSE_ARGS, b"Invalid training threshold: cannot exceed %d" % MAX_TRAINING)
     if options.reduced_dimension:
         if not options.compression.startswith(b"LeanVec"):
-            raise ReplyError(b"REDUCE is irrelevant when compression is not of type LeanVec")
+            raise search_error(Code.PARSE_ARGS, b"REDUCE is irrelevant when compression is not of type LeanVec")
         if options.reduced_dimension >= options.dimension:
-            raise ReplyError(b"REDUCE must be smaller than DIM")
+            raise search_error(Code.PARSE_ARGS, b"REDUCE must be smaller than DIM")
     if options.compression and not options.training_threshold:
         options.training_threshold = 10 * BLOCK

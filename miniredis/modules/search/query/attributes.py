@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 from miniredis.modules.search.base.ast import GeoRadius, Node, VectorQuery
+from miniredis.modules.search.base.errors import Code, search_error
 from miniredis.modules.search.base.schema import Field
 from miniredis.resp.errors import ReplyError
 
@@ -38,9 +39,9 @@ def apply_attribute(node: Node, name: bytes, value: bytes) -> None:
         elif lowered == b"phonetic":
             node.phonetic = _truth(value)
         else:
-            raise ReplyError(b"Invalid attribute " + name)
+            raise search_error(Code.OPTION_INVALID, b"Invalid attribute " + name)
     except ValueError:
-        raise ReplyError(b"Invalid value (" + value + b") for `" + name + b"`") from None
+        raise search_error(Code.SYNTAX, b"Invalid value (" + value + b") for `" + name + b"`") from None
 
 
 def _truth(value: bytes) -> bool:
@@ -68,11 +69,16 @@ def set_vector_option(node: VectorQuery, name: bytes, value: bytes) -> None:
                 raise ValueError
         elif upper == b"HYBRID_POLICY":
             if value.upper() not in (b"BATCHES", b"ADHOC_BF"):
-                raise ReplyError(b"Error parsing vector similarity parameters: invalid hybrid policy was given")
+                raise search_error(
+                    Code.HYBRID_POLICY_BAD,
+                    b"Error parsing vector similarity parameters: invalid hybrid policy was given",
+                )
         elif upper not in (b"BATCH_SIZE", b"USE_SEARCH_HISTORY", b"SEARCH_BUFFER_CAPACITY"):
-            raise ReplyError(b"Error parsing vector similarity parameters: Invalid option")
+            raise search_error(Code.OPTION_INVALID, b"Error parsing vector similarity parameters: Invalid option")
     except ValueError:
-        raise ReplyError(b"Error parsing vector similarity parameters: Invalid value was given") from None
+        raise search_error(
+            Code.VALUE_BAD, b"Error parsing vector similarity parameters: Invalid value was given"
+        ) from None
     node.options.append((name, value))
 
 
@@ -85,32 +91,33 @@ def check_vector_options(node: VectorQuery, field: Field) -> None:
     for name, value in node.options:
         upper = name.upper()
         if upper in given:
-            raise _unfit(b"Parameter was specified twice")
+            raise _unfit(Code.PARAM_DUP, b"Parameter was specified twice")
         given[upper] = value
         if (upper == b"EF_RUNTIME" and (is_range or not is_graph)) or (upper == b"EPSILON" and not is_graph):
-            raise _unfit(b"Invalid option")
+            raise _unfit(Code.OPTION_INVALID, b"Invalid option")
         if upper == b"EPSILON" and not is_range:
-            raise _unfit(b"range query attributes were sent for a non-range query")
+            raise _unfit(Code.RANGE_ATTR_NON_RANGE, b"range query attributes were sent for a non-range query")
         if upper in (b"BATCH_SIZE", b"HYBRID_POLICY") and not node.children:
-            raise _unfit(b"hybrid query attributes were sent for a non-hybrid query")
+            raise _unfit(Code.HYBRID_ATTR_NON_HYBRID, b"hybrid query attributes were sent for a non-hybrid query")
         if upper == b"BATCH_SIZE" and not (value.isdigit() and int(value)):
-            raise _unfit(b"Invalid value was given")
+            raise _unfit(Code.VALUE_BAD, b"Invalid value was given")
     if given.get(b"HYBRID_POLICY", b"").upper() == b"ADHOC_BF":
-        for name, shown in ((b"BATCH_SIZE", b"batch size"), (b"EF_RUNTIME", b"EF_RUNTIME")):
-            if name in given:
-                raise _unfit(b"'" + shown + b"' is irrelevant for 'ADHOC_BF' policy")
+        if b"BATCH_SIZE" in given:
+            raise _unfit(Code.ADHOC_BATCH_SIZE_IRRELEVANT, b"'batch size' is irrelevant for 'ADHOC_BF' policy")
+        if b"EF_RUNTIME" in given:
+            raise _unfit(Code.ADHOC_EF_RUNTIME_IRRELEVANT, b"'EF_RUNTIME' is irrelevant for 'ADHOC_BF' policy")
 
 
-def _unfit(reason: bytes) -> ReplyError:
-    return ReplyError(b"Error parsing vector similarity parameters: " + reason)
+def _unfit(code: Code, reason: bytes) -> ReplyError:
+    return search_error(code, b"Error parsing vector similarity parameters: " + reason)
 
 
 def checked_circle(name: bytes, longitude: float, latitude: float, radius: float, unit: bytes) -> GeoRadius:
     """Make a node for a circle.  Raises an error reply if it is invalid."""
     if unit.lower() not in UNITS:
-        raise ReplyError(b"Invalid GeoFilter unit")
+        raise search_error(Code.SYNTAX, b"Invalid GeoFilter unit")
     if radius <= 0:
-        raise ReplyError(b"Invalid GeoFilter radius")
+        raise search_error(Code.SYNTAX, b"Invalid GeoFilter radius")
     if not (-180 <= longitude <= 180 and -90 <= latitude <= 90):
-        raise ReplyError(b"Invalid GeoFilter lat/lon")
+        raise search_error(Code.SYNTAX, b"Invalid GeoFilter lat/lon")
     return GeoRadius(name, longitude, latitude, radius, unit.lower())

@@ -7,9 +7,9 @@ from typing import Final
 from miniredis.modules.search.analysis.phonetic import shared_phonetic
 from miniredis.modules.search.analysis.tokenizer import STEM_MARK, SYNONYM_MARK, Stemmer
 from miniredis.modules.search.base.ast import ALL_FIELDS, Intersection, Node, Union, Word
+from miniredis.modules.search.base.errors import Code, search_error
 from miniredis.modules.search.base.long_work import Steps, run_to_end
 from miniredis.modules.search.base.schema import Definition
-from miniredis.resp.errors import ReplyError
 
 #: Nodes that are examined in one step.
 NODES_AT_ONCE: Final = 500
@@ -54,7 +54,7 @@ def _with_stems(word: Word, stemmer: Stemmer, definition: Definition) -> Node:
         field for field in definition.text_fields if field.phonetic and word.mask >> field.text_number & 1
     ]
     if word.phonetic is not None and not phonetic_fields:
-        raise ReplyError(b"field does not support phonetics")
+        raise search_error(Code.QUERY_BAD, b"field does not support phonetics")
     if phonetic_fields and word.phonetic is not False:
         code = shared_phonetic().term(word.text)
         if code:

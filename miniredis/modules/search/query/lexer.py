@@ -8,6 +8,7 @@ from typing import Final
 
 from mypy_extensions import i64
 
+from miniredis.modules.search.base.errors import Code, search_error
 from miniredis.modules.search.base.long_work import Steps
 from miniredis.resp.errors import ReplyError
 from miniredis.resp.numbers import INT64_MAX
@@ -253,12 +254,12 @@ class TokenReader:
                 TokenKind.QUOTED,
             ):
                 near = token.text
-        return ReplyError(b"Syntax error at offset %d near " % offset + near)
+        return search_error(Code.SYNTAX, b"Syntax error at offset %d near " % offset + near)
 
     def parameter(self, name: bytes) -> bytes:
         value = self.parameters.get(name)
         if value is None:
-            raise ReplyError(b"No such parameter `" + name + b"`")
+            raise search_error(Code.PARAM_NOT_FOUND, b"No such parameter `" + name + b"`")
         return value
 
     def count(self) -> int:
@@ -269,7 +270,9 @@ class TokenReader:
         if text.isdigit() and len(text) <= MAX_COUNT_DIGITS and int(text) <= INT64_MAX:
             return int(text)
         if token.kind is TokenKind.PARAMETER:
-            raise ReplyError(b"Invalid numeric value (" + text + b") for parameter `" + token.text + b"`")
+            raise search_error(
+                Code.SYNTAX, b"Invalid numeric value (" + text + b") for parameter `" + token.text + b"`"
+            )
         self.at -= 1
         raise self.syntax_error()
 
@@ -283,7 +286,7 @@ class TokenReader:
             try:
                 number = float(text)
             except ValueError:
-                raise ReplyError(b"Bad " + what + b": " + text) from None
+                raise search_error(Code.SYNTAX, b"Bad " + what + b": " + text) from None
         elif token.kind is TokenKind.NUMBER:
             self.at += 1
             number = float(token.text)

@@ -35,6 +35,7 @@ from miniredis.modules.search.base.ast import (
     either,
     phrase,
 )
+from miniredis.modules.search.base.errors import Code, search_error
 from miniredis.modules.search.base.long_work import Steps, run_to_end
 from miniredis.modules.search.base.schema import Definition, FieldType
 from miniredis.modules.search.index.geoshape import RELATIONS
@@ -43,7 +44,6 @@ from miniredis.modules.search.query.lexer import (
     TokenKind,
     TokenReader,
 )
-from miniredis.resp.errors import ReplyError
 
 #: The limit for nested parentheses and signs.
 MAX_DEPTH: Final = 200
@@ -158,7 +158,7 @@ class QueryParser(TokenReader):
             yield
         self.depth += 1
         if self.depth > MAX_DEPTH:
-            raise ReplyError(b"Parser stack overflow. Try moving nested parentheses more to the left")
+            raise search_error(Code.SYNTAX, b"Parser stack overflow. Try moving nested parentheses more to the left")
         node = yield from self._term_within()
         while self.peek().kind is TokenKind.ARROW and self.is_sign(b"{", 1):
             self.at += 2
@@ -284,9 +284,11 @@ class QueryParser(TokenReader):
         self.demand(b")")
         field = self.definition.field(name)
         if field is None:
-            raise ReplyError(b"Syntax error: Field not found at offset %d near " % token.at + name)
+            raise search_error(Code.SYNTAX, b"Syntax error: Field not found at offset %d near " % token.at + name)
         if not field.index_missing:
-            raise ReplyError(b"'ismissing' requires field '" + name + b"' to be defined with 'INDEXMISSING'")
+            raise search_error(
+                Code.FIELD_MISSING_REQ, b"'ismissing' requires field '" + name + b"' to be defined with 'INDEXMISSING'"
+            )
         return Missing(name)
 
     # -- fields
@@ -330,7 +332,9 @@ class QueryParser(TokenReader):
         for name in names:
             field = self.definition.field(name)
             if field is not None and not field.index_empty:
-                raise ReplyError(b"Use `INDEXEMPTY` in field creation in order to index and query for empty strings")
+                raise search_error(
+                    Code.SYNTAX, b"Use `INDEXEMPTY` in field creation in order to index and query for empty strings"
+                )
 
     def _tags(self, name: bytes) -> Generator[None, None, Node]:
         children: list[Node] = []
@@ -401,7 +405,9 @@ class QueryParser(TokenReader):
         if self.peek().kind is not TokenKind.PARAMETER:
             raise self.syntax_error()
         if relation is None:
-            raise ReplyError(b"Syntax error: Expecting a geoshape predicate at offset %d" % self.peek().at)
+            raise search_error(
+                Code.SYNTAX, b"Syntax error: Expecting a geoshape predicate at offset %d" % self.peek().at
+            )
         text = self.parameter(self.next().text)
         self.demand(b"]")
         return Shape(name, relation, text)
@@ -418,9 +424,10 @@ class QueryParser(TokenReader):
         if field is not None and field.kind is FieldType.VECTOR and field.vector is not None:
             expected = field.vector.vector_bytes()
             if len(vector) != expected:
-                raise ReplyError(
+                raise search_error(
+                    Code.QUERY_BAD,
                     b"Error parsing vector similarity query: query vector blob size (%d) does not match index's "
-                    b"expected size (%d)." % (len(vector), expected)
+                    b"expected size (%d)." % (len(vector), expected),
                 )
         return VectorQuery(name, token.text, vector)
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+
 import pytest
 
 from miniredis.modules.search.base.columns import Columns
@@ -86,7 +88,7 @@ def test_expressions_return_their_value(source: str, expected: object) -> None:
 def test_invalid_expressions_are_refused_with_the_reason(source: str, expected: bytes) -> None:
     with pytest.raises(ReplyError) as refusal:
         computed(source)
-    assert refusal.value.message == expected
+    assert re.fullmatch(rb"SEARCH_[A-Z_]+ " + re.escape(expected), refusal.value.message)
 
 
 @pytest.mark.parametrize(

@@ -61,10 +61,13 @@ def test_range_search_with_filter_sortby_and_apply(client: MemoryClient) -> None
 
 
 def test_ft_hybrid_errors_name_the_mistake(client: MemoryClient) -> None:
-    assert call(client, "FT.HYBRID i FOO x VSIM @v $q") == b"-SEARCH keyword is required\r\n"
-    assert call(client, "FT.HYBRID i SEARCH x VSIM @v $q") == b"-No such parameter `q`\r\n"
-    assert call(client, "FT.HYBRID i SEARCH x VSIM @t $q") == b"-Unknown vector field `t`\r\n"
-    assert call(client, "FT.HYBRID i SEARCH x VSIM @v $q KNN 2 K 9223372036854775808") == b"-Invalid K value\r\n"
+    assert call(client, "FT.HYBRID i FOO x VSIM @v $q") == b"-SEARCH_PARSE_ARGS SEARCH keyword is required\r\n"
+    assert call(client, "FT.HYBRID i SEARCH x VSIM @v $q") == b"-SEARCH_PARAM_NOT_FOUND No such parameter `q`\r\n"
+    assert call(client, "FT.HYBRID i SEARCH x VSIM @t $q") == b"-SEARCH_SYNTAX Unknown vector field `t`\r\n"
+    assert (
+        call(client, "FT.HYBRID i SEARCH x VSIM @v $q KNN 2 K 9223372036854775808")
+        == b"-SEARCH_PARSE_ARGS Invalid K value\r\n"
+    )
 
 
 def test_explainscore_describes_the_score(client: MemoryClient) -> None:
@@ -87,7 +90,7 @@ def test_explainscore_describes_the_score(client: MemoryClient) -> None:
     ):
         assert text in linear
     grouped = call(client, "FT.HYBRID i SEARCH x VSIM @v $q EXPLAINSCORE GROUPBY 1 @n")
-    assert grouped == b"-EXPLAINSCORE is not supported with GROUPBY\r\n"
+    assert grouped == b"-SEARCH_PARSE_ARGS EXPLAINSCORE is not supported with GROUPBY\r\n"
 
 
 def test_withcursor_returns_a_cursor_for_each_search(client: MemoryClient) -> None:

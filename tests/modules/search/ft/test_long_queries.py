@@ -101,7 +101,7 @@ def test_the_timeout_also_counts_while_a_query_is_parsed(monkeypatch: pytest.Mon
 
     monkeypatch.setattr(scheduler, "run_slice", run)
     reply = client.call(b"FT.SEARCH", b"i", WORDS)
-    assert reply == (b"*1\r\n:0\r\n" if policy == b"return" else b"-Timeout limit was reached\r\n")
+    assert reply == (b"*1\r\n:0\r\n" if policy == b"return" else b"-SEARCH_TIMEOUT Timeout limit was reached\r\n")
 
 
 def test_the_lines_of_a_long_plan_are_those_of_its_text(client: MemoryClient) -> None:

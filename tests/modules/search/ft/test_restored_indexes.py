@@ -190,7 +190,7 @@ def test_a_waiting_query_fails_if_its_index_is_dropped(monkeypatch: pytest.Monke
     assert call(client, "FT.SEARCH i *") == b""
     call(server.connect(), "FT.DROPINDEX i")
     server.advance(1)
-    assert client.received() == b"-i: no such index\r\n"
+    assert client.received() == b"-SEARCH_INDEX_NOT_FOUND Index not found: i: no such index\r\n"
     assert awaited(client, "FT.SEARCH j * LIMIT 0 0", server.advance) == b"*1\r\n:11\r\n"
 
 

@@ -58,7 +58,10 @@ class Recorded(LogSink):
 
 def test_an_invalid_ft_alter_adds_no_field(client: MemoryClient) -> None:
     call(client, "FT.CREATE j SCHEMA t TEXT")
-    assert call(client, "FT.ALTER j SCHEMA ADD a TEXT SORTABLE a TAG") == b"-Duplicate field in schema - a\r\n"
+    assert (
+        call(client, "FT.ALTER j SCHEMA ADD a TEXT SORTABLE a TAG")
+        == b"-SEARCH_QUERY_BAD Duplicate field in schema - a\r\n"
+    )
     call(client, "HSET d t hello a foo")
     assert call(client, "FT.SEARCH j hello NOCONTENT") == b"*2\r\n:1\r\n$1\r\nd\r\n"
     assert call(client, "FT.ALTER j SCHEMA ADD a TAG") == b"+OK\r\n"
@@ -181,7 +184,7 @@ def test_index_definitions_and_deletions_are_replicated(served: tuple[MemoryServ
         b"DEL d:1",
     ]
     assert call(client, "EXISTS d:1") == b":0\r\n"
-    assert call(client, "FT.SEARCH a hello") == b"-a: no such index\r\n"
+    assert call(client, "FT.SEARCH a hello") == b"-SEARCH_INDEX_NOT_FOUND Index not found: a: no such index\r\n"
 
 
 def test_writes_are_not_reported_without_an_index(served: tuple[MemoryServer, MemoryClient]) -> None:
@@ -194,25 +197,25 @@ def test_writes_are_not_reported_without_an_index(served: tuple[MemoryServer, Me
 @pytest.mark.parametrize(
     ("command", "reply"),
     [
-        ("FT.CREATE i SCHEMA t TEXT", b"-Index already exists\r\n"),
+        ("FT.CREATE i SCHEMA t TEXT", b"-SEARCH_INDEX_EXISTS Index already exists\r\n"),
         ("FT._CREATEIFNX i SCHEMA t TEXT", b"+OK\r\n"),
-        ("FT.CREATE j SCHEMA t FOO", b"-Invalid field type for field `t`\r\n"),
-        ("FT.CREATE j SCHEMA t TEXT t TAG", b"-Duplicate field in schema - t\r\n"),
+        ("FT.CREATE j SCHEMA t FOO", b"-SEARCH_PARSE_ARGS Invalid field type for field `t`\r\n"),
+        ("FT.CREATE j SCHEMA t TEXT t TAG", b"-SEARCH_QUERY_BAD Duplicate field in schema - t\r\n"),
         (
             "FT.CREATE j SCHEMA t TEXT WEIGHT inf",
-            b"-Bad arguments for weight: Could not convert argument to expected type\r\n",
+            b"-SEARCH_PARSE_ARGS Bad arguments for weight: Could not convert argument to expected type\r\n",
         ),
-        ("FT.ALIASADD a nobody", b"-Unknown index name (or name is an alias itself)\r\n"),
-        ("FT.ALIASDEL a", b"-Alias does not exist\r\n"),
-        ("FT.DROPINDEX nobody", b"-Unknown Index name\r\n"),
+        ("FT.ALIASADD a nobody", b"-SEARCH_INDEX_NOT_FOUND Unknown index name (or name is an alias itself)\r\n"),
+        ("FT.ALIASDEL a", b"-SEARCH_INDEX_NOT_FOUND Alias does not exist\r\n"),
+        ("FT.DROPINDEX nobody", b"-SEARCH_INDEX_NOT_FOUND Index not found: nobody: Unknown Index name\r\n"),
         ("FT._DROPINDEXIFX nobody", b"+OK\r\n"),
         ("FT.TAGVALS i t", b"-Not a tag field\r\n"),
-        ("FT.SEARCH i hello FOO", b"-Unknown argument `FOO` at position 1 for <main>\r\n"),
-        ("FT.SEARCH i hello LIMIT 0 x", b"-LIMIT needs two numeric arguments\r\n"),
-        ("FT.SEARCH i hello SORTBY x", b"-Property `x` not loaded nor in schema\r\n"),
+        ("FT.SEARCH i hello FOO", b"-SEARCH_ARG_UNRECOGNIZED Unknown argument `FOO` at position 1 for <main>\r\n"),
+        ("FT.SEARCH i hello LIMIT 0 x", b"-SEARCH_PARSE_ARGS LIMIT needs two numeric arguments\r\n"),
+        ("FT.SEARCH i hello SORTBY x", b"-SEARCH_PROP_NOT_FOUND Property `x` not loaded nor in schema\r\n"),
         ("FT.CONFIG GET TIMEOUT", b"*1\r\n*2\r\n+TIMEOUT\r\n$3\r\n500\r\n"),
         ("_FT.CONFIG GET TIMEOUT", b"*1\r\n*2\r\n+TIMEOUT\r\n$3\r\n500\r\n"),
-        ("FT.CONFIG SET NOBODY 1", b"-Invalid option\r\n"),
+        ("FT.CONFIG SET NOBODY 1", b"-SEARCH_OPTION_INVALID Invalid option\r\n"),
     ],
 )
 def test_ft_commands_reply_as_redisearch(client: MemoryClient, command: str, reply: bytes) -> None:
@@ -311,7 +314,7 @@ def test_a_query_over_its_timeout_returns_partial_results_or_fails(
     call(client, "FT.SEARCH i hello LIMIT 0 0 TIMEOUT 1")
     call(client, "CONFIG SET search-on-timeout fail")
     call(client, "FT.SEARCH i hello LIMIT 0 0 TIMEOUT 1")
-    assert call(client, "EXEC") == b"*3\r\n*1\r\n:512\r\n+OK\r\n-Timeout limit was reached\r\n"
+    assert call(client, "EXEC") == b"*3\r\n*1\r\n:512\r\n+OK\r\n-SEARCH_TIMEOUT Timeout limit was reached\r\n"
 
 
 # -- persistence

@@ -77,7 +77,7 @@ def test_ft_info_and_tagvals_cover_all_shards(searching: SearchingCluster) -> No
 def test_index_definitions_are_sent_to_all_primaries() -> None:
     made = SearchingCluster()
     assert made.ask(*b"FT.CREATE i SCHEMA t TEXT".split(), node=0) == b"+OK\r\n"
-    assert made.ask(*b"FT.CREATE i SCHEMA t TEXT".split(), node=1) == b"-Index already exists\r\n"
+    assert made.ask(*b"FT.CREATE i SCHEMA t TEXT".split(), node=1) == b"-SEARCH_INDEX_EXISTS Index already exists\r\n"
     assert made.ask(*b"FT.ALTER i SCHEMA ADD n NUMERIC".split(), node=1) == b"+OK\r\n"
     assert made.ask(*b"FT.ALIASADD a i".split(), node=2) == b"+OK\r\n"
     assert made.ask(*b"FT.SYNUPDATE i g car auto".split(), node=0) == b"+OK\r\n"
@@ -291,7 +291,7 @@ def test_results_of_other_shards_are_returned_if_one_times_out(searching: Search
         assert b"\r\n%d\r\n" % there in searching.ask(*grouping, node=0)
         searching.nodes[0].call("CONFIG", "SET", "search-on-timeout", "fail")
         for command in (search, grouping):
-            assert searching.ask(*command, node=0) == b"-Timeout limit was reached\r\n"
+            assert searching.ask(*command, node=0) == b"-SEARCH_TIMEOUT Timeout limit was reached\r\n"
     finally:
         searching.links.silent.clear()
         searching.nodes[0].call("CONFIG", "SET", "search-on-timeout", "return")

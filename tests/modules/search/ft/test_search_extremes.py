@@ -176,19 +176,19 @@ def test_sizes_of_a_vector_field_are_checked_before_the_index_is_changed(text: s
 @pytest.mark.parametrize("option", ["RANGE 2 RADIUS nan", "COMBINE RRF 2 CONSTANT -1"])
 def test_ft_hybrid_refuses_numbers_that_cannot_rank(option: str) -> None:
     reply = call(Tried().client, f"FT.HYBRID pub SEARCH hello VSIM @h $q {option} PARAMS 2 q abcd")
-    assert reply == b"-Invalid %s value\r\n" % option.split()[-2].encode()
+    assert reply == b"-SEARCH_PARSE_ARGS Invalid %s value\r\n" % option.split()[-2].encode()
 
 
 def test_a_schema_with_an_invalid_json_path_is_refused() -> None:
     client = Tried().client
-    refusal = b"-Invalid JSONPath '$.a..' in attribute 'a'\r\n"
+    refusal = b"-SEARCH_PATH_BAD Invalid JSONPath '$.a..' in attribute 'a'\r\n"
     assert call(client, "FT.CREATE new ON JSON SCHEMA $.a.. AS a TEXT") == refusal
     assert call(client, "FT.ALTER json SCHEMA ADD $.a.. AS a TEXT") == refusal
 
 
 def test_a_mistyped_option_drops_no_documents() -> None:
     client = Tried().client
-    assert call(client, "FT.DROP pub KEEPDOC") == b"-Unknown argument\r\n"
+    assert call(client, "FT.DROP pub KEEPDOC") == b"-SEARCH_ARG_UNRECOGNIZED Unknown argument\r\n"
     assert call(client, "FT._DROPIFX pub _FORCEKEEPDOCS") == b"+OK\r\n"
     assert call(client, "EXISTS pub:doc1") == b":1\r\n"
 
@@ -207,7 +207,10 @@ def test_a_cluster_accepts_any_timeout() -> None:
 
 
 def test_a_property_named_twice_in_groupby_is_refused() -> None:
-    assert call(Tried().client, "FT.AGGREGATE pub * GROUPBY 2 @t @t") == b"-Property `t` specified more than once\r\n"
+    assert (
+        call(Tried().client, "FT.AGGREGATE pub * GROUPBY 2 @t @t")
+        == b"-SEARCH_FIELD_DUP Property `t` specified more than once\r\n"
+    )
 
 
 def damaged_copies(items: list[tuple[int, object]], random: Random) -> Iterator[list[tuple[int, object]]]:

@@ -68,7 +68,10 @@ def test_dialect_3_returns_sortable_values_as_lists(documents: MemoryClient) -> 
 
 def test_sorting_lists_and_numbers_together_is_an_error(documents: MemoryClient) -> None:
     call(documents, 'JSON.SET five $ {"n":[1,2]}')
-    assert call(documents, "FT.SEARCH j * SORTBY n") == b"-Error converting string '[1,2]' to number\r\n"
+    assert (
+        call(documents, "FT.SEARCH j * SORTBY n")
+        == b"-SEARCH_NUMERIC_VALUE_INVALID Error converting string '[1,2]' to number\r\n"
+    )
 
 
 @pytest.mark.parametrize(
@@ -118,7 +121,9 @@ def test_nofreqs_counts_each_word_once(client: MemoryClient) -> None:
 def test_slop_and_inorder_are_refused_for_fields_with_several_values(client: MemoryClient) -> None:
     call(client, "FT.CREATE j ON JSON SCHEMA $.t AS t TEXT $.l[*] AS l TEXT")
     call(client, 'JSON.SET 1 $ {"t":"one","l":["one","two"]}')
-    refused = b"-slop/inorder are not supported for field `l` since it has undefined ordering\r\n"
+    refused = (
+        b"-SEARCH_ORDER_OPTION_BAD slop/inorder are not supported for field `l` since it has undefined ordering\r\n"
+    )
     assert client.call(b"FT.SEARCH", b"j", b"one two", b"SLOP", b"1") == refused
     assert client.call(b"FT.SEARCH", b"j", b"@l:(one two)=>{$inorder:true}") == refused
     assert client.call(b"FT.SEARCH", b"j", b"@t:(one two)", b"SLOP", b"1") == b"*1\r\n:0\r\n"

@@ -35,9 +35,9 @@ def test_ft_create_filter_selects_the_documents(client: MemoryClient) -> None:
     call(client, "HSET d:1 n 1")
     call(client, "HSET d:2 n 6")
     assert found(client, "i", "hello") == [b"d:0", b"d:2"]
-    assert client.call(*create[:3], b"foo(", *create[4:]) == b"-Index already exists\r\n"
+    assert client.call(*create[:3], b"foo(", *create[4:]) == b"-SEARCH_INDEX_EXISTS Index already exists\r\n"
     create[1:4] = [b"j", b"FILTER", b"nosuch(1)"]
-    assert client.call(*create) == b"-Unknown function name 'nosuch'\r\n"
+    assert client.call(*create) == b"-SEARCH_EXPR Unknown function name 'nosuch'\r\n"
 
 
 class Recorded(LogSink):
@@ -129,7 +129,9 @@ def test_flushall_deletes_dictionaries(served: tuple[MemoryServer, MemoryClient]
     assert server.engine.follower is not None
     call(client, "FLUSHALL")
     assert call(client, "FT.DICTDUMP d") == b"-could not open dict key\r\n"
-    assert call(client, "FT.SPELLCHECK d hello") == b"-Unknown Index name\r\n"
+    assert (
+        call(client, "FT.SPELLCHECK d hello") == b"-SEARCH_INDEX_NOT_FOUND Index not found: d: Unknown Index name\r\n"
+    )
     # Without dictionaries and indexes, writes are no longer reported to the module.
     assert server.engine.follower is None and not server.engine.effects.listening
     call(client, "FT.DICTADD d hello")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from random import Random
 
 import pytest
@@ -135,7 +136,7 @@ def test_vector_queries_have_the_expected_tree() -> None:
 def test_invalid_queries_are_refused(query: str, problem: str) -> None:
     with pytest.raises(ReplyError) as refused:
         plan(query)
-    assert refused.value.message.startswith(problem.encode())
+    assert re.match(rb"SEARCH_[A-Z_]+ " + re.escape(problem.encode()), refused.value.message)
 
 
 def test_a_query_with_many_blanks_is_parsed() -> None:

@@ -10,6 +10,7 @@ from twisted.internet.defer import Deferred, DeferredList
 from miniredis.modules.search.aggregation.wire_values import rows_from_wire
 from miniredis.modules.search.base.ast import MatchAll, Node, VectorQuery
 from miniredis.modules.search.base.columns import Columns, Row
+from miniredis.modules.search.base.errors import Code, search_error
 from miniredis.modules.search.base.long_work import Steps
 from miniredis.modules.search.base.schema import FieldType
 from miniredis.modules.search.base.sorted_runs import sort_in_steps
@@ -25,7 +26,6 @@ from miniredis.modules.search.ft.indexer import Entry
 from miniredis.modules.search.ft.query_parsing import query_tree
 from miniredis.modules.search.ft.searching import options_of
 from miniredis.modules.search.index.doc_table import Document
-from miniredis.resp.errors import ReplyError
 
 MATCHES_AT_ONCE: Final = 128
 
@@ -59,13 +59,14 @@ class LocalBranches(Branches):
         definition = entry.definition
         field = definition.field(request.field)
         if field is None or field.kind is not FieldType.VECTOR or field.vector is None:
-            raise ReplyError(b"Unknown vector field `" + request.field + b"`")
+            raise search_error(Code.SYNTAX, b"Unknown vector field `" + request.field + b"`")
         self._metric = field.vector.metric
         vector = request.parameter(request.vector)
         if len(vector) != field.vector.vector_bytes():
-            raise ReplyError(
+            raise search_error(
+                Code.QUERY_BAD,
                 b"Error parsing vector similarity query: query vector blob size (%d) does not match index's expected "
-                b"size (%d)." % (len(vector), field.vector.vector_bytes())
+                b"size (%d)." % (len(vector), field.vector.vector_bytes()),
             )
         node = VectorQuery(request.field, request.vector.removeprefix(b"$"), vector)
         node.distance_name = b"__" + request.field + b"_score"

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from miniredis.config.config import Config
+from miniredis.modules.search.base.errors import Code, search_error
 from miniredis.modules.search.execution.fusion import Fusion
 from miniredis.modules.search.execution.scoring import SCORERS
 from miniredis.modules.search.ft.aggregate_request import AggregateRequest, GroupClause, parse_next
 from miniredis.modules.search.index.definition import ArgumentReader
-from miniredis.resp.errors import ReplyError
 from miniredis.resp.numbers import INT64_MAX
 
 
@@ -42,7 +42,7 @@ class HybridRequest(AggregateRequest):
             return text
         value = self.parameters.get(text[1:])
         if value is None:
-            raise ReplyError(b"No such parameter `" + text[1:] + b"`")
+            raise search_error(Code.PARAM_NOT_FOUND, b"No such parameter `" + text[1:] + b"`")
         return value
 
 
@@ -51,22 +51,22 @@ def parse_hybrid(argv: list[bytes], config: Config) -> HybridRequest:
     request = HybridRequest(config)
     words = ArgumentReader(argv, 2)
     if words.peek().isdigit() and int(words.next()) != 2:
-        raise ReplyError(b"FT.HYBRID currently supports only two subqueries")
+        raise search_error(Code.PARSE_ARGS, b"FT.HYBRID currently supports only two subqueries")
     if not words.take(b"SEARCH"):
-        raise ReplyError(b"SEARCH keyword is required")
+        raise search_error(Code.PARSE_ARGS, b"SEARCH keyword is required")
     request.query = words.argument(b"SEARCH")
     while not words.take(b"VSIM"):
         if words.take(b"SCORER"):
             name = words.argument(b"SCORER")
             if name not in SCORERS:
-                raise ReplyError(b"No such scorer " + name)
+                raise search_error(Code.PARSE_ARGS, b"No such scorer " + name)
             request.scorer = SCORERS[name]
         elif words.take(b"YIELD_SCORE_AS"):
             request.text_name = words.argument(b"YIELD_SCORE_AS")
         elif words.left():
-            raise ReplyError(b"Unknown argument `" + words.next() + b"` in SEARCH")
+            raise search_error(Code.ARG_UNRECOGNIZED, b"Unknown argument `" + words.next() + b"` in SEARCH")
         else:
-            raise ReplyError(b"VSIM keyword is required")
+            raise search_error(Code.PARSE_ARGS, b"VSIM keyword is required")
     _parse_vector(request, words)
     if words.take(b"COMBINE"):
         _parse_combination(request, words)
@@ -80,20 +80,20 @@ def parse_hybrid(argv: list[bytes], config: Config) -> HybridRequest:
         else:
             parse_next(request, words)
     if request.explains_scores and any(isinstance(step, GroupClause) for step in request.steps):
-        raise ReplyError(b"EXPLAINSCORE is not supported with GROUPBY")
+        raise search_error(Code.PARSE_ARGS, b"EXPLAINSCORE is not supported with GROUPBY")
     return request
 
 
 def _parse_format(words: ArgumentReader) -> None:
     name = words.argument(b"FORMAT")
     if name.upper() != b"STRING":
-        raise ReplyError(b"FORMAT " + name + b" is not supported")
+        raise search_error(Code.PARSE_ARGS, b"FORMAT " + name + b" is not supported")
 
 
 def _parse_vector(request: HybridRequest, words: ArgumentReader) -> None:
     name = words.argument(b"VSIM")
     if not name.startswith(b"@"):
-        raise ReplyError(b"Missing @ prefix for vector field name")
+        raise search_error(Code.PARSE_ARGS, b"Missing @ prefix for vector field name")
     request.field = name[1:]
     request.vector = words.argument(b"VSIM")
     while True:
@@ -117,15 +117,15 @@ def _parse_pairs(request: HybridRequest, words: ArgumentReader, of: bytes, known
     """Parse a count and that many words: names and values in turn."""
     given = words.several(of)
     if len(given) % 2:
-        raise ReplyError(b"Invalid argument count for " + of)
+        raise search_error(Code.PARSE_ARGS, b"Invalid argument count for " + of)
     for at in range(0, len(given), 2):
         name, value = given[at].upper(), given[at + 1]
         if name not in known:
-            raise ReplyError(b"Unknown argument `" + given[at] + b"` in " + of)
+            raise search_error(Code.ARG_UNRECOGNIZED, b"Unknown argument `" + given[at] + b"` in " + of)
         try:
             _set(request, name, value)
         except ValueError:
-            raise ReplyError(b"Invalid " + name + b" value") from None
+            raise search_error(Code.PARSE_ARGS, b"Invalid " + name + b" value") from None
 
 
 def _set(request: HybridRequest, name: bytes, value: bytes) -> None:
@@ -163,7 +163,7 @@ def _parse_combination(request: HybridRequest, words: ArgumentReader) -> None:
     """`<RRF | LINEAR> count name value ...`"""
     method = words.argument(b"COMBINE").upper()
     if method not in (b"RRF", b"LINEAR"):
-        raise ReplyError(b"Invalid value for COMBINE")
+        raise search_error(Code.PARSE_ARGS, b"Invalid value for COMBINE")
     request.fusion.is_linear = method == b"LINEAR"
     known = (b"ALPHA", b"BETA", b"WINDOW") if request.fusion.is_linear else (b"CONSTANT", b"WINDOW")
     if words.left() and words.peek().isdigit():

@@ -15,6 +15,7 @@ from miniredis.keyspace.database import EXPIRE_DELETE
 from miniredis.keyspace.effects import NOTIFY_GENERIC
 from miniredis.modules.api import Module, ModuleServer
 from miniredis.modules.builtin import VERSION
+from miniredis.modules.search.base.errors import Code, index_not_found, search_error
 from miniredis.modules.search.base.schema import Field
 from miniredis.modules.search.ft.catalog import Catalog
 from miniredis.modules.search.ft.commands.aggregate_commands import aggregations
@@ -75,7 +76,9 @@ def _check_fields(ctx: Context, fields: list[Field], on_json: bool) -> None:
             try:
                 path_of(field.path).is_static()
             except ReplyError:
-                raise ReplyError(b"Invalid JSONPath '%s' in attribute '%s'" % (field.path, field.name)) from None
+                raise search_error(
+                    Code.PATH_BAD, b"Invalid JSONPath '%s' in attribute '%s'" % (field.path, field.name)
+                ) from None
 
 
 def _create(ctx: Context, argv: list[bytes]) -> object:
@@ -83,7 +86,7 @@ def _create(ctx: Context, argv: list[bytes]) -> object:
         raise ReplyError(b"Cannot create index on db != 0")
     catalog = catalog_of(ctx)
     if argv[1] in catalog.entries:
-        raise ReplyError(b"Index already exists")
+        raise search_error(Code.INDEX_EXISTS, b"Index already exists")
     definition = parse_definition(argv[1], argv[2:])
     # A TEMPORARY index deletes its documents when it ends.
     demand_access(ctx, argv, definition, READ | WRITE if definition.temporary_seconds else READ)
@@ -140,7 +143,7 @@ def _alter(ctx: Context, argv: list[bytes], if_new: bool) -> object:
     if definition.field(name) is not None:
         if if_new:
             return OK
-        raise ReplyError(b"Duplicate field in schema - " + name)
+        raise search_error(Code.QUERY_BAD, b"Duplicate field in schema - " + name)
     fields: list[Field] = []
     while words.left() > 0:
         fields.append(parse_field(words))
@@ -246,10 +249,10 @@ def _declare_drop(name: str, by_default: bool, if_there: bool) -> None:
         if entry is None:
             if if_there:
                 return OK
-            raise ReplyError(b"Unknown Index name")
+            raise index_not_found(argv[1], b"Unknown Index name")
         option = argv[2].upper() if len(argv) > 2 else b""  # redis-py sends an empty one
         if option and option not in DROP_OPTIONS and not ctx.client.is_replaying:
-            raise ReplyError(b"Unknown argument")
+            raise search_error(Code.ARG_UNRECOGNIZED, b"Unknown argument")
         deletes = DROP_OPTIONS.get(option, by_default)
         if deletes:
             demand_access(ctx, argv, entry.definition, READ | WRITE)
@@ -280,13 +283,13 @@ def _add_alias(ctx: Context, argv: list[bytes], replaces: bool, if_new: bool) ->
     alias = argv[1]
     entry = find_index(ctx, argv, argv[2])
     if entry is None or entry.definition.name != argv[2]:
-        raise ReplyError(b"Unknown index name (or name is an alias itself)")
+        raise search_error(Code.INDEX_NOT_FOUND, b"Unknown index name (or name is an alias itself)")
     known = find_alias(ctx, argv, alias)
     if known is not None:
         if if_new:
             return OK
         if not replaces:
-            raise ReplyError(b"Alias already exists")
+            raise search_error(Code.INDEX_EXISTS, b"Alias already exists")
         known.aliases.remove(alias)
     catalog.aliases[alias] = entry
     entry.aliases.append(alias)
@@ -335,7 +338,7 @@ def _delete_alias(ctx: Context, argv: list[bytes], if_there: bool) -> object:
     if entry is None:
         if if_there:
             return OK
-        raise ReplyError(b"Alias does not exist")
+        raise search_error(Code.INDEX_NOT_FOUND, b"Alias does not exist")
     del catalog_of(ctx).aliases[argv[1]]
     entry.aliases.remove(argv[1])
     ctx.dirty(1)

@@ -6,6 +6,7 @@ from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.datatypes.hashes import HashValue
 from miniredis.modules.api import call_commands, demand_read_access
+from miniredis.modules.search.base.errors import Code, search_error
 from miniredis.modules.search.expr.document_filter import DocumentFilter
 from miniredis.modules.search.ft.coordinator.broadcast import of_all_shards
 from miniredis.modules.search.ft.index_access import readable_index
@@ -39,9 +40,9 @@ def _add(ctx: Context, argv: list[bytes]) -> object:
     try:
         score = float(argv[3])
     except ValueError:
-        raise ReplyError(b"Could not parse document score") from None
+        raise search_error(Code.ADD_ARGS, b"Could not parse document score") from None
     if not 0 <= score <= 1:
-        raise ReplyError(b"Score must be between 0 and 1")
+        raise search_error(Code.ADD_ARGS, b"Score must be between 0 and 1")
     words = ArgumentReader(argv, 4)
     replaces = keeps = False
     extra: list[bytes] = [] if score == 1 else [b"__score", argv[3]]
@@ -56,20 +57,20 @@ def _add(ctx: Context, argv: list[bytes]) -> object:
         elif words.take(b"LANGUAGE") and words.left():
             language = words.next()
             if language.lower() not in LANGUAGES:
-                raise ReplyError(b"Unsupported language")
+                raise search_error(Code.ADD_ARGS, b"Unsupported language")
             extra += [b"__language", language]
         elif words.take(b"PAYLOAD") and words.left():
             extra += [b"__payload", words.next()]
         elif words.left():
-            raise ReplyError(b"Unknown keyword `" + words.next() + b"` provided")
+            raise search_error(Code.ARG_UNRECOGNIZED, b"Unknown keyword `" + words.next() + b"` provided")
         else:
-            raise ReplyError(b"No field list found")
+            raise search_error(Code.ADD_ARGS, b"No field list found")
     fields = argv[words.at :]
     if len(fields) % 2:
-        raise ReplyError(b"Fields must be specified in FIELD VALUE pairs")
+        raise search_error(Code.ADD_ARGS, b"Fields must be specified in FIELD VALUE pairs")
     is_there = ctx.db.lookup(key) is not None
     if is_there and not replaces:
-        raise ReplyError(b"Document already exists")
+        raise search_error(Code.DOCUMENT_EXISTS, b"Document already exists")
     commands = [[b"DEL", key]] if is_there and not keeps else []
     for reply in call_commands(ctx, [*commands, [b"HSET", key, *fields, *extra]]):
         if isinstance(reply, ReplyError):

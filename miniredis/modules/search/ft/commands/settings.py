@@ -9,9 +9,10 @@ from miniredis.commands.declaration import CommandGroup
 from miniredis.config.config import SetFailed
 from miniredis.config.directive import Directive
 from miniredis.config.module_libraries import SEARCH_NAMES, directive_of
+from miniredis.modules.search.base.errors import Code, search_error
 from miniredis.modules.search_directives import DIRECTIVES
 from miniredis.modules.search_tuning import SWITCH
-from miniredis.resp.errors import ReplyError, wrong_number_of_arguments
+from miniredis.resp.errors import wrong_number_of_arguments
 from miniredis.resp.replies import OK, MapReply, Status
 
 settings = CommandGroup("module")
@@ -58,11 +59,11 @@ def ft_config_set(ctx: Context, argv: list[bytes]) -> object:
         raise wrong_number_of_arguments(argv[0].lower() + b"|set")
     found = _chosen(argv[2])
     if len(found) != 1:
-        raise ReplyError(b"Invalid option")
+        raise search_error(Code.OPTION_INVALID, b"Invalid option")
     try:
         ctx.server.config.set_many([(found[0].name.encode(), argv[3])])
     except SetFailed as failed:
-        raise ReplyError(b"Could not convert argument to expected type") from failed
+        raise search_error(Code.PARSE_ARGS, b"Could not convert argument to expected type") from failed
     return OK
 
 

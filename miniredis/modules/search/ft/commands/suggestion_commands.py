@@ -10,6 +10,7 @@ from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.commands.key_specs import CHANGE_KEY
 from miniredis.modules.api import NOTIFY_MODULE, ItemReader, ItemWriter, ModuleValue, read_value, write_value
+from miniredis.modules.search.base.errors import Code, search_error
 from miniredis.modules.search.base.object_sizes import SUGGESTION_BYTES
 from miniredis.modules.search.execution.suggestions import Suggestions, best_suggestions
 from miniredis.modules.search.ft.formatting import format_score
@@ -107,10 +108,10 @@ def ft_sugadd(ctx: Context, argv: list[bytes]) -> object:
         elif option == b"PAYLOAD":
             at += 1
             if at == len(argv):
-                raise ReplyError(b"Invalid payload: Expected an argument, but none provided")
+                raise search_error(Code.PARSE_ARGS, b"Invalid payload: Expected an argument, but none provided")
             payload = argv[at]
         else:
-            raise ReplyError(b"Unknown argument `" + argv[at] + b"`")
+            raise search_error(Code.ARG_UNRECOGNIZED, b"Unknown argument `" + argv[at] + b"`")
         at += 1
     value = write_value(ctx, argv[1], SuggestionValue) or SuggestionValue()
     if argv[2]:
@@ -154,13 +155,13 @@ def ft_suglen(ctx: Context, argv: list[bytes]) -> object:
 
 def _most(argv: list[bytes], at: int) -> int:
     if at >= len(argv):
-        raise ReplyError(b"MAX: Expected an argument, but none provided")
+        raise search_error(Code.PARSE_ARGS, b"MAX: Expected an argument, but none provided")
     try:
         most = int(argv[at])
     except ValueError:
-        raise ReplyError(b"MAX: Could not convert argument to expected type") from None
+        raise search_error(Code.PARSE_ARGS, b"MAX: Could not convert argument to expected type") from None
     if most < 1:
-        raise ReplyError(b"MAX: Value is outside acceptable bounds")
+        raise search_error(Code.PARSE_ARGS, b"MAX: Value is outside acceptable bounds")
     return most
 
 
@@ -223,7 +224,7 @@ def ft_sugget(ctx: Context, argv: list[bytes]) -> object:
         elif option in (b"FUZZY", b"WITHSCORES", b"WITHPAYLOADS"):
             options.add(option)
         else:
-            raise ReplyError(b"Unrecognized argument: " + argv[at])
+            raise search_error(Code.ARG_UNRECOGNIZED, b"Unrecognized argument: " + argv[at])
         at += 1
     value = read_value(ctx, argv[1], SuggestionValue)
     if value is None:

@@ -13,6 +13,7 @@ from twisted.python.failure import Failure
 
 from miniredis.commands.context import Context
 from miniredis.modules.search.base.ast import VectorQuery
+from miniredis.modules.search.base.errors import TIMED_OUT, Code, search_error
 from miniredis.modules.search.base.sorted_runs import SortedRuns, skip_some
 from miniredis.modules.search.execution.top_k import place_of
 from miniredis.modules.search.ft.coordinator.shards import READ, NoAnswer, Shard
@@ -32,7 +33,6 @@ LATE_S: Final = 0.5
 #: How long to wait for a shard if the query has no timeout.
 MAX_WAIT_S: Final = 3600.0
 
-LATE: Final = b"Timeout limit was reached"
 MISSING: Final = b"A shard does not answer"
 
 
@@ -103,7 +103,7 @@ class Answers:
     def miss(self, is_late: bool) -> None:
         """Record that results are missing.  Raises an error reply if the configuration does not allow that."""
         if self._fails:
-            raise ReplyError(LATE if is_late else b"CLUSTERDOWN " + MISSING)
+            raise search_error(Code.TIMEOUT, TIMED_OUT) if is_late else ReplyError(b"CLUSTERDOWN " + MISSING)
         self.is_late = self.is_late or is_late
         self.is_missing = self.is_missing or not is_late
 
@@ -112,7 +112,7 @@ class Answers:
             raise ReplyError(b"CLUSTERDOWN No shard has answered")
 
     def warnings(self) -> list[object]:
-        return [Status(text) for text, holds in ((LATE, self.is_late), (MISSING, self.is_missing)) if holds]
+        return [Status(text) for text, holds in ((TIMED_OUT, self.is_late), (MISSING, self.is_missing)) if holds]
 
 
 class MergedSearch(SlicedQuery):

@@ -1,0 +1,60 @@
+"""The error codes of Redis 8's search.
+
+The text after a code is that of RediSearch 2.10, since older clients look for its words.  Errors that have no code in
+Redis 8 have none here.
+"""
+
+from __future__ import annotations
+
+from enum import Enum
+from typing import Final
+
+from miniredis.resp.errors import ReplyError
+
+
+class Code(Enum):
+    """The first word of an error, without `SEARCH_`."""
+
+    ADD_ARGS = b"ADD_ARGS"
+    ADHOC_BATCH_SIZE_IRRELEVANT = b"ADHOC_BATCH_SIZE_IRRELEVANT"
+    ADHOC_EF_RUNTIME_IRRELEVANT = b"ADHOC_EF_RUNTIME_IRRELEVANT"
+    ARG_UNRECOGNIZED = b"ARG_UNRECOGNIZED"
+    DOC_NOT_FOUND = b"DOC_NOT_FOUND"
+    DOCUMENT_EXISTS = b"DOCUMENT_EXISTS"
+    EXPR = b"EXPR"
+    FIELD_DUP = b"FIELD_DUP"
+    FIELD_MISSING_REQ = b"FIELD_MISSING_REQ"
+    HYBRID_ATTR_NON_HYBRID = b"HYBRID_ATTR_NON_HYBRID"
+    HYBRID_POLICY_BAD = b"HYBRID_POLICY_BAD"
+    INDEX_EXISTS = b"INDEX_EXISTS"
+    INDEX_NOT_FOUND = b"INDEX_NOT_FOUND"
+    LIMIT_OVER = b"LIMIT_OVER"
+    NUMERIC_VALUE_INVALID = b"NUMERIC_VALUE_INVALID"
+    OOM = b"OOM"
+    OPTION_INVALID = b"OPTION_INVALID"
+    ORDER_OPTION_BAD = b"ORDER_OPTION_BAD"
+    PARAM_DUP = b"PARAM_DUP"
+    PARAM_NOT_FOUND = b"PARAM_NOT_FOUND"
+    PARSE_ARGS = b"PARSE_ARGS"
+    PATH_BAD = b"PATH_BAD"
+    PROP_NOT_FOUND = b"PROP_NOT_FOUND"
+    QUERY_BAD = b"QUERY_BAD"
+    RANGE_ATTR_NON_RANGE = b"RANGE_ATTR_NON_RANGE"
+    REDUCER_NOT_FOUND = b"REDUCER_NOT_FOUND"
+    SYNTAX = b"SYNTAX"
+    TIMEOUT = b"TIMEOUT"
+    VALUE_BAD = b"VALUE_BAD"
+    VALUE_NOT_FOUND = b"VALUE_NOT_FOUND"
+
+
+#: The text of a timeout, as an error or a warning.
+TIMED_OUT: Final = b"Timeout limit was reached"
+
+
+def search_error(code: Code, text: bytes) -> ReplyError:
+    return ReplyError(b"SEARCH_%s %s" % (code.value, text))
+
+
+def index_not_found(name: bytes, words: bytes = b"") -> ReplyError:
+    """Redis 8's error for an unknown index, followed by the `words` that the command had in RediSearch 2.10."""
+    return search_error(Code.INDEX_NOT_FOUND, b"Index not found: %s: %s" % (name, words or b"no such index"))
