@@ -234,12 +234,13 @@ class ServerProcess(Service):
     def _lock_folder(self) -> None:
         """Without the append-only file, whose lock would tell, each server would overwrite the other's data."""
         try:
-            self._folder_lock = Folder(os.getcwd()).lock_data(self.folder_lock_mode)
+            folder = Folder(os.getcwd())
+            self._folder_lock = folder.lock_data(self.folder_lock_mode)
         except OSError:  # the folder cannot be locked
             return
-        if self._folder_lock is None:
+        if self._folder_lock is None and os.path.isdir(folder.private):  # else the lock is that of another program
             user = "miniredis.open()" if self.folder_lock_mode is LockMode.SHARED else "a miniredis-server"
-            self.server.log("warning", f"The folder {os.getcwd()} is in use by {user}. Stop that one first.")
+            self.server.log("warning", f"The folder {folder.path} is in use by {user}. Stop that one first.")
             raise SystemExit(1)
 
     def startService(self) -> None:

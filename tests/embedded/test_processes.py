@@ -26,6 +26,8 @@ from embedded.processes import (
     server_pid,
     start_program,
 )
+from miniredis.embedded.folder import Folder
+from miniredis.operating_system import LockMode
 
 from oracle.servers import ServerProcess, redis8_server
 
@@ -209,6 +211,17 @@ def test_a_log_that_grows_over_many_starts_is_rewritten(tmp_path: Path) -> None:
             db.client().set("key", b"x" * 10_000)
     with miniredis.open(tmp_path, auto_aof_rewrite_min_size=100_000) as db:
         eventually(lambda: db.client().info("persistence")["aof_current_size"] < 100_000)
+
+
+def test_a_server_starts_in_a_folder_that_another_program_has_locked(tmp_path: Path) -> None:
+    lock = Folder(str(tmp_path)).lock_data(LockMode.EXCLUSIVE)
+    words = ["--dir", str(tmp_path), "--port", "{port}", "--bind", "127.0.0.1"]
+    server = ServerProcess([*SERVER, *words], env=ENVIRONMENT)
+    try:
+        server.wait_ready()
+    finally:
+        server.remove()
+        os.close(lock)
 
 
 def test_redis_loads_the_snapshot_of_the_last_close(tmp_path: Path) -> None:
