@@ -50,8 +50,7 @@ def pytest_sessionstart() -> None:
     package = find_spec("miniredis")
     if package is not None:
         for module in walk_packages(package.submodule_search_locations, "miniredis."):
-            # These load only on Windows, and only with Celery.
-            if not module.name.startswith(("miniredis.operating_system.win", "miniredis.embedded.celery_classes")):
+            if not module.name.startswith("miniredis.operating_system.win"):  # they load only on Windows
                 import_module(module.name)
 
 

@@ -31,8 +31,6 @@ NEVER_IMPORTED = {
 #: Libraries that are used only if they are installed.
 OPTIONAL = {
     "pytest": "it loads our plugin, never the other way round",
-    "celery": "only Celery itself imports the module that extends it",
-    "kombu": "likewise",
     "valkey": "for FakeValkey: whoever asks for it has the library",
 }
 

@@ -1,10 +1,12 @@
 """Celery's prefork worker takes tasks from before and after the kill of the server."""
 
+import pickle
 import sys
 
 from celery_tasks import add
 from killing import kill_server, running
 
+assert type(pickle.loads(pickle.dumps(add.backend))) is type(add.backend)
 waiting = [add.delay(number, 1) for number in range(5)]
 kill_server()
 with running(sys.executable, "-m", "celery", "-A", "celery_tasks", "worker", "-c", "2", "--without-mingle"):
