@@ -97,7 +97,8 @@ class MemberLink(LinkGuard):
             self.ledger.reach(Position(reign.term, self.history.offset()))
         is_committed = not is_full and 0 <= self.ticket() <= self.barrier.committed
         self.barrier.reset()
-        self._needed = 0 if is_committed else self.history.offset()
+        # A primary that has loaded its data from the append-only file begins at offset 0.
+        self._needed = 0 if is_committed else max(self.history.offset(), 1)
         self._dirty = self.engine.effects.dirty
         self.barrier.refusal = b""
 

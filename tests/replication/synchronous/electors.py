@@ -28,6 +28,8 @@ if TYPE_CHECKING:
     from replication.synchronous.simulation import Simulation
 
 TICK_S = 0.1
+#: How long a primary is cut off to be replaced.
+DEPOSED_S = 2.0
 
 
 class Elector:
@@ -54,6 +56,9 @@ class Elector:
 
     def switch_over(self) -> None:
         """Ask for a manual failover."""
+
+    def replace_primary(self, others: list[Server]) -> None:
+        """These servers are cut off from the primary for DEPOSED_S."""
 
     def mend(self) -> None:
         """Called every second after the faults are over."""
@@ -82,6 +87,16 @@ class Operator(Elector):
                 self.world.clock.callLater(
                     self.chance.uniform(0, 0.8), _order, each, HOST.encode(), b"%d" % chosen.number
                 )
+
+    def replace_primary(self, others: list[Server]) -> None:
+        if not others:
+            return
+        chosen = self.chance.choice(others)
+        call_later = self.world.clock.callLater
+        call_later(self.chance.uniform(0, 0.4), _order, chosen, b"NO", b"ONE")
+        for each in self.world.running():
+            if each is not chosen:
+                call_later(0.8 if each in others else DEPOSED_S, _order, each, HOST.encode(), b"%d" % chosen.number)
 
     def mend(self) -> None:
         servers = self.world.running()

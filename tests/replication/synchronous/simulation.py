@@ -20,7 +20,7 @@ from random import Random
 import hiredis
 
 from history.checker import NEVER, Append, Seen, check_appends
-from replication.synchronous.electors import ClusterNodes, Elector, Operator, Sentinels
+from replication.synchronous.electors import DEPOSED_S, ClusterNodes, Elector, Operator, Sentinels
 from replication.synchronous.machines import Client, Files, Restart, Server, is_settled
 from replication.world import World
 
@@ -54,14 +54,14 @@ class Worker:
         world = self.world
         if world.is_over:
             return
-        world.clock.callLater(self.chance.uniform(0.1, 0.5), self.begin)
+        world.clock.callLater(self.chance.uniform(0.05, 0.35), self.begin)
         servers = world.running()
         on_replica = self.chance.random() < 0.15
         servers = [each for each in servers if each.engine.is_replica == on_replica]
         if not servers:
             return
         server = self.chance.choice(servers)
-        if on_replica or self.chance.random() < 0.35:
+        if on_replica or server is world.only_read or self.chance.random() < 0.35:
             self.read(server)
         else:
             self.append(server)
@@ -129,6 +129,8 @@ class Simulation(World):
         self.reads: list[Seen] = []
         self.published: set[int] = set()
         self.last_value = self.steps = 0
+        #: A primary that gets no writes: its first unconfirmed one would hold up all reads.
+        self.only_read: Server | None = None
         self.stopped: dict[int, tuple[Files, bool]] = {}
         self.servers: dict[int, Server] = {}
         self.clock.advance(100)
@@ -182,8 +184,12 @@ class Simulation(World):
     def strike(self) -> None:
         if self.is_over:
             return
+        if self.faults.random() < 0.25:
+            self.clock.callLater(DEPOSED_S + self.faults.uniform(0, 1), self.strike)
+            self.depose()
+            return
         self.clock.callLater(self.faults.uniform(0.1, 1.2), self.strike)
-        faults = [self.part, self.depose, self.heal, self.break_links, self.pause, self.kill, self.kill, self.blackout]
+        faults = [self.part, self.heal, self.break_links, self.pause, self.kill, self.kill, self.blackout]
         self.faults.choice([*faults, self.elector.switch_over, self.elector.switch_over])()
 
     def part(self) -> None:
@@ -192,14 +198,18 @@ class Simulation(World):
         self.cut = {(a, b) for a in side for b in numbers if b not in side}
 
     def depose(self) -> None:
-        """Cut a primary off, alone or with one replica."""
-        primaries = [each.number for each in self.running() if not each.engine.is_replica]
-        side = {*primaries[:1], *self.faults.sample(list(self.servers), self.faults.randrange(2))}
+        """Cut a primary off, alone or with some replicas, for long enough that the others replace it."""
+        self.heal()
+        primaries = [each for each in self.running() if not each.engine.is_replica][:1]
+        side = {each.number for each in primaries}
+        side.update(self.faults.sample(list(self.servers), self.faults.randrange(self.needed + 1)))
         self.cut = {(a, b) for a in side for b in (*self.servers, *self.elector.ports) if b not in side}
-        if isinstance(self.elector, Operator):
-            self.clock.callLater(0.3, self.elector.switch_over)
+        self.only_read = self.faults.choice([None, *primaries])
+        self.elector.replace_primary([each for each in self.running() if each.number not in side])
+        self.clock.callLater(DEPOSED_S, self.heal)
 
     def heal(self) -> None:
+        self.only_read = None
         self.cut = set()
         for server in self.servers.values():
             server.is_paused = False
@@ -262,11 +272,13 @@ class Simulation(World):
     def finish(self) -> list[str]:
         self.is_over = True
         self.heal()
-        is_hopeless = self.is_on and sum(map(self.lacks_data, self.servers.values())) > self.needed
+        lacking = {each for each in self.servers.values() if self.is_on and self.lacks_data(each)}
         final = None
-        for _ in range(5 if is_hopeless else RECOVERY_S):
+        for _ in range(5 if len(lacking) > self.needed else RECOVERY_S):
             self.elector.mend()
             self.run(1)
+            # The operator can interrupt a full synchronisation that has deleted the old data.
+            lacking |= {each for each in self.servers.values() if not each.is_whole()}
             final = self.final_read()
             if final is not None:
                 break
@@ -274,7 +286,7 @@ class Simulation(World):
             self.note(server)
         if final is None:
             self.counts["without a primary"] += 1
-            if not is_hopeless:
+            if len(lacking) <= self.needed:
                 return [f"no primary after {RECOVERY_S} s"]
         else:
             self.reads.append(final)

@@ -277,3 +277,13 @@ def test_the_voters_of_each_roster_are_members_of_its_neighbours():
         roster = following
     assert roster.members == roster.voters == {a, d}
     assert parse_roster(b"1,0,1,+no port") is None
+
+
+def test_a_replica_does_not_reveal_what_a_new_primary_has_inherited_but_not_committed(world: World):
+    primary, replica, absent = formed(world, 3, min_sync_replicas="2", appendfsync="always")
+    absent.crash()
+    Client(primary).send("SET k v")
+    world.run(0.1)
+    primary, replica = restart(primary, Restart.CRASH), restart(replica, Restart.CRASH)
+    world.run_until(replica.is_in_step)
+    assert Client(replica).call("GET k").startswith(b"-UNCONFIRMED")
