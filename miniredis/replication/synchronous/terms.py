@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import re
 from dataclasses import dataclass
+from functools import lru_cache
 from random import Random
 from typing import Final
 
@@ -49,6 +50,7 @@ class Reign:
         return b"%s%06x%014x%014x" % (_MARKER, self.group, self.term, self.start)
 
 
+@lru_cache(maxsize=16)
 def parse_reign(replication_id: bytes) -> Reign | None:
     """None for the ID of a primary that replicates asynchronously."""
     found = _ID.match(replication_id)
