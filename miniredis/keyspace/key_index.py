@@ -2,10 +2,7 @@
 
 from __future__ import annotations
 
-from mypy_extensions import mypyc_attr
 
-
-@mypyc_attr(allow_interpreted_subclasses=True)
 class KeyIndex:
     """The database tells it of each stored and removed key, and drops it when it is flushed.
 

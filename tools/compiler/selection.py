@@ -22,6 +22,10 @@ COMPILED = """
     replication.backlog replication.replica replication.stream
     modules.by_release modules.values
     modules.json.commands modules.json.documents modules.json.path modules.json.reading modules.json.value
+    modules.bloom.item_commands modules.sketches.counting_commands modules.sketches.keys
+    modules.timeseries.blocks modules.timeseries.compaction modules.timeseries.label_index
+    modules.timeseries.range_replies modules.timeseries.rules modules.timeseries.sample_commands
+    modules.timeseries.series modules.timeseries.series_data modules.timeseries.span modules.timeseries.words
     modules.search.base.* modules.search.analysis.* modules.search.expr.* modules.search.index.*
     modules.search.query.* modules.search.execution.* modules.search.aggregation.*
     modules.search.ft.catalog modules.search.ft.commands.queries modules.search.ft.formatting
