@@ -36,7 +36,7 @@ MAKEFLAGS += --no-print-directory
 pip = $(1) -m pip --disable-pip-version-check -qq --log build/pip.log $(2) \
 	|| { grep -v WARNING build/pip.log | tail -n 40; exit 1; }
 
-.PHONY: test lint types types-macos quick extended coverage unit compiled system simulations processes alone thorough targets
+.PHONY: test lint types types-macos types-windows windows quick extended coverage unit compiled system simulations processes alone thorough targets
 .PHONY: clients serial
 .PHONY: run sanitize profile crash fuzz soak long bench docs dist news newest lowest pins clean
 
@@ -66,6 +66,16 @@ types: $(CLIENT_METHODS)
 types-macos: $(CLIENT_METHODS)
 	@$(TEST_VENV)/bin/mypy --platform darwin --cache-dir build/mypy-macos miniredis twisted/plugins
 	@$(PY) -m tools.compiler.translate build/mypyc-macos --platform darwin
+
+## types-windows: mypy for Windows
+types-windows: $(CLIENT_METHODS)
+	@$(TEST_VENV)/bin/mypy --platform win32 --cache-dir build/mypy-windows miniredis twisted/plugins
+
+## windows: the pure wheel with Python for Windows under Wine, and the C code built by MinGW-w64
+windows: $(CLIENT_METHODS)
+	@rm -rf build/wine/exchange
+	@$(PYTHON) tests/windows/wine.py $(ARGS)
+	@$(if $(strip $(ARGS)),:,PYTHONPATH=.:tests $(PY) tests/windows/exchange.py build/wine/exchange)
 
 ## quick: the tests that take little time and need no other program, interpreted
 quick: $(CLIENT_METHODS)

@@ -30,22 +30,24 @@ WHEELS = {
 PROGRAMS = ("redis-server", "redis*.so", "rejson.so")
 
 
+def conda_create(prefix: Path, package: str, *options: str) -> None:
+    """Install a package of conda-forge into a new prefix."""
+    installer = next(filter(None, map(shutil.which, INSTALLERS)), None)
+    if installer is None:
+        raise SystemExit(f"tests need {package} of conda-forge: please install {' or '.join(INSTALLERS)}")
+    words = [installer, "create", "-y", "-q", "-p", str(prefix), "--override-channels", "-c", "conda-forge", *options]
+    done = subprocess.run([*words, package], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+    if done.returncode:
+        raise SystemExit(f"{package} was not installed:\n{done.stdout.decode(errors='replace')}")
+
+
 def install_servers(folder: Path = FOLDER) -> None:
     """Install Redis and Valkey if they are missing."""
     for name, package in SERVERS.items():
         ready = folder / f"{package}.ready"
-        if ready.exists():
-            continue
-        installer = next(filter(None, map(shutil.which, INSTALLERS)), None)
-        if installer is None:
-            raise SystemExit(f"tests compare with {package} of conda-forge: please install {' or '.join(INSTALLERS)}")
-        words = [installer, "create", "-y", "-q", "-p", str(folder / name), "--override-channels", "-c", "conda-forge"]
-        done = subprocess.run(
-            [*words, package], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT
-        )
-        if done.returncode:
-            raise SystemExit(f"{package} was not installed:\n{done.stdout.decode(errors='replace')}")
-        ready.touch()
+        if not ready.exists():
+            conda_create(folder / name, package)
+            ready.touch()
 
 
 def unpack_modules(folder: Path = FOLDER) -> None:

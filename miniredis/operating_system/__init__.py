@@ -25,7 +25,7 @@ from miniredis.operating_system.files import (
     write_text,
 )
 from miniredis.operating_system.free_memory import available_bytes
-from miniredis.operating_system.locks import LockMode, close_locked, lock, try_lock
+from miniredis.operating_system.locks import LockMode, close_locked, try_lock
 from miniredis.operating_system.processes import (
     after_fork_in_child,
     can_fork,
@@ -36,7 +36,6 @@ from miniredis.operating_system.processes import (
     poll_child,
     replace_process,
     start_dependent,
-    start_detached,
     start_script,
     stop_dependent,
     stop_with_parent,
@@ -109,7 +108,6 @@ __all__ = [
     "available_bytes",
     "LockMode",
     "close_locked",
-    "lock",
     "try_lock",
     "after_fork_in_child",
     "can_fork",
@@ -119,7 +117,6 @@ __all__ = [
     "kill",
     "poll_child",
     "replace_process",
-    "start_detached",
     "wait_for_child",
     "yield_to_parent",
     "UNLIMITED",

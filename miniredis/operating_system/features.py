@@ -14,8 +14,6 @@ class Feature(Enum):
     UNIX_SOCKETS = "Unix sockets"
     DAEMONS = "daemons"
     SYSLOG = "syslog"
-    #: Permission bits, which can make a file private.  On Windows a file inherits the access list of its folder.
-    FILE_MODES = "file modes"
 
 
 def has(feature: Feature) -> bool:

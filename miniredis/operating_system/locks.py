@@ -27,21 +27,13 @@ def try_lock(descriptor: int, mode: LockMode = LockMode.EXCLUSIVE) -> bool:
     Raises `OSError` if the file system has no locks.
     """
     if sys.platform == "win32":
-        return win32.lock(descriptor, is_exclusive=mode is LockMode.EXCLUSIVE, waits=False)
+        return win32.try_lock(descriptor, is_exclusive=mode is LockMode.EXCLUSIVE)
     else:
         try:
             fcntl.flock(descriptor, (fcntl.LOCK_EX if mode is LockMode.EXCLUSIVE else fcntl.LOCK_SH) | fcntl.LOCK_NB)
         except BlockingIOError:
             return False
         return True
-
-
-def lock(descriptor: int, mode: LockMode = LockMode.EXCLUSIVE) -> None:
-    """As `try_lock`, but wait for the lock."""
-    if sys.platform == "win32":
-        win32.lock(descriptor, is_exclusive=mode is LockMode.EXCLUSIVE, waits=True)
-    else:
-        fcntl.flock(descriptor, fcntl.LOCK_EX if mode is LockMode.EXCLUSIVE else fcntl.LOCK_SH)
 
 
 def close_locked(descriptor: int) -> None:

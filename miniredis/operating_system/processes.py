@@ -9,9 +9,9 @@ import signal
 import stat
 import sys
 import threading
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
-from typing import IO, TYPE_CHECKING, Final, NoReturn
+from typing import TYPE_CHECKING, Final, NoReturn
 
 from miniredis.operating_system.signals import KILL_SIGNAL, signal_at_end_of_parent
 
@@ -86,42 +86,6 @@ def is_running(pid: int) -> bool:
     except PermissionError:  # it belongs to another user
         pass
     return True
-
-
-def start_detached(
-    arguments: Sequence[str],
-    *,
-    output: int | IO[bytes] | None = None,
-    folder: str | None = None,
-    environment: Mapping[str, str] | None = None,
-) -> Popen[bytes]:
-    """Start a process that outlives this one and its terminal, and gets none of their signals.  Raises `OSError`.
-
-    `output` takes its standard output and errors, which are otherwise dropped.  On Windows the python.exe of a virtual
-    environment starts the real one, so the `pid` of the result need not be the one that the program sees.
-    """
-    import subprocess  # imported here: a server seldom needs it
-
-    def start(flags: int) -> Popen[bytes]:
-        return subprocess.Popen(
-            arguments,
-            stdin=subprocess.DEVNULL,
-            stdout=subprocess.DEVNULL if output is None else output,
-            stderr=subprocess.STDOUT,
-            cwd=folder,
-            env=environment,
-            start_new_session=True,
-            creationflags=flags,
-        )
-
-    if sys.platform == "win32":
-        # With DETACHED_PROCESS instead of a hidden console, that second python.exe would open a window.
-        flags = subprocess.CREATE_NO_WINDOW | subprocess.CREATE_NEW_PROCESS_GROUP
-        try:
-            return start(flags | subprocess.CREATE_BREAKAWAY_FROM_JOB)
-        except PermissionError:  # the job of this process lets nobody leave
-            return start(flags)
-    return start(0)
 
 
 def start_dependent(arguments: Sequence[str]) -> Popen[bytes]:

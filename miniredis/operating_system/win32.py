@@ -186,8 +186,8 @@ def replace_file(old: str, new: str) -> None:
     patiently(move)
 
 
-def lock(descriptor: int, *, is_exclusive: bool, waits: bool) -> bool:
-    flags = (LOCKFILE_EXCLUSIVE_LOCK if is_exclusive else 0) | (0 if waits else LOCKFILE_FAIL_IMMEDIATELY)
+def try_lock(descriptor: int, *, is_exclusive: bool) -> bool:
+    flags = (LOCKFILE_EXCLUSIVE_LOCK if is_exclusive else 0) | LOCKFILE_FAIL_IMMEDIATELY
     if _lock_file(msvcrt.get_osfhandle(descriptor), flags, 0, 1, 0, Overlapped(offset=LOCKED_BYTE)):
         return True
     if ctypes.get_last_error() == ERROR_LOCK_VIOLATION:

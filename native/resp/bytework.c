@@ -10,7 +10,9 @@
 #include <errno.h>
 #include <math.h>
 #include <string.h>
+#ifndef _WIN32
 #include <sys/uio.h>
+#endif
 
 #include "../common/double_text.h"
 
@@ -241,6 +243,10 @@ fill(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
 static PyObject *
 receive_into(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
 {
+#ifdef _WIN32
+    errno = ENOSYS; /* only the hub calls this, which does not run there */
+    return PyErr_SetFromErrno(PyExc_OSError);
+#else
     char dropped[2];
     struct iovec pieces[2];
     Py_ssize_t at, count, beyond, received;
@@ -273,6 +279,7 @@ receive_into(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
     if (received < 0 && errno != EAGAIN && errno != EWOULDBLOCK)
         return PyErr_SetFromErrno(PyExc_OSError);
     return PyLong_FromSsize_t(received);
+#endif
 }
 
 /* -- replies */

@@ -12,7 +12,9 @@
 #define _GNU_SOURCE /* dladdr */
 #define PY_SSIZE_T_CLEAN
 #include <Python.h>
+#ifndef _WIN32
 #include <dlfcn.h>
+#endif
 #include <float.h>
 #include <math.h>
 #include <stddef.h>
@@ -78,6 +80,10 @@ FUNCTIONS(DECLARED)
 static int
 find_functions(const char *path)
 {
+#ifdef _WIN32
+    PyErr_SetString(PyExc_ImportError, "Lua's library does not offer its functions on Windows");
+    return 0;
+#else
     void *library = dlopen(path, RTLD_NOW | RTLD_NOLOAD);
     if (library == NULL) {
         PyErr_SetString(PyExc_ImportError, "Lua's library is not loaded");
@@ -93,6 +99,7 @@ find_functions(const char *path)
     FUNCTIONS(FOUND)
     dlclose(library); /* lupa keeps it open */
     return 1;
+#endif
 }
 
 #include "lua_memory.h"
@@ -488,10 +495,14 @@ Bridge_address(Bridge *self, void *closure)
 static PyObject *
 Bridge_library(Bridge *self, void *closure)
 {
+#ifdef _WIN32
+    return PyBytes_FromString(""); /* there is no bridge: see find_functions */
+#else
     Dl_info found;
     if (!dladdr((void *)attach_bridge, &found) || found.dli_fname == NULL)
         return PyBytes_FromString("");
     return PyBytes_FromString(found.dli_fname);
+#endif
 }
 
 static PyObject *

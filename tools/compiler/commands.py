@@ -21,6 +21,7 @@ from setuptools.command.build_ext import build_ext
 from setuptools.command.build_py import build_py
 from setuptools.errors import CCompilerError, ExecError
 
+from tools.compiler.flags import compiler_flags, linker_flags
 from tools.compiler.objects import ObjectCache
 from tools.compiler.selection import ROOT, compiled_modules, native_modules
 from tools.compiler.units import importer
@@ -30,14 +31,8 @@ LIBRARY = "miniredis__mypyc"
 #: A package that should have been compiled has the reason in this file, and the server logs it.
 REASON_FILE = Path("miniredis", "not_compiled.txt")
 
-FLAGS = [
-    "-g0",
-    # Let functions call each other directly, and not through a table that other libraries could change.
-    "-fvisibility=hidden",
-    *(["-fno-semantic-interposition", "-fno-plt"] if sys.platform == "linux" else []),
-    # Round after each multiplication, as Python does: on Arm, compilers otherwise join it with an addition.
-    "-ffp-contract=off",
-]
+FLAGS = compiler_flags(sys.platform)
+IS_WINDOWS = sys.platform == "win32"
 RARE = Path("native", "common", "rare.h")
 SHORTCUTS = [RARE.with_name("shortcuts.h"), RARE.with_name("shortcut_calls.h")]
 #: Warnings about generated code help nobody, but a missing declaration would give wrong code.
@@ -63,12 +58,14 @@ def _missing_tool() -> str | None:
         return "only CPython loads the compiled modules"
     if find_spec("mypyc") is None:
         return "mypyc is not installed"
-    compiler = os.environ.get("CC") or sysconfig.get_config_var("CC") or "cc"
+    if IS_WINDOWS and sysconfig.get_platform() != "win-amd64":
+        return "on Windows only x86-64 is compiled"
+    compiler = os.environ.get("CC") or sysconfig.get_config_var("CC") or ("gcc" if IS_WINDOWS else "cc")
     with tempfile.TemporaryDirectory() as folder:
         source = Path(folder, "probe.c")
         source.write_text("#include <Python.h>\n")
         include = sysconfig.get_paths()["include"]
-        command = [*shlex.split(compiler), "-I", include, "-c", str(source), "-o", str(source.with_suffix(".o"))]
+        command = [*shlex.split(compiler), *FLAGS, "-I", include, "-c", str(source), "-o", f"{source}.o"]
         try:
             done = subprocess.run(command, capture_output=True, check=False)
         except OSError:
@@ -111,6 +108,11 @@ class BuildPython(build_py):
 
 class BuildExtensions(build_ext):
     """Builds all extension modules on all cores, or none: the compiled modules and those in C depend on each other."""
+
+    def initialize_options(self) -> None:
+        super().initialize_options()
+        if IS_WINDOWS:
+            self.compiler = "mingw32"
 
     def build_extensions(self) -> None:
         self._objects = ObjectCache(self.compiler, Path(self.build_temp, "objects"))
@@ -187,5 +189,6 @@ class BuildExtensions(build_ext):
         path: str = self.get_ext_fullpath(name)
         Path(path).parent.mkdir(parents=True, exist_ok=True)
         Path(path).unlink(missing_ok=True)
-        self.compiler.link_shared_object(objects, path, libraries=self.get_libraries(Extension(name, [])))
+        libraries = self.get_libraries(Extension(name, []))
+        self.compiler.link_shared_object(objects, path, libraries=libraries, extra_postargs=linker_flags(sys.platform))
         return path

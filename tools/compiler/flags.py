@@ -1,0 +1,30 @@
+"""The options of the C compiler on each system.
+
+On Windows the compiler is GCC of MinGW-w64, because the code in `native` uses vector types that Microsoft's lacks.
+"""
+
+from __future__ import annotations
+
+#: By `sys.platform`.
+_OF_SYSTEM = {
+    # Let functions call each other directly, and not through a table that other libraries could change.
+    "linux": ["-fvisibility=hidden", "-fno-semantic-interposition", "-fno-plt"],
+    "win32": [
+        # The pyconfig.h of Python 3.11 defines it only for Microsoft's compiler.
+        "-DMS_WIN64=",
+        # GCC does not align the stack for AVX there (its bug 54412), so aligned moves would crash.
+        "-Wa,-muse-unaligned-vector-move",
+        # A DLL hides its names anyway, and GCC warns of each request to do so.
+        "-Wno-attributes",
+    ],
+}
+
+
+def compiler_flags(platform: str) -> list[str]:
+    # Round after each multiplication, as Python does: on Arm, compilers otherwise join it with an addition.
+    return ["-g0", *_OF_SYSTEM.get(platform, ["-fvisibility=hidden"]), "-ffp-contract=off"]
+
+
+def linker_flags(platform: str) -> list[str]:
+    """On Windows a module must not need the DLLs of the compiler, which its users do not have."""
+    return ["-static"] if platform == "win32" else []
