@@ -339,6 +339,7 @@ class MiniRedisService(Service):
         self.prepare_stop(None)
         self.persistence.persistence.files.release()
         self._is_listening = False
+        self._sessions.close_connections()
         if self._sessions.hub is not None:
             self._sessions.hub.stop()
             self._sessions.hub = None

@@ -39,6 +39,7 @@ from miniredis.operating_system.processes import (
     start_script,
     stop_dependent,
     stop_with_parent,
+    take_standard_input,
     wait_for_child,
     yield_to_parent,
 )
@@ -86,6 +87,7 @@ __all__ = [
     "start_script",
     "stop_dependent",
     "stop_with_parent",
+    "take_standard_input",
     "HAS_BACKSLASH_PATHS",
     "is_at",
     "write_text",

@@ -137,10 +137,12 @@ def release_code_pages() -> None:
     Those that are used later are mapped again from the page cache, at the cost of a few hundred page faults of a
     microsecond.  Linux only; elsewhere this does nothing.
     """
+    advise = c_function("madvise")
+    if advise is None:
+        return
     with suppress(OSError):
         with open("/proc/self/maps") as file:
             maps = file.read()
-        advise = c_function("madvise")
         for address, size in code_ranges(maps):
             advise(ctypes.c_void_p(address), ctypes.c_size_t(size), MADV_DONTNEED)
         with open("/proc/self/pagemap", "rb", buffering=0) as pagemap:

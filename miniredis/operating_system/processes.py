@@ -104,17 +104,25 @@ def stop_dependent(process: Popen[bytes]) -> None:
         process.terminate()
 
 
+def take_standard_input() -> int:
+    """Move the standard input to a new descriptor, on which a thread can wait.  Raises `OSError`.
+
+    On Windows, a read that waits on descriptor 0 blocks the loading of libraries that examine it, such as numpy's.
+    """
+    taken = os.dup(0)
+    null = os.open(os.devnull, os.O_RDONLY)
+    os.dup2(null, 0)
+    os.close(null)
+    return taken
+
+
 def stop_with_parent() -> None:
     """Get SIGTERM when the parent ends, in whatever way.  For a process from `start_dependent`."""
     if signal_at_end_of_parent(signal.SIGTERM):
         return
     if not stat.S_ISFIFO(os.fstat(0).st_mode):  # after DEBUG RESTART
         return
-    # On Windows, a read that waits on the standard input would block the loading of libraries that examine it.
-    pipe = os.dup(0)
-    null = os.open(os.devnull, os.O_RDONLY)
-    os.dup2(null, 0)
-    os.close(null)
+    pipe = take_standard_input()
 
     def wait() -> None:
         with suppress(OSError):

@@ -9,9 +9,10 @@ from __future__ import annotations
 from typing import Any
 
 from twisted.internet.defer import Deferred, fail, succeed
-from twisted.internet.error import CannotListenError
+from twisted.internet.error import CannotListenError, ConnectionDone
 from twisted.internet.interfaces import IListeningPort, IProtocolFactory, IReactorFDSet, IStreamServerEndpoint
 from twisted.internet.tcp import Port
+from twisted.python.failure import Failure
 from zope.interface import implementer
 
 from miniredis import operating_system
@@ -34,6 +35,15 @@ def ordinary_endpoint(reactor: Any, port: int, interface: str, backlog: int) -> 
 
     kind: Any = TCP6ServerEndpoint if ":" in interface else TCP4ServerEndpoint
     return kind(reactor, port, backlog, interface)
+
+
+def close_port(port: Any) -> None:
+    """Stop listening and free the address at once; Twisted's own ports would keep it until the next turn."""
+    if isinstance(port, Port) and port.connected and not port.disconnecting:
+        port.stopReading()
+        port.connectionLost(Failure(ConnectionDone()))
+    else:
+        port.stopListening()
 
 
 @implementer(IStreamServerEndpoint)

@@ -13,7 +13,7 @@ from typing import Any, Final, cast
 from typing import Protocol as Shape
 
 from twisted.internet.address import IPv4Address, IPv6Address, UNIXAddress
-from twisted.internet.interfaces import IAddress, IPushProducer, ITCPTransport
+from twisted.internet.interfaces import IAddress, IPushProducer, ITCPTransport, IWriteDescriptor
 from twisted.internet.protocol import Factory, Protocol
 from twisted.protocols.policies import ProtocolWrapper
 from twisted.python.failure import Failure
@@ -129,13 +129,16 @@ class SessionProtocol(Protocol):
 
     def _tune_socket(self) -> None:
         """Give a TCP socket the options that the hub gives its clients."""
-        below: Any = self.transport
-        while isinstance(below, ProtocolWrapper):  # TLS
-            below = below.transport
-        client = getattr(below, "socket", None)
+        client = getattr(self._lowest_transport(), "socket", None)
         if client is not None and not self.port.is_unix:
             with suppress(OSError):  # the peer has already disconnected
                 operating_system.tune_client_socket(client, self.factory.keepalive_s())
+
+    def _lowest_transport(self) -> Any:
+        below: Any = self.transport
+        while isinstance(below, ProtocolWrapper):  # TLS
+            below = below.transport
+        return below
 
     def dataReceived(self, data: bytes) -> None:
         session = self.session
@@ -219,6 +222,21 @@ class SessionProtocol(Protocol):
         if self.session is not None:
             self.out.abortConnection()
 
+    def close_at_stop(self) -> None:
+        """Send what the kernel accepts now, since the reactor may not run again, and close the connection."""
+        if not self.port.is_held:
+            self.send()
+        below = self._lowest_transport()
+        while IWriteDescriptor.providedBy(below) and (unsent := self.unsent_bytes()) > 0:
+            if below.doWrite() is not None or self.unsent_bytes() >= unsent:
+                break
+        if self.unsent_bytes() > 0:
+            self.abort()
+        else:
+            self.out.unregisterProducer()
+            self.out.loseConnection()
+        self.connectionLost()
+
     def unsent_bytes(self) -> int:
         return unsent_bytes(self.transport)
 
@@ -283,6 +301,11 @@ class SessionFactory(Factory):
         while self._scheduled and turns < REST_TURNS:
             turns += 1
             self.run_scheduled()
+
+    def close_connections(self) -> None:
+        """Close the connections that are not in the hub: the server has stopped."""
+        for protocol in list(self.protocols):
+            protocol.close_at_stop()
 
     def run_scheduled(self) -> None:
         """Run each scheduled client once, except clients whose command is still running."""

@@ -95,7 +95,7 @@ def _add_commands(server: MiniRedis, stopped: threading.Event) -> None:
 
 def _await_end_of_input(stopped: threading.Event) -> None:
     try:
-        with open(0, "rb", buffering=0, closefd=False) as file:  # the lock of sys.stdin would block the exit
+        with open(operating_system.take_standard_input(), "rb", buffering=0) as file:
             while file.read(4096):
                 pass
     finally:

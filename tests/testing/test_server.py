@@ -188,8 +188,8 @@ def test_a_forked_child_gets_its_own_background_thread(monkeypatch: pytest.Monke
     after.thread.join(10)
 
 
-@pytest.mark.parametrize(("missing", "used"), [("epoll kq", "PollReactor"), ("epoll kq poll", "SelectReactor")])
-def test_select_is_used_only_without_any_other_reactor(monkeypatch: pytest.MonkeyPatch, missing: str, used: str):
+@pytest.mark.parametrize(("missing", "used"), [("epoll kq", "PollReactor"), ("epoll kq poll", "SelectorReactor")])
+def test_the_best_reactor_that_can_be_imported_is_used(monkeypatch: pytest.MonkeyPatch, missing: str, used: str):
     for name in missing.split():
         monkeypatch.setitem(sys.modules, f"twisted.internet.{name}reactor", None)  # its import then fails
     reactor = new_reactor()

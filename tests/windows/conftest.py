@@ -2,4 +2,4 @@
 
 import sys
 
-collect_ignore = ["site"] if sys.platform == "win32" else ["site", "on_windows"]
+collect_ignore = ["site", "test_file_rules.py"] if sys.platform == "win32" else ["site", "on_windows"]

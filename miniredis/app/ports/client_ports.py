@@ -15,7 +15,7 @@ from miniredis.config.config import Config
 from miniredis.config.values import Refused
 from miniredis.operating_system import Feature, has
 from miniredis.server.busy import BusyTurns
-from miniredis.server.endpoint import HubEndpoint, ordinary_endpoint
+from miniredis.server.endpoint import HubEndpoint, close_port, ordinary_endpoint
 from miniredis.server.listener import SessionPort
 from miniredis.server.protocol import SessionFactory
 
@@ -75,7 +75,7 @@ class ClientPorts:
     def close(self) -> None:
         """Close the TCP ports and the Unix socket."""
         for port in (*self.tcp, *self.unix, *self._added):
-            port.stopListening()
+            close_port(port)
         self.tcp = []
         self.unix = []
         self._added = []
@@ -209,7 +209,7 @@ class ClientPorts:
 
     def _close_tcp(self) -> None:
         for port in self.tcp:
-            port.stopListening()
+            close_port(port)
             if port in self._busy.ports:
                 self._busy.ports.remove(port)
         self.tcp = []

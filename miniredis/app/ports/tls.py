@@ -13,6 +13,7 @@ from miniredis.config.values import Refused
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
 from miniredis.server.busy import BusyTurns
+from miniredis.server.endpoint import close_port
 from miniredis.server.protocol import SessionFactory
 
 #: A change of these directives requires new TLS contexts.
@@ -181,7 +182,7 @@ class TlsService:
 
     def close_ports(self) -> None:
         for port in self.ports:
-            port.stopListening()
+            close_port(port)
             if port in self.busy.ports:
                 self.busy.ports.remove(port)
         self.ports = []

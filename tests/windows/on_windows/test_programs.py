@@ -129,6 +129,7 @@ def test_the_nodes_of_a_local_cluster_save_and_stop_when_their_parent_is_killed(
     folder.mkdir()
     parent = run("cluster", 3, "--port", port, "--bind", "127.0.0.1", "--dir", folder)
     until(lambda: "The cluster is ready" in parent.output or parent.process.poll() is not None)
+    assert parent.process.poll() is None, parent.output
     client = redis.RedisCluster("127.0.0.1", port)
     assert client.mset_nonatomic({"a": 1, "b": 2, "c": 3}) == [True] * 3
     nodes = [each["process_id"] for each in client.info(target_nodes=client.ALL_NODES).values()]
@@ -152,12 +153,13 @@ def test_clients_connect_with_tls(run: Run, tmp_path: Path, monkeypatch: pytest.
     monkeypatch.undo()
 
 
-SHARING = "import sys, miniredis\nwith miniredis.open(sys.argv[1]) as db: print(db.incr('visits'))"
+SHARING = "import sys, miniredis\nwith miniredis.open(sys.argv[1]) as db: print(db.client().incr('visits'))"
 
 
 def test_processes_share_an_opened_database_whose_server_is_killed(tmp_path: Path) -> None:
     folder = tmp_path / "my data"
-    with miniredis.open(folder) as db:
+    with miniredis.open(folder) as opened:
+        db = opened.client()
         assert db.incr("visits") == 1
         other = subprocess.run([sys.executable, "-P", "-c", SHARING, folder], input="", capture_output=True, text=True)
         assert (other.stdout, other.stderr) == ("2\n", "")
