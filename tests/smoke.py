@@ -5,6 +5,7 @@ It adds ports and a folder to the command.
 
 from __future__ import annotations
 
+import shutil
 import sys
 import urllib.request
 from pathlib import Path
@@ -17,7 +18,7 @@ from oracle.servers import ServerProcess, free_port
 def main() -> int:
     web = free_port()
     words = ["--port", "{port}", "--dir", "{dir}", "--web-port", str(web)]
-    command = [str(Path(sys.argv[1]).absolute()), *sys.argv[2:], *words]
+    command = [str(Path(shutil.which(sys.argv[1]) or sys.argv[1]).absolute()), *sys.argv[2:], *words]
     server = ServerProcess(command)
     try:
         server.wait_ready()
@@ -29,6 +30,9 @@ def main() -> int:
         for path in ("", "static/main.js"):
             with urllib.request.urlopen(f"http://127.0.0.1:{web}/{path}", timeout=20) as page:
                 assert page.status == 200
+        if sys.platform == "win32":  # it has no SIGTERM
+            server.connect().send(b"SHUTDOWN\r\n")
+            server.process.wait(30)
         status = server.stop()
         assert status == 0, f"exit status {status}:\n{server.output}"
     finally:

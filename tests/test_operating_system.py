@@ -7,7 +7,10 @@ import errno
 import fcntl
 import os
 import select
+import signal
 import socket
+import sys
+from pathlib import Path
 
 import pytest
 
@@ -60,3 +63,30 @@ def test_a_keepalive_time_that_the_kernel_refuses_does_not_end_the_connection() 
 def test_the_events_of_the_hub_are_those_of_epoll() -> None:
     if operating_system.has_epoll():
         assert (select.EPOLLIN, select.EPOLLOUT, select.EPOLLERR | select.EPOLLHUP) == (READABLE, WRITABLE, BROKEN)
+
+
+def test_shared_locks_exclude_only_an_exclusive_one(tmp_path: Path) -> None:
+    first, second, third = (operating_system.open_file(tmp_path / "lock", os.O_RDWR | os.O_CREAT) for _ in range(3))
+    assert all(operating_system.try_lock(each, operating_system.LockMode.SHARED) for each in (first, second))
+    operating_system.close_locked(first)
+    assert not operating_system.try_lock(third)
+    operating_system.close_locked(second)
+    assert operating_system.try_lock(third)
+    operating_system.close_locked(third)
+
+
+WITHOUT_PRCTL = """
+import signal
+from miniredis import operating_system
+operating_system.signals._prctl = None
+operating_system.stop_with_parent()
+signal.pause()
+"""
+
+
+def test_a_dependent_process_stops_at_the_end_of_its_pipe_where_the_kernel_cannot_tell() -> None:
+    with operating_system.start_dependent([sys.executable, "-c", WITHOUT_PRCTL]) as process:
+        assert operating_system.is_running(process.pid)
+    assert process.returncode == -signal.SIGTERM
+    assert not operating_system.is_running(process.pid)
+    operating_system.kill(process.pid)

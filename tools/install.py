@@ -56,10 +56,10 @@ def pip_install(python: Path, *words: str) -> None:
 def main(folder: Path) -> None:
     if sys.version_info < (3, 11):  # noqa: UP036
         sys.exit(f"miniredis needs Python 3.11 or newer, not {sys.version.split()[0]}: make run PYTHON=python3.13")
-    python = folder.resolve() / ("Scripts/python.exe" if sys.platform == "win32" else "bin/python")
-    if not python.with_stem("pip").exists():
+    python = folder.resolve() / "bin" / "python"
+    if not (python.parent / "pip").exists():
         say(f"making the virtual environment {folder}")
-        venv.create(folder, with_pip=True, symlinks=sys.platform != "win32")
+        venv.create(folder, with_pip=True, symlinks=True)
     say("installing the libraries")
     # Most of their modules are never imported, so byte code is written only for those that are, below.
     pip_install(python, "--no-compile", *requirements())

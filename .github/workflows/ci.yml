@@ -61,6 +61,25 @@ jobs:
       - run: python -m pip install . -r requirements.txt
       - run: python -P -m pytest --tier quick -n 2
 
+  windows:
+    # The tests that `make windows` runs under Wine.  The runner has the GCC of MinGW-w64 that the build needs.
+    strategy:
+      fail-fast: false
+      matrix:
+        python: ["3.11", "3.12", "3.13", "3.14"]
+        compile: ["0", "1"]
+    runs-on: windows-latest
+    timeout-minutes: 30
+    env:
+      MINIREDIS_COMPILE: ${{ matrix.compile }}
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-python@v5
+        with:
+          python-version: ${{ matrix.python }}
+      - run: python -m pip install -c tests/constraints.txt ".[quick]"
+      - run: python -P -m pytest --no-skips "@tests/windows/suite.txt"
+
   docs:
     runs-on: ubuntu-latest
     container: python:3.11-bookworm

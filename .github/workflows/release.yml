@@ -42,7 +42,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        os: [ubuntu-latest, ubuntu-24.04-arm, macos-latest, macos-15-intel]
+        os: [ubuntu-latest, ubuntu-24.04-arm, macos-latest, macos-15-intel, windows-latest]
         python: [cp311, cp312, cp313, cp314]
     runs-on: ${{ matrix.os }}
     timeout-minutes: 40
@@ -51,11 +51,12 @@ jobs:
       - uses: pypa/cibuildwheel@v4.4.0
         env:
           CIBW_BUILD: ${{ matrix.python }}-*
-          CIBW_SKIP: "*-musllinux_*"
+          CIBW_SKIP: "*-musllinux_* *-win32"
           CIBW_ENVIRONMENT: MINIREDIS_COMPILE=1
           # It installs what pyproject.toml requires into an environment of its own.
           CIBW_BUILD_FRONTEND: build
           CIBW_TEST_COMMAND: python {project}/tests/smoke.py "$(command -v miniredis-server)"
+          CIBW_TEST_COMMAND_WINDOWS: python {project}/tests/smoke.py miniredis-server
       - uses: actions/upload-artifact@v4
         with:
           name: dist-${{ matrix.os }}-${{ matrix.python }}

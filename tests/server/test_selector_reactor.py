@@ -1,4 +1,4 @@
-"""Twisted's own tests of reactors, run on the one that Windows gets; tests/windows runs them there."""
+"""Twisted's own tests of reactors, run on the one that Windows gets; `make windows` runs them there."""
 
 from __future__ import annotations
 

@@ -7,6 +7,8 @@ import json
 import os
 import shutil
 import socket
+import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -37,6 +39,24 @@ def use(client) -> None:
 def test_a_test_server_runs_scripts_and_searches(mode: str) -> None:
     with MiniRedis(mode) as server:
         use(server.client())
+
+
+IN_THE_REACTOR = """
+from twisted.internet.task import react
+from miniredis.client import connect
+from miniredis.testing import MiniRedis
+
+async def main(reactor):
+    with MiniRedis("reactor") as server:
+        print(await connect(server.url).eval("return 2^40"))
+
+react(main)
+"""
+
+
+def test_a_test_server_runs_in_the_default_reactor_of_twisted() -> None:
+    done = subprocess.run([sys.executable, "-P", "-c", IN_THE_REACTOR], input="", capture_output=True, text=True)
+    assert (done.stdout, done.stderr) == (f"{1 << 40}\n", "")
 
 
 def test_fake_clients_run_scripts_and_searches() -> None:
