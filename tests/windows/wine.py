@@ -62,16 +62,21 @@ def on_drive(path: Path) -> str:
 def wine_environment() -> dict[str, str]:
     kept = {name: value for name, value in os.environ.items() if not name.startswith(("PYTHON", "PIP_", "COVERAGE"))}
     kept.pop("PWD", None)
-    return kept | {
-        "LC_ALL": "C.UTF-8",  # for the names of files
-        "WINEPREFIX": str(PREFIX),
-        "WINEDEBUG": "-all",
-        # Microsoft's own C runtime, which comes with this Python: Wine's lacks functions that numpy calls.
-        "WINEDLLOVERRIDES": "ucrtbase=n,b;mscoree,mshtml,winemenubuilder.exe,winedbg.exe=",
-        "WINEPATH": on_drive(PYTHON / "Library" / "bin"),
-        "MINIREDIS_NATIVE_FOLDER": on_drive(NATIVE),
-        "MINIREDIS_EXCHANGE_FOLDER": on_drive(FOLDER / "exchange"),
-    }
+    rounds = {"MINIREDIS_CRASH_ROUNDS": "2", "MINIREDIS_TORN_STARTS": "2"}  # a start takes seconds here
+    return (
+        rounds
+        | kept
+        | {
+            "LC_ALL": "C.UTF-8",  # for the names of files
+            "WINEPREFIX": str(PREFIX),
+            "WINEDEBUG": "-all",
+            # Microsoft's own C runtime, which comes with this Python: Wine's lacks functions that numpy calls.
+            "WINEDLLOVERRIDES": "ucrtbase=n,b;mscoree,mshtml,winemenubuilder.exe,winedbg.exe=",
+            "WINEPATH": on_drive(PYTHON / "Library" / "bin"),
+            "MINIREDIS_NATIVE_FOLDER": on_drive(NATIVE),
+            "MINIREDIS_EXCHANGE_FOLDER": on_drive(FOLDER / "exchange"),
+        }
+    )
 
 
 @contextmanager

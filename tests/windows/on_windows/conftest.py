@@ -15,10 +15,9 @@ import redis
 PRESS = """
 import ctypes, signal, sys
 kernel32 = ctypes.WinDLL("kernel32")
-for number in (signal.SIGINT, signal.SIGBREAK):
-    signal.signal(number, lambda *_: None)
+signal.signal(signal.SIGINT, lambda *_: None)
 kernel32.FreeConsole()
-assert kernel32.AttachConsole(int(sys.argv[1])) and kernel32.GenerateConsoleCtrlEvent(int(sys.argv[2]), 0)
+assert kernel32.AttachConsole(int(sys.argv[1])) and kernel32.GenerateConsoleCtrlEvent(signal.CTRL_C_EVENT, 0)
 """
 
 
@@ -63,9 +62,9 @@ class Program:
         until(answers)
         return client
 
-    def press(self, event: int) -> int:
-        """Press Ctrl-C or Ctrl-Break, and return the exit status."""
-        subprocess.run([sys.executable, "-c", PRESS, str(self.process.pid), str(event)], capture_output=True)
+    def press_ctrl_c(self) -> int:
+        """Return the exit status after that.  Wine cannot send Ctrl-Break."""
+        subprocess.run([sys.executable, "-c", PRESS, str(self.process.pid)], capture_output=True)
         return self.process.wait(60)
 
 

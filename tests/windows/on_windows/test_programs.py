@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import signal
 import socket
 import ssl
 import subprocess
@@ -76,14 +75,15 @@ def test_a_server_with_windows_paths_serves_everything_and_saves_at_ctrl_c(run: 
         last = SocketConnection(("127.0.0.1", port))
         until(lambda: last(b"PING").startswith(b"-BUSY"))
         assert last(b"SCRIPT", b"KILL") == b"+OK\r\n" and b"killed" in others[0].recv(1000)
-        assert server.press(signal.CTRL_C_EVENT) == 0
+        assert server.press_ctrl_c() == 0
     log = (folder / "redis server.log").read_text("utf-8")
     assert "Received SIGINT" in log and "DB saved on disk" in log and "Traceback" not in log
 
     again = run("server", file, "--appendonly", "no")
     client = again.client(port)
     assert client.get("visits") == b"%d" % CLIENTS and client.config_get("dir") == {"dir": str(folder)}
-    assert again.press(signal.CTRL_BREAK_EVENT) == 0
+    client.shutdown()
+    assert again.process.wait(60) == 0
 
 
 def test_a_sentinel_promotes_the_replica_and_runs_its_script(run: Run, tmp_path: Path) -> None:
@@ -102,11 +102,12 @@ def test_a_sentinel_promotes_the_replica_and_runs_its_script(run: Run, tmp_path:
     script.write_text('@echo %7> "%~dp0promoted"\n')
     (tmp_path / "sentinel.conf").write_text(
         f"bind 127.0.0.1\nport {ports[2]}\nsentinel monitor main 127.0.0.1 {ports[0]} 1\n"
-        f'sentinel down-after-milliseconds main 2000\nsentinel client-reconfig-script main "{script}"\n'
+        f'sentinel failover-timeout main 5000\nsentinel client-reconfig-script main "{script}"\n'
     )
     watcher = run("sentinel", "sentinel.conf").client(ports[2])
     until(lambda: [each.get("master-link-status") for each in watcher.sentinel_slaves("main")] == ["ok"])
     primary.process.kill()
+    watcher.sentinel_set("main", "down-after-milliseconds", 2000)
     until(lambda: second.info()["role"] == "master")
     until(lambda: (tmp_path / "promoted").exists() and str(ports[1]) in (tmp_path / "promoted").read_text())
 
