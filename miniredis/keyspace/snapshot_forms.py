@@ -181,11 +181,13 @@ class RdbForm(Form):
         used = None if access is None else access.for_records()
         place = total = 0
         while place < len(shards):
+            left_out: list[tuple[bytes, object]] = []  # C does nothing once this list is long
             room = max(4 * STEP_BYTES - sink.size, 1)
             records, place, keys = shard_records(
-                shards, place, directory, shift, self.compress, STEP_BYTES, others, self._stream_type, used, room
+                shards, place, directory, shift, self.compress, STEP_BYTES, left_out, self._stream_type, used, room
             )
             sink.write_bytes(records)
+            others += left_out
             total += keys
         return total
 

@@ -192,6 +192,12 @@ def test_a_large_value_is_saved_before_its_database_has_its_turn() -> None:
         each.check()
 
 
+def test_shards_with_more_bytes_than_a_step_are_written_in_several() -> None:
+    server = new_server()
+    run_all(server.connect(), [[b"MSET", *numbered(b"key#", b"#" + b"x" * 4000, size=400)]])
+    Stepped(server).check()
+
+
 def test_a_table_that_shrinks_and_grows_is_read_once() -> None:
     server = new_server()
     client = server.connect()

@@ -31,6 +31,7 @@ class CountMinSketch(ModuleValue):
     TYPE = "CMSk-TYPE"
     ENCODING = 0
     OLDEST_ENCODING = 0
+    CHANGES_ON_READ = False
 
     def __init__(self, width: int, depth: int, counter_bytes: int = COUNTER_BYTES) -> None:
         self.width = width

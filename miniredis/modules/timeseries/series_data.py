@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Final
+from typing import ClassVar, Final
 
 from mypy_extensions import mypyc_attr
 
@@ -17,6 +17,8 @@ DEFAULT_CHUNK: Final = 4096
 @mypyc_attr(acyclic=True)
 class SeriesData(ModuleValue):
     """The samples, options and rules of a series."""
+
+    CHANGES_ON_READ: ClassVar[bool] = False
 
     def __init__(self) -> None:
         #: Also has samples that are older than the retention, until they are trimmed.
