@@ -6,6 +6,7 @@ Created at the start in cluster mode, and added to the parts of the engine.
 from __future__ import annotations
 
 from miniredis.cluster.figures import add_figures
+from miniredis.cluster.held_messages import HeldMessages
 from miniredis.cluster.host import EngineEnvironment, settings_of
 from miniredis.cluster.local_node import LocalNode
 from miniredis.cluster.migration.import_tasks import ImportTasks
@@ -55,7 +56,7 @@ class Cluster(LocalNode):
         engine.mode = b"cluster"
         engine.rules[GATE_CLUSTER] = engine.slot_rule = world.routing
         engine.gates |= GATE_CLUSTER
-        engine.pubsub.on_publish.append(self.participant.publish)
+        engine.pubsub.on_publish.append(HeldMessages(engine, self.participant.publish).publish)
         forbid_other_databases(engine)
         engine.config.follow(FOLLOWED, self._apply_settings)
         engine.config.follow(

@@ -10,6 +10,7 @@ Redis ignores the argument of GETACK, so it carries news for our own replicas: t
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 from typing import Final
 
 from miniredis.dispatch.clients.reply_barrier import ReplyBarrier
@@ -122,9 +123,16 @@ class Commits:
         elif log.is_behind():
             log.settle()
 
-    def _follow_up(self) -> None:
+    def _plan_follow_up(self) -> None:
+        if not self._has_follow_up and self._needs_follow_up():
+            self._has_follow_up = True
+            self.engine.time.call_later(FOLLOW_UP_S, partial(self._follow_up, self._round_end))
+
+    def _follow_up(self, round_end: int) -> None:
         self._has_follow_up = False
-        if self._needs_follow_up():
+        if round_end != self._round_end:
+            self._plan_follow_up()  # clients are busy, and their rounds do the same
+        elif self._needs_follow_up():
             self._round()
 
     def _needs_follow_up(self) -> bool:
@@ -148,9 +156,7 @@ class Commits:
         if offset > self.barrier.committed:
             self.barrier.commit(offset)
             self.ask()
-        if not self._has_follow_up and self._needs_follow_up():
-            self._has_follow_up = True
-            self.engine.time.call_later(FOLLOW_UP_S, self._follow_up)
+        self._plan_follow_up()
 
     def _may_commit(self) -> bool:
         return not self.is_over and not self.engine.gates & GATE_BUSY

@@ -84,3 +84,18 @@ def test_sentinels_lift_the_fence_if_the_replica_with_the_write_must_not_be_prom
     world.run(0.1)
     assert any("fence-slaves" in event for host in hosts for event in host.events)
     assert [each.replication.primary_address()[1] for each in (ahead, behind)] == [primary.number] * 2
+
+
+def test_a_subscriber_on_another_cluster_node_hears_only_of_committed_writes():
+    world = Simulation(0, ClusterNodes, is_on=True, shape=(3, 2))
+    primary, _, absent = world.running()
+    listener = Client(world.nodes["10.0.0.1", world.elector.ports[0]])
+    listener.call("SUBSCRIBE news")
+    absent.is_paused = True
+    for value in ("first", "second"):
+        Client(primary).send("MULTI", f"SET list {value}", f"PUBLISH news {value}", "EXEC")
+        world.run(0.2)
+    assert listener.received() == b""
+    absent.is_paused = False
+    world.run(0.5)
+    assert listener.received().split()[6::7] == [b"first", b"second"]

@@ -1,0 +1,48 @@
+"""With min-sync-replicas, a published message goes to other nodes only after the writes before it are committed."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Final
+
+from miniredis.dispatch.executor import Engine
+from miniredis.dispatch.port import Port
+
+#: Stands for a batch of messages in the output; the barrier replaces it by an error if the writes are not confirmed.
+PLACEHOLDER: Final = b":1\r\n"
+
+
+class HeldMessages(Port):
+    """Waits at the reply barrier as a client does, with one batch of messages at a time."""
+
+    def __init__(self, engine: Engine, send: Callable[[bytes, bytes, bool], None]) -> None:
+        super().__init__()
+        self.engine = engine
+        self._send = send
+        self._session = engine.own_session(self)
+        self._batch: list[tuple[bytes, bytes, bool]] = []
+        self._next: list[tuple[bytes, bytes, bool]] = []
+
+    def publish(self, channel: bytes, message: bytes, is_sharded: bool) -> None:
+        if self.engine.reply_barrier is None:
+            self._send(channel, message, is_sharded)
+            return
+        if not self._next and not self._batch:
+            self.engine.time.call_later(0, self._hold)  # the running transaction is not in the stream yet
+        self._next.append((channel, message, is_sharded))
+
+    def _hold(self) -> None:
+        self._batch, self._next = self._next, []
+        self._session.out.append(PLACEHOLDER)
+        self.has_used_data = True
+        barrier = self.engine.reply_barrier
+        if barrier is None or not barrier.take(self._session, is_in_turn=False):
+            self.release()
+
+    def release(self) -> None:
+        batch, self._batch = self._batch, []
+        if self._session.take_output() == PLACEHOLDER:
+            for each in batch:
+                self._send(*each)
+        if self._next:
+            self.engine.time.call_later(0, self._hold)
