@@ -72,7 +72,7 @@ pending xpending
 set spop(count) smembers sinter sunion sdiff
 page-of-cluster clusterscan
 page bless|scan sscan scan hscan(novalues) zscan(noscores)
-page-of-fields hscan
+page-of-fields hscan phscan
 page-of-scores zscan
 popped? lmpop blmpop
 popped-scored? zmpop bzmpop
@@ -82,7 +82,7 @@ int-pair time
 float? zadd(incr) zscore geodist
 float incrbyfloat hincrbyfloat zincrby
 floats zmscore
-mapping config|get hgetall
+mapping config|get hgetall phgetall
 mapping-int pubsub|numsub pubsub|shardnumsub
 mapping-any? acl|getuser
 mapping-any arinfo client|trackinginfo command|docs function|stats latency|histogram memory|stats xinfo|stream lcs(idx)
@@ -120,19 +120,20 @@ texts-or-none blmovem lpop(count) rpop(count) blpop brpop
 text acl|genpass acl|whoami client|info client|list cluster|info cluster|myid cluster|myshardid cluster|nodes echo
  function|dump function|load getrange info latency|graph lcs lolwut memory|doctor memory|malloc-stats ping script|load
  script|show substr
-text? arget digest client|getname dump get getdel getex getset hget lindex lmove blmove brpoplpush rpoplpush lpop rpop
+text? phset phmset
+ arget digest client|getname dump get getdel getex getset hget lindex lmove blmove brpoplpush rpoplpush lpop rpop
  object|encoding randomkey set spop srandmember xadd hrandfield zrandmember
 texts lmovem acl|cat acl|help acl|list acl|users client|help cluster|getkeysinslot cluster|help cluster|replicas
  cluster|slaves commandlog|help command|getkeys command|help command|list config|help function|help geosearch hkeys
  hvals keys latency|help lrange memory|help module|help object|help pubsub|channels pubsub|help pubsub|shardchannels
  script|help slowlog|help xgroup|help xinfo|help zdiff zinter zrange zrangebylex zrangebyscore zrevrange
  zrevrangebylex zrevrangebyscore zunion
-texts? argetrange arlastitems armget geohash hgetdel hgetex hmget mget sort sort_ro
-list argrep arscan increx rm
+texts? phget phmget argetrange arlastitems armget geohash hgetdel hgetex hmget mget sort sort_ro
+list argrep arscan increx rm phpathscan phprefixes
  cluster|slot-stats cluster|slots command command|getkeysandflags command|info commandlog|get georadius
  georadius_ro georadiusbymember georadiusbymember_ro latency|history latency|latest role slowlog|get
 status xcfgset xidmprecord trimslots hotkeys|start hotkeys|reset backup|start backup|seal backup|abort backup|cleanup
-int xnack
+int xnack phdel phpathcount phpathdel phpathexists
 ints xackdel xdelex
 any cluster|migration hotkeys|stop hotkeys|get backup|status
 any arop bzmove zmove zmovemember debug eval eval_ro evalsha evalsha_ro fcall fcall_ro pfdebug

@@ -15,7 +15,7 @@ from miniredis.cluster.migration import moving
 from miniredis.commands import server
 from miniredis.commands.arrays import array_search, arrays
 from miniredis.commands.declaration import CommandGroup
-from miniredis.commands.hashes import hash_expiry, hash_getex, hash_import, hashes
+from miniredis.commands.hashes import hash_expiry, hash_getex, hash_import, hashes, path_hashes
 from miniredis.commands.keys import bless, expiry, generic, objects, scan, serialization, sort
 from miniredis.commands.lists import list_blocking, list_moves, list_pops, lists
 from miniredis.commands.sets import set_algebra, set_expiry, sets
@@ -124,6 +124,7 @@ COMMAND_GROUPS: Final[list[CommandGroup]] = [
     hot_key_commands.group,
     hashes.group,
     hash_expiry.group,
+    path_hashes.group,
     hash_getex.group,
     hash_import.group,
     sets.group,

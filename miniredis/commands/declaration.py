@@ -111,6 +111,7 @@ CATEGORIES: Final[list[str]] = [
     "connection",
     "transaction",
     "scripting",
+    "pathhash",
 ]
 GROUP_CATEGORIES: Final[dict[str, str]] = {
     "generic": "keyspace",
@@ -127,6 +128,7 @@ GROUP_CATEGORIES: Final[dict[str, str]] = {
     "transactions": "transaction",
     "scripting": "scripting",
     "array": "array",
+    "pathhash": "pathhash",
 }
 MAX_ARITY: Final = 1 << 30
 #: The same limit as in Redis.

@@ -161,7 +161,7 @@ SNAPSHOTS: Final = Group(
         ),
         Directive(
             "rdb-format",
-            Choice([b"auto", b"redis-7.0", b"redis-7.2", b"redis-7.4", b"redis-8", b"valkey-9"]),
+            Choice([b"auto", b"redis-7.0", b"redis-7.2", b"redis-7.4", b"redis-8", b"valkey-9", b"valkey-9.2"]),
             "auto",
             "Which server's format RDB files and DUMP use; auto: the oldest Redis format that can hold the data.",
             "own",

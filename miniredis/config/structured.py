@@ -36,6 +36,7 @@ EVENT_BITS: Final = {
     b"t": 1024,
     b"d": 8192,
     b"a": 1 << 18,
+    b"p": 1 << 23,
     b"n": 16384,
     b"o": 1 << 15,
     b"c": 1 << 16,
@@ -51,6 +52,8 @@ EVENT_BITS: Final = {
 NOT_BY_DEFAULT: Final = (b"n", b"o", b"c")
 #: "A": all events but key misses, new keys and overwritten keys.
 ALL_EVENTS: Final = 4 | 8 | 16 | 32 | 64 | 128 | 256 | 512 | 1024 | 8192 | 1 << 18
+#: "A" includes path hashes too, but Redis's letters are shown as "A" without them.
+PATH_HASH_EVENTS: Final = 1 << 23
 
 #: Classes of clients in client-output-buffer-limit, in the order of their limits.
 CLIENT_CLASSES: Final = (b"normal", b"slave", b"pubsub")
@@ -64,7 +67,7 @@ def parse_events(text: bytes) -> int | None:
     for at in range(len(text)):
         letter = text[at : at + 1]
         if letter == b"A":
-            bits |= ALL_EVENTS
+            bits |= ALL_EVENTS | PATH_HASH_EVENTS
         elif letter in EVENT_BITS:
             bits |= EVENT_BITS[letter]
         else:
@@ -79,7 +82,7 @@ def render_events(bits: int) -> bytes:
     if every:
         shown = b"A"
     for letter, bit in EVENT_BITS.items():
-        if bits & bit and not (every and (bit & ALL_EVENTS or letter in NOT_BY_DEFAULT)):
+        if bits & bit and not (every and (bit & (ALL_EVENTS | PATH_HASH_EVENTS) or letter in NOT_BY_DEFAULT)):
             shown += letter
     return shown
 

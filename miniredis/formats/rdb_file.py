@@ -354,7 +354,7 @@ class RdbWriter:
         self._sink: RdbSink = RdbSink(compress)
         self._checksum: bool = checksum
         self._crc: int = 0
-        self._sink.write_bytes((b"VALKEY%03d" if version == VALKEY_RDB_VERSION else b"REDIS%04d") % version)
+        self._sink.write_bytes((b"VALKEY%03d" if version >= VALKEY_RDB_VERSION else b"REDIS%04d") % version)
 
     def size(self) -> int:
         """The approximate number of bytes written but not taken yet."""

@@ -20,6 +20,7 @@ NEWEST_VALKEY_RDB_VERSION: Final = 81
 
 FIRST_REDIS_7_2_CODE: Final = 20
 FIRST_FIELD_EXPIRY_CODE: Final = 22
+PATH_HASH_CODE: Final = 23  # in Valkey 9.2
 FIRST_REDIS_8_6_CODE: Final = 26
 FIRST_REDIS_8_8_CODE: Final = 27
 FIRST_REDIS_8_10_CODE: Final = 29
@@ -33,13 +34,13 @@ FORMS: Final[dict[bytes, int]] = {
     b"redis-7.4": FIELD_EXPIRY_RDB_VERSION,
     b"redis-8": FIELD_EXPIRY_RDB_VERSION,
     b"valkey-9": VALKEY_RDB_VERSION,
+    b"valkey-9.2": NEWEST_VALKEY_RDB_VERSION,
 }
 
 #: Types that other servers write and this one cannot load.
 _REDIS_TYPES: Final[dict[int, str]] = {
     6: "a module's value of a Redis 4.0 pre-release",
 }
-_VALKEY_TYPES: Final[dict[int, str]] = {23: "a hash of paths (Valkey 9.2)"}
 
 
 def is_known_version(version: int, tries_newer: bool) -> bool:
@@ -67,7 +68,7 @@ def rdb_version_of(code: int) -> int:
 def can_hold(version: int, code: int) -> bool:
     """Whether data of this version can contain values of this type."""
     if version >= VALKEY_RDB_VERSION:
-        return code <= FIRST_FIELD_EXPIRY_CODE
+        return code <= (PATH_HASH_CODE if version >= NEWEST_VALKEY_RDB_VERSION else FIRST_FIELD_EXPIRY_CODE)
     return rdb_version_of(code) <= version
 
 
@@ -81,6 +82,5 @@ def server_name(version: int) -> str:
 
 def describe_type(code: int, version: int) -> str:
     """Describe a type that this server cannot load, for messages."""
-    types = _VALKEY_TYPES if version >= VALKEY_RDB_VERSION else _REDIS_TYPES
-    what = types.get(code, "")
+    what = _REDIS_TYPES.get(code, "") if version < VALKEY_RDB_VERSION else ""
     return f"unknown value type {code}, {what}" if what else f"unknown value type {code}"

@@ -267,6 +267,8 @@ class ValueRegistry:
         self.limits: EncodingLimits = EncodingLimits()
         self._by_class: dict[type, ValueCodec] = {}
         self._by_code: dict[int, ValueCodec] = {}
+        #: For the type codes that mean something else in Valkey than in Redis.
+        self._by_valkey_code: dict[int, ValueCodec] = {}
         self._modules: dict[int, ValueCodec] = {}
         #: Imports the built-in module that registers the type with this name; None if there are no built-in modules.
         self.import_type: Callable[[str], None] | None = None
@@ -291,6 +293,11 @@ class ValueRegistry:
                 self._newer[each] = 0
         for code in codec.codes():
             self._by_code[code] = codec
+
+    def register_of_valkey(self, codec: ValueCodec, value_class: type, code: int) -> None:
+        """Register a type that only Valkey has; for other servers its codec saves a type of theirs."""
+        self._by_class[value_class] = codec
+        self._by_valkey_code[code] = codec
 
     def register_aux(self, aux: ModuleAux) -> None:
         """Register data that a module stores outside the keys.  Raises ValueError for an invalid name."""
@@ -365,6 +372,8 @@ class ValueRegistry:
         if code == TYPE_MODULE_2:
             return _ModuleLoader(self, version)
         codec = self._by_code.get(code)
+        if version >= VALKEY_RDB_VERSION:
+            codec = self._by_valkey_code.get(code, codec)
         if codec is None or (version >= VALKEY_RDB_VERSION and not can_hold(version, code)):
             raise FormatError(describe_type(code, version))
         return codec.load(code, version)

@@ -33,6 +33,7 @@ NOTIFY_NEW: Final = 16384  # n
 NOTIFY_OVERWRITTEN: Final = 1 << 15  # o
 NOTIFY_TYPE_CHANGED: Final = 1 << 16  # c
 NOTIFY_ARRAY: Final = 1 << 18  # a
+NOTIFY_PATH_HASH: Final = 1 << 23  # p
 # Channels about fields of hashes.
 NOTIFY_FIELDS_OF_KEY: Final = 1 << 19  # S
 NOTIFY_FIELDS_OF_EVENT: Final = 1 << 20  # T
@@ -40,7 +41,9 @@ NOTIFY_FIELD: Final = 1 << 21  # I
 NOTIFY_FIELDS_OF_BOTH: Final = 1 << 22  # V
 NOTIFY_FIELDS: Final = 15 << 19  # any of these four
 #: The classes of values that no search index contains.
-NOT_DOCUMENTS: Final = NOTIFY_STRING | NOTIFY_LIST | NOTIFY_SET | NOTIFY_ZSET | NOTIFY_STREAM | NOTIFY_ARRAY
+NOT_DOCUMENTS: Final = (
+    NOTIFY_STRING | NOTIFY_LIST | NOTIFY_SET | NOTIFY_ZSET | NOTIFY_STREAM | NOTIFY_ARRAY | NOTIFY_PATH_HASH
+)
 
 #: This event wakes the consumers that are blocked on the group, although the key does not count as modified.
 GROUP_DESTROYED: Final = b"xgroup-destroy"

@@ -157,8 +157,8 @@ def test_compressed_bitmaps_and_rate_limiters_are_loaded():
 
 
 def test_valkey_files_use_the_type_codes_of_valkey():
-    with pytest.raises(FormatError, match="a hash of paths"):
-        load(b"\x17" + text(b"h"), b"VALKEY081")
+    with pytest.raises(FormatError, match="unknown value type 24"):
+        load(b"\x18" + text(b"h"), b"VALKEY081")
     with pytest.raises(FormatError, match="unknown item 242"):
         load(b"\xf2", b"VALKEY081")
 

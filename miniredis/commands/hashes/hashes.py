@@ -8,6 +8,7 @@ from miniredis.commands.arguments import INT64_MAX, INT64_MIN, parse_int
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.commands.hashes.hash_lookup import read_hash, shrink_hash, store_hash, write_hash
+from miniredis.commands.hashes.path_hashes import change_flat
 from miniredis.commands.key_specs import CHANGE_KEY, DELETE_KEY, INSERT_KEY, READ_KEY, TEST_KEY, UPDATE_KEY
 from miniredis.commands.random_replies import drawn_items, drawn_pairs, is_endless
 from miniredis.commands.scanning import ScanOptions, parse_cursor, scan_reply
@@ -15,6 +16,7 @@ from miniredis.datatypes.field_expiry import NO_EXPIRY
 from miniredis.datatypes.hashes import HashValue
 from miniredis.keyspace.effects import NOTIFY_HASH
 from miniredis.resp.errors import (
+    ReplyError,
     hash_value_not_a_float,
     hash_value_not_an_integer,
     increment_not_finite,
@@ -38,7 +40,10 @@ def _set_fields(ctx: Context, argv: list[bytes], name: bytes) -> int:
     if count % 2 == 1:
         raise wrong_number_of_arguments(name)
     key = argv[1]
-    value = write_hash(ctx, key)
+    try:
+        value = write_hash(ctx, key)
+    except ReplyError:
+        return change_flat(ctx, argv, sets=True)
     is_new = value is None
     if value is None:
         value = HashValue(ctx.keyspace.limits)
@@ -248,7 +253,10 @@ def hstrlen(ctx: Context, argv: list[bytes]) -> object:
 )
 def hdel(ctx: Context, argv: list[bytes]) -> object:
     key = argv[1]
-    value = write_hash(ctx, key)
+    try:
+        value = write_hash(ctx, key)
+    except ReplyError:
+        return change_flat(ctx, argv, sets=False)
     if value is None:
         return 0
     names_fields = ctx.effects.names_fields

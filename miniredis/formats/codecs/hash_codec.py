@@ -6,6 +6,7 @@ from typing import Final
 
 from miniredis.datatypes.hashes import HashValue
 from miniredis.datatypes.limits import EncodingLimits
+from miniredis.formats.codecs import path_hash_codec
 from miniredis.formats.compact.listpack import ListpackReader, encode
 from miniredis.formats.compact.packed import PackedReader
 from miniredis.formats.compact.ziplist import ZiplistReader
@@ -103,6 +104,12 @@ class HashCodec(ValueCodec):
             sink.write_string(items[index])
             sink.write_string(items[index + 1])
             sink.write_milliseconds(expiries.get(items[index], -1))
+
+    def extended(self, value: object, extension: bytes) -> object:
+        assert isinstance(value, HashValue)
+        if extension != path_hash_codec.EXTENSION:
+            return super().extended(value, extension)
+        return path_hash_codec.from_flat(value, self._limits)
 
     def load(self, code: int, version: int) -> ValueLoader:
         if code == TYPE_VALKEY_EXPIRY and version >= VALKEY_RDB_VERSION:

@@ -1,4 +1,4 @@
-"""Real servers have no expiry for members of sorted sets: they must take our data with it, and skip the expiry."""
+"""Real servers have no expiry for members of sorted sets and no path hashes: they must take what they can hold."""
 
 from __future__ import annotations
 
@@ -58,3 +58,13 @@ def test_a_real_server_loads_the_snapshot(real) -> None:
     Path(folder, name).write_bytes(b"".join(iter(writer.step, b"")))
     assert real(b"DEBUG", b"RELOAD", b"NOSAVE") == b"+OK\r\n"
     assert real(b"ZRANGE", b"z", b"0", b"-1") == MEMBERS
+
+
+def test_a_real_server_keeps_a_path_hash_as_a_flat_hash(real) -> None:
+    server = CommandServer()
+    witness = Witness(server)
+    for command in ("PHSET r app FIELDS 2 a 1 b 2", "PHSET r api FIELDS 1 a 3", "PHPATHDEL r app"):
+        server.client().run(command)
+    for argv in witness.commands():
+        assert not real(*argv).startswith(b"-")
+    assert real(b"HGETALL", b"r") == b"*2\r\n$6\r\n3:apia\r\n$1\r\n3\r\n"
