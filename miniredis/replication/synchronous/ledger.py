@@ -6,6 +6,7 @@ The state file has lines like those of redis.conf, and is written only at a chan
     name 10.0.0.2:6379                    its own name there
     promised 402653184                    it acknowledges to no primary of an earlier term
     roster 402653184,2,1,+10.0.0.1:6379   the members, see members.py
+    former 10.0.0.3:6379                  servers that were members; one may come back without its data
     logged 402653184:5120                 see below; or `stopped`, or neither
 
 A server is a *witness* if it has everything that it ever acknowledged.  After a restart it must prove that: its data
@@ -28,6 +29,8 @@ from miniredis.replication.synchronous.members import Roster, is_name, parse_ros
 from miniredis.replication.synchronous.terms import Position, parse_position, position_of
 
 DAMAGED: Final = "The state file of min-sync-replicas is damaged; without it this server would join as a new one."
+#: So many former members are remembered.
+MAX_FORMER: Final = 64
 
 
 class Ledger:
@@ -41,6 +44,7 @@ class Ledger:
         self.name = b""
         self.promised = 0
         self.roster: Roster | None = None
+        self.former: list[bytes] = []
         #: A position that our data has reached; None if we are no witness.
         self._known: Position | None = None
         self._logged: Position | None = None
@@ -99,6 +103,7 @@ class Ledger:
     def join(self, group: int, term: int) -> None:
         """Enter a group, or none for 0, without any of its data."""
         self.group, self.promised, self.roster = group, term, None
+        self.former = []
         self._known = self._logged = self._marked = None
         self._marked_at = (None, -1, 0)
 
@@ -109,6 +114,8 @@ class Ledger:
     def learn(self, roster: Roster) -> bool:
         """Adopt a roster if it is newer than ours."""
         if self.roster is None or roster.version > self.roster.version:
+            before = [*self.former, *sorted(self.roster.members if self.roster else ())]
+            self.former = [name for name in before if name not in roster.members][-MAX_FORMER:]
             self.roster = roster
         return self.save()
 
@@ -120,6 +127,7 @@ class Ledger:
             (b"name", self.name),
             (b"promised", b"%d" % self.promised),
             (b"roster", self.roster.encode() if self.roster else b""),
+            (b"former", b",".join(self.former)),
             (b"logged", self._logged.encode() if self._logged else b""),
             (b"stopped", self._stopped.encode() if self._stopped else b""),
         ]
@@ -146,6 +154,7 @@ class Ledger:
         except (KeyError, ValueError):
             raise ValueError(DAMAGED) from None
         self.name = values.get(b"name", b"")
+        self.former = [name for name in values.get(b"former", b"").split(b",") if name]
         self.roster = parse_roster(values.get(b"roster", b""))
         if (b"roster" in values and self.roster is None) or (self.name and not is_name(self.name)):
             raise ValueError(DAMAGED)

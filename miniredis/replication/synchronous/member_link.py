@@ -2,7 +2,7 @@
 
 In the handshake it states its *claim*, as a capability that other primaries ignore:
 
-    REPLCONF capa sync:GROUP:PROMISED:PURPOSE     purpose: member (the primary is in its roster), new, or fetch
+    REPLCONF capa sync:GROUP:PROMISED:PURPOSE     purpose: member (it knows the primary as one), new, or fetch
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ _CLAIM: Final = re.compile(rb"sync:([0-9a-f]{6}):([0-9]{1,16}):(member|new|fetch
 class Claim:
     group: int
     promised: int
-    #: Whether the server that it connects to is in its roster.
+    #: Whether the server that it connects to is or was in its roster.
     knows_us: bool
     #: Whether it is a candidate that fetches the data of a witness.
     is_fetching: bool
@@ -60,7 +60,9 @@ class MemberLink(LinkGuard):
     def capability(self, peer: bytes, local: bytes) -> bytes:
         ledger, link = self.ledger, self.link
         names = {name_of(link.host.encode(), link.port), name_of(host_in(peer), link.port)}
-        self._knows_primary = ledger.roster is not None and bool(names & ledger.roster.members)
+        # In a cluster, a node that has left the shard may well be the primary of another one by now.
+        former = [] if self.engine.config.flag("cluster-enabled") else ledger.former
+        self._knows_primary = ledger.roster is not None and bool(names & {*ledger.roster.members, *former})
         name = own_name(self.engine.config, local)
         if is_name(name):
             ledger.name = name

@@ -287,3 +287,16 @@ def test_a_replica_does_not_reveal_what_a_new_primary_has_inherited_but_not_comm
     primary, replica = restart(primary, Restart.CRASH), restart(replica, Restart.CRASH)
     world.run_until(replica.is_in_step)
     assert Client(replica).call("GET k").startswith(b"-UNCONFIRMED")
+
+
+def test_a_former_member_without_its_disk_does_not_empty_the_group(world: World):
+    old, new, replica = formed(world, 3, repl_timeout="2", repl_ping_replica_period="1")
+    Client(old).call("SET k v")
+    files = old.end(Restart.WIPE)
+    Client(new).call("REPLICAOF NO ONE")
+    replica.follow(new)
+    world.run_until(lambda: "7001" not in replica.info("sync_members"))
+    old = Server(world, 7001, files, old.options)
+    for each in (new, replica):
+        restart(each, Restart.STOP).follow(old)
+    assert read_when_leading(old) == VALUE
