@@ -57,7 +57,7 @@ from miniredis.resp.errors import (
     transaction_refused,
     wrong_number_of_arguments,
 )
-from miniredis.resp.replies import EncodedItems, MapReply, NullArray, Preencoded, SetReply
+from miniredis.resp.replies import EncodedItems, MapReply, NullArray, Preencoded, SetReply, Verbatim
 
 #: Upper limit for the bytes that a bulk string's header and line end add.
 HEADER_BYTES: Final = 24
@@ -261,7 +261,7 @@ class Engine(Replying):
                 self._append_and_log(session, argv, reply)
             elif isinstance(reply, int):
                 append_integer(out, reply)
-            elif isinstance(reply, (EncodedItems, MapReply, SetReply, NullArray)) or isinstance(reply, float):  # noqa: SIM101
+            elif isinstance(reply, (EncodedItems, MapReply, SetReply, NullArray, Verbatim)) or isinstance(reply, float):  # noqa: SIM101
                 self._append_and_log(session, argv, reply)
             elif isinstance(reply, Deferred):  # isinstance() on Deferred is slow, so it comes after the common types
                 self._hold(session, argv, reply)
@@ -350,8 +350,7 @@ class Engine(Replying):
                 # expired key must still be recorded.
                 self.tracking.remember(session, command, argv)
         if effects.memory is not None:
-            self.keyspace.settle_memory()
-            session.context.db.recount_tables()
+            self.keyspace.settle_memory(session.context.db)
         return reply
 
     def call_queued(self, session: Session, queued: QueuedCommand) -> object:

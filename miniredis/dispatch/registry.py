@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator
 
 from miniredis.commands.declaration import MODULE, Command, CommandGroup
+from miniredis.resp.bytework import share_name
 from miniredis.resp.errors import ReplyError, unknown_command, unknown_subcommand
 
 
@@ -65,8 +66,7 @@ class CommandTable:
         if command is None and name in self._uncalled:
             command = own_copy(self._uncalled.pop(name))
             self.commands[command.name] = command
-            self.by_name[name] = command
-            self.by_name[name.upper()] = command
+            self._enter(name, command)
         return command
 
     def take_rest(self, whole: CommandTable) -> None:
@@ -94,8 +94,11 @@ class CommandTable:
             command.finish()
         self._number(command)
         self.commands[command.name] = command
-        self.by_name[command.name] = command
-        self.by_name[command.name.upper()] = command
+        self._enter(command.name, command)
+
+    def _enter(self, name: bytes, command: Command) -> None:
+        self.by_name[share_name(name)] = command
+        self.by_name[share_name(name.upper())] = command
 
     def add_module_command(self, declared: Command, module: bytes) -> None:
         """Add a copy of a module's command or subcommand.
@@ -139,8 +142,7 @@ class CommandTable:
             return True
         self._remove_names(command)
         if new:
-            self.by_name[new.lower()] = command
-            self.by_name[new.upper()] = command
+            self._enter(new.lower(), command)
         else:
             del self.commands[old.lower()]
         return True

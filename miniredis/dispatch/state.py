@@ -285,10 +285,10 @@ class ServerState(Server):
     def total_commands(self) -> int:
         """Commands run since the start or CONFIG RESETSTAT."""
         total = self.counters.commands
-        for command in self.commands.commands.values():
+        for command in list(self.commands.commands.values()):  # compiled code reads a list several times as fast
             total += command.calls
             if command.subcommands is not None:
-                for subcommand in command.subcommands.values():
+                for subcommand in list(command.subcommands.values()):
                     total += subcommand.calls
         return total
 
@@ -336,7 +336,7 @@ class ServerState(Server):
         """`used_memory` in constant time, for use while maxmemory is set."""
         memory = self.keyspace.memory
         if memory.resized_key is not None:
-            self.keyspace.settle_memory()
+            self.keyspace.settle_memory(self.keyspace.databases[0])
         return EMPTY_BYTES + memory.used + memory.tables + self.client_memory.total + memory.reported()
 
     def used_memory(self) -> int:

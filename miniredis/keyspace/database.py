@@ -392,11 +392,10 @@ class Database:
         self.memory.note_resized(self.index, key)
 
     def recount_key(self, key: bytes) -> None:
-        """Count the present size of a key's value, if it has one, and of the tables beside the keys."""
+        """Count the present size of a key's value, if it has one."""
         value = self.table.peek(key)
         if value is not None and not isinstance(value, bytes) and isinstance(value, Value):
             self.recount(value)
-        self.recount_tables()
 
     def recount_tables(self) -> None:
         """Count the present size of the tables beside the keys."""

@@ -1,25 +1,29 @@
 """Eviction: deletes keys when memory is short, chosen by `maxmemory-policy`.
 
 LRU, LRM, LFU and TTL are approximated as in Redis: each call samples a few keys of each database, keeps the best
-candidates in a pool, and evicts the best one.
+candidates in a pool, and evicts the best one.  In a large keyspace, the samples for several calls are drawn at once, so
+that their waits for memory overlap.
 """
 
 from __future__ import annotations
 
 from typing import Final, cast
 
-from mypy_extensions import mypyc_attr
+from mypy_extensions import i64, mypyc_attr
 
 from miniredis.datatypes.table import Table
 from miniredis.keyspace.database import Database
 from miniredis.keyspace.keyspace import Keyspace
 
 POOL: Final = 16
+#: From so many candidates in a database on, one sample serves so many evictions.
+BATCHED_FROM: Final = 1000
+BATCH: Final = 4
 #: Draws before giving up, when most keys are exempt from eviction.
 DRAWS: Final = 32
 
 
-@mypyc_attr(acyclic=True)
+@mypyc_attr(acyclic=True, free_list_len=1)
 class Candidate:
     """A key that may be evicted; the highest score is evicted first."""
 
@@ -45,6 +49,7 @@ class Eviction:
         self._is_random = False
         self.samples: int = 5
         self._pool: list[Candidate] = []
+        self._served: int = 0  # evictions that the last sample still serves
         self._next_database: int = 0
 
     @property
@@ -54,6 +59,8 @@ class Eviction:
 
     @policy.setter
     def policy(self, policy: bytes) -> None:
+        if policy != self._policy:
+            self._pool = []  # its scores have another meaning
         self._policy = policy
         self._takes_all_keys = policy.startswith(b"allkeys-")
         self._is_random = policy.endswith(b"-random")
@@ -91,20 +98,35 @@ class Eviction:
         return None
 
     def _best_key(self) -> Candidate | None:
-        self._fill_pool()
+        self._served -= 1
+        best = self._take_best() if self._served > 0 else None
+        for _ in range(2):  # a pool full of outdated candidates may turn away the first sample
+            if best is None:
+                self._fill_pool()
+                best = self._take_best()
+        return best
+
+    def _take_best(self) -> Candidate | None:
         while self._pool:
             best = self._pool.pop()
-            # A key sampled earlier may be deleted by now, or no longer covered by the policy.
+            # A key sampled earlier may be deleted by now, no longer covered by the policy, or used again.
             database = self.keyspace.databases[best.db_index]
-            if self._candidates(database).contains(best.key) and not _is_kept(database, best.key):
+            if not self._candidates(database).contains(best.key) or _is_kept(database, best.key):
+                continue
+            if self._score(database, self._scored(database).peek(best.key)) >= best.score:
                 return best
         return None
 
     def _fill_pool(self) -> None:
+        largest = 0
+        for database in self.keyspace.databases:
+            largest = max(largest, self._candidates(database).size())
+        self._served = BATCH if largest >= BATCHED_FROM else 1
+        count = self.samples * self._served
         for database in self.keyspace.databases:
             size = self._candidates(database).size()
-            if size > self.samples:
-                self._sample(database, self.samples)
+            if size > count:
+                self._sample(database, count)
             elif size > 0:
                 self._offer_all(database)
 
@@ -144,21 +166,23 @@ class Eviction:
         return 0 if database.access is None else database.access.coldness_of(record)
 
     def _offer(self, score: int, db_index: int, key: bytes) -> None:
-        """Insert into the pool, which is sorted with the best last and has no duplicates."""
+        """Insert into the pool, which is sorted with the best last, unless it has the key with this score."""
         pool = self._pool
-        if len(pool) >= POOL and score < pool[0].score:
+        if len(pool) >= POOL and score <= pool[0].score:
             return
-        place = 0
-        for known in pool:
-            if known.key == key and known.db_index == db_index:
+        place: i64 = 0
+        end: i64 = len(pool)
+        while place < end:
+            middle = (place + end) >> 1
+            if pool[middle].score <= score:
+                place = middle + 1
+            else:
+                end = middle
+        tied = place - 1
+        while tied >= 0 and pool[tied].score == score:
+            if pool[tied].key == key and pool[tied].db_index == db_index:
                 return
-            if known.score <= score:
-                place += 1
-        if len(pool) < POOL:
-            pool.insert(place, Candidate(score, db_index, key))
-            return
-        reused = pool[0]
-        reused.score, reused.db_index, reused.key = score, db_index, key
-        for at in range(1, place):
-            pool[at - 1] = pool[at]
-        pool[place - 1] = reused
+            tied -= 1
+        pool.insert(place, Candidate(score, db_index, key))
+        if len(pool) > POOL:
+            del pool[0]

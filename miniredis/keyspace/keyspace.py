@@ -119,18 +119,25 @@ class Keyspace:
             self._unused_since_ms = self.clock.now_ms
         return self._unused_since_ms
 
-    def settle_memory(self) -> None:
-        """Count the values that may have changed in place since the last call."""
+    def settle_memory(self, used: Database) -> None:
+        """Count the values that may have changed in place, and the side tables of their databases and of `used`."""
+        used.recount_tables()
         memory = self.memory
         first = memory.resized_key
         if first is None:
             return
         memory.resized_key = None
-        self.databases[memory.resized_index].recount_key(first)
+        self._recount(memory.resized_index, first, used)
         if len(memory.unsettled) > 0:
             unsettled, memory.unsettled = memory.unsettled, {}
             for index, key in unsettled:
-                self.databases[index].recount_key(key)
+                self._recount(index, key, used)
+
+    def _recount(self, index: int, key: bytes, used: Database) -> None:
+        database = self.databases[index]
+        database.recount_key(key)
+        if database is not used:
+            database.recount_tables()
 
     def count_memory(self, active: bool) -> None:
         """Start or stop counting the bytes that maxmemory limits."""

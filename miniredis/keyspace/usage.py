@@ -78,9 +78,7 @@ class KeyUsage:
 
     def idle_ms(self, key: bytes) -> int:
         """Milliseconds since the last use; with counters, whole minutes."""
-        return self._idle_ms_of(self.records.get(key))
-
-    def _idle_ms_of(self, record: object) -> int:
+        record = self.records.get(key)
         if not isinstance(record, int):
             return max(self.clock.now_ms - self.since_ms, 0)
         return max(self.clock.now_ms - (record // 256 * 60000 if self.counts else record), 0)
@@ -91,7 +89,9 @@ class KeyUsage:
 
     def coldness_of(self, record: object) -> int:
         """The rank of a key with this record, or with None, for eviction: the highest goes first."""
-        return LFU_LIMIT - self._counter_of(record) if self.counts else self._idle_ms_of(record)
+        if self.counts:
+            return LFU_LIMIT - self._counter_of(record)
+        return -record if isinstance(record, int) else -self.since_ms
 
     def _counter_of(self, record: object) -> int:
         if not isinstance(record, int):

@@ -115,7 +115,7 @@ class LoadedModules(ModuleServers):
         self._built_in = list(self.unused.values())
         self._list_modules()
         engine.parts.add(self)
-        engine.info_sources.setdefault(b"modules", []).append(self._info_fields)
+        engine.info_sources.setdefault(b"modules", []).append(lambda: self._info_fields)
 
     def load_configured(self) -> None:
         """Load the modules of the `loadmodule` lines in the configuration.  Raises `ConfigError`."""
@@ -369,14 +369,12 @@ class LoadedModules(ModuleServers):
         return found
 
     def _list_modules(self) -> None:
-        """Build the module list that MODULE LIST and HELLO reply, once after each change."""
+        """Build the module list that MODULE LIST, HELLO and INFO reply, once after each change."""
         self.engine.module_list = [
             MapReply([b"name", name, b"ver", version, b"path", path.encode(), b"args", list[object](arguments)])
             for name, version, path, _, arguments in self._modules()
         ]
-
-    def _info_fields(self) -> list[tuple[str, object]]:
-        return [
+        self._info_fields: list[tuple[str, object]] = [
             (
                 "module",
                 f"name={name.decode()},ver={version},api=1,filters=0,usedby=[],using=[],options=[],path={path},"

@@ -23,6 +23,11 @@ MAX_DEPTH: Final = 32
 SplitRequests = Callable[[bytes, int, int, int, list[list[bytes]]], int]
 
 
+def share_name_in_python(name: bytes) -> bytes:
+    """An equal name: in C the object that `split_requests` returns for this command, which a dict finds by identity."""
+    return name
+
+
 def make_room_in_python(size: int) -> bytes | bytearray:
     """Allocate the buffer for an argument: in C, bytes that nothing else sees until they are filled."""
     return bytearray(size)
@@ -148,6 +153,7 @@ def mark_of_key_in_python(marks: bytearray, key: bytes) -> int:
 #: Whether the C versions are in use.
 IS_NATIVE: Final = native_module("bytework") is not None
 split_requests: Final[SplitRequests | None] = from_native("bytework", "split_requests", None)
+share_name: Final[Callable[[bytes], bytes]] = from_native("bytework", "share_name", share_name_in_python)
 make_room: Final[Callable[[int], bytes | bytearray]] = from_native("bytework", "make_room", make_room_in_python)
 fill: Final[Callable[[bytes | bytearray, int, bytes, int, int], None]] = from_native("bytework", "fill", fill_in_python)
 encode_plain: Final[Callable[[object, int], bytes | None]] = from_native(

@@ -199,12 +199,18 @@ def encode_reply(reply: object, resp: int) -> bytes:
     return b"".join(out)
 
 
+def _digit_count(number: int) -> int:
+    if number < 100:
+        return 1 if number < 10 else 2
+    return len(str(number))
+
+
 def command_size(argv: list[bytes]) -> int:
     """The length of what `encode_command` returns."""
-    size = 3 + len(str(len(argv)))
+    size = 3 + _digit_count(len(argv))
     for argument in argv:
         length = len(argument)
-        size += 5 + len(str(length)) + length
+        size += 5 + _digit_count(length) + length
     return size
 
 

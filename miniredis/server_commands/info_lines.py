@@ -18,14 +18,9 @@ UNSAFE_IN_NAME: Final = re.compile(f"[{_BREAKS}:#]")
 UNSAFE_IN_VALUE: Final = re.compile(f"[{_BREAKS}]")
 
 
-def fixed(number: float, places: int) -> str:
-    """A number with so many decimals; for compiled code this is several times as fast as a format."""
-    scale = 100 if places == 2 else 10**places
-    exact = number * float(scale)
-    if not 0.0 <= exact < 1e9 or abs(exact - float(int(exact)) - 0.5) < 1e-6:  # the product may be rounded wrongly
-        return f"{number:.{places}f}"
-    scaled = int(exact + 0.5)
-    return f"{scaled // scale}.{str(scale + scaled % scale)[1:]}"
+def fixed_in_python(number: float, places: int) -> str:
+    """A number with 1 to 9 decimals."""
+    return f"{number:.{places}f}"
 
 
 def info_line(name: str, value: object) -> bytes:
@@ -45,6 +40,7 @@ def info_lines_in_python(fields: list[tuple[str, object]], safe_line: Callable[[
     return b"".join([safe_line(name, value) for name, value in fields])
 
 
+fixed: Final[Callable[[float, int], str]] = from_native("info_lines", "fixed", fixed_in_python)
 info_lines: Final[Callable[[list[tuple[str, object]], Callable[[str, object], bytes]], bytes]] = from_native(
     "info_lines", "info_lines", info_lines_in_python
 )

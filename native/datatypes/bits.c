@@ -391,7 +391,33 @@ greatest_registers(PyObject *module, PyObject *all)
     return greatest;
 }
 
+/* find_run(blob: bytearray, index: int) -> (offset of the run, of the one before it, its first register, its length) */
+static PyObject *
+find_run(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
+{
+    Py_ssize_t size, index, at = 16, before = -1, first = 0, run = 0;
+    const unsigned char *runs;
+    if (nargs != 2 || !PyByteArray_Check(args[0])) {
+        PyErr_SetString(PyExc_TypeError, "find_run(bytearray, index)");
+        return NULL;
+    }
+    index = PyLong_AsSsize_t(args[1]);
+    if (index == -1 && PyErr_Occurred())
+        return NULL;
+    runs = (const unsigned char *)PyByteArray_AS_STRING(args[0]); /* a zero byte follows the last */
+    for (size = PyByteArray_GET_SIZE(args[0]); at < size; first += run) {
+        const int opcode = runs[at], is_long = (opcode & 0xC0) == 0x40;
+        run = 1 + (is_long ? (opcode & 63) << 8 | runs[at + 1] : opcode & 0x80 ? opcode & 3 : opcode);
+        if (index < first + run)
+            break;
+        before = at;
+        at += 1 + is_long;
+    }
+    return Py_BuildValue("nnnn", at, before, first, run);
+}
+
 static PyMethodDef methods[] = {
+    {"find_run", (PyCFunction)(void (*)(void))find_run, METH_FASTCALL, NULL},
     {"raise_registers", (PyCFunction)(void (*)(void))raise_registers, METH_FASTCALL, NULL},
     {"hash64", (PyCFunction)(void (*)(void))hash64, METH_FASTCALL, NULL},
     {"hash32", (PyCFunction)(void (*)(void))hash32, METH_FASTCALL, NULL},

@@ -44,23 +44,29 @@ bits_of(double score)
     return score < 0 ? (uint64_t)(int64_t)score : (uint64_t)score;
 }
 
-/* within(members, scores, longitude, latitude, most_m) -> list of (distance, member, score) */
+/* within(members, scores, start, stop, longitude, latitude, most_m) -> list of (distance, member, score) */
 static PyObject *
 within(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
 {
     double longitude, latitude, most, cosine, reach, highest, widest;
-    Py_ssize_t index, count;
+    Py_ssize_t index, start, stop;
     PyObject *found;
-    if (nargs != 5 || !PyList_CheckExact(args[0]) || !PyList_CheckExact(args[1])
+    if (nargs != 7 || !PyList_CheckExact(args[0]) || !PyList_CheckExact(args[1])
         || PyList_GET_SIZE(args[0]) != PyList_GET_SIZE(args[1])) {
-        PyErr_SetString(PyExc_TypeError, "within(members, as many scores, longitude, latitude, most_m)");
+        PyErr_SetString(PyExc_TypeError, "within(members, as many scores, start, stop, longitude, latitude, most_m)");
         return NULL;
     }
-    longitude = PyFloat_AsDouble(args[2]) * RADIANS_PER_DEGREE;
-    latitude = PyFloat_AsDouble(args[3]) * RADIANS_PER_DEGREE;
-    most = PyFloat_AsDouble(args[4]);
+    start = PyLong_AsSsize_t(args[2]);
+    stop = PyLong_AsSsize_t(args[3]);
+    longitude = PyFloat_AsDouble(args[4]) * RADIANS_PER_DEGREE;
+    latitude = PyFloat_AsDouble(args[5]) * RADIANS_PER_DEGREE;
+    most = PyFloat_AsDouble(args[6]);
     if (PyErr_Occurred())
         return NULL;
+    if (start < 0 || stop > PyList_GET_SIZE(args[0])) {
+        PyErr_SetString(PyExc_IndexError, "the ranks are out of range");
+        return NULL;
+    }
     cosine = cos(latitude);
     /* The haversine of the greatest distance, rounded up: members beyond it need no square root and arcsine. */
     reach = most / (2 * EARTH_RADIUS_M);
@@ -69,9 +75,8 @@ within(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
     highest = reach < 1 ? 2 * asin(sqrt(reach)) * (1 + 1e-9) : 4.0;
     /* The same for the longitude, unless the circle is close to a pole. */
     widest = highest + fabs(latitude) < 1.5 ? asin(sin(highest) / cosine) * (1 + 1e-9) + 1e-12 : 7.0;
-    count = PyList_GET_SIZE(args[0]);
     found = PyList_New(0);
-    for (index = 0; found != NULL && index < count; index++) {
+    for (index = start; found != NULL && index < stop && index < PyList_GET_SIZE(args[0]); index++) {
         PyObject *member = PyList_GET_ITEM(args[0], index), *score = PyList_GET_ITEM(args[1], index), *item,
                  *number;
         double there, across, up, u, v, haversine, distance;

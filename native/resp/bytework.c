@@ -79,6 +79,20 @@ has_text(PyObject *bytes, const char *text, Py_ssize_t length)
 #define NAME_BITS 10
 #define LONGEST_NAME 24
 
+/* Each name of `share_name`, as key and value. */
+static PyObject *shared_names;
+
+/* share_name(name: bytes) -> bytes */
+static PyObject *
+share_name(PyObject *module, PyObject *name)
+{
+    if (!PyBytes_CheckExact(name)) {
+        PyErr_SetString(PyExc_TypeError, "share_name(name: bytes)");
+        return NULL;
+    }
+    return Py_XNewRef(PyDict_SetDefault(shared_names, name, name));
+}
+
 /* The name of a command, of two bytes or more.  Recent names are reused: they have their hash already. */
 static PyObject *
 read_name(const char *text, Py_ssize_t length)
@@ -88,10 +102,13 @@ read_name(const char *text, Py_ssize_t length)
     const uint32_t letters = (uint32_t)at[0] << 24 | at[1] << 16 | at[length / 2] << 8 | at[length - 1];
     PyObject **known = &names[(letters + (uint32_t)length * 32) * 0x9E3779B1u >> (32 - NAME_BITS)];
     if (!has_text(*known, text, length)) {
-        PyObject *name = PyBytes_FromStringAndSize(text, length);
+        PyObject *name = PyBytes_FromStringAndSize(text, length), *shared;
         if (name == NULL)
             return NULL;
-        Py_XSETREF(*known, name);
+        shared = PyDict_GetItem(shared_names, name);
+        Py_XDECREF(*known);
+        *known = Py_NewRef(shared == NULL ? name : shared);
+        Py_DECREF(name);
     }
     return Py_NewRef(*known);
 }
@@ -767,6 +784,7 @@ mark_of_key(PyObject *self, PyObject *const *args, Py_ssize_t count)
 
 static PyMethodDef methods[] = {
     {"split_requests", (PyCFunction)(void (*)(void))split_requests, METH_FASTCALL, NULL},
+    {"share_name", share_name, METH_O, NULL},
     {"make_room", make_room, METH_O, NULL},
     {"fill", (PyCFunction)(void (*)(void))fill, METH_FASTCALL, NULL},
     {"receive_into", (PyCFunction)(void (*)(void))receive_into, METH_FASTCALL, NULL},
@@ -790,5 +808,7 @@ PyMODINIT_FUNC
 PyInit__bytework(void)
 {
     fill_crc();
+    if (shared_names == NULL && (shared_names = PyDict_New()) == NULL)
+        return NULL;
     return PyModule_Create(&module);
 }

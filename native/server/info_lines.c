@@ -1,4 +1,4 @@
-/* Writes the lines of INFO.  miniredis/server_commands/info_lines.py has the same function in Python, documents it,
+/* Writes the lines of INFO.  miniredis/server_commands/info_lines.py has the same functions in Python, documents them,
  * and is used if this file was not compiled.  The tests compare both.
  *
  * Only integers and plain ASCII are written here; a function in Python makes any other field safe.
@@ -6,6 +6,7 @@
 
 #define PY_SSIZE_T_CLEAN
 #include <Python.h>
+#include <math.h>
 #include <string.h>
 
 #include "../common/digits.h"
@@ -20,23 +21,22 @@ typedef struct {
     Py_ssize_t size, room;
 } Lines;
 
-/* Append a text; 0 with an exception. */
-static inline int
-put(Lines *lines, const char *text, Py_ssize_t size)
+/* Add `size` bytes and return where to write them; NULL with an exception. */
+static inline char *
+extend(Lines *lines, Py_ssize_t size)
 {
     if (lines->room - lines->size <= size) {
-        const Py_ssize_t room = 2 * (lines->room + size) + 4096;
+        const Py_ssize_t room = 2 * (lines->room + size) + 256;
         char *data = PyMem_Realloc(lines->data, (size_t)room);
         if (data == NULL) {
             PyErr_NoMemory();
-            return 0;
+            return NULL;
         }
         lines->data = data;
         lines->room = room;
     }
-    memcpy(lines->data + lines->size, text, (size_t)size);
     lines->size += size;
-    return 1;
+    return lines->data + lines->size - size;
 }
 
 /* The bytes of `bytes` or of an ASCII `str`; 0 for any other object. */
@@ -99,25 +99,31 @@ read_plain_value(PyObject *object, char *digits, Text *value)
 static int
 put_field(Lines *lines, PyObject *field, PyObject *safe_line)
 {
-    char digits[INTEGER_TEXT];
+    char digits[INTEGER_TEXT], *to = NULL;
     Text name, value;
     PyObject *line;
-    int is_done;
     if (!PyTuple_CheckExact(field) || PyTuple_GET_SIZE(field) != 2 || !PyUnicode_Check(PyTuple_GET_ITEM(field, 0))) {
         PyErr_SetString(PyExc_TypeError, "a field must be a tuple of a name and a value");
         return 0;
     }
     if (read_text(PyTuple_GET_ITEM(field, 0), &name) && is_plain_name(name)
-        && read_plain_value(PyTuple_GET_ITEM(field, 1), digits, &value))
-        return put(lines, name.text, name.size) && put(lines, ":", 1) && put(lines, value.text, value.size)
-            && put(lines, "\r\n", 2);
+        && read_plain_value(PyTuple_GET_ITEM(field, 1), digits, &value)) {
+        to = extend(lines, name.size + value.size + 3);
+        if (to != NULL) {
+            memcpy(to, name.text, (size_t)name.size);
+            to[name.size] = ':';
+            memcpy(to + name.size + 1, value.text, (size_t)value.size);
+            memcpy(to + name.size + 1 + value.size, "\r\n", 2);
+        }
+        return to != NULL;
+    }
     Py_INCREF(field);
     line = PyObject_CallObject(safe_line, field);
     Py_DECREF(field);
-    is_done = line != NULL && PyBytes_AsString(line) != NULL
-           && put(lines, PyBytes_AS_STRING(line), PyBytes_GET_SIZE(line));
+    if (line != NULL && PyBytes_AsString(line) != NULL && (to = extend(lines, PyBytes_GET_SIZE(line))) != NULL)
+        memcpy(to, PyBytes_AS_STRING(line), (size_t)PyBytes_GET_SIZE(line));
     Py_XDECREF(line);
-    return is_done;
+    return to != NULL;
 }
 
 /* info_lines(fields: list[tuple[str, object]], safe_line: Callable[[str, object], bytes]) -> bytes */
@@ -139,7 +145,42 @@ info_lines(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
     return text;
 }
 
+/* fixed(number: float, places: int) -> str */
+static PyObject *
+fixed(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
+{
+    const double number = nargs == 2 ? PyFloat_AsDouble(args[0]) : 0;
+    const long places = nargs == 2 ? PyLong_AsLong(args[1]) : 0;
+    unsigned long long scale = 1, scaled;
+    char digits[2 * INTEGER_TEXT], *point, *text;
+    PyObject *shown;
+    double exact;
+    long place;
+    if (PyErr_Occurred())
+        return NULL;
+    if (places < 1 || places > 9) {
+        PyErr_SetString(PyExc_ValueError, "fixed(number, 1 to 9 places)");
+        return NULL;
+    }
+    for (place = 0; place < places; place++)
+        scale *= 10;
+    exact = number * (double)scale;
+    /* Near the middle between two results, the error of the product could decide. */
+    if (!signbit(exact) && exact < 1e12 && fabs(exact - floor(exact) - 0.5) > 1e-3) {
+        scaled = (unsigned long long)(exact + 0.5);
+        point = put_digits(digits, scaled / scale);
+        text = put_digits(point, scale + scaled % scale); /* a 1 keeps the leading zeros, and the point replaces it */
+        *point = '.';
+        return PyUnicode_FromStringAndSize(digits, text - digits);
+    }
+    text = PyOS_double_to_string(number, 'f', (int)places, 0, NULL);
+    shown = text == NULL ? NULL : PyUnicode_FromString(text);
+    PyMem_Free(text);
+    return shown;
+}
+
 static PyMethodDef methods[] = {
+    {"fixed", (PyCFunction)(void (*)(void))fixed, METH_FASTCALL, NULL},
     {"info_lines", (PyCFunction)(void (*)(void))info_lines, METH_FASTCALL, NULL},
     {NULL, NULL, 0, NULL},
 };

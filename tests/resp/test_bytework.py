@@ -9,6 +9,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from miniredis.formats import aof
 from miniredis.resp import decoder, encoder
 from miniredis.resp.bytework import (
     add_request_in_python,
@@ -288,3 +289,25 @@ def test_names_and_repeated_keys_of_a_pipeline_are_shared_objects(native: Module
     native.split_requests(b"".join(map(encode_command, sent)), 0, 10, 100, found)
     assert found == sent
     assert found[0][0] is found[3][0] and found[0][1] is found[2][1]
+
+
+def test_a_request_has_the_shared_object_of_its_name(native: ModuleType) -> None:
+    name = b"shared".upper()
+    assert native.share_name(name) is native.share_name(b"Shared".upper()) is name
+    found: list[list[bytes]] = []
+    native.split_requests(encode_command([name]), 0, 1, 100, found)
+    assert found[0][0] is name
+
+
+@pytest.mark.interpreted
+def test_a_log_is_read_equally_with_the_parser_in_c(native: ModuleType, monkeypatch: pytest.MonkeyPatch) -> None:
+    log = encode_command([b"SET", b"k", b"v" * 300]) + b"#TS:5\r\n*1\r\n$04\r\nPING\r\n*2\r\n$3\r\nGET"
+    found = []
+    for split in (None, native.split_requests):
+        monkeypatch.setattr(aof, "split_requests", split)
+        reader = aof.AofReader()
+        reader.feed(log)
+        reader.finish()
+        found.append([(reader.next_event(), reader.argv, reader.offset(), reader.valid_offset) for _ in range(4)])
+    assert found[0] == found[1]
+    assert found[1][0][1] == [b"SET", b"k", b"v" * 300]

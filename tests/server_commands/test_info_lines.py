@@ -1,4 +1,4 @@
-"""The lines of INFO are the same in C, which is compiled here, and in Python; numbers have the digits of a format."""
+"""The lines of INFO are the same in C, which is compiled here, and in Python."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st
 
-from miniredis.server_commands.info_lines import fixed, info_line, info_lines_in_python
+from miniredis.server_commands.info_lines import fixed_in_python, info_line, info_lines_in_python
 from native_build import build_native
 
 texts = st.text("ab_1 ,=:#\r\n\x7f\x85é", max_size=8)
@@ -30,5 +30,5 @@ def test_lines_are_equal_in_c_and_python(native: ModuleType, fields: list[tuple[
 @example(number=0.125, places=2)
 @example(number=0.999, places=2)
 @example(number=-0.0, places=2)
-def test_fixed_numbers_have_the_digits_of_a_format(number: float, places: int) -> None:
-    assert fixed(number, places) == f"{number + 0.0:.{places}f}"
+def test_fixed_numbers_are_equal_in_c_and_python(native: ModuleType, number: float, places: int) -> None:
+    assert native.fixed(number, places) == fixed_in_python(number, places)

@@ -38,7 +38,7 @@ BY_OPTIONS: Final = 2  # GEOSEARCH
 UNSORTED: Final = 0
 NEAREST_FIRST: Final = 1
 FARTHEST_FIRST: Final = 2
-PIECE: Final = 1024  # members checked in one batch
+SURPLUS: Final = 1024  # members beyond COUNT that are gathered before the farthest are dropped
 
 RADIUS_KEYS: Final = (
     "index:1>range:last0/step1/limit0[RO+access]; "
@@ -227,15 +227,11 @@ class GeoQuery:
         reach_m = math.inf  # members farther away are skipped; shrinks when only the nearest are requested
         found: list[Found] = []
         for low, high in area.score_ranges():
-            start = value.count_below(low, inclusive=False)
-            end = value.count_below(high, inclusive=False)
-            while start < end:
-                stop = min(start + PIECE, end)
-                found += area.members_within(value.members(start, stop), value.scores(start, stop), reach_m)
-                start += PIECE
+            for run in value.runs(low, high):
+                found += area.run_within(run, reach_m)
                 if self.any and len(found) >= count:
                     return self._ordered(found[:count])
-                if count and self.order == NEAREST_FIRST and len(found) >= count + PIECE:
+                if count and self.order == NEAREST_FIRST and len(found) >= count + SURPLUS:
                     found = self._ordered(found)[:count]
                     reach_m = found[-1][0]
         found = self._ordered(found)

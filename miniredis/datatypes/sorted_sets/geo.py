@@ -18,6 +18,7 @@ from typing import Final
 
 from mypy_extensions import i64
 
+from miniredis.datatypes.sorted_sets.score_index import Run
 from miniredis.native import from_native
 
 LONGITUDE_LIMIT: Final = 180.0
@@ -98,11 +99,11 @@ Found = tuple[float, bytes, float]
 
 
 def within_in_python(
-    members: list[bytes], scores: list[object], longitude: float, latitude: float, most_m: float
+    members: list[bytes], scores: list[object], start: int, stop: int, longitude: float, latitude: float, most_m: float
 ) -> list[Found]:
-    """The members at most `most_m` metres from a position; `scores` has the score of each."""
+    """Those of members[start:stop] at most `most_m` metres from a position; `scores` has the score of each."""
     found: list[Found] = []
-    for member, score in zip(members, scores, strict=True):
+    for member, score in zip(members[start:stop], scores[start:stop], strict=True):
         assert isinstance(score, float)
         there, up = position_of(score)
         distance = distance_m(longitude, latitude, there, up)
@@ -111,7 +112,7 @@ def within_in_python(
     return found
 
 
-within: Final[Callable[[list[bytes], list[object], float, float, float], list[Found]]] = from_native(
+within: Final[Callable[[list[bytes], list[object], int, int, float, float, float], list[Found]]] = from_native(
     "positions", "within", within_in_python
 )
 
@@ -143,8 +144,12 @@ class SearchArea(ABC):
 
     def members_within(self, members: list[bytes], scores: list[object], most_m: float) -> list[Found]:
         """The members inside the area, at most `most_m` metres from the centre; `scores` has the score of each."""
+        return self.run_within(Run(members, scores, 0, len(members)), most_m)
+
+    def run_within(self, run: Run, most_m: float) -> list[Found]:
+        """The same for the members of a run."""
         found: list[Found] = []
-        for member, score in zip(members, scores, strict=True):
+        for member, score in zip(run.members[run.start : run.stop], run.scores[run.start : run.stop], strict=True):
             assert isinstance(score, float)
             longitude, latitude = position_of(score)
             distance = self.distance_within_m(longitude, latitude)
@@ -212,8 +217,9 @@ class Circle(SearchArea):
         distance = distance_m(self.longitude, self.latitude, longitude, latitude)
         return distance if distance <= self.reach_m else -1.0
 
-    def members_within(self, members: list[bytes], scores: list[object], most_m: float) -> list[Found]:
-        return within(members, scores, self.longitude, self.latitude, min(most_m, self.reach_m))
+    def run_within(self, run: Run, most_m: float) -> list[Found]:
+        reach_m = min(most_m, self.reach_m)
+        return within(run.members, run.scores, run.start, run.stop, self.longitude, self.latitude, reach_m)
 
 
 class Box(SearchArea):

@@ -18,7 +18,7 @@ from __future__ import annotations
 
 from typing import Final, cast
 
-from mypy_extensions import i64
+from mypy_extensions import i64, mypyc_attr
 
 from miniredis.datatypes.sorted_sets.sorting import encode_range, find_pair, insert_pair
 
@@ -26,6 +26,17 @@ BLOCK_LIMIT: Final = 512
 BLOCK_FILL: Final = 384  # pairs per block when many are loaded at once; leaves room for more
 MERGE_BELOW: Final = 64  # a block with fewer pairs is merged with a neighbour
 MERGED_LIMIT: Final = 384  # if the result has at most this many pairs
+
+
+@mypyc_attr(acyclic=True)
+class Run:
+    """The pairs from `start` up to but not including `stop` in two lists of a set, which must not be changed."""
+
+    def __init__(self, members: list[bytes], scores: list[object], start: int, stop: int) -> None:
+        self.members = members
+        self.scores = scores
+        self.start = start
+        self.stop = stop
 
 
 class Block:
@@ -49,13 +60,14 @@ class Block:
 
     def count_below(self, score: float, inclusive: bool) -> i64:
         """Count the scores in this block below `score`; if `inclusive`, also those equal to it."""
+        if not inclusive:
+            return self.place_of(score, b"")
         scores = self.scores
         low: i64 = 0
         high: i64 = len(scores)
         while low < high:
             middle = (low + high) >> 1
-            here = cast(float, scores[middle])
-            if here < score or (inclusive and here == score):
+            if cast(float, scores[middle]) <= score:
                 low = middle + 1
             else:
                 high = middle
@@ -191,6 +203,23 @@ class ScoreIndex:
             else:
                 high = middle
         return self._pairs_before(low - 1) + blocks[low - 1].count_below(score, inclusive)
+
+    def runs(self, low: float, high: float) -> list[Run]:
+        """The pairs with scores from `low` up to but not including `high`, block by block, without copying them."""
+        found: list[Run] = []
+        at = self._block_for(low, b"")
+        start = self._blocks[at].place_of(low, b"")
+        while at < len(self._blocks):
+            block = self._blocks[at]
+            at += 1
+            is_last = at == len(self._blocks) or self._blocks[at].low_score >= high
+            stop = int(block.place_of(high, b"")) if is_last else len(block.members)
+            if start < stop:
+                found.append(Run(block.members, block.scores, int(start), stop))
+            if is_last:
+                break
+            start = 0
+        return found
 
     def count_before(self, member: bytes, inclusive: bool) -> int:
         """Count the members before `member`; if `inclusive`, also itself.  Only valid if all scores are equal."""

@@ -21,7 +21,7 @@ from mypy_extensions import mypyc_attr
 
 from miniredis.datatypes.limits import EncodingLimits
 from miniredis.datatypes.sorted_sets.packed_scores import PACKED_ENTRIES, PACKED_MEMBER, PackedScores
-from miniredis.datatypes.sorted_sets.score_index import ScoreIndex
+from miniredis.datatypes.sorted_sets.score_index import Run, ScoreIndex
 from miniredis.datatypes.table import Table
 from miniredis.datatypes.value import Collection
 
@@ -203,6 +203,15 @@ class SortedSet(Collection):
         if packed is not None:
             return cast(list[object], packed.scores[start:stop].tolist())
         return self._ordered().scores(start, stop)
+
+    def runs(self, low: float, high: float) -> list[Run]:
+        """The pairs with scores from `low` up to but not including `high`, in order."""
+        packed = self._packed
+        if packed is None:
+            return self._ordered().runs(low, high)
+        start = packed.count_below(low, inclusive=False)
+        stop = packed.count_below(high, inclusive=False)
+        return [Run(self.members(start, stop), self.scores(start, stop), 0, stop - start)] if start < stop else []
 
     def pairs(self, start: int, stop: int) -> list[object]:
         """Members and scores in order, alternating: [member, score, member, score, ...]."""

@@ -20,8 +20,6 @@ import math
 from collections.abc import Callable
 from typing import Final
 
-from mypy_extensions import i64
-
 from miniredis.datatypes.murmur import MASK_64, hash64
 from miniredis.native import from_native
 
@@ -58,7 +56,7 @@ def hash_element(element: bytes) -> int:
 
 def is_hyperloglog(value: bytes | bytearray) -> bool:
     """Whether the header is valid, and for a dense value the length; the runs of a sparse value are not checked."""
-    if len(value) < HEADER_SIZE or not value.startswith(b"HYLL"):
+    if len(value) < HEADER_SIZE or value[0] != 72 or value[1] != 89 or value[2] != 76 or value[3] != 76:  # "HYLL"
         return False
     encoding = value[4]
     return encoding == SPARSE or (encoding == DENSE and len(value) == DENSE_SIZE)
@@ -127,37 +125,47 @@ def _value_run(count: int, length: int) -> int:
     return 0x80 | ((count - 1) << 2) | (length - 1)
 
 
-def _run_length(blob: bytes, at: i64) -> i64:
+def _run_length(blob: bytes, at: int) -> int:
     """The number of registers in the run at `at`.  A long zero run that is cut off reads as if a zero byte followed."""
-    opcode: i64 = blob[at]
+    opcode = blob[at]
     if opcode & 0x80:
         return (opcode & 3) + 1
     if opcode & 0x40:
-        low: i64 = blob[at + 1] if at + 1 < len(blob) else 0
+        low = blob[at + 1] if at + 1 < len(blob) else 0
         return (((opcode & 63) << 8) | low) + 1
     return opcode + 1
 
 
-def _set_sparse(blob: bytearray, index: int, count: int, sparse_max_bytes: int) -> bool:
-    if count > _SPARSE_VALUE_MAX:
-        return _promote_and_set(blob, index, count, sparse_max_bytes)
-    length: i64 = len(blob)
-    # In compiled code, bytes are indexed several times as fast as a bytearray, and the loop dominates the cost.
+def find_run_in_python(blob: bytearray, index: int) -> tuple[int, int, int, int]:
+    """The offset of the run that has a register, that of the run before it or -1, its first register and its length.
+
+    The offset is beyond the value if no run has the register.
+    """
     runs = bytes(blob)
-    at: i64 = HEADER_SIZE
-    before: i64 = -1
-    first: i64 = 0
-    run: i64 = 0
-    while at < length:
+    at, before, first, run = HEADER_SIZE, -1, 0, 0
+    while at < len(runs):
         run = _run_length(runs, at)
         if index < first + run:
             break
         before = at
         first += run
         at += 2 if runs[at] & 0xC0 == 0x40 else 1
-    else:
+    return at, before, first, run
+
+
+find_run: Final[Callable[[bytearray, int], tuple[int, int, int, int]]] = from_native(
+    "bits", "find_run", find_run_in_python
+)
+
+
+def _set_sparse(blob: bytearray, index: int, count: int, sparse_max_bytes: int) -> bool:
+    if count > _SPARSE_VALUE_MAX:
+        return _promote_and_set(blob, index, count, sparse_max_bytes)
+    length = len(blob)
+    at, before, first, run = find_run(blob, index)
+    if at >= length:
         raise CorruptHyperLogLog
-    opcode = runs[at]
+    opcode = blob[at]
     is_value = opcode >= 0x80
     if is_value and ((opcode >> 2) & 31) + 1 >= count:
         return False

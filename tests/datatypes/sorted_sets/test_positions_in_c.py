@@ -27,10 +27,12 @@ def test_within_is_equal_in_c_and_python(
     native: ModuleType, found: list[object], longitude: float, latitude: float, most_m: float
 ) -> None:
     members = [b"member %d" % number for number in range(len(found))]
-    near = within_in_python(members, found, longitude, latitude, most_m)
-    assert native.within(members, found, longitude, latitude, most_m) == near
+    near = within_in_python(members, found, 0, len(found), longitude, latitude, most_m)
+    assert native.within(members, found, 0, len(found), longitude, latitude, most_m) == near
+    part = (members, found, len(found) // 3, len(found) // 2, longitude, latitude, most_m)
+    assert native.within(*part) == within_in_python(*part)
     for distance, _, _ in near:  # the radius is inclusive
-        assert native.within(members, found, longitude, latitude, distance) == [
+        assert native.within(members, found, 0, len(found), longitude, latitude, distance) == [
             each for each in near if each[0] <= distance
         ]
 
@@ -44,5 +46,5 @@ def test_circles_are_complete_near_the_poles_and_the_date_line(
     found: list[object] = [float(score_of(*place)) for place in places]
     members = [b"%d" % number for number in range(len(found))]
     for most_m in (100_000.0, 500_000.0, 700_000.0):
-        near = within_in_python(members, found, longitude, latitude, most_m)
-        assert native.within(members, found, longitude, latitude, most_m) == near != []
+        near = within_in_python(members, found, 0, len(found), longitude, latitude, most_m)
+        assert native.within(members, found, 0, len(found), longitude, latitude, most_m) == near != []

@@ -15,6 +15,7 @@ from miniredis.datatypes.strings.bitmaps import combine_in_python, count_ones_in
 from miniredis.datatypes.strings.hyperloglog import (
     REGISTERS,
     count_in_python,
+    find_run_in_python,
     greatest_in_python,
     pack_in_python,
     raise_in_python,
@@ -90,3 +91,9 @@ def test_bit_functions_refuse_ranges_outside_the_value(native: ModuleType) -> No
         native.count_ones(b"abc", -1, 2)
     with pytest.raises(TypeError):
         native.combine(["text"], 0)
+
+
+@given(runs=st.binary(max_size=60), index=st.integers(0, 300) | st.integers(0, 16383))
+def test_the_run_of_a_register_is_found_equally(native: ModuleType, runs: bytes, index: int) -> None:
+    blob = bytearray(16) + runs
+    assert native.find_run(blob, index) == find_run_in_python(blob, index)
