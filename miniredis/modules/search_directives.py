@@ -9,9 +9,19 @@ from typing import Final
 
 from miniredis.config.directive import Directive
 from miniredis.config.values import Choice, Integer
-from miniredis.modules.search_tuning import WITHOUT_EFFECT
+from miniredis.modules.search_tuning import SWITCH, WITHOUT_EFFECT
 
-SCORERS: Final = (b"bm25std", b"tfidf", b"tfidf.docnorm", b"bm25", b"dismax", b"docscore", b"hamming")
+SCORERS: Final = (
+    b"bm25std",
+    b"bm25std.norm",
+    b"bm25std.tanh",
+    b"tfidf",
+    b"tfidf.docnorm",
+    b"bm25",
+    b"dismax",
+    b"docscore",
+    b"hamming",
+)
 MOST: Final = (1 << 63) - 1
 
 DIALECT: Final = Directive("search-default-dialect", Integer(1, 4), "1", "Query dialect of commands without DIALECT.")
@@ -55,6 +65,33 @@ CURSOR_IDLE: Final = Directive(
     "search-cursor-max-idle", Integer(1, MOST), "300000", "Most milliseconds for which an unread cursor is kept."
 )
 MAX_CURSORS: Final = Directive("search-index-cursor-limit", Integer(0, MOST), "128", "Most cursors of one index.")
+MAX_TANH_FACTOR: Final = 10_000
+TANH_FACTOR: Final = Directive(
+    "search-bm25std-tanh-factor", Integer(1, MAX_TANH_FACTOR), "4", "BM25STD.TANH divides each score by this number."
+)
+MAX_LENGTH: Final = (1 << 32) - 1
+MIN_STEMMED: Final = Directive(
+    "search-min-stem-len", Integer(2, MAX_LENGTH), "4", "Shorter words of documents are indexed without their stems."
+)
+MIN_PHONETIC: Final = Directive(
+    "search-min-phonetic-term-len", Integer(1, MOST), "3", "Shorter words have no phonetic code."
+)
+ARRAY_SLOP: Final = Directive(
+    "search-multi-text-slop",
+    Integer(0, MAX_LENGTH),
+    "100",
+    "Distance in words between the texts of a JSON array, for phrases and SLOP.",
+)
+ON_OOM: Final = Directive(
+    "search-on-oom",
+    Choice([b"return", b"fail", b"ignore"]),
+    "return",
+    "With fail, queries are refused while more than maxmemory is used; otherwise they run.",
+)
+PROFILE_CLOCK: Final = Directive("search-_print-profile-clock", SWITCH, "yes", "Whether FT.PROFILE shows times.")
+INFO_WITHOUT_INDEXES: Final = Directive(
+    "search-_info-on-zero-indexes", SWITCH, "no", "Whether INFO has statistics of search while there is no index."
+)
 
 DIRECTIVES: Final = [
     DIALECT,
@@ -67,5 +104,12 @@ DIRECTIVES: Final = [
     MAX_AGGREGATE_RESULTS,
     CURSOR_IDLE,
     MAX_CURSORS,
+    TANH_FACTOR,
+    MIN_STEMMED,
+    MIN_PHONETIC,
+    ARRAY_SLOP,
+    ON_OOM,
+    PROFILE_CLOCK,
+    INFO_WITHOUT_INDEXES,
     *WITHOUT_EFFECT,
 ]

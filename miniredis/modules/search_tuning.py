@@ -41,11 +41,9 @@ DEFAULTS: Final = {
         "disk-buffer-percentage=20 disk-drop-read-cache=no disk-max-open-files=1024 disk-use-direct-reads=no"
         " _simulate-in-flex=no"
     ),
-    "Analysis of text, which cannot be changed here.": "min-stem-len=4 min-phonetic-term-len=3 multi-text-slop=100",
     "Files that extend Redis's search.": "ext-load= friso-ini=",
-    "Limits the memory of a query in Redis.": "max-aggregate-groups=1000000 on-oom=return",
-    "A factor of the scorer BM25STD.TANH.": "bm25std-tanh-factor=4",
-    "Experiments and diagnosis.": "enable-unstable-features=no _print-profile-clock=yes _info-on-zero-indexes=no",
+    "Limits the memory of a query in Redis.": "max-aggregate-groups=1000000",
+    "Experiments of Redis's search.": "enable-unstable-features=no",
 }
 
 

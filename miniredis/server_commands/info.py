@@ -467,7 +467,21 @@ def render_info(engine: Engine, words: list[bytes]) -> bytes:
         for source in engine.info_sources.get(name, []):
             fields += source()
         blocks.append(b"# %b\r\n%b" % (title.encode(), info_lines(fields, info_line)))
-    return b"\r\n".join(blocks)
+    return b"\r\n".join(blocks + _module_sections(engine, {word.lower() for word in words}))
+
+
+def _module_sections(engine: Engine, wanted: set[bytes]) -> list[bytes]:
+    """The sections that modules add to `info_sources`; their names begin with that of the module and `_`."""
+    if engine.commands.import_commands is not None and any(name.startswith(b"search") for name in wanted):
+        engine.commands.import_commands(b"ft.info")  # the module starts when it is first used
+    own = {name for name, _, _ in SECTIONS}
+    blocks: list[bytes] = []
+    for name, sources in engine.info_sources.items():
+        if name not in own and wanted & {name, name.partition(b"_")[0], b"modules", b"everything"}:
+            lines = [info_line(field, value) for source in sources for field, value in source()]
+            if lines:
+                blocks.append(b"# " + name + b"\r\n" + b"".join(lines))
+    return blocks
 
 
 @group.command(

@@ -10,6 +10,7 @@ from miniredis.config.module_libraries import library_name
 from miniredis.config.reader import ConfigError, read_lines
 from miniredis.config.rewriter import rewrite
 from miniredis.modules.search.ft.aggregate_request import parse_aggregation
+from miniredis.modules.search.ft.commands.settings import ALIASES, FIXED
 from miniredis.modules.search_directives import DIRECTIVES
 from miniredis.testing.memory import MemoryClient, MemoryServer
 from modules.servers import call
@@ -152,10 +153,11 @@ def test_a_directive_without_effect_is_reported_once() -> None:
 
 def test_ft_config_sets_each_option_to_the_value_that_it_shows() -> None:
     _, client = started(b"ts-ignore-max-val-diff 0.5")
-    lines = call(client, "FT.CONFIG GET *").split(b"\r\n")[1:]
-    assert len(lines) // 4 == len(DIRECTIVES)
+    lines = call(client, "FT.CONFIG GET *").replace(b"$-1\r\n", b"$0\r\n\r\n").split(b"\r\n")[1:]
+    assert len(lines) // 4 == len(DIRECTIVES) + len(ALIASES) + len(FIXED)
     for name, value in zip(lines[1::4], lines[3::4], strict=True):
-        assert call(client, f"FT.CONFIG SET {name[1:].decode()} {value.decode() or 'none'}") == b"+OK\r\n"
+        reply = call(client, f"FT.CONFIG SET {name[1:].decode()} {value.decode() or 'none'}")
+        assert reply.endswith(b"Not modifiable at runtime\r\n" if name[1:] in FIXED else b"+OK\r\n")
     assert call(client, "FT.CONFIG GET NOGC").endswith(b"\r\nfalse\r\n")
 
 
@@ -175,7 +177,7 @@ def test_directives_limit_results_and_cursors() -> None:
     for key in "abc":
         call(client, f"HSET {key} t word")
     assert call(client, "FT.SEARCH i word NOCONTENT LIMIT 0 2000000").startswith(b"*4\r\n")
-    assert call(client, "FT.AGGREGATE i word LIMIT 0 6") == b"-LIMIT exceeds maximum of 5\r\n"
-    assert call(client, "FT.AGGREGATE i word LIMIT 6 5") == b"-OFFSET exceeds maximum of 5\r\n"
+    assert call(client, "FT.AGGREGATE i word LIMIT 0 6") == b"-SEARCH_LIMIT_OVER LIMIT exceeds maximum of 5\r\n"
+    assert call(client, "FT.AGGREGATE i word LIMIT 6 5") == b"-SEARCH_LIMIT_OVER OFFSET exceeds maximum of 5\r\n"
     assert call(client, "FT.AGGREGATE i word LIMIT 0 5 WITHCURSOR COUNT 1").startswith(b"*2\r\n")
-    assert call(client, "FT.AGGREGATE i word WITHCURSOR COUNT 1").startswith(b"-Too many cursors")
+    assert call(client, "FT.AGGREGATE i word WITHCURSOR COUNT 1").startswith(b"-SEARCH_LIMIT_OVER Too many cursors")

@@ -490,6 +490,15 @@ DIFFERENCES: tuple[Difference, ...] = (
     ),
     Difference(
         SEARCH,
+        rb"FT\.(SUGGET|DICTDUMP) .*",
+        rb"\$-1\r\n|_\r\n|-could not open dict key\r\n",
+        rb"\*0\r\n",
+        "Suggestions and dictionaries that do not exist are empty, as in Redis 8; RediSearch 2.10 replies null or an"
+        " error.",
+        ("FT.SUGGET none a",),
+    ),
+    Difference(
+        SEARCH,
         rb"FT\.TAGVALS i changed",
         rb"\*2\r\n.*",
         rb"\*1\r\n.*",

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import shutil
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -48,7 +49,9 @@ def answers(call: Call) -> list[bytes]:
     found = [call(*line.encode().split()) for line in QUESTIONS.strip().splitlines()]
     for index in INDEXES:
         # The definition of the index, without its size.
-        found.append(call(b"FT.INFO", index.encode()).partition(b"+num_docs")[0].partition(b"+")[2])
+        definition = call(b"FT.INFO", index.encode()).partition(b"+num_docs")[0].partition(b"+")[2]
+        # Redis 8 has two more fields, so the lengths of lists differ.
+        found.append(re.sub(rb"\+(indexes_all|ef_runtime)\r\n.*\n|\*\d+\r\n", b"", definition))
     return found
 
 

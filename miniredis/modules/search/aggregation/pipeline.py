@@ -14,6 +14,7 @@ from typing import Final
 
 from mypy_extensions import mypyc_attr
 
+from miniredis.modules.search.aggregation.counting import Count
 from miniredis.modules.search.aggregation.steps import Group, Limit, Sort, Step
 from miniredis.modules.search.base.columns import Columns, Row
 from miniredis.modules.search.base.long_work import Steps, advance
@@ -170,6 +171,11 @@ class Pipeline:
         """The number of rows from the source and from each step, for FT.PROFILE."""
         return [(b"Index", self._source.taken), *[(step.name(), step.given) for step in self._steps]]
 
+    def has_more_expansions(self) -> bool:
+        """Whether an affix or a pattern of the query matches more terms than were searched."""
+        source = self._source
+        return isinstance(source, MatchedRows) and source.matches.options.has_more_expansions
+
     def memory(self) -> int:
         """The estimated bytes of the rows that the steps have stored."""
         return sum([step.memory() for step in self._steps])
@@ -261,6 +267,9 @@ class Pipeline:
     def _note_total(self) -> None:
         self._has_total = True
         self.total = self._source.counted
+        for step in self._steps:
+            if isinstance(step, Count):
+                self.total = step.seen
 
     def _go_on(self) -> None:
         """After the end of the input, read the rows of the next step that stored them."""

@@ -6,21 +6,20 @@ from typing import Final
 
 from miniredis.modules.search.analysis.phonetic import shared_phonetic
 from miniredis.modules.search.analysis.tokenizer import SYNONYM_MARK, Stemmer
-from miniredis.modules.search.base.schema import Field
+from miniredis.modules.search.base.schema import Definition, Field
 
 #: An occurrence is stored as one number: position * FIELD_PLACES + number of the text field.
 FIELD_PLACES: Final = 128
-#: The positions left out between an array's texts, so that no phrase matches across two of them.
-BETWEEN_TEXTS: Final = 99
 _NO_GROUPS: Final[list[bytes]] = []
 
 
 class DocumentTerms:
     """The terms found so far, with their occurrences.  Most terms occur once in a document and need no list."""
 
-    def __init__(self, stopwords: frozenset[bytes], synonyms: dict[bytes, list[bytes]], stemmer: Stemmer) -> None:
+    def __init__(self, stopwords: frozenset[bytes], definition: Definition, stemmer: Stemmer) -> None:
         self._stopwords = stopwords
-        self._synonyms = synonyms
+        self._synonyms = definition.synonyms
+        self._settings = definition.analysis
         self._stemmer = stemmer
         #: The first occurrence of each term.
         self.once: dict[bytes, int] = {}
@@ -29,6 +28,10 @@ class DocumentTerms:
         self.position: int = 0
         #: The number of words, each counted with the weight of its field.
         self.length: int = 0
+
+    def begin_next_text(self) -> None:
+        """Leave a gap after a text of an array."""
+        self.position += self._settings.between_texts
 
     def add(self, words: list[bytes], field: Field) -> None:
         """Add the next words of a text field."""
@@ -41,6 +44,10 @@ class DocumentTerms:
         place = field.text_number
         stems = not field.no_stem
         phonetic = shared_phonetic() if field.phonetic else None
+        min_stemmed = self._settings.min_stemmed
+        segmenter = stemmer.segmenter
+        if segmenter is not None:
+            words = [word for text in words for word in segmenter.words(text)]
         count = 0
         for word in words:
             if word in stopwords:
@@ -49,14 +56,17 @@ class DocumentTerms:
             count += 1
             occurrence = position * FIELD_PLACES + place
             _note(several, once, word, occurrence)
-            if stems:
+            if segmenter is not None:
+                for inner in segmenter.inner_words(word):
+                    _note(several, once, inner, occurrence)
+            elif stems and len(word) >= min_stemmed:
                 stem = stemmer.marked_stem(word)
                 if stem:
                     _note(several, once, stem, occurrence)
             if synonyms:
                 for group in synonyms.get(word, _NO_GROUPS):
                     _note(several, once, SYNONYM_MARK + group, occurrence)
-            if phonetic is not None:
+            if phonetic is not None and len(word) >= self._settings.min_phonetic:
                 sound = phonetic.term(word)
                 if sound:
                     _note(several, once, sound, occurrence)

@@ -8,8 +8,6 @@ from miniredis.modules.search.analysis.metaphone import Metaphone
 
 #: The prefix of phonetic codes among the terms.
 PHONETIC_MARK: Final = b"<"
-#: Shorter words have no code.
-MIN_WORD_LENGTH: Final = 3
 #: Longer codes are cut to this number of characters.
 MAX_CODE_LENGTH: Final = 4
 MAX_KNOWN: Final = 100_000
@@ -27,10 +25,8 @@ class Phonetic:
         known = self._known.get(word)
         if known is not None:
             return known
-        term = b""
-        if len(word) >= MIN_WORD_LENGTH:
-            code = self._metaphone.code(word, MAX_CODE_LENGTH)
-            term = PHONETIC_MARK + code if code else b""
+        code = self._metaphone.code(word, MAX_CODE_LENGTH)
+        term = PHONETIC_MARK + code if code else b""
         if len(self._known) >= MAX_KNOWN:
             self._known = {}
         self._known[word] = term

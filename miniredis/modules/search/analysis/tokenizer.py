@@ -9,6 +9,8 @@ from __future__ import annotations
 from importlib import import_module
 from typing import Any, Final
 
+from miniredis.modules.search.analysis.chinese import Segmenter, segmenter_for
+
 SEPARATORS: Final = b" \t,./(){}[]:;~!@#$%^&*-=+|'`\"<>?\x00"
 CONTROL: Final = bytes([code for code in range(1, 32) if code != 9]) + b"\x7f"
 _BLANK: Final = 32
@@ -32,8 +34,8 @@ STOPWORDS: Final = frozenset(
     ).split()
 )
 
-#: Shorter words have no stem.
-MIN_STEMMED: Final = 4
+#: Languages without a stemmer of their own -> a close one, as in Redis.
+STEMMED_AS: Final = {b"malay": b"indonesian"}
 #: The prefix of stems among the terms.
 STEM_MARK: Final = b"+"
 #: The prefix of terms that stand for a synonym group.
@@ -91,6 +93,8 @@ class Stemmer:
     def __init__(self, language: bytes) -> None:
         self._known: dict[bytes, bytes] = {}
         self._library: Any = _library_for(language)
+        #: Splits the words of `split_words` further.
+        self.segmenter: Segmenter | None = segmenter_for(language)
 
     def query_stem(self, word: bytes) -> bytes:
         """The stem of a query word, even a short one."""
@@ -105,11 +109,8 @@ class Stemmer:
         known = self._known.get(word)
         if known is not None:
             return known
-        marked = b""
-        if len(word) >= MIN_STEMMED:
-            stem = self.query_stem(word)
-            if stem != word:
-                marked = STEM_MARK + stem
+        stem = self.query_stem(word)
+        marked = b"" if stem == word else STEM_MARK + stem
         if len(self._known) >= MAX_STEMS:
             self._known = {}
         self._known[word] = marked
@@ -136,7 +137,7 @@ def _library_for(language: bytes) -> Any:
         return None
     import Stemmer as library
 
-    name = language.decode()
+    name = STEMMED_AS.get(language, language).decode()
     # Without the library's own cache, which makes new words much slower.
     return library.Stemmer(name, 0) if name in library.algorithms() else None
 

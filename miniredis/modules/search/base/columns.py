@@ -21,8 +21,10 @@ class Columns:
         # Hidden columns: the document itself, and the query terms that it matched.  -1: not needed.
         self.document_place: int = -1
         self.terms_place: int = -1
-        #: The column of the score, for ADDSCORES; -1: not requested.
+        #: The column of the score, for ADDSCORES; hidden for WITHSCORES alone.  -1: not requested.
         self.score_place: int = -1
+        #: WITHSCORES: replies have a score before each row.
+        self.has_row_scores = False
         #: How many of the first columns hold distances or the score.
         self.measured: int = 0
         #: LOAD *: the columns depend on the documents.
@@ -68,7 +70,7 @@ class Columns:
         return len(self.names) - 1
 
     def is_hidden(self, place: int) -> bool:
-        return place in (self.document_place, self.terms_place)
+        return place in (self.document_place, self.terms_place) or (place == self.score_place and not self.names[place])
 
     def are_sort_values(self) -> bool:
         """Whether all columns are sort values, so that documents need not be read."""

@@ -31,6 +31,7 @@ class Code(Enum):
     LIMIT_OVER = b"LIMIT_OVER"
     NUMERIC_VALUE_INVALID = b"NUMERIC_VALUE_INVALID"
     OOM = b"OOM"
+    OPTION_BAD = b"OPTION_BAD"
     OPTION_INVALID = b"OPTION_INVALID"
     ORDER_OPTION_BAD = b"ORDER_OPTION_BAD"
     PARAM_DUP = b"PARAM_DUP"
@@ -49,6 +50,8 @@ class Code(Enum):
 
 #: The text of a timeout, as an error or a warning.
 TIMED_OUT: Final = b"Timeout limit was reached"
+#: The warning that an affix or a pattern matches more words than were searched.
+TOO_MANY_EXPANSIONS: Final = b"Max prefix expansions limit was reached"
 
 
 def search_error(code: Code, text: bytes) -> ReplyError:

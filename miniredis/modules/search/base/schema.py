@@ -103,6 +103,17 @@ class Field:
         return int(min(weight, float(MAX_GAIN))) if weight > 1.0 else 1
 
 
+class AnalysisSettings:
+    """The directives that decide which terms a text has; all indexes of a server share them."""
+
+    def __init__(self) -> None:
+        #: Shorter words have no stem, and no phonetic code.
+        self.min_stemmed: int = 4
+        self.min_phonetic: int = 3
+        #: The positions left out between an array's texts, so that no phrase matches across two of them.
+        self.between_texts: int = 99
+
+
 class Definition:
     """The definition of an index, from FT.CREATE."""
 
@@ -126,6 +137,9 @@ class Definition:
         self.no_fields = False
         self.no_frequencies = False
         self.skip_initial_scan = False
+        #: INDEXALL ENABLE; only FT.INFO uses it, since queries for all documents need no index here.
+        self.indexes_all = False
+        self.analysis = AnalysisSettings()
         #: None: the default stopwords.
         self.stopwords: frozenset[bytes] | None = None
         #: For each word with synonyms, its synonym groups.
@@ -147,6 +161,9 @@ class Definition:
         if len(self._trees) >= MAX_TREES:
             self._trees.clear()
         self._trees[query] = tree
+
+    def forget_trees(self) -> None:
+        self._trees.clear()
 
     def add_field(self, field: Field) -> None:
         self._trees.clear()

@@ -27,7 +27,7 @@ from miniredis.modules.search.execution.iterators import (
     OptionalIterator,
     TermIterator,
 )
-from miniredis.modules.search.execution.scoring import Bm25, Scorer, Similarity, TfIdf
+from miniredis.modules.search.execution.scoring import Bm25, ScaledBm25, Scorer, Similarity, TfIdf
 from miniredis.modules.search.index.doc_table import EMPTY, PAGE, DocTable, PageStats
 from miniredis.modules.search.index.postings import PostingList
 from miniredis.native import from_native, native_module
@@ -384,6 +384,8 @@ def prefetch_matches(iterator: DocIterator, documents: DocTable) -> None:
 def block_matches_of(iterator: DocIterator, similarity: Similarity | None, documents: DocTable) -> BlockMatches | None:
     """The matches of an iterator that has not moved yet; None if they can only be found one by one."""
     if not native.is_built or not (similarity is None or isinstance(similarity, (Bm25, TfIdf))):
+        return None
+    if isinstance(similarity, ScaledBm25):
         return None
     root = block_scorer_of(iterator, similarity)
     return None if root is None else BlockMatches(root, similarity, documents)

@@ -129,8 +129,8 @@ class GeoShapeSearch(DocumentSearch):
         super().__init__(index)
         try:
             self._search = shapes.search(node.relation, node.text)
-        except NoShape:
-            raise search_error(Code.QUERY_BAD, b"Error querying geoshape index: unknown geometry type") from None
+        except NoShape as problem:
+            raise search_error(Code.QUERY_BAD, b"Error querying geoshape index: " + problem.reason) from None
 
     def run(self) -> Steps:
         while (numbers := self._search.next()) is not None:

@@ -27,7 +27,7 @@ from miniredis.modules.search.execution.options import Options
 from miniredis.modules.search.execution.planner import Planner, Subquery
 from miniredis.modules.search.execution.profile import CountedPlanner, ProfileNode, describe
 from miniredis.modules.search.execution.score_explanation import ScoreTexts
-from miniredis.modules.search.execution.scoring import Similarity, similarity_for
+from miniredis.modules.search.execution.scoring import ScaledBm25, Scorer, Similarity, similarity_for
 from miniredis.modules.search.execution.term_scans import scans_of
 from miniredis.modules.search.index.doc_table import Document
 from miniredis.modules.search.index.search_index import SearchIndex
@@ -61,7 +61,8 @@ class Matches:
         #: The filter of a KNN query.
         self._allowing: DocIterator | None = None
         average = index.documents.total_length / max(index.documents.size(), 1)
-        self._similarity = similarity_for(options.scorer, average or 1.0, options.payload)
+        self._similarity = similarity_for(options.scorer, average or 1.0, options.payload, options.tanh_factor)
+        self.options = options
         self._tree = tree
         self._document: Document | None = None
         self._next_number: int = 1
@@ -122,7 +123,45 @@ class Matches:
         if self.is_nearest:
             assert isinstance(tree, VectorQuery)
             yield from self._find_nearest(tree)
+        if self.options.scorer is Scorer.BM25_NORM:
+            yield from self._find_highest_score()
         self.is_ready = True
+
+    def _find_highest_score(self) -> Steps:
+        """Score all matches once more, for BM25STD.NORM."""
+        similarity = self._similarity
+        assert isinstance(similarity, ScaledBm25)
+        highest = 0.0
+        if self._nearest is not None:
+            for at, result in enumerate(self._nearest, 1):
+                highest = max(highest, self._scores.get(result[1]) or 0.0)
+                if at % NUMBERS_AT_ONCE == 0:
+                    yield
+        else:
+            planner = self._planner
+            subqueries: list[Subquery] = []
+            planner.split(self._tree, subqueries)
+            yield from planner.find_subqueries(subqueries)
+            iterator = planner.find(self._tree) or DocIterator(0.0)
+            yield from planner.collect()
+            at_once = SCORED_AT_ONCE // self.nodes + 1
+            left = at_once
+            number = iterator.seek(1)
+            while number <= self._last:
+                left -= 1
+                if number == iterator.current:
+                    document = self._documents.get(number)
+                    if document is not None:
+                        highest = max(highest, similarity.document(document, iterator, -1.0))
+                    number += 1
+                else:
+                    left = 0  # the work of one step is done
+                if left <= 0:
+                    yield
+                    left = at_once
+                    self._budget.left = WORK_AT_ONCE
+                number = iterator.seek(number)
+        similarity.divisor = highest
 
     def next(self) -> Document | None:
         """The next matching document; None at the end."""
@@ -319,7 +358,11 @@ class Matches:
         document = self._document
         assert document is not None
         if self._nearest is not None:
-            return self._scores.get(document.number) or 0.0
+            score: float = self._scores.get(document.number) or 0.0
+            similarity = self._similarity
+            if isinstance(similarity, ScaledBm25) and similarity.scorer is Scorer.BM25_NORM:
+                return similarity.scaled(score)
+            return score
         return self._similarity.document(document, self._iterator, too_low)
 
     def explanation(self, score: float) -> object:

@@ -24,3 +24,13 @@ class Options:
         #: The highest number of terms that an affix, a pattern or a fuzzy word expands to, and the shortest affix.
         self.max_expansions: int = 200
         self.min_affix: int = 2
+        #: Set while the query runs, if an affix or a pattern matches more terms than that.
+        self.has_more_expansions = False
+        self.tanh_factor: int = 4
+
+    def limited(self, terms: list[bytes]) -> list[bytes]:
+        """The terms that an affix or a pattern may expand to."""
+        if len(terms) <= self.max_expansions:
+            return terms
+        self.has_more_expansions = True
+        return terms[: self.max_expansions]

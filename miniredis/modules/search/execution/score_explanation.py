@@ -9,11 +9,17 @@ from miniredis.modules.search.execution.iterators import (
     OptionalIterator,
     TermIterator,
 )
-from miniredis.modules.search.execution.scoring import Scorer, Similarity, TfIdf
+from miniredis.modules.search.execution.scoring import Bm25, ScaledBm25, Scorer, Similarity, TfIdf
 from miniredis.modules.search.index.doc_table import Document
 
 #: A text, or a list of a text and its parts.
 Explanation = object
+
+
+def _scaling(similarity: ScaledBm25, plain: float, score: float) -> bytes:
+    if similarity.scorer is Scorer.BM25_TANH:
+        return b"Final Normalized BM25 : tanh(stretch factor 1/%d * Final BM25 %.2f)" % (similarity.divisor, plain)
+    return b"Final BM25STD.NORM: %.2f = Original Score: %.2f / Max Score: %.2f" % (score, plain, similarity.divisor)
 
 
 class ScoreTexts:
@@ -42,10 +48,13 @@ class ScoreTexts:
                 document.score,
                 iterator.word_distance(),
             )
-        elif scorer is Scorer.BM25_STANDARD:
+        elif isinstance(self._similarity, Bm25):
             self._similarity.length = document.length
             words = iterator.score(self._similarity)
             text = b"Final BM25 : words BM25 %.2f * document score %.2f" % (words, document.score)
+            if isinstance(self._similarity, ScaledBm25):
+                scaling = _scaling(self._similarity, words * document.score, score)
+                return [scaling, [[text, [self.of_iterator(iterator)]]]]
         elif scorer is Scorer.DISMAX:
             return self.of_iterator(iterator)
         else:

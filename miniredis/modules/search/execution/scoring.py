@@ -28,6 +28,8 @@ class Scorer(Enum):
     TFIDF_DOCNORM = b"TFIDF.DOCNORM"
     BM25 = b"BM25"
     BM25_STANDARD = b"BM25STD"
+    BM25_NORM = b"BM25STD.NORM"
+    BM25_TANH = b"BM25STD.TANH"
     DISMAX = b"DISMAX"
     DOCSCORE = b"DOCSCORE"
     HAMMING = b"HAMMING"
@@ -140,6 +142,27 @@ class Bm25(Similarity):
         return document.score * query.score(self)
 
 
+class ScaledBm25(Bm25):
+    """BM25STD.NORM and BM25STD.TANH, whose scores are between 0 and 1.
+
+    NORM divides by the highest score of all matches; TANH divides by a constant and takes the hyperbolic tangent.
+    """
+
+    def __init__(self, scorer: Scorer, average_length: float, divisor: float) -> None:
+        super().__init__(scorer, average_length)
+        #: For NORM 0 until the highest score is known; scores are not scaled meanwhile.
+        self.divisor = divisor
+
+    def document(self, document: Document, query: Scorable, too_low: float) -> float:
+        return self.scaled(super().document(document, query, too_low))
+
+    def scaled(self, score: float) -> float:
+        if self.scorer is Scorer.BM25_TANH:
+            return math.tanh(1.0 / self.divisor * score)
+        # Other clients may have changed the frequencies of words since the highest score was found.
+        return min(score / self.divisor, 1.0) if self.divisor else score
+
+
 class LegacyBm25(Similarity):
     """BM25, RediSearch's older variant.
 
@@ -194,12 +217,14 @@ class Hamming(Similarity):
         return 1.0 / (different.bit_count() + 1)
 
 
-def similarity_for(scorer: Scorer, average_length: float, payload: bytes) -> Similarity:
+def similarity_for(scorer: Scorer, average_length: float, payload: bytes, tanh_factor: int = 4) -> Similarity:
     """The formulas of a scorer.  `average_length`: that of the index's documents; `payload`: that of the query."""
     if scorer is Scorer.BM25_STANDARD:
         return Bm25(scorer, average_length)
     if scorer is Scorer.TFIDF or scorer is Scorer.TFIDF_DOCNORM:
         return TfIdf(scorer, average_length)
+    if scorer is Scorer.BM25_NORM or scorer is Scorer.BM25_TANH:
+        return ScaledBm25(scorer, average_length, float(tanh_factor) if scorer is Scorer.BM25_TANH else 0.0)
     if scorer is Scorer.BM25:
         return LegacyBm25(scorer, average_length)
     if scorer is Scorer.DISMAX:

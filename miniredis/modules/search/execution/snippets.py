@@ -10,11 +10,15 @@ import re
 from collections.abc import Callable
 from typing import Final
 
+from miniredis.modules.search.analysis.chinese import Segmenter
 from miniredis.modules.search.analysis.tokenizer import CONTROL, SEPARATORS, lower_case
 
 #: Found words with this many others in between are in different fragments.
 FAR: Final = 8
 WORD_LETTERS: Final = 6
+#: The commas and the full stop of Chinese, which has no blanks at which a context could end.
+CHINESE_STOPS: Final = ("\u3001".encode(), "\u3002".encode(), "\uff0c".encode())
+STOP_BYTES: Final = 3
 _blanks: Final = re.compile(rb"\s+")
 #: A word with its escaped separators.
 _word: Final = re.compile(rb"(?:[^\\%s]+|\\.|\\\Z)+" % re.escape(SEPARATORS), re.DOTALL)
@@ -42,15 +46,34 @@ class Fragment:
         return sum([rarities.get(term, 0.0) for term in {word.term for word in self.words}])
 
 
-def fragments_of(text: bytes, term_of: Callable[[bytes], bytes | None], stopwords: frozenset[bytes]) -> list[Fragment]:
+def _spans(text: bytes, segmenter: Segmenter | None) -> list[tuple[int, int]]:
+    """The start and end of each word."""
+    if segmenter is None:
+        return [place.span() for place in _word.finditer(text)]
+    found: list[tuple[int, int]] = []
+    for place in _word.finditer(text):
+        end = place.start()
+        for word in segmenter.words(place[0]):
+            start = text.index(word, end)
+            end = start + len(word)
+            found.append((start, end))
+    return found
+
+
+def fragments_of(
+    text: bytes,
+    term_of: Callable[[bytes], bytes | None],
+    stopwords: frozenset[bytes],
+    segmenter: Segmenter | None = None,
+) -> list[Fragment]:
     """The fragments of a text.  `term_of` returns the query term that a word matches, or None."""
     found: list[Fragment] = []
     between = 0
     # Most words of a long text occur often: examine each once.
     ignored: set[bytes] = set()
     terms: dict[bytes, bytes | None] = {}
-    for place in _word.finditer(text):
-        written = place[0]
+    for start, end in _spans(text, segmenter):
+        written = text[start:end]
         if written in ignored:
             continue
         if written in terms:
@@ -70,7 +93,7 @@ def fragments_of(text: bytes, term_of: Callable[[bytes], bytes | None], stopword
             found[-1].length += between
         between = 0
         found[-1].length += 1
-        found[-1].words.append(FoundWord(place.start(), place.end(), term))
+        found[-1].words.append(FoundWord(start, end, term))
     return found
 
 
@@ -142,6 +165,8 @@ def summarized(
 def _next_word(text: bytes, at: int, limit: int) -> int:
     """The start of the first whole word after `at`."""
     while at < limit and text[at] not in SEPARATORS:
+        if text.startswith(CHINESE_STOPS, at):
+            return min(at + STOP_BYTES, limit)
         at += 1
     while at < limit and text[at] in SEPARATORS:
         at += 1
@@ -153,14 +178,21 @@ def _last_word(text: bytes, start: int, at: int) -> int:
     if at <= start:
         return start
     while at > start and text[at] not in SEPARATORS:
+        if text.startswith(CHINESE_STOPS, at):
+            return at
         at -= 1
     while at > start and text[at] in SEPARATORS:
         at -= 1
-    return at + 1
+    at += 1
+    while at < len(text) and text[at] & 0xC0 == 0x80:  # inside a character of UTF-8
+        at += 1
+    return at
 
 
 def _beginning(text: bytes, summary: Summary) -> bytes:
     end = min((summary.words * summary.fragments + 1) * WORD_LETTERS, len(text))
-    while end > 1 and text[end - 1] not in SEPARATORS:
+    while end > 1 and text[end - 1] not in SEPARATORS and not text.endswith(CHINESE_STOPS, 0, end):
         end -= 1
+    while end < len(text) and text[end] & 0xC0 == 0x80:
+        end += 1
     return _blanks.sub(b" ", text[:end].rstrip() or text[:end])

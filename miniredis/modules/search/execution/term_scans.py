@@ -12,10 +12,13 @@ from miniredis.modules.search.execution.options import Options
 from miniredis.modules.search.index.fuzzy import FuzzySearch
 from miniredis.modules.search.index.search_index import SearchIndex
 from miniredis.modules.search.index.term_dictionary import TermDictionary, containing, fitting
-from miniredis.modules.search.query.parser import unescape
+from miniredis.modules.search.query.lexer import unescape
 
 #: Terms compared in one step.
 TERMS_AT_ONCE: Final = 2000
+
+#: More than any index has, and far from the limit of 64 bits.
+MAX_TERMS: Final = 1 << 40
 
 
 def in_lower_case(node: Node) -> Node:
@@ -61,8 +64,8 @@ class TermScan:
         terms = self._vocabulary.after(None, TERMS_AT_ONCE)
         while terms:
             self.found += _chosen(terms, self._are_tags, wanted, self._options)
-            if len(self.found) >= most:
-                del self.found[most:]
+            if len(self.found) > most:
+                self.found = self._options.limited(self.found)
                 return
             yield
             terms = self._vocabulary.after(terms[-1], TERMS_AT_ONCE)
@@ -100,15 +103,20 @@ def expansions(vocabulary: TermDictionary, are_tags: bool, node: Node, options: 
     if isinstance(node, Affix) and node.is_prefix:
         if len(node.text) < options.min_affix:
             return []
-        return vocabulary.beginning(node.text, options.max_expansions)
+        return options.limited(vocabulary.beginning(node.text, _one_more(options)))
     scan = TermScan(vocabulary, are_tags, node, node, options)
     run_to_end(scan.run())
     return scan.found
 
 
+def _one_more(options: Options) -> int:
+    """How many terms to look for, to notice that there are too many."""
+    return min(options.max_expansions, MAX_TERMS) + 1
+
+
 def _chosen(terms: list[bytes], are_tags: bool, node: Node, options: Options) -> list[bytes]:
     """Those of `terms` that match a pattern or an affix."""
-    most = options.max_expansions
+    most = _one_more(options)
     if isinstance(node, Affix):
         if len(node.text) < options.min_affix:
             return []

@@ -5,6 +5,7 @@ from __future__ import annotations
 from random import Random
 from typing import Final
 
+from miniredis.modules.search.aggregation.counting import Count
 from miniredis.modules.search.aggregation.reducers import Reducer
 from miniredis.modules.search.aggregation.steps import Apply, Filter, Group, Limit, Sort, Step
 from miniredis.modules.search.base.columns import Columns
@@ -21,10 +22,18 @@ from miniredis.modules.search.ft.aggregate_request import (
     OrderClause,
 )
 from miniredis.modules.search.ft.catalog import Catalog
-from miniredis.modules.search.ft.request import ReturnField
+from miniredis.modules.search.ft.request import ANY, ReturnField
 from miniredis.modules.search.ft.row_loading import Load
 
 SCORE: Final = b"__score"
+
+
+def _last_order(request: AggregateRequest) -> OrderClause | None:
+    """The SORTBY or LIMIT after the last GROUPBY: WITHCOUNT counts the rows that reach it."""
+    for step in reversed(request.steps):
+        if isinstance(step, (OrderClause, GroupClause)):
+            return step if isinstance(step, OrderClause) else None
+    return None
 
 
 class Plan:
@@ -43,8 +52,16 @@ class Plan:
             self.columns.place(name)
         if request.adds_scores:
             self.columns.score_place = self.columns.place(SCORE)
+        elif request.with_scores:
+            self.columns.score_place = self.columns.hidden_place()
         self.columns.measured = len(self.columns.names)
+        counted = _last_order(request) if request.counts_all else None
         for wanted in request.steps:
+            if wanted is counted:
+                assert counted is not None
+                self.steps.append(
+                    Count(self.last_columns, None if counted.keys is not None else counted.offset + counted.count)
+                )
             if isinstance(wanted, LoadClause):
                 self._load(wanted.fields)
             elif isinstance(wanted, ApplyClause):
@@ -53,6 +70,9 @@ class Plan:
                 self._group(wanted)
             elif isinstance(wanted, OrderClause):
                 self._order(wanted)
+        if request.counts_all and counted is None:
+            self.steps.append(Count(self.last_columns, ANY))
+        self.last_columns.has_row_scores = request.with_scores
 
     def _load(self, fields: list[ReturnField] | None) -> None:
         columns = self.last_columns

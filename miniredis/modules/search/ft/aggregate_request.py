@@ -9,18 +9,14 @@ from miniredis.config.config import Config
 from miniredis.modules.search.base.errors import Code, search_error
 from miniredis.modules.search.ft.request import ReturnField, SearchRequest, choose_dialect, parse_limit, parse_option
 from miniredis.modules.search.index.definition import ArgumentReader
-from miniredis.modules.search_directives import CURSOR_IDLE, MAX_AGGREGATE_RESULTS, UNLIMITED
+from miniredis.modules.search_directives import MAX_AGGREGATE_RESULTS, UNLIMITED
 
 #: The number of rows returned by a SORTBY without a LIMIT.
 SORTED_ROWS: Final = 10
 MAX_SORT_KEYS: Final = 8
-CURSOR_ROWS: Final = 1000
-#: Longer times are shortened to this one, 30 years, so that they fit 64 bits as nanoseconds.
-MAX_IDLE_MS: Final = 10**12
 #: Options of FT.SEARCH that FT.AGGREGATE does not accept.
-_SEARCH_ONLY: Final = frozenset(
-    b"WITHSCORES WITHPAYLOADS WITHSORTKEYS NOCONTENT RETURN EXPLAINSCORE HIGHLIGHT SUMMARIZE GEOFILTER".split()
-)
+_SEARCH_ONLY: Final = frozenset(b"WITHPAYLOADS WITHSORTKEYS NOCONTENT EXPLAINSCORE GEOFILTER".split())
+_NOT_SUPPORTED: Final = (b"RETURN", b"HIGHLIGHT", b"SUMMARIZE")
 
 
 class Clause:
@@ -75,10 +71,6 @@ class AggregateRequest(SearchRequest):
         super().__init__(config)
         self.steps: list[Clause] = []
         self.adds_scores = False
-        self.has_cursor = False
-        self.cursor_rows = CURSOR_ROWS
-        self.max_idle_ms = min(config.int(CURSOR_IDLE.name), MAX_IDLE_MS)
-        self.cursor_idle_ms = self.max_idle_ms
         self.max_rows = config.int(MAX_AGGREGATE_RESULTS.name)
 
     def order(self) -> OrderClause:
@@ -110,6 +102,8 @@ def parse_steps(request: AggregateRequest, words: ArgumentReader) -> None:
 def parse_next(request: AggregateRequest, words: ArgumentReader) -> None:
     """Parse one step or option."""
     if not parse_step(request, words):
+        if words.peek() in _NOT_SUPPORTED:
+            raise search_error(Code.PARSE_ARGS, words.peek() + b" is not supported on FT.AGGREGATE")
         if words.peek() in _SEARCH_ONLY:
             place = words.at - 2
             raise search_error(
@@ -134,15 +128,8 @@ def parse_step(request: AggregateRequest, words: ArgumentReader) -> bool:
         _parse_limit(request, words)
     elif words.take(b"ADDSCORES"):
         request.adds_scores = True
-    elif words.take(b"WITHCURSOR"):
-        request.has_cursor = True
-        while words.peek() in (b"COUNT", b"MAXIDLE"):
-            name = words.next().upper()
-            number = words.count(name, 1)
-            if name == b"COUNT":
-                request.cursor_rows = number
-            else:
-                request.cursor_idle_ms = min(number, request.max_idle_ms)
+    elif words.peek() == b"WITHCURSOR":
+        parse_option(request, words)
     else:
         return False
     return True

@@ -9,18 +9,19 @@ from miniredis.commands.context import Context
 from miniredis.modules.search.aggregation.pipeline import MatchedRows, Pipeline
 from miniredis.modules.search.base.ast import VectorQuery
 from miniredis.modules.search.base.columns import Columns, Row
-from miniredis.modules.search.base.errors import TIMED_OUT, Code, search_error
+from miniredis.modules.search.base.errors import TIMED_OUT, TOO_MANY_EXPANSIONS, Code, search_error
 from miniredis.modules.search.execution.matches import Matches
 from miniredis.modules.search.ft.aggregate_plan import Plan
 from miniredis.modules.search.ft.aggregate_request import AggregateRequest, parse_aggregation
 from miniredis.modules.search.ft.catalog import Catalog
+from miniredis.modules.search.ft.formatting import format_score
 from miniredis.modules.search.ft.index_access import readable_cursor
 from miniredis.modules.search.ft.indexer import Entry
 from miniredis.modules.search.ft.query_parsing import open_query, query_tree
 from miniredis.modules.search.ft.request import demand_expandable
-from miniredis.modules.search.ft.result_cursors import OpenCursor, RemoteRows, ResultCursors
+from miniredis.modules.search.ft.result_cursors import OpenCursor, RemoteRows, ResultCursors, SearchCursor
 from miniredis.modules.search.ft.row_writing import RowWriter
-from miniredis.modules.search.ft.scheduler import QuerySteps, SlicedQuery, reply_in_slices
+from miniredis.modules.search.ft.scheduler import QuerySteps, SlicedQuery, in_pieces, reply_in_slices
 from miniredis.modules.search.ft.search_replies import (
     ATTRIBUTES,
     EXPAND,
@@ -32,8 +33,9 @@ from miniredis.modules.search.ft.search_replies import (
 )
 from miniredis.modules.search.ft.searching import options_of
 from miniredis.resp.drawn import PIECE_BYTES, PIECE_ITEMS
+from miniredis.resp.encoder import encode_reply
 from miniredis.resp.errors import ReplyError
-from miniredis.resp.replies import MapReply, Status
+from miniredis.resp.replies import Double, EncodedItems, MapReply, Preencoded, Status
 
 #: The number of rows to return without a cursor: all.
 ALL: Final = 1 << 60
@@ -66,6 +68,8 @@ class Aggregation(SlicedQuery):
         self.warnings: list[object] = []
         #: The finished rows, encoded for the reply.
         self.rows: list[object] = []
+        #: Their scores, for WITHSCORES.
+        self._scores: list[Double] = []
         pipeline.begin_reply()
 
     def run(self) -> QuerySteps:
@@ -84,6 +88,10 @@ class Aggregation(SlicedQuery):
 
     def _take(self, rows: list[Row]) -> None:
         """Begin to encode rows for the reply: encoding all at the end could take long."""
+        if self._columns.has_row_scores:
+            place = self._columns.score_place  # groups have no scores
+            scores = [row[place] if place >= 0 else 0.0 for row in rows]
+            self._scores += [Double(format_score(score if isinstance(score, float) else 0.0)) for score in scores]
         self._writer.put(rows)
         self._writer.write(self.rows)
 
@@ -104,6 +112,10 @@ class Aggregation(SlicedQuery):
             failure = failure or self._remote_rows.failure
             if self._pipeline.is_done():
                 self._remote_rows.end()
+        if self._scores:
+            self.rows = _with_scores(self.rows, self._scores, self._resp)
+        if self._pipeline.has_more_expansions():
+            self.warnings.append(Status(TOO_MANY_EXPANSIONS))
         if self._resp == 2:
             self.rows.insert(0, total)  # a copy would read every row
             return self.rows
@@ -115,6 +127,22 @@ class Aggregation(SlicedQuery):
 
     def profile_counts(self) -> list[tuple[bytes, int]]:
         return self._pipeline.given()
+
+
+def _with_scores(rows: list[object], scores: list[Double], resp: int) -> list[object]:
+    """Put a score before each encoded row; in RESP3 into its map."""
+    found: list[object] = []
+    for row, score in zip(rows, scores, strict=True):
+        if resp == 2:
+            found += [score, row]
+            continue
+        pair = b"+score\r\n" + encode_reply(score, resp)
+        if isinstance(row, EncodedItems):
+            found.append(EncodedItems(6, [pair, *row.pieces], b"%"))
+        else:
+            assert isinstance(row, Preencoded)
+            found.append(Preencoded(b"%3\r\n" + pair + row.data.removeprefix(b"%2\r\n")))
+    return found
 
 
 class CursorRead(Aggregation):
@@ -178,7 +206,7 @@ def aggregate_reply(catalog: Catalog, entry: Entry, ctx: Context, argv: list[byt
     """Run FT.AGGREGATE.  Returns the reply, or a Deferred if it takes long and the client can be blocked."""
     request = parse_aggregation(argv, ctx.server.config)
     demand_expandable(request, entry.definition, ctx.resp)
-    entry.dialects |= 1 << request.dialect
+    catalog.admit_query(entry, request.dialect)
     resp = ctx.resp
 
     def open_() -> SlicedQuery:
@@ -201,6 +229,11 @@ def read_cursor(catalog: Catalog, ctx: Context, argv: list[bytes]) -> object:
         if not argv[5].isdigit():
             raise ReplyError(b"Bad value for COUNT")
         rows = int(argv[5])
+    found = catalog.cursors.find(number)
+    if isinstance(found, SearchCursor):
+        catalog.cursors.remove(number)
+        page = found.next_page(catalog.cursors, rows or found.rows)
+        return in_pieces(page, ctx.resp) if ctx.may_block else page
     cursor = catalog.cursors.take(number)
     query = CursorRead(catalog.cursors, cursor, rows or cursor.rows, ctx.resp)
     return reply_in_slices(catalog.engine, query, cursor.timeout_ms, ctx)

@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from typing import Final
 
 from miniredis.dispatch.acl.acl_users import KeyPattern
 from miniredis.dispatch.executor import Engine
+from miniredis.modules.search.analysis.chinese import CHINESE, shared_segmenter
+from miniredis.modules.search.base.errors import Code, search_error
 from miniredis.modules.search.base.object_sizes import DICTIONARY_BYTES
-from miniredis.modules.search.base.schema import Definition
+from miniredis.modules.search.base.schema import AnalysisSettings, Definition
 from miniredis.modules.search.ft.indexer import Entry, Indexer
 from miniredis.modules.search.ft.key_listener import IndexedKeys, KeyListener
 from miniredis.modules.search.ft.result_cursors import ResultCursors
@@ -15,6 +18,10 @@ from miniredis.modules.search.ft.sources import Source, source_to_return
 from miniredis.modules.search.index.libraries import missing_libraries
 from miniredis.modules.search.index.memory import MemoryTotal
 from miniredis.modules.search.index.search_index import SearchIndex
+from miniredis.modules.search_directives import ARRAY_SLOP, MIN_PHONETIC, MIN_STEMMED, ON_OOM
+
+#: A longer gap counts as this one, so that the positions of a long array stay within 32 bits.
+MAX_BETWEEN_TEXTS: Final = 10_000
 
 
 class Catalog(IndexedKeys):
@@ -40,6 +47,29 @@ class Catalog(IndexedKeys):
         self.cursors = ResultCursors(engine, self.memory)
         self._listener = KeyListener(self)
         self.indexer = Indexer(engine, self.entries, self.memory)
+        #: A bit for each dialect that a query has used.
+        self.dialects: int = 0
+        self._analysis = AnalysisSettings()
+        self._fails_on_oom = False
+        names = [each.name for each in (MIN_STEMMED, MIN_PHONETIC, ARRAY_SLOP, ON_OOM)]
+        engine.config.follow(names, self._read_directives)
+
+    def _read_directives(self) -> None:
+        config = self.engine.config
+        self._analysis.min_stemmed = config.int(MIN_STEMMED.name)
+        self._analysis.min_phonetic = config.int(MIN_PHONETIC.name)
+        self._analysis.between_texts = min(max(config.int(ARRAY_SLOP.name) - 1, 0), MAX_BETWEEN_TEXTS)
+        self._fails_on_oom = config.text(ON_OOM.name) == b"fail"
+        for entry in self.entries.values():
+            entry.definition.forget_trees()
+
+    def admit_query(self, entry: Entry, dialect: int) -> None:
+        """Count a query.  Raises an error reply if memory is short and the configuration wants that."""
+        engine = self.engine
+        if self._fails_on_oom and 0 < engine.config.int("maxmemory") < engine.used_memory():
+            raise search_error(Code.OOM, b"Not enough memory available to execute the query")
+        entry.dialects |= 1 << dialect
+        self.dialects |= 1 << dialect
 
     # -- names
 
@@ -55,6 +85,7 @@ class Catalog(IndexedKeys):
     def add(self, definition: Definition) -> Entry:
         """Create an empty index."""
         self.warn_of_libraries(definition)
+        definition.analysis = self._analysis
         self.had_any = True
         entry = Entry(definition, self.indexer)
         self.entries[definition.name] = entry
@@ -69,6 +100,8 @@ class Catalog(IndexedKeys):
     def warn_of_libraries(self, definition: Definition) -> None:
         for missing in missing_libraries(definition.fields):
             self.engine.log("warning", f"The index {definition.name!r} finds less than it should: {missing}")
+        if definition.language == CHINESE and not shared_segmenter().has_library:
+            self.engine.log("warning", f"The index {definition.name!r} needs the Python package rjieba to find words")
 
     def drop(self, entry: Entry) -> None:
         """Delete an index and its aliases."""

@@ -107,7 +107,7 @@ def definition_words(definition: Definition) -> list[bytes]:
     ):
         if given:
             words.append(name)
-    return words
+    return [*words, b"INDEXALL", b"ENABLE"] if definition.indexes_all else words
 
 
 def _creation_commands(definition: Definition) -> list[list[bytes]]:

@@ -24,13 +24,18 @@ class _Finder:
         terms = self._terms
         if word in terms:
             return word
+        segmenter = self._stemmer.segmenter
+        if segmenter is not None:
+            for inner in segmenter.inner_words(word):
+                if inner in terms:
+                    return inner
         stem = self._stemmer.marked_stem(word)
-        if stem in terms:
+        if stem in terms and len(word) >= self._definition.analysis.min_stemmed:
             return stem
         for group in self._definition.synonyms.get(word, ()):
             if SYNONYM_MARK + group in terms:
                 return SYNONYM_MARK + group
-        if self._has_phonetic:
+        if self._has_phonetic and len(word) >= self._definition.analysis.min_phonetic:
             code = shared_phonetic().term(word)
             return code if code in terms else None
         return None
@@ -110,7 +115,7 @@ class Highlight:
                 continue
             field = definition.field(name)
             is_text = field is not None and field.kind is FieldType.TEXT
-            fragments = fragments_of(text, finder.term_of, stopwords) if is_text else []
+            fragments = fragments_of(text, finder.term_of, stopwords, stemmer.segmenter) if is_text else []
             marks = self.marks if is_marked else None
             if is_short:
                 assert self.summary is not None

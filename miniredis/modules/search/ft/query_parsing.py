@@ -6,6 +6,7 @@ from collections.abc import Callable
 from typing import Final
 
 from miniredis.commands.context import Context
+from miniredis.modules.search.analysis.chinese import segmenter_for
 from miniredis.modules.search.analysis.tokenizer import stemmer_for
 from miniredis.modules.search.base.ast import Intersection, MatchNone, Node, VectorQuery
 from miniredis.modules.search.base.long_work import Steps, run_to_end
@@ -27,7 +28,9 @@ NO_STOPWORDS: Final[frozenset[bytes]] = frozenset()
 def parser_for(text: bytes, definition: Definition, stopwords: frozenset[bytes], request: SearchRequest) -> QueryParser:
     if request.keeps_stopwords:
         stopwords = NO_STOPWORDS
-    return QueryParser(text, definition, stopwords, request.dialect, request.parameters)
+    parser = QueryParser(text, definition, stopwords, request.dialect, request.parameters)
+    parser.segmenter = segmenter_for(request.language or definition.language)
+    return parser
 
 
 def build_tree(parser: QueryParser, request: SearchRequest) -> Steps:

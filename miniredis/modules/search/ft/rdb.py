@@ -48,6 +48,8 @@ SHAPES: Final = 0x40000
 WORDS: Final = 0x80000
 #: Only miniredis sets it; RediSearch reads 32 bits.  See RELEASED_LANGUAGES.
 USUAL_LANGUAGES: Final = 1 << 32
+#: Likewise; the format version ENCODING has no place for INDEXALL.
+INDEXES_ALL: Final = 1 << 33
 
 # Flags of a field.
 SORTABLE: Final = 0x1
@@ -70,11 +72,15 @@ FOREVER: Final = (1 << 64) - 1000
 LANGUAGES: Final = (
     b"english arabic basque catalan chinese danish dutch finnish french german greek hindi hungarian italian "
     b"indonesian irish lithuanian nepali norwegian portuguese romanian russian spanish swedish tamil turkish armenian "
-    b"serbian yiddish"
+    b"serbian yiddish tagalog malay"
 ).split()
 #: Commit 82fc7e96 numbered them in this order.  Its files have this redis-ver with the format version ENCODING, which
 #: no Redis combines, and lack the flag USUAL_LANGUAGES.
-RELEASED_LANGUAGES: Final = [b"english", *sorted(set(LANGUAGES) - {b"english", b"chinese"}), b"chinese"]
+RELEASED_LANGUAGES: Final = [
+    b"english",
+    *sorted(set(LANGUAGES) - {b"english", b"chinese", b"tagalog", b"malay"}),
+    b"chinese",
+]
 RELEASED_VERSION: Final = b"8.10.0"
 
 
@@ -105,6 +111,7 @@ def _index_marks(definition: Definition) -> int:
     for mark, given in (
         (OFFSETS, not definition.no_offsets),
         (FIELDS, not definition.no_fields),
+        (INDEXES_ALL, definition.indexes_all),
         (STOPWORDS, definition.stopwords is not None),
         (FREQUENCIES, not definition.no_frequencies),
         (HIGHLIGHT, not definition.no_highlight),
@@ -260,8 +267,7 @@ def load_index(items: ItemReader, name: bytes, encoding: int, is_own: bool) -> S
     languages = RELEASED_LANGUAGES if is_own and not marks & USUAL_LANGUAGES else LANGUAGES
     definition.language = listed(languages, language, "language")
     definition.has_language = language != 0
-    if encoding >= WITH_INDEXALL:
-        items.unsigned()
+    definition.indexes_all = bool(items.unsigned() if encoding >= WITH_INDEXALL else marks & INDEXES_ALL)
     if marks & STOPWORDS:
         definition.stopwords = frozenset([_read_text(items) for _ in range(items.count())])
     if marks & SYNONYMS:

@@ -16,20 +16,28 @@ from miniredis.modules.search.ft.highlight import Highlight
 from miniredis.modules.search.index.definition import LANGUAGES, ArgumentReader
 from miniredis.modules.search.query.attributes import UNITS, checked_circle
 from miniredis.modules.search_directives import (
+    CURSOR_IDLE,
     DIALECT,
     MAX_EXPANSIONS,
     MAX_RESULTS,
+    MAX_TANH_FACTOR,
     MIN_PREFIX,
     ON_TIMEOUT,
     SCORER,
+    TANH_FACTOR,
     TIMEOUT,
 )
+from miniredis.resp.numbers import parse_int64
 
 DIALECTS: Final = (1, 2, 3, 4)
 #: The first dialect that returns all values of a JSON path.
 EXPANDING_DIALECT: Final = 3
 #: No limit for the number of results.
 ANY: Final = 1 << 60
+#: The results in each reply of a cursor without COUNT.
+CURSOR_ROWS: Final = 1000
+#: Longer times are shortened to this one, 30 years, so that they fit 64 bits as nanoseconds.
+MAX_IDLE_MS: Final = 10**12
 
 
 class ReturnField:
@@ -67,6 +75,10 @@ class SearchRequest:
     #: FORMAT EXPAND: replies contain JSON values as lists and maps.
     expands = False
     names_dialect = False
+    #: WITHCOUNT: the total of FT.AGGREGATE counts all rows; that of FT.SEARCH always does.
+    counts_all = False
+    has_cursor = False
+    cursor_rows = CURSOR_ROWS
 
     def __init__(self, config: Config) -> None:
         self.dialect = config.int(DIALECT.name)
@@ -76,6 +88,9 @@ class SearchRequest:
         self.max_expansions = config.int(MAX_EXPANSIONS.name)
         self.min_affix = config.int(MIN_PREFIX.name)
         self.scorer = SCORERS[config.text(SCORER.name).upper()]
+        self.tanh_factor = config.int(TANH_FACTOR.name)
+        self.max_idle_ms = min(config.int(CURSOR_IDLE.name), MAX_IDLE_MS)
+        self.cursor_idle_ms = self.max_idle_ms
         #: Conditions outside the query text: INKEYS, FILTER, GEOFILTER.
         self.conditions: list[Node] = []
         self.parameters: dict[bytes, bytes] = {}
@@ -97,6 +112,8 @@ def parse_request(argv: list[bytes], config: Config, is_for_node: bool = False) 
         parse_option(request, words)
     if request.explains_scores and not request.with_scores:
         raise search_error(Code.PARSE_ARGS, b"EXPLAINSCORE must be accompanied with WITHSCORES")
+    if request.most_results >= 0:
+        request.count = max(min(request.count, request.most_results - request.offset), 0)
     choose_dialect(request)
     return request
 
@@ -185,10 +202,38 @@ def parse_option(request: SearchRequest, words: ArgumentReader) -> None:
         request.timeout_ms = _parse_timeout(words)
     elif option == b"FORMAT":
         request.expands = _parse_format(words)
-    elif option not in (b"WITHCOUNT", b"WITHOUTCOUNT"):
+    elif option in (b"WITHCOUNT", b"WITHOUTCOUNT"):
+        request.counts_all = option == b"WITHCOUNT"
+    elif option == b"WITHCURSOR":
+        _parse_cursor(request, words)
+    elif option == b"BM25STD_TANH_FACTOR":
+        request.tanh_factor = _parse_tanh_factor(words)
+    elif option == b"ADDSCORES":
+        raise search_error(Code.PARSE_ARGS, b"ADDSCORES is not supported on FT.SEARCH")
+    else:
         raise search_error(
             Code.ARG_UNRECOGNIZED, b"Unknown argument `" + written + b"` at position %d for <main>" % place
         )
+
+
+def _parse_cursor(request: SearchRequest, words: ArgumentReader) -> None:
+    request.has_cursor = True
+    while words.peek() in (b"COUNT", b"MAXIDLE"):
+        name = words.next().upper()
+        number = words.count(name, 1)
+        if name == b"COUNT":
+            request.cursor_rows = number
+        else:
+            request.cursor_idle_ms = min(number, request.max_idle_ms)
+
+
+def _parse_tanh_factor(words: ArgumentReader) -> int:
+    if words.left() == 0:
+        raise search_error(Code.PARSE_ARGS, b"Need an argument for BM25STD_TANH_FACTOR")
+    factor = parse_int64(words.next())
+    if factor is None or not 1 <= factor <= MAX_TANH_FACTOR:
+        raise search_error(Code.PARSE_ARGS, b"BM25STD_TANH_FACTOR must be between 1 and %d inclusive" % MAX_TANH_FACTOR)
+    return factor
 
 
 def _highlight_of(request: SearchRequest) -> Highlight:

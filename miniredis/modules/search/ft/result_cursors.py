@@ -1,4 +1,4 @@
-"""The cursors of FT.AGGREGATE WITHCURSOR: clients read results in parts, and idle cursors are deleted."""
+"""The cursors of WITHCURSOR: clients read results in parts, and idle cursors are deleted."""
 
 from __future__ import annotations
 
@@ -11,13 +11,17 @@ from miniredis.dispatch.port import DelayedCall
 from miniredis.modules.search.aggregation.pipeline import Pipeline
 from miniredis.modules.search.base.columns import Columns
 from miniredis.modules.search.base.errors import Code, search_error
-from miniredis.modules.search.base.object_sizes import CURSOR_BYTES
+from miniredis.modules.search.base.object_sizes import CURSOR_BYTES, ROW_VALUE_BYTES
 from miniredis.modules.search.base.schema import Definition
 from miniredis.modules.search.ft.aggregate_request import AggregateRequest
-from miniredis.modules.search.ft.scheduler import free_in_slices
+from miniredis.modules.search.ft.request import SearchRequest
+from miniredis.modules.search.ft.scheduler import QuerySteps, SlicedQuery, free_in_slices
+from miniredis.modules.search.ft.search_replies import RESULTS
 from miniredis.modules.search.index.memory import MemoryTotal
 from miniredis.modules.search_directives import MAX_CURSORS
+from miniredis.resp.encoder import encode_reply
 from miniredis.resp.errors import ReplyError
+from miniredis.resp.replies import MapReply
 
 MAX_NUMBER: Final = (1 << 31) - 1
 
@@ -41,25 +45,100 @@ class RemoteRows:
         raise NotImplementedError
 
 
-class OpenCursor:
-    """A cursor with the rows that are not yet read."""
+class Cursor:
+    """The results of a query that are not yet read."""
 
-    def __init__(self, pipeline: Pipeline, columns: Columns, definition: Definition, request: AggregateRequest) -> None:
+    def __init__(self, definition: Definition, request: SearchRequest) -> None:
         self.number: int = 0
-        self.pipeline = pipeline
-        self.columns = columns
         self.definition = definition
         self.rows = request.cursor_rows
         self.idle_ms = request.cursor_idle_ms
-        self.timeout_ms = request.timeout_ms
-        self.fails_on_timeout = request.fails_on_timeout
-        self.expands = request.expands
         #: Receives the rows of other shards, in a cluster.
         self.remote_rows: RemoteRows | None = None
         #: When the cursor is deleted unless it is read.
         self.due_ns: int = 0
         #: Its memory while it waits to be read.
         self.size: int = 0
+
+    def memory(self) -> int:
+        """The estimated bytes of the stored results."""
+        raise NotImplementedError
+
+
+class OpenCursor(Cursor):
+    """A cursor of an aggregation, which computes its rows when they are read."""
+
+    def __init__(self, pipeline: Pipeline, columns: Columns, definition: Definition, request: AggregateRequest) -> None:
+        super().__init__(definition, request)
+        self.pipeline = pipeline
+        self.columns = columns
+        self.timeout_ms = request.timeout_ms
+        self.fails_on_timeout = request.fails_on_timeout
+        self.expands = request.expands
+
+    def memory(self) -> int:
+        return self.pipeline.memory()
+
+
+class SearchCursor(Cursor):
+    """A cursor of FT.SEARCH, which returns a finished reply in pages."""
+
+    def __init__(self, definition: Definition, request: SearchRequest, reply: object) -> None:
+        super().__init__(definition, request)
+        self._reply = reply
+        if isinstance(reply, MapReply):
+            items = reply.flat[reply.flat.index(RESULTS) + 1]
+            self._at = 0
+            self._width = 1
+        else:
+            items = reply
+            self._at = 1  # after the total
+            parts = (request.with_scores, request.with_payloads, request.with_sort_keys, not request.is_bare())
+            self._width = 1 + sum(parts)
+        assert isinstance(items, list)
+        self._items: list[object] = items
+
+    def memory(self) -> int:
+        sample = self._items[-self._width :]
+        return len(self._items) // self._width * (ROW_VALUE_BYTES + len(encode_reply(sample, 3)))
+
+    def next_page(self, cursors: ResultCursors, rows: int) -> object:
+        """The reply with the next results.  The cursor is kept after a full page."""
+        page = self._items[self._at : self._at + rows * self._width]
+        self._at += len(page)
+        reply: object
+        if isinstance(self._reply, MapReply):
+            reply = MapReply([page if part is self._items else part for part in self._reply.flat])
+        else:
+            reply = [self._items[0], *page]
+        if len(page) == rows * self._width:
+            return [reply, cursors.keep(self)]
+        cursors.free(self)
+        return [reply, 0]
+
+
+class PagedSearch(SlicedQuery):
+    """FT.SEARCH WITHCURSOR: runs the search, and returns its first page."""
+
+    def __init__(self, cursors: ResultCursors, definition: Definition, request: SearchRequest, query: SlicedQuery):
+        self._cursors = cursors
+        self._definition = definition
+        self._request = request
+        self._query = query
+        cursors.demand_room(definition)
+
+    def run(self) -> QuerySteps:
+        return self._query.run()
+
+    def time_is_over(self) -> None:
+        self._query.time_is_over()
+
+    def is_long(self) -> bool:
+        return self._query.is_long()
+
+    def reply(self) -> object:
+        cursor = SearchCursor(self._definition, self._request, self._query.reply())
+        return cursor.next_page(self._cursors, cursor.rows)
 
 
 class ResultCursors:
@@ -68,7 +147,7 @@ class ResultCursors:
     def __init__(self, engine: Engine, memory: MemoryTotal) -> None:
         self._memory = memory
         self._engine = engine
-        self._waiting: dict[int, OpenCursor] = {}
+        self._waiting: dict[int, Cursor] = {}
         #: When idle cursors are deleted next; 0: no timer runs.
         self._look_ns = 0
         self._check_timer: DelayedCall | None = None
@@ -88,24 +167,32 @@ class ResultCursors:
         if self.count(definition) + wanted > self.capacity():
             raise search_error(Code.LIMIT_OVER, b"Too many cursors allocated for index")
 
-    def keep(self, cursor: OpenCursor) -> int:
+    def keep(self, cursor: Cursor) -> int:
         """Store a cursor until it is read again; returns its number."""
         while not cursor.number or cursor.number in self._waiting:
             cursor.number = self._engine.random.randint(1, MAX_NUMBER)
         cursor.due_ns = self._engine.time.monotonic_ns() + cursor.idle_ms * 1_000_000
         self._waiting[cursor.number] = cursor
         if cursor.size <= CURSOR_BYTES:  # rows that are stored are measured only once
-            cursor.size = CURSOR_BYTES + cursor.pipeline.memory()
+            cursor.size = CURSOR_BYTES + cursor.memory()
         self._memory.cursors += cursor.size
         if not self._look_ns or cursor.due_ns < self._look_ns:
             self._schedule_check(cursor.due_ns)
         return cursor.number
 
-    def find(self, number: int) -> OpenCursor | None:
+    def find(self, number: int) -> Cursor | None:
         """The cursor with this number, or None."""
         return self._waiting.get(number)
 
     def take(self, number: int) -> OpenCursor:
+        """`remove` for the cursor of an aggregation."""
+        if isinstance(self.find(number), SearchCursor):
+            raise ReplyError(b"Cursor not found")
+        cursor = self.remove(number)
+        assert isinstance(cursor, OpenCursor)
+        return cursor
+
+    def remove(self, number: int) -> Cursor:
         """Remove a cursor for reading and return it.  Raises an error reply if there is none with this number."""
         self.drop_due()
         cursor = self._waiting.pop(number, None)
@@ -129,7 +216,7 @@ class ResultCursors:
         self.free(cursor)
         return True
 
-    def free(self, cursor: OpenCursor) -> None:
+    def free(self, cursor: Cursor) -> None:
         """Free a cursor that is not read any more."""
         free_in_slices(self._engine, cursor)
 

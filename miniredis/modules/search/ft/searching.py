@@ -10,7 +10,7 @@ from mypy_extensions import mypyc_attr
 
 from miniredis.commands.context import Context
 from miniredis.modules.search.analysis.tokenizer import stemmer_for
-from miniredis.modules.search.base.errors import TIMED_OUT, Code, search_error
+from miniredis.modules.search.base.errors import TIMED_OUT, TOO_MANY_EXPANSIONS, Code, search_error
 from miniredis.modules.search.base.schema import Definition, Field, FieldType
 from miniredis.modules.search.base.sorted_runs import skip_some
 from miniredis.modules.search.base.values import NULL, Null, number_text
@@ -21,6 +21,7 @@ from miniredis.modules.search.ft.catalog import Catalog
 from miniredis.modules.search.ft.indexer import Entry
 from miniredis.modules.search.ft.query_parsing import open_query, query_tree
 from miniredis.modules.search.ft.request import ReturnField, SearchRequest, demand_expandable, parse_request
+from miniredis.modules.search.ft.result_cursors import PagedSearch
 from miniredis.modules.search.ft.row_loading import KEY
 from miniredis.modules.search.ft.row_writing import expanded_reply
 from miniredis.modules.search.ft.scheduler import QuerySteps, SlicedQuery, reply_in_slices
@@ -50,6 +51,7 @@ def options_of(request: SearchRequest, definition: Definition) -> Options:
     options.clock_ns = request.clock_ns
     options.max_expansions = request.max_expansions
     options.min_affix = request.min_affix
+    options.tanh_factor = request.tanh_factor
     if request.in_fields is not None:
         options.mask = 0
         for name in request.in_fields:
@@ -211,6 +213,8 @@ class Search(SlicedQuery):
     # -- the reply
 
     def reply(self) -> object:
+        if self.matches.options.has_more_expansions:
+            self._warnings.append(Status(TOO_MANY_EXPANSIONS))
         return self._reply.whole(self._total, self._warnings)
 
     def is_long(self) -> bool:
@@ -351,7 +355,9 @@ class Search(SlicedQuery):
 def search_reply(catalog: Catalog, entry: Entry, ctx: Context, argv: list[bytes]) -> object:
     """Run FT.SEARCH.  Returns the reply, or a Deferred if it takes long and the client can be blocked."""
     request = parse_request(argv, ctx.server.config)
-    entry.dialects |= 1 << request.dialect
+    catalog.admit_query(entry, request.dialect)
     resp = ctx.resp
     query = open_query(entry, request, [argv[2]], lambda: Search(catalog, entry, request, argv[2], resp))
+    if request.has_cursor:
+        query = PagedSearch(catalog.cursors, entry.definition, request, query)
     return reply_in_slices(catalog.engine, query, request.timeout_ms, ctx)

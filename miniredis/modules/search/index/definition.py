@@ -23,8 +23,8 @@ from miniredis.resp.errors import ReplyError
 LANGUAGES: Final = frozenset(
     (
         b"arabic armenian basque catalan danish dutch english finnish french german greek hindi hungarian indonesian "
-        b"irish italian lithuanian nepali norwegian porter portuguese romanian russian serbian spanish swedish tamil "
-        b"turkish yiddish chinese"
+        b"irish italian lithuanian malay nepali norwegian porter portuguese romanian russian serbian spanish swedish "
+        b"tagalog tamil turkish yiddish chinese"
     ).split()
 )
 PHONETICS: Final = frozenset((b"dm:en", b"dm:fr", b"dm:pt", b"dm:es"))
@@ -154,7 +154,9 @@ def _parse_option(definition: Definition, words: ArgumentReader) -> None:
     elif option == b"STOPWORDS":
         definition.stopwords = frozenset([word.lower() for word in words.several(b"STOPWORDS")])
     elif option == b"INDEXALL":
-        if words.argument(b"INDEXALL").upper() not in (b"ENABLE", b"DISABLE"):
+        choice = words.argument(b"INDEXALL").upper()
+        definition.indexes_all = choice == b"ENABLE"
+        if choice not in (b"ENABLE", b"DISABLE"):
             raise search_error(Code.PARSE_ARGS, b"Invalid argument for `INDEXALL`, use ENABLE or DISABLE")
     elif option == b"MAXTEXTFIELDS":
         definition.max_text_fields = True
@@ -223,7 +225,9 @@ def parse_field(words: ArgumentReader) -> Field:
     while True:
         if words.take(b"SORTABLE"):
             field.is_sortable = field.kind is not FieldType.GEOSHAPE
-            field.keeps_case = words.take(b"UNF") or field.kind in (FieldType.NUMERIC, FieldType.GEO)
+            field.keeps_case = (
+                words.take(b"UNF") or field.case_sensitive or field.kind in (FieldType.NUMERIC, FieldType.GEO)
+            )
         elif words.take(b"NOINDEX"):
             field.no_index = True
         elif words.take(b"INDEXMISSING"):

@@ -34,6 +34,10 @@ _ring: Final = re.compile(rb"\(([^()]*)\)")
 class NoShape(Exception):
     """The text is neither a point nor a polygon."""
 
+    def __init__(self, reason: bytes = b"unknown geometry type") -> None:
+        super().__init__(reason)
+        self.reason = reason
+
 
 def shapely_library() -> Any:
     """Import shapely on first use: only GEOSHAPE fields need it."""
@@ -84,7 +88,7 @@ def parse_shape(text: bytes) -> Any:
         _demand_finite(ring)
         corners = len(ring) - 1 if ring[0] == ring[-1] else len(ring)
         if corners < 3:
-            raise NoShape
+            raise NoShape(b"invalid geometry: Geometry has too few points")
     return library.Polygon(rings[0], rings[1:])
 
 

@@ -6,7 +6,8 @@ import re
 from dataclasses import dataclass
 from typing import Final
 
-from miniredis.modules.search.analysis.document_terms import BETWEEN_TEXTS, DocumentTerms
+from miniredis.modules.search.analysis.chinese import CHINESE
+from miniredis.modules.search.analysis.document_terms import DocumentTerms
 from miniredis.modules.search.analysis.tokenizer import split_words, stemmer_for
 from miniredis.modules.search.base.long_work import Steps
 from miniredis.modules.search.base.schema import FieldType
@@ -22,6 +23,8 @@ VALUES_AT_ONCE: Final = 500
 #: A separator without a backslash before it.  Others, such as the colon, can change how the letter before them is
 #: converted to lower case.
 _division: Final = re.compile(rb'[^\\][ \t,;"]')
+#: The same for Chinese, which has its own commas and full stop.
+_chinese_division: Final = re.compile('[^\\\\][ \t,;"]|\u3001|\u3002|\uff0c'.encode())
 
 
 def is_long(values: list[Value]) -> bool:
@@ -58,8 +61,8 @@ def put_in_steps(
         index.remove(key)
         index.note_failure(problem, key)
         return
-    terms = DocumentTerms(index.stopwords, index.definition.synonyms, stemmer_for(language))
-    for _ in _read_texts(index, prepared, terms):
+    terms = DocumentTerms(index.stopwords, index.definition, stemmer_for(language))
+    for _ in _read_texts(index, prepared, terms, language):
         yield
     document = index.documents.reserve(key, score)
     index.describe(document, values, prepared, payload)
@@ -81,7 +84,7 @@ def put_in_steps(
     index.documents.note_stats(document)
 
 
-def _read_texts(index: SearchIndex, prepared: list[Value], terms: DocumentTerms) -> Steps:
+def _read_texts(index: SearchIndex, prepared: list[Value], terms: DocumentTerms, language: bytes) -> Steps:
     for field in index.definition.text_fields:
         value = prepared[field.number]
         if value is None or field.no_index:
@@ -89,11 +92,11 @@ def _read_texts(index: SearchIndex, prepared: list[Value], terms: DocumentTerms)
         texts: list[bytes] = value if isinstance(value, list) else [value]  # type: ignore[assignment, list-item]
         for number, text in enumerate(texts):
             if number:
-                terms.position += BETWEEN_TEXTS
+                terms.begin_next_text()
             has_words = False
             at = 0
             while at < len(text):
-                end = end_of_chunk(text, at)
+                end = end_of_chunk(text, at, language)
                 words = split_words(text[at:end])
                 at = end
                 if words:
@@ -123,7 +126,7 @@ def _add_lists(index: SearchIndex, prepared: list[Value], document: Document) ->
                 yield
 
 
-def end_of_chunk(text: bytes, at: int) -> int:
+def end_of_chunk(text: bytes, at: int, language: bytes = b"") -> int:
     """Where to divide a text so that its words stay the same."""
-    found = _division.search(text, at + BYTES_AT_ONCE)
+    found = (_chinese_division if language == CHINESE else _division).search(text, at + BYTES_AT_ONCE)
     return len(text) if found is None else found.end()

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any, Final
 
 from miniredis.datatypes.discarded import DISCARDED, LARGE
-from miniredis.modules.search.analysis.document_terms import BETWEEN_TEXTS, FIELD_PLACES, DocumentTerms
+from miniredis.modules.search.analysis.document_terms import FIELD_PLACES, DocumentTerms
 from miniredis.modules.search.analysis.tokenizer import (
     STOPWORDS,
     Stemmer,
@@ -255,7 +255,7 @@ class SearchIndex:
         return tuple(found)
 
     def _add_text(self, document: Document, values: list[Value], stemmer: Stemmer) -> None:
-        terms = DocumentTerms(self.stopwords, self.definition.synonyms, stemmer)
+        terms = DocumentTerms(self.stopwords, self.definition, stemmer)
         for field in self.definition.text_fields:
             value = values[field.number]
             if value is None or field.no_index:
@@ -263,7 +263,7 @@ class SearchIndex:
             texts: list[bytes] = value if isinstance(value, list) else [value]  # type: ignore[assignment, list-item]
             for number, text in enumerate(texts):
                 if number:
-                    terms.position += BETWEEN_TEXTS
+                    terms.begin_next_text()
                 words = split_words(text)
                 terms.add([b""] if not words and field.index_empty else words, field)
         self.add_terms(document, terms.once, terms.several)
@@ -328,8 +328,8 @@ class SearchIndex:
             try:
                 self.shapes[field.number].add(document.number, text)
                 self._grow(document, SHAPE_BYTES + CORNER_BYTES * text.count(b","))
-            except NoShape:
-                reason = b"Error indexing geoshape: unknown geometry type"
+            except NoShape as problem:
+                reason = b"Error indexing geoshape: " + problem.reason
                 self.note_failure(CannotIndex(field, reason), document.key)
 
     # -- cleaning

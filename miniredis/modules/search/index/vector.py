@@ -86,6 +86,10 @@ class VectorField:
         self.graph = graph
         return graph
 
+    def memory(self) -> int:
+        """The bytes of the present vectors."""
+        return (len(self._owners) - 1 - len(self._free_labels)) * self.bytes_per_vector
+
     def _stored(self, vector: bytes) -> bytes:
         """Convert a vector to the type that the index stores."""
         return array("f", array(self._whole, vector)).tobytes() if self._whole else vector

@@ -23,6 +23,9 @@ def apply_attribute(node: Node, name: bytes, value: bytes) -> None:
     lowered = name.lower()
     if isinstance(node, VectorQuery) and lowered in VECTOR_ATTRIBUTES:
         if lowered == b"yield_distance_as":
+            if node.distance_name not in (b"", value):
+                names = node.distance_name + b" and " + value
+                raise search_error(Code.FIELD_DUP, b"Distance field was specified twice for vector query: " + names)
             node.distance_name = value
         else:
             set_vector_option(node, name, value)

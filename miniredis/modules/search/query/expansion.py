@@ -55,19 +55,24 @@ def _with_stems(word: Word, stemmer: Stemmer, definition: Definition) -> Node:
     ]
     if word.phonetic is not None and not phonetic_fields:
         raise search_error(Code.QUERY_BAD, b"field does not support phonetics")
-    if phonetic_fields and word.phonetic is not False:
+    if phonetic_fields and word.phonetic is not False and len(word.text) >= definition.analysis.min_phonetic:
         code = shared_phonetic().term(word.text)
         if code:
             children.append(Word(code, is_verbatim=True))
     for group in definition.synonyms.get(word.text, []):
         children.append(Word(SYNONYM_MARK + group, is_verbatim=True))
-    stem = stemmer.query_stem(word.text)
-    children.append(Word(STEM_MARK + stem, is_verbatim=True))
-    if stem != word.text:
-        children.append(Word(stem, is_verbatim=True))
-    for child in children[1:]:
+    first_stem = len(children)
+    if mask or not word.mask:  # not if all its fields have NOSTEM
+        stem = stemmer.query_stem(word.text)
+        children.append(Word(STEM_MARK + stem, is_verbatim=True))
+        if stem != word.text:
+            children.append(Word(stem, is_verbatim=True))
+    if len(children) == 1:
+        return word
+    for at in range(1, len(children)):
+        child = children[at]
         assert isinstance(child, Word)
-        child.mask = mask
+        child.mask = word.mask if at < first_stem else mask
         child.expanded = True
     either = Union(children)
     either.mask = word.mask

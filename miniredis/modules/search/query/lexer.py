@@ -52,6 +52,12 @@ _BACKSLASH: Final = 92
 TOKENS_AT_ONCE: Final = 500
 #: The digits of the longest count, leading zeros included.
 MAX_COUNT_DIGITS: Final = 100
+_escape: Final = re.compile(rb"\\([!-/:-@\[-`{-~\s])")
+
+
+def unescape(text: bytes) -> bytes:
+    """Remove the backslashes before punctuation and blanks."""
+    return _escape.sub(rb"\1", text) if b"\\" in text else text
 
 
 class Token:
@@ -66,8 +72,6 @@ class Token:
         self.is_suffix = False
         #: Whether the text is the name of a parameter.
         self.is_parameter = False
-        #: The quote around the text of a QUOTED token.
-        self.quote: bytes = b""
 
     def is_sign(self, sign: bytes) -> bool:
         return self.kind is TokenKind.SIGN and self.text == sign
@@ -117,9 +121,7 @@ def _token_at(query: bytes, at: int, dialect: int) -> Token | None:
         if first in (b'"', b"'"):
             match = (_double_quoted if first == b'"' else _single_quoted).match(query, at)
             if match is not None:
-                token = Token(TokenKind.QUOTED, match.group(1), at)
-                token.quote = first
-                return _closed(query, token, match.end())
+                return _closed(query, Token(TokenKind.QUOTED, match.group(1), at), match.end())
         if first in (b"w", b"W") and query[at + 1 : at + 2] in (b'"', b"'"):
             match = (_double_quoted if query[at + 1 : at + 2] == b'"' else _single_quoted).match(query, at + 1)
             if match is not None:

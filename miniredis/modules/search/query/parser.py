@@ -10,10 +10,10 @@ Parameters are replaced by their values during parsing.  A syntax error is an er
 
 from __future__ import annotations
 
-import re
 from collections.abc import Generator
 from typing import Final
 
+from miniredis.modules.search.analysis.chinese import CHINESE, Segmenter
 from miniredis.modules.search.analysis.tokenizer import lower_case, split_words
 from miniredis.modules.search.base.ast import (
     Affix,
@@ -40,25 +40,18 @@ from miniredis.modules.search.base.long_work import Steps, run_to_end
 from miniredis.modules.search.base.schema import Definition, FieldType
 from miniredis.modules.search.index.geoshape import RELATIONS
 from miniredis.modules.search.query.attributes import apply_attribute, checked_circle, set_vector_option
-from miniredis.modules.search.query.lexer import (
-    TokenKind,
-    TokenReader,
-)
+from miniredis.modules.search.query.lexer import TokenKind, TokenReader, unescape
 
-#: The limit for nested parentheses and signs.
-MAX_DEPTH: Final = 200
+#: The limit for nesting, in calls: Python allows 1,000.  A parenthesis takes three calls, a sign or a field four.
+MAX_DEPTH: Final = 800
+GROUP_CALLS: Final = 3
+TERM_CALLS: Final = 4
 #: Tokens that belong to the term before them.
 BELONGING: Final = (TokenKind.AFFIX, TokenKind.NUMBER, TokenKind.PARAMETER, TokenKind.PATTERN)
-#: Tokens of which several can form one tag.
+#: Tokens that can be a fuzzy word; several of them can form one tag.
 TAG_WORDS: Final = (TokenKind.WORD, TokenKind.NUMBER, TokenKind.PARAMETER, TokenKind.QUOTED)
 #: A generator that parses one part of a query and returns its node; None if there is none.
 Parsing = Generator[None, None, Node | None]
-_escape: Final = re.compile(rb"\\([!-/:-@\[-`{-~\s])")
-
-
-def unescape(text: bytes) -> bytes:
-    """Remove the backslashes before punctuation and blanks."""
-    return _escape.sub(rb"\1", text) if b"\\" in text else text
 
 
 def parse_query(
@@ -84,6 +77,8 @@ class QueryParser(TokenReader):
         super().__init__(query, dialect, parameters)
         self.definition = definition
         self.stopwords = stopwords
+        #: Splits Chinese words further.
+        self.segmenter: Segmenter | None = None
         self.depth: int = 0
         #: Inside `@name:`, where only text may follow from dialect 2 on.
         self.in_text = False
@@ -156,17 +151,23 @@ class QueryParser(TokenReader):
     def _term(self) -> Parsing:
         if self.ends_step():
             yield
-        self.depth += 1
+        is_group = self.take(b"(")
+        calls = GROUP_CALLS if is_group else TERM_CALLS
+        self.depth += calls
         if self.depth > MAX_DEPTH:
             raise search_error(Code.SYNTAX, b"Parser stack overflow. Try moving nested parentheses more to the left")
-        node = yield from self._term_within()
+        if is_group:
+            node = yield from self._alternatives()
+            self.demand(b")")
+        else:
+            node = yield from self._term_within()
         while self.peek().kind is TokenKind.ARROW and self.is_sign(b"{", 1):
             self.at += 2
             self._attributes(node or MatchNone())
         token = self.peek()
         if self.dialect >= 2 and (token.kind in BELONGING or token.is_sign(b"%")):
             node = both(node, (yield from self._term()))
-        self.depth -= 1
+        self.depth -= calls
         return node
 
     def _term_within(self) -> Parsing:
@@ -176,10 +177,6 @@ class QueryParser(TokenReader):
         if self.take(b"~"):
             child = yield from self._operand(b"~")
             return None if child is None else Optional(child)
-        if self.take(b"("):
-            node = yield from self._alternatives()
-            self.demand(b")")
-            return node
         if self.is_sign(b"%"):
             return self._fuzzy()
         if self.take(b'"'):
@@ -222,11 +219,11 @@ class QueryParser(TokenReader):
             text = lower_case(unescape(token.text))
             if text in self.stopwords:
                 return None
-            return Word(text, self.dialect >= 2 and token.kind is TokenKind.NUMBER)
+            return self._word(text, is_verbatim=self.dialect >= 2 and token.kind is TokenKind.NUMBER)
         if token.kind is TokenKind.PARAMETER and self.dialect >= 2:
             self.at += 1
             value = self.parameter(token.text)
-            return Word(value if is_tag else lower_case(unescape(value)))
+            return Word(value) if is_tag else self._word(lower_case(unescape(value)), is_verbatim=False)
         if token.kind is TokenKind.AFFIX and not (token.is_parameter and self.dialect < 2):
             self.at += 1
             text = self.parameter(token.text) if token.is_parameter else token.text
@@ -235,12 +232,28 @@ class QueryParser(TokenReader):
             self.at += 1
             text = self.parameter(token.text) if token.is_parameter else token.text
             return Pattern(text if is_tag else lower_case(text))
-        if token.kind is TokenKind.QUOTED and (token.quote == b'"' or not token.text):
+        if token.kind is TokenKind.QUOTED:
             self.at += 1
             if not token.text:
                 return Word(b"", is_verbatim=True)
-            return Word(token.text, is_verbatim=True) if is_tag else phrase(split_words(token.text))
+            return Word(token.text, is_verbatim=True) if is_tag else phrase(self._segmented(split_words(token.text)))
         raise self.syntax_error()
+
+    def _segmented(self, texts: list[bytes]) -> list[bytes]:
+        segmenter = self.segmenter
+        if segmenter is None:
+            return texts
+        return [word for text in texts for word in segmenter.words(text) if word == text or word not in self.stopwords]
+
+    def _word(self, text: bytes, is_verbatim: bool) -> Node | None:
+        """A word; for a Chinese text, all of its words."""
+        if self.segmenter is None:
+            return Word(text, is_verbatim)
+        words: list[Node] = [Word(word, is_verbatim) for word in self._segmented([text])]
+        if len(words) < 2:
+            return words[0] if words else None
+        # Documents in other languages have the text as one word.
+        return Intersection(words) if self.definition.language == CHINESE else either(Word(text), Intersection(words))
 
     def _old_phrase(self) -> Node | None:
         """A quoted phrase, in dialect 1."""
@@ -255,6 +268,7 @@ class QueryParser(TokenReader):
             if text not in self.stopwords:
                 words.append(text)
             self.at += 1
+        words = self._segmented(words)
         if not words:
             raise self.syntax_error()
         return Word(words[0], is_verbatim=True) if len(words) == 1 else phrase(words)
@@ -264,7 +278,7 @@ class QueryParser(TokenReader):
         while distance < 3 and self.take(b"%"):
             distance += 1
         token = self.peek()
-        if token.kind not in (TokenKind.WORD, TokenKind.NUMBER, TokenKind.PARAMETER):
+        if token.kind not in TAG_WORDS:
             raise self.syntax_error()
         self.at += 1
         text = self.parameter(token.text) if token.kind is TokenKind.PARAMETER else unescape(token.text)
@@ -326,15 +340,14 @@ class QueryParser(TokenReader):
         return node
 
     def _demand_empty_texts(self, node: Node, names: list[bytes]) -> None:
-        """Raise an error reply for an empty text if a field has no INDEXEMPTY."""
+        """Raise an error reply for an empty text if none of the fields has INDEXEMPTY."""
         if not isinstance(node, Word) or node.text:
             return
-        for name in names:
-            field = self.definition.field(name)
-            if field is not None and not field.index_empty:
-                raise search_error(
-                    Code.SYNTAX, b"Use `INDEXEMPTY` in field creation in order to index and query for empty strings"
-                )
+        fields = [self.definition.by_name[name] for name in names if name in self.definition.by_name]
+        if fields and not any(field.index_empty for field in fields):
+            raise search_error(
+                Code.SYNTAX, b"Use `INDEXEMPTY` in field creation in order to index and query for empty strings"
+            )
 
     def _tags(self, name: bytes) -> Generator[None, None, Node]:
         children: list[Node] = []
@@ -446,7 +459,6 @@ class QueryParser(TokenReader):
         name = unescape(token.text)
         node = self._vector(name)
         node.count = count
-        node.distance_name = b"__" + name + b"_score"
         if filtered is not None and not isinstance(filtered, MatchAll):
             node.children = [filtered]
         while not self.take(b"]"):
@@ -467,6 +479,7 @@ class QueryParser(TokenReader):
         if self.peek().kind is TokenKind.ARROW and self.is_sign(b"{", 1):
             self.at += 2
             self._attributes(node)
+        node.distance_name = node.distance_name or b"__" + name + b"_score"
         return node
 
     # -- attributes

@@ -21,13 +21,8 @@ def test_words_have_their_known_codes() -> None:
     assert [shared_phonetic().term(word) for word in CODES[::2]] == [b"<" + code for code in CODES[1::2]]
 
 
-def test_short_words_and_words_without_letters_have_no_code() -> None:
-    assert (
-        shared_phonetic().term(b"ab")
-        == shared_phonetic().term(b"1234")
-        == shared_phonetic().term(b"\xff\xfe\xfd")
-        == b""
-    )
+def test_words_without_letters_have_no_code() -> None:
+    assert shared_phonetic().term(b"1234") == shared_phonetic().term(b"\xff\xfe\xfd") == b""
 
 
 def test_all_sequences_of_three_parts_have_the_codes_of_the_package_doublemetaphone() -> None:

@@ -33,7 +33,7 @@ def test_escapes_affect_only_the_escaped_character() -> None:
 def test_stems_are_marked_and_short_words_have_none() -> None:
     english = stemmer_for(b"english")
     assert english.marked_stem(b"running") == b"+run"
-    assert english.marked_stem(b"run") == english.marked_stem(b"its") == b""
+    assert english.marked_stem(b"run") == b""
     assert english.query_stem(b"runs") == b"run"
     assert stemmer_for(b"german").marked_stem("häuser".encode()) == b"+haus"
     assert stemmer_for(b"chinese").marked_stem(b"running") == b""

@@ -104,5 +104,5 @@ def test_other_clients_are_served_during_a_long_aggregation(
 def test_ft_profile_shows_the_counts_of_each_step(client: MemoryClient) -> None:
     reply = call(client, "FT.PROFILE i AGGREGATE QUERY @n:[0,5] GROUPBY 1 @tag REDUCE COUNT 0 AS c").split(b"\r\n")
     assert reply[reply.index(b"+NUMERIC") - 1 :][:4] == [b"+Type", b"+NUMERIC", b"+Term", b"+0 - 5"]
-    assert reply[reply.index(b"+Grouper") :][4:6] == [b"+Counter", b":2"]
+    assert reply[reply.index(b"+Grouper") :][4:6] == [b"+Results processed", b":2"]
     assert call(client, "FT.PROFILE i NOSUCH QUERY *") == b"-No `SEARCH`, `AGGREGATE` or `HYBRID` provided\r\n"

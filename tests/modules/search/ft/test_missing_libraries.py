@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from miniredis.modules.search.analysis.chinese import _shared
 from miniredis.modules.search.analysis.tokenizer import _stemmers
 from modules.servers import call, serving
 from persistence.harness import DiskServer
@@ -19,7 +20,9 @@ CREATE = "FT.CREATE i SCHEMA t TEXT PHONETIC dm:en s GEOSHAPE FLAT"
 def no_stemmer_is_kept() -> Iterator[None]:
     """Stemmers live as long as the process, also those that were created without their library."""
     _stemmers.clear()
+    _shared.clear()
     yield
+    _shared.clear()
     _stemmers.clear()
 
 
@@ -43,6 +46,17 @@ def test_files_with_indexes_load_without_a_library(
     assert reply.startswith(b"-ERR GEOSHAPE needs" if library == "shapely" else b"*3\r\n:1\r\n")
     assert server.said("finds less than it should") == (library != "doublemetaphone")
     assert server.persistence.stop(False)
+
+
+def test_chinese_is_split_into_characters_without_its_library(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setitem(sys.modules, "rjieba", None)
+    server = DiskServer(tmp_path, None).load()
+    client = server.connect()
+    call(client, "FT.CREATE i LANGUAGE chinese SCHEMA t TEXT")
+    call(client, "HSET d t 我们去北京")
+    assert call(client, "FT.SEARCH i 北京 NOCONTENT") == b"*2\r\n:1\r\n$1\r\nd\r\n"
+    assert server.said("rjieba")
+    assert server.persistence.stop(save=False)
 
 
 @pytest.mark.parametrize(("library", "field"), [("Stemmer", "TEXT"), ("shapely", "GEOSHAPE")])

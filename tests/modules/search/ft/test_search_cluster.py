@@ -236,9 +236,14 @@ def test_ft_profile_shows_all_shards(searching: SearchingCluster) -> None:
     ):
         for resp in (2, 3):
             reply = searching.ask(b"FT.PROFILE", b"i", *query, resp=resp)
-            assert reply.count(b"+Shard #") == 3
+            assert reply.count(b"+Iterators profile") == (6 if query[0] == b"HYBRID" else 3)
+            assert reply.count(b"+Shards\r\n") == 1
             assert b"+Coordinator\r\n" in reply
-            assert b"Iterators profile" in reply
+
+
+def test_withcount_counts_the_rows_of_all_shards(searching: SearchingCluster) -> None:
+    for steps in (b"FILTER @n>3 SORTBY 1 @n MAX 2", b"LIMIT 0 0", b"GROUPBY 1 @tag SORTBY 1 @tag MAX 1"):
+        searching.both(b"FT.AGGREGATE", b"i", b"*", b"WITHCOUNT", b"WITHSCORES", b"SCORER", b"DOCSCORE", *steps.split())
 
 
 def test_spelling_corrections_use_the_words_of_all_shards(searching: SearchingCluster) -> None:

@@ -100,7 +100,7 @@ def test_ft_sugget_refuses_long_prefixes(client: MemoryClient, option: str) -> N
     assert call(client, f"FT.SUGGET s {'a' * 99}{option}").startswith(b"*1\r\n")
     assert call(client, f"FT.SUGGET s {'a' * 100}{option}") == b"-Invalid query\r\n"
     assert call(client, f"FT.SUGGET s {'é' * 99}{option}") == b"*0\r\n"
-    assert call(client, f"FT.SUGGET none {'a' * 199}{option}") == b"$-1\r\n"
+    assert call(client, f"FT.SUGGET none {'a' * 199}{option}") == b"*0\r\n"
     assert call(client, f"FT.SUGGET none {'a' * 200}{option}") == b"-Invalid query length\r\n"
 
 
@@ -128,7 +128,7 @@ def test_flushall_deletes_dictionaries(served: tuple[MemoryServer, MemoryClient]
     assert call(client, "FT.DICTADD d hello") == b":1\r\n"
     assert server.engine.follower is not None
     call(client, "FLUSHALL")
-    assert call(client, "FT.DICTDUMP d") == b"-could not open dict key\r\n"
+    assert call(client, "FT.DICTDUMP d") == b"*0\r\n"
     assert (
         call(client, "FT.SPELLCHECK d hello") == b"-SEARCH_INDEX_NOT_FOUND Index not found: d: Unknown Index name\r\n"
     )

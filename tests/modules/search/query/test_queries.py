@@ -93,7 +93,7 @@ def test_queries_in_dialect_1_have_the_expected_tree(query: str, shown: str) -> 
 
 def test_words_are_expanded_with_stems_only_in_fields_with_stemming() -> None:
     assert plan("running", stems=True) == "UNION { running +run(expanded) run(expanded) }"
-    assert plan("@s:running", stems=True) == "@s:UNION { @s:running @NULL:+run(expanded) @NULL:run(expanded) }"
+    assert plan("@s:running", stems=True) == "@s:running"
     assert plan('-running "running"', stems=True) == "INTERSECT { NOT{ running } EXACT { running } }"
 
 

@@ -1,4 +1,4 @@
-"""The search module: FT.* commands with the replies of RediSearch 2.
+"""The search module: FT.* commands with the replies of Redis 8.
 
 This file has the commands that create, change and name indexes; queries.py has those that query them.
 """
@@ -24,6 +24,7 @@ from miniredis.modules.search.ft.commands.info import info_reply
 from miniredis.modules.search.ft.commands.old_commands import old_documents
 from miniredis.modules.search.ft.commands.profiling import profiles
 from miniredis.modules.search.ft.commands.queries import queries
+from miniredis.modules.search.ft.commands.server_info import add_sections, remove_sections
 from miniredis.modules.search.ft.commands.settings import settings
 from miniredis.modules.search.ft.commands.shard_commands import for_nodes
 from miniredis.modules.search.ft.commands.spelling import corrections
@@ -413,6 +414,7 @@ def _start(server: ModuleServer) -> None:
     catalog.watch = watch
     catalog.on_stop = watch_new_nodes(catalog)
     server.state = catalog
+    add_sections(catalog)
     for aux in (SavedIndexes(catalog), SavedDictionaries(catalog)):
         server.engine.keyspace.values.register_aux(aux)
 
@@ -424,6 +426,7 @@ def _stop(server: ModuleServer) -> None:
         catalog.on_stop()
     for name in ("ft_index0", "scdtype00"):
         del server.engine.keyspace.values.module_aux[name]
+    remove_sections(catalog)
     catalog.flushed()
 
 

@@ -9,6 +9,7 @@ from miniredis.modules.search.ft.formatting import format_score, short_text
 from miniredis.modules.search.ft.indexer import Entry
 from miniredis.modules.search.ft.result_cursors import ResultCursors
 from miniredis.modules.search.index.memory import IndexSizes
+from miniredis.modules.search.index.search_index import SearchIndex
 from miniredis.resp.replies import Double, MapReply, Status
 
 MEGABYTE: Final = 1048576.0
@@ -84,14 +85,16 @@ def info_reply(entry: Entry, open_cursors: ResultCursors, resp: int) -> MapReply
     ):
         cursors.add(name, count)
     fields.add(b"cursor_stats", cursors.reply())
+    if definition.stopwords is not None:
+        fields.add(b"stopwords_list", [short_text(word) for word in sorted(definition.stopwords)])
     dialects = _Fields()
     for dialect in range(1, 5):
         dialects.add(b"dialect_%d" % dialect, entry.dialects >> dialect & 1)
     fields.add(b"dialect_stats", dialects.reply())
-    if definition.stopwords is not None:
-        fields.add(b"stopwords_list", [short_text(word) for word in sorted(definition.stopwords)])
-    fields.add(b"Index Errors", _errors(index.failures, index.last_failure, index.last_failure_key))
-    fields.add(b"field statistics", [_statistics(field) for field in definition.fields])
+    errors = _errors(index.failures, index.last_failure, index.last_failure_key)
+    # Indexing never stops for lack of memory here.
+    fields.add(b"Index Errors", MapReply([*errors.flat, Status(b"background indexing status"), Status(b"OK")]))
+    fields.add(b"field statistics", [_statistics(field, index) for field in definition.fields])
     return fields.reply()
 
 
@@ -128,6 +131,7 @@ def _definition(definition: Definition) -> MapReply:
         fields.add(b"score_field", definition.score_field)
     if definition.payload_field:
         fields.add(b"payload_field", definition.payload_field)
+    fields.add(b"indexes_all", b"true" if definition.indexes_all else b"false")
     return fields.reply()
 
 
@@ -149,6 +153,7 @@ def _attribute(field: Field, on_json: bool, resp: int) -> object:
         if options.algorithm == b"HNSW":
             fields.add(b"M", options.m)
             fields.add(b"ef_construction", options.ef_construction)
+            fields.add(b"ef_runtime", options.ef_runtime)
         elif options.algorithm == VAMANA:
             fields.add(b"graph_max_degree", 2 * options.m)
             fields.add(b"construction_window_size", options.ef_construction)
@@ -184,9 +189,13 @@ def _errors(failures: int, reason: bytes, key: bytes) -> MapReply:
     return MapReply([*fields.flat, Status(b"last indexing error key"), key])
 
 
-def _statistics(field: Field) -> MapReply:
+def _statistics(field: Field, index: SearchIndex) -> MapReply:
     fields = _Fields()
     fields.add(b"identifier", field.path)
     fields.add(b"attribute", field.name)
     fields.add(b"Index Errors", _errors(field.failures, field.last_failure, field.last_failure_key))
+    vectors = index.vectors.get(field.number)
+    if vectors is not None:
+        fields.add(b"memory", vectors.memory())
+        fields.add(b"marked_deleted", 0)  # vectors are removed at once
     return fields.reply()

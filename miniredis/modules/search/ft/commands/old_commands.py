@@ -2,14 +2,19 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass
+
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.datatypes.hashes import HashValue
 from miniredis.modules.api import call_commands, demand_read_access
 from miniredis.modules.search.base.errors import Code, search_error
+from miniredis.modules.search.base.schema import Definition
 from miniredis.modules.search.expr.document_filter import DocumentFilter
 from miniredis.modules.search.ft.coordinator.broadcast import of_all_shards
 from miniredis.modules.search.ft.index_access import readable_index
+from miniredis.modules.search.ft.indexer import Entry
+from miniredis.modules.search.ft.sources import without_fields
 from miniredis.modules.search.index.definition import LANGUAGES, ArgumentReader
 from miniredis.resp.errors import ReplyError, wrong_number_of_arguments
 from miniredis.resp.replies import OK, Status
@@ -32,49 +37,99 @@ def _may_replace(ctx: Context, key: bytes, condition: bytes) -> bool:
     return value is None or wanted.takes([value.get(name) for name in wanted.names])
 
 
-def _add(ctx: Context, argv: list[bytes]) -> object:
-    if len(argv) < 6:
-        raise wrong_number_of_arguments(argv[0].lower())
-    readable_index(ctx, argv, b"Unknown index name")
-    key = argv[2]
+@dataclass
+class AddOptions:
+    """The options of FT.ADD; None: not given, or the default score."""
+
+    score: bytes | None = None
+    language: bytes | None = None
+    payload: bytes | None = None
+    condition: bytes | None = None
+    replaces: bool = False
+    keeps_fields: bool = False
+    creates: bool = True
+
+
+def _parse_options(words: ArgumentReader) -> AddOptions:
+    """Parse the score and the options up to FIELDS."""
+    text = words.next()
     try:
-        score = float(argv[3])
+        score = float(text)
     except ValueError:
         raise search_error(Code.ADD_ARGS, b"Could not parse document score") from None
     if not 0 <= score <= 1:
         raise search_error(Code.ADD_ARGS, b"Score must be between 0 and 1")
-    words = ArgumentReader(argv, 4)
-    replaces = keeps = False
-    extra: list[bytes] = [] if score == 1 else [b"__score", argv[3]]
+    options = AddOptions(None if score == 1 else text)
     while not words.take(b"FIELDS"):
         if words.take(b"REPLACE"):
-            replaces = True
+            options.replaces = True
         elif words.take(b"PARTIAL"):
-            replaces = keeps = True
+            options.replaces = options.keeps_fields = True
+        elif words.take(b"NOCREATE"):
+            options.creates = False
         elif words.take(b"IF") and words.left():
-            if not _may_replace(ctx, key, words.next()):
-                return Status(b"NOADD")
+            options.condition = words.next()
         elif words.take(b"LANGUAGE") and words.left():
-            language = words.next()
-            if language.lower() not in LANGUAGES:
+            options.language = words.next()
+            if options.language.lower() not in LANGUAGES:
                 raise search_error(Code.ADD_ARGS, b"Unsupported language")
-            extra += [b"__language", language]
         elif words.take(b"PAYLOAD") and words.left():
-            extra += [b"__payload", words.next()]
+            options.payload = words.next()
         elif words.left():
-            raise search_error(Code.ARG_UNRECOGNIZED, b"Unknown keyword `" + words.next() + b"` provided")
+            raise search_error(Code.ADD_ARGS, b"Unknown keyword `" + words.next() + b"` provided")
         else:
             raise search_error(Code.ADD_ARGS, b"No field list found")
+    return options
+
+
+def _special_fields(definition: Definition, options: AddOptions) -> list[bytes]:
+    """The fields for the score, language and payload; the index is given those that it does not name yet."""
+    found: list[bytes] = []
+    if options.score is not None:
+        definition.score_field = definition.score_field or b"__score"
+        found += [definition.score_field, options.score]
+    if options.language is not None:
+        definition.language_field = definition.language_field or b"__language"
+        found += [definition.language_field, options.language]
+    if options.payload is not None:
+        definition.payload_field = definition.payload_field or b"__payload"
+        found += [definition.payload_field, options.payload]
+    return found
+
+
+def _add(ctx: Context, argv: list[bytes]) -> object:
+    if len(argv) < 6:
+        raise wrong_number_of_arguments(argv[0].lower())
+    definition = readable_index(ctx, argv, b"Unknown index name").definition
+    key = argv[2]
+    words = ArgumentReader(argv, 3)
+    options = _parse_options(words)
     fields = argv[words.at :]
     if len(fields) % 2:
         raise search_error(Code.ADD_ARGS, b"Fields must be specified in FIELD VALUE pairs")
     is_there = ctx.db.lookup(key) is not None
-    if is_there and not replaces:
+    if is_there and not options.replaces:
         raise search_error(Code.DOCUMENT_EXISTS, b"Document already exists")
-    commands = [[b"DEL", key]] if is_there and not keeps else []
-    for reply in call_commands(ctx, [*commands, [b"HSET", key, *fields, *extra]]):
-        if isinstance(reply, ReplyError):
-            raise reply
+    if not is_there and not options.creates:
+        raise search_error(Code.DOC_NOT_FOUND, b"Document does not exist")
+    if options.condition is not None and not _may_replace(ctx, key, options.condition):
+        return Status(b"NOADD")
+    names = (definition.score_field, definition.language_field, definition.payload_field)
+    special = _special_fields(definition, options)
+    commands = [[b"DEL", key]] if is_there and not options.keeps_fields else []
+    try:
+        for reply in call_commands(ctx, [*commands, [b"HSET", key, *fields, *special]]):
+            if isinstance(reply, ReplyError):
+                raise reply
+    except ReplyError:
+        definition.score_field, definition.language_field, definition.payload_field = names
+        raise
+    if names != (definition.score_field, definition.language_field, definition.payload_field):
+        # HSET does not tell replicas of the new names; this command does, and leaves the same document.
+        language = [] if options.language is None else [b"LANGUAGE", options.language]
+        payload = [] if options.payload is None else [b"PAYLOAD", options.payload]
+        ctx.dirty(1)
+        ctx.replay_as([*argv[:4], b"REPLACE", b"PARTIAL", *language, *payload, b"FIELDS", *fields])
     return OK
 
 
@@ -85,7 +140,7 @@ def _declare_add(name: str) -> None:
         flags="write denyoom",
         keys=DOCUMENT_KEY,
         summary="Sets the fields of a hash; HSET does the same.",
-        syntax="index key score [REPLACE [PARTIAL]] [LANGUAGE language] [PAYLOAD payload] [IF expression] "
+        syntax="index key score [REPLACE [PARTIAL] [NOCREATE]] [LANGUAGE language] [PAYLOAD payload] [IF expression] "
         "FIELDS field value [field value ...]",
         acl="only search write",
     )(_add)
@@ -114,11 +169,14 @@ def ft_del(ctx: Context, argv: list[bytes]) -> object:
     return reply
 
 
-def _document(ctx: Context, key: bytes) -> object:
+def _document(ctx: Context, entry: Entry, key: bytes) -> object:
+    """The fields of a hash that the index has, or has yet to look at."""
     value = _hash_at(ctx, key)
-    if value is None:
+    if value is None or not entry.definition.covers(key):
         return None
-    return list(value.items())
+    if not (entry.is_behind() or entry.is_scanning()) and entry.current_index.documents.find(key) is None:
+        return None
+    return without_fields(value.items(), entry.definition.special_fields())
 
 
 @old_documents.command(
@@ -133,8 +191,7 @@ def _document(ctx: Context, key: bytes) -> object:
 def ft_get(ctx: Context, argv: list[bytes]) -> object:
     if len(argv) != 3:
         raise wrong_number_of_arguments(b"ft.get")
-    readable_index(ctx, argv, b"Unknown Index name")
-    return _document(ctx, argv[2])
+    return _document(ctx, readable_index(ctx, argv, b"Unknown Index name"), argv[2])
 
 
 def _first_found(ctx: Context, argv: list[bytes], own: object, replies: list[object]) -> object:
@@ -155,7 +212,7 @@ def _first_found(ctx: Context, argv: list[bytes], own: object, replies: list[obj
 def ft_mget(ctx: Context, argv: list[bytes]) -> object:
     if len(argv) < 3:
         raise wrong_number_of_arguments(b"ft.mget")
-    readable_index(ctx, argv, b"Unknown Index name")
+    entry = readable_index(ctx, argv, b"Unknown Index name")
     # The keys are not declared, as they may belong to any shard, and they need not have a prefix of the index.
     demand_read_access(ctx, argv, argv[2:])
-    return [_document(ctx, key) for key in argv[2:]]
+    return [_document(ctx, entry, key) for key in argv[2:]]

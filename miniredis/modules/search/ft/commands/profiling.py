@@ -10,6 +10,7 @@ from twisted.internet.defer import Deferred, DeferredList
 
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
+from miniredis.modules.search.base.errors import TIMED_OUT, TOO_MANY_EXPANSIONS
 from miniredis.modules.search.execution.matches import Matches
 from miniredis.modules.search.execution.profile import ProfileNode
 from miniredis.modules.search.ft.aggregate_request import parse_aggregation
@@ -27,6 +28,7 @@ from miniredis.modules.search.ft.query_parsing import open_query
 from miniredis.modules.search.ft.request import demand_expandable, parse_request
 from miniredis.modules.search.ft.scheduler import QuerySteps, SlicedQuery, reply_in_slices
 from miniredis.modules.search.ft.searching import Search
+from miniredis.modules.search_directives import PROFILE_CLOCK
 from miniredis.resp.encoder import encode_reply
 from miniredis.resp.errors import ReplyError
 from miniredis.resp.replies import Double, MapReply, Preencoded, Status
@@ -44,6 +46,12 @@ class ProfileTimes:
 
     clock_ns: Callable[[], int]
     began_ns: int
+    are_shown: bool
+
+
+def _start_clock(ctx: Context) -> ProfileTimes:
+    clock_ns = catalog_of(ctx).engine.time.monotonic_ns
+    return ProfileTimes(clock_ns, clock_ns(), are_shown=ctx.server.config.text(PROFILE_CLOCK.name) == b"yes")
 
 
 class ProfiledQuery(SlicedQuery):
@@ -57,6 +65,8 @@ class ProfiledQuery(SlicedQuery):
         self._clock_ns = times.clock_ns
         self._began_ns = times.began_ns
         self._prepared_ns = self._clock_ns()
+        self._shows_times = times.are_shown
+        self._is_late = False
         self._is_limited = is_limited
         self._matches = matches
         #: The description of each of the matches, written after the query.
@@ -73,28 +83,36 @@ class ProfiledQuery(SlicedQuery):
 
     def time_is_over(self) -> None:
         if not self._is_writing:
+            self._is_late = True
             self.query.time_is_over()
 
     def is_long(self) -> bool:
         return self.query.is_long()
 
-    def rows(self, profile: object, steps: list[tuple[bytes, int]]) -> list[tuple[bytes, list[object]]]:
-        """The profile as names and values.  A RESP2 reply lists several values after a name; RESP3 has one."""
-        total = _milliseconds(self._clock_ns() - self._began_ns)
-        prepared = _milliseconds(self._prepared_ns - self._began_ns)
-        given: list[object] = []
-        for name, count in steps:
-            given.append(_pairs([(b"Type", short_text(name)), (b"Time", _milliseconds(0)), (b"Counter", count)]))
-        rows: list[tuple[bytes, list[object]]] = [
-            (b"Total profile time", [total]),
-            (b"Parsing time", [prepared]),
-            (b"Pipeline creation time", [_milliseconds(0)]),
-            (b"Warning", [] if self.resp == 2 else [NONE]),
+    def _times(self, times_ns: dict[bytes, int]) -> list[tuple[bytes, object]]:
+        return [(name, _milliseconds(time_ns)) for name, time_ns in times_ns.items() if self._shows_times]
+
+    def described(self, iterators: object, steps: list[tuple[bytes, int]]) -> MapReply:
+        """The profile of one shard; `steps` are the names and counts of its result processors."""
+        found = self._times(
+            {
+                b"Total profile time": self._clock_ns() - self._began_ns,
+                b"Parsing time": self._prepared_ns - self._began_ns,
+                b"Workers queue time": 0,
+                b"Pipeline creation time": 0,
+            }
+        )
+        warnings = [Status(TIMED_OUT)] if self._is_late else []
+        if any(matches.options.has_more_expansions for matches in self._matches):
+            warnings.append(Status(TOO_MANY_EXPANSIONS))
+        found.append((b"Warning", warnings or [NONE]))
+        if iterators is not None:
+            found.append((b"Iterators profile", iterators))
+        processors = [
+            _pairs([(b"Type", short_text(name)), *self._times({b"Time": 0}), (b"Results processed", count)])
+            for name, count in steps
         ]
-        if profile is not None:
-            rows.append((b"Iterators profile", [profile] if self.resp == 2 else [[profile]]))
-        rows.append((b"Result processors profile", given if self.resp == 2 else [given]))
-        return rows
+        return _pairs([*found, (b"Result processors profile", processors)])
 
     def _write(self, part: ProfileNode) -> Generator[None, None, Preencoded]:
         """Encode a part and its children, in steps."""
@@ -106,12 +124,12 @@ class ProfiledQuery(SlicedQuery):
             found.append((b"Query type", short_text(part.query_kind)))
         if part.term is not None:
             found.append((b"Term", short_text(part.term)))
-        found += [(b"Time", _milliseconds(part.time_ns)), (b"Counter", part.given)]
+        found += [*self._times({b"Time": part.time_ns}), (b"Number of reading operations", part.given)]
         if part.child is not None:
             found.append((b"Child iterator", (yield from self._write(part.child))))
         reply = _pairs(found)
         if part.size >= 0:
-            reply.flat += [Status(b"Size"), part.size]
+            reply.flat += [Status(b"Estimated number of matches"), part.size]
         if part.iterators is not None:
             reply.flat.append(Status(b"Child iterators"))
             if self._is_limited and part.query_kind not in (b"", b"UNION"):
@@ -120,7 +138,7 @@ class ProfiledQuery(SlicedQuery):
                 children: list[object] = []
                 for iterator in part.iterators:
                     children.append((yield from self._write(part.described(iterator))))
-                reply.flat += children if self.resp == 2 else [children]
+                reply.flat.append(children)
         return Preencoded(encode_reply(reply, self.resp))
 
 
@@ -129,11 +147,8 @@ class ProfiledMatches(ProfiledQuery):
 
     def reply(self) -> object:
         reply = self.query.reply()
-        rows = self.rows(self.profiles[0], self.query.profile_counts())
-        if self.resp == 2:
-            return [reply, [[Status(name), *values] for name, values in rows]]
-        assert isinstance(reply, MapReply)
-        return MapReply([*reply.flat, Status(b"profile"), _as_map(rows)])
+        shard = self.described(self.profiles[0], self.query.profile_counts())
+        return _with_profile(reply, _profile([shard], MapReply([])), self.resp)
 
 
 class ProfiledHybrid(ProfiledQuery):
@@ -153,22 +168,23 @@ class ProfiledHybrid(ProfiledQuery):
         vectors = [(b"Index", branches.vector_count), (b"Vector Normalizer", branches.vector_count)]
         halves = MapReply(
             [
-                *(Status(b"SEARCH"), _as_map(self.rows(self.profiles[0], texts))),
-                *(Status(b"VSIM"), _as_map(self.rows(self.profiles[1], vectors))),
+                *(Status(b"SEARCH"), self.described(self.profiles[0], texts)),
+                *(Status(b"VSIM"), self.described(self.profiles[1], vectors)),
             ]
         )
-        after = _as_map(self.rows(None, self.query.profile_counts()))
-        profile = MapReply([Status(b"Shards"), [halves], Status(b"Coordinator"), after])
-        if self.resp == 2:
-            return [*reply.flat, profile]
-        return MapReply([*reply.flat, Status(b"Profile"), profile])
+        after = self.described(None, self.query.profile_counts())
+        profile = _profile([halves], after)
+        return _hybrid_with_profile(reply, profile, self.resp)
 
 
 class ProfiledMerging(ProfiledQuery):
     """The profile of a query in a cluster.  `asked`: the replies of all shards, which contain their profiles."""
 
-    def __init__(self, query: SlicedQuery, asked: list[Deferred[object]], resp: int, times: ProfileTimes) -> None:
+    def __init__(
+        self, query: SlicedQuery, asked: list[Deferred[object]], resp: int, times: ProfileTimes, command: bytes
+    ) -> None:
         super().__init__(query, [], resp, times, is_limited=False)
+        self._join = _hybrid_with_profile if command == b"FT.HYBRID" else _with_profile
         self._asked: Deferred[None] = Deferred()
         self._replies: list[tuple[bool, object]] = []
         self._merged_ns = 0
@@ -185,26 +201,33 @@ class ProfiledMerging(ProfiledQuery):
 
     def reply(self) -> object:
         reply = self.query.reply()
-        flat: list[object] = []
-        for number, (_, answer) in enumerate(self._replies, 1):
+        shards: list[object] = []
+        for _, answer in self._replies:
             if isinstance(answer, MapReply):
-                flat += [Status(b"Shard #%d" % number), answer.flat[-1]]
-        times = [
-            *(Status(b"Total Coordinator time"), _milliseconds(self._merged_ns - self._began_ns)),
-            *(Status(b"Post Processing time"), _milliseconds(self._clock_ns() - self._merged_ns)),
-        ]
-        flat += [Status(b"Coordinator"), MapReply(times)]
-        if self.resp == 2:
-            return [reply, [[flat[at], flat[at + 1]] for at in range(0, len(flat), 2)]]
-        assert isinstance(reply, MapReply)
-        return MapReply([*reply.flat, Status(b"profile"), MapReply(flat)])
+                profile = answer.flat[-1]
+                # A node of an older release sends its profile without a list of shards.
+                listed = profile.flat[1] if isinstance(profile, MapReply) else None
+                shards += listed if isinstance(listed, list) else [profile]
+        times = self._times(
+            {
+                b"Total Coordinator time": self._merged_ns - self._began_ns,
+                b"Post Processing time": self._clock_ns() - self._merged_ns,
+            }
+        )
+        return self._join(reply, _profile(shards, _pairs(times)), self.resp)
 
 
-def _as_map(rows: list[tuple[bytes, list[object]]]) -> MapReply:
-    flat: list[object] = []
-    for name, values in rows:
-        flat += [Status(name), values[0] if len(values) == 1 else values]
-    return MapReply(flat)
+def _profile(shards: list[object], coordinator: MapReply) -> MapReply:
+    return _pairs([(b"Shards", shards), (b"Coordinator", coordinator)])
+
+
+def _with_profile(reply: object, profile: MapReply, resp: int) -> object:
+    return [reply, profile] if resp == 2 else _pairs([(b"Results", reply), (b"Profile", profile)])
+
+
+def _hybrid_with_profile(reply: object, profile: MapReply, resp: int) -> object:
+    assert isinstance(reply, MapReply)
+    return [*reply.flat, profile] if resp == 2 else MapReply([*reply.flat, Status(b"Profile"), profile])
 
 
 def _pairs(found: list[tuple[bytes, object]]) -> MapReply:
@@ -242,8 +265,7 @@ def ft_profile(ctx: Context, argv: list[bytes]) -> object:
 
 def _profiled_merging(ctx: Context, shards: list[Shard], argv: list[bytes], command: list[bytes]) -> SlicedQuery:
     """Profile a query over all shards; each of them runs it once more for its own profile."""
-    clock_ns = catalog_of(ctx).engine.time.monotonic_ns
-    times = ProfileTimes(clock_ns, clock_ns())
+    times = _start_clock(ctx)
     if command[0] == b"FT.HYBRID":
         request = parse_hybrid(command, ctx.server.config)
         request.has_cursor = False
@@ -263,7 +285,7 @@ def _profiled_merging(ctx: Context, shards: list[Shard], argv: list[bytes], comm
         return reply.addCallback(parsed) if isinstance(reply, Deferred) else parsed(reply)
 
     asked = [shard.ask([READ, *argv], here, ANSWER_S) for shard in shards]
-    return ProfiledMerging(query, asked, ctx.resp, times)
+    return ProfiledMerging(query, asked, ctx.resp, times, command[0])
 
 
 def _profiled(ctx: Context, command: list[bytes], is_limited: bool) -> object:
@@ -272,8 +294,8 @@ def _profiled(ctx: Context, command: list[bytes], is_limited: bool) -> object:
     config = ctx.server.config
     random = ctx.server.random
     entry = readable_index(ctx, command)
-    clock_ns = catalog.engine.time.monotonic_ns
-    times = ProfileTimes(clock_ns, clock_ns())
+    times = _start_clock(ctx)
+    clock_ns = times.clock_ns
     resp = ctx.resp
     if command[0] == b"FT.HYBRID":
         hybrid_request = parse_hybrid(command, config)

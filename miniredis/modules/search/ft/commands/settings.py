@@ -10,7 +10,14 @@ from miniredis.config.config import SetFailed
 from miniredis.config.directive import Directive
 from miniredis.config.module_libraries import SEARCH_NAMES, directive_of
 from miniredis.modules.search.base.errors import Code, search_error
-from miniredis.modules.search_directives import DIRECTIVES
+from miniredis.modules.search_directives import (
+    DIRECTIVES,
+    MAX_AGGREGATE_RESULTS,
+    MAX_EXPANSIONS,
+    MAX_RESULTS,
+    SCORER,
+    UNLIMITED,
+)
 from miniredis.modules.search_tuning import SWITCH
 from miniredis.resp.errors import wrong_number_of_arguments
 from miniredis.resp.replies import OK, MapReply, Status
@@ -18,6 +25,15 @@ from miniredis.resp.replies import OK, MapReply, Status
 settings = CommandGroup("module")
 
 OLD_NAMES: Final = {directive: name for name, directive in SEARCH_NAMES.items()}
+#: Options for which Redis 8 has no directive, with their values; none of them can be set while the server runs.
+FIXED: Final = {b"GC_POLICY": b"fork", b"UPGRADE_INDEX": b"Upgrade config for upgrading"}
+#: Their value can be `unlimited`.
+LIMITS: Final = (MAX_RESULTS, MAX_AGGREGATE_RESULTS)
+#: Further names of directives.
+ALIASES: Final = {
+    b"MAXEXPANSIONS": MAX_EXPANSIONS.name,
+    b"_FORK_GC_CLEAN_NUMERIC_EMPTY_NODES": "search-fork-gc-clean-numeric-empty-nodes",
+}
 
 
 def _name_of(directive: Directive) -> bytes:
@@ -25,20 +41,40 @@ def _name_of(directive: Directive) -> bytes:
     return OLD_NAMES.get(directive.name, plain)
 
 
-def _chosen(name: bytes) -> list[Directive]:
-    wanted = directive_of(name, "search-")
-    return [each for each in DIRECTIVES if name == b"*" or wanted in (each.name, *each.aliases)]
+BY_DIRECTIVE: Final = {each.name: each for each in DIRECTIVES}
+OPTIONS: Final = {_name_of(each): each for each in DIRECTIVES} | {
+    name: BY_DIRECTIVE[directive] for name, directive in ALIASES.items()
+}
 
 
-def _value_of(ctx: Context, directive: Directive) -> bytes:
+def _find(name: bytes) -> Directive | None:
+    return OPTIONS.get(name.upper()) or BY_DIRECTIVE.get(directive_of(name, "search-"))
+
+
+def _value_of(ctx: Context, directive: Directive) -> bytes | None:
     value = ctx.server.config.render(directive.name)
     if directive.kind is SWITCH:
         return b"true" if value == b"yes" else b"false"
-    return value
+    if directive in LIMITS and not 0 <= int(value) < UNLIMITED:
+        return b"unlimited"
+    return value.upper() if directive is SCORER else value or None
+
+
+def _chosen(ctx: Context, wanted: bytes) -> list[tuple[Status, Status, bytes | None]]:
+    """The name, description and value of one option, or of all for `*`."""
+    found: list[tuple[Status, Status, bytes | None]] = []
+    for name in [*OPTIONS, *FIXED] if wanted == b"*" else [wanted.upper()]:
+        directive = _find(name)
+        if directive is not None:
+            shown = name if name in OPTIONS else _name_of(directive)
+            found.append((Status(shown), Status(directive.summary.encode()), _value_of(ctx, directive)))
+        elif name in FIXED:
+            found.append((Status(name), Status(b"Without effect."), FIXED[name]))
+    return found
 
 
 def ft_config_get(ctx: Context, argv: list[bytes]) -> object:
-    found = [(Status(_name_of(each)), _value_of(ctx, each)) for each in _chosen(argv[2])]
+    found = [(name, value) for name, _, value in _chosen(ctx, argv[2])]
     if ctx.resp == 3:
         return MapReply([part for pair in found for part in pair])
     return [list(pair) for pair in found]
@@ -46,9 +82,8 @@ def ft_config_get(ctx: Context, argv: list[bytes]) -> object:
 
 def ft_config_help(ctx: Context, argv: list[bytes]) -> object:
     flat: list[object] = []
-    for each in _chosen(argv[2]):
-        about = [Status(b"Description"), Status(each.summary.encode()), Status(b"Value")]
-        flat += [Status(_name_of(each)), [*about, _value_of(ctx, each)]]
+    for name, description, value in _chosen(ctx, argv[2]):
+        flat += [name, [Status(b"Description"), description, Status(b"Value"), value]]
     if ctx.resp == 3:
         return MapReply([MapReply(part) if isinstance(part, list) else part for part in flat])
     return [[flat[at], *flat[at + 1]] for at in range(0, len(flat), 2)]  # type: ignore[misc]  # a list
@@ -57,11 +92,14 @@ def ft_config_help(ctx: Context, argv: list[bytes]) -> object:
 def ft_config_set(ctx: Context, argv: list[bytes]) -> object:
     if len(argv) < 4:
         raise wrong_number_of_arguments(argv[0].lower() + b"|set")
-    found = _chosen(argv[2])
-    if len(found) != 1:
+    if argv[2].upper() in FIXED:
+        raise search_error(Code.OPTION_BAD, b"Not modifiable at runtime")
+    found = _find(argv[2])
+    if found is None:
         raise search_error(Code.OPTION_INVALID, b"Invalid option")
+    value = b"-1" if found in LIMITS and argv[3].lower() == b"unlimited" else argv[3]
     try:
-        ctx.server.config.set_many([(found[0].name.encode(), argv[3])])
+        ctx.server.config.set_many([(found.name.encode(), value)])
     except SetFailed as failed:
         raise search_error(Code.PARSE_ARGS, b"Could not convert argument to expected type") from failed
     return OK

@@ -8,6 +8,7 @@ from typing import Final
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.modules.search.aggregation.reducers import whole
+from miniredis.modules.search.analysis.chinese import segmenter_for
 from miniredis.modules.search.base.ast import ALL_FIELDS, Node, Word
 from miniredis.modules.search.base.long_work import Steps
 from miniredis.modules.search.execution.suggestions import is_close
@@ -81,6 +82,7 @@ class SpellCheck(SlicedQuery):
         self._entry = entry
         self._options = options
         self._parser = QueryParser(text, entry.definition, frozenset(), dialect, {})
+        self._parser.segmenter = segmenter_for(entry.definition.language)
         self._report = _Report(resp, options.shows_counts)
 
     def reply(self) -> object:

@@ -25,6 +25,8 @@ suggestions = CommandGroup("module")
 #: FT.SUGGET refuses prefixes with this many bytes or characters.
 TOO_MANY_BYTES: Final = 200
 TOO_MANY_CHARACTERS: Final = 100
+#: TRIM leaves out suggestions whose score is so many times lower than the best.
+TRIM_FACTOR: Final = 10
 
 
 class SuggestionValue(ModuleValue):
@@ -134,7 +136,10 @@ def ft_sugdel(ctx: Context, argv: list[bytes]) -> object:
     value = write_value(ctx, argv[1], SuggestionValue)
     if value is None or not value.suggestions.remove(argv[2]):
         return 0
-    ctx.db.put(argv[1], value)
+    if value.suggestions.entries:
+        ctx.db.put(argv[1], value)
+    else:
+        ctx.db.remove(argv[1])
     ctx.changed(NOTIFY_MODULE, b"ft.sugdel", argv[1])
     return 1
 
@@ -175,6 +180,8 @@ class _SuggestionQuery(SlicedQuery):
         self._search = search
         self._has_scores = b"WITHSCORES" in options
         self._has_payloads = b"WITHPAYLOADS" in options
+        self._trims = b"TRIM" in options
+        self._best = 0.0
         self._flat: list[object] = []
 
     def run(self) -> QuerySteps:
@@ -187,6 +194,9 @@ class _SuggestionQuery(SlicedQuery):
             entry = self._entries.get(text)
             if entry is None:
                 continue  # deleted after an earlier step
+            self._best = max(self._best, score)
+            if self._trims and self._best and score < self._best / TRIM_FACTOR:
+                return
             self._flat.append(text)
             if self._has_scores:
                 self._flat.append(Double(_score_text(score)))
@@ -207,7 +217,7 @@ class _SuggestionQuery(SlicedQuery):
     keys=CHANGE_KEY,
     complexity="O(1)",
     summary="Gets completion suggestions for a prefix.",
-    syntax="key prefix [FUZZY] [WITHSCORES] [WITHPAYLOADS] [MAX max]",
+    syntax="key prefix [FUZZY] [WITHSCORES] [WITHPAYLOADS] [MAX max] [TRIM]",
     acl="only search read",
 )
 def ft_sugget(ctx: Context, argv: list[bytes]) -> object:
@@ -221,14 +231,14 @@ def ft_sugget(ctx: Context, argv: list[bytes]) -> object:
         if option == b"MAX":
             at += 1
             most = _most(argv, at)
-        elif option in (b"FUZZY", b"WITHSCORES", b"WITHPAYLOADS"):
+        elif option in (b"FUZZY", b"WITHSCORES", b"WITHPAYLOADS", b"TRIM"):
             options.add(option)
         else:
             raise search_error(Code.ARG_UNRECOGNIZED, b"Unrecognized argument: " + argv[at])
         at += 1
     value = read_value(ctx, argv[1], SuggestionValue)
     if value is None:
-        return None
+        return []
     if len(argv[2].decode("utf-8", "surrogateescape")) >= TOO_MANY_CHARACTERS:
         raise ReplyError(b"Invalid query")
     search = best_suggestions(value.suggestions, argv[2], b"FUZZY" in options, most)

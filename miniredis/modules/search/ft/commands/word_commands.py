@@ -113,7 +113,4 @@ def ft_dictdel(ctx: Context, argv: list[bytes]) -> object:
     acl="only search",
 )
 def ft_dictdump(ctx: Context, argv: list[bytes]) -> object:
-    dictionary = catalog_of(ctx).dictionaries.get(argv[1])
-    if dictionary is None:
-        raise ReplyError(b"could not open dict key")
-    return sorted(dictionary)
+    return sorted(catalog_of(ctx).dictionaries.get(argv[1], ()))

@@ -10,6 +10,7 @@ from __future__ import annotations
 from typing import Final
 
 from miniredis.commands.context import Context
+from miniredis.modules.search.aggregation.counting import Count
 from miniredis.modules.search.aggregation.pipeline import MatchedRows, Pipeline
 from miniredis.modules.search.aggregation.steps import Group, Limit, Nearest, Sort, Step
 from miniredis.modules.search.aggregation.wire_values import rows_to_wire
@@ -63,7 +64,7 @@ def shard_aggregation(ctx: Context, argv: list[bytes]) -> object:
         )
     entry = readable_index(ctx, argv)
     request = parse_aggregation(argv, ctx.server.config)
-    entry.dialects |= 1 << request.dialect
+    catalog.admit_query(entry, request.dialect)
 
     def open_() -> SlicedQuery:
         plan, matches, nearest = open_plan(catalog, entry, request, argv[2], ctx.server.random)
@@ -117,7 +118,7 @@ class PlanSplit:
             # Column 0 is the distance that the query itself measures.
             steps.insert(0, Nearest(plan.columns, 0, nearest))
         at = 0
-        while at < len(steps) and not isinstance(steps[at], (Group, Sort, Limit)):
+        while at < len(steps) and not isinstance(steps[at], (Group, Sort, Limit, Count)):
             at += 1
         self._before = steps[:at]
         self._shared = steps[at] if at < len(steps) else None

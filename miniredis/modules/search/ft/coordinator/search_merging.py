@@ -15,11 +15,13 @@ from miniredis.commands.context import Context
 from miniredis.modules.search.base.ast import VectorQuery
 from miniredis.modules.search.base.errors import TIMED_OUT, Code, search_error
 from miniredis.modules.search.base.sorted_runs import SortedRuns, skip_some
+from miniredis.modules.search.execution.scoring import Scorer
 from miniredis.modules.search.execution.top_k import place_of
 from miniredis.modules.search.ft.coordinator.shards import READ, NoAnswer, Shard
 from miniredis.modules.search.ft.index_access import catalog_of, readable_index
 from miniredis.modules.search.ft.query_parsing import open_query, query_tree
 from miniredis.modules.search.ft.request import SearchRequest, demand_expandable, parse_request
+from miniredis.modules.search.ft.result_cursors import PagedSearch
 from miniredis.modules.search.ft.scheduler import QuerySteps, SlicedQuery, reply_in_slices
 from miniredis.modules.search.ft.search_replies import ReplyHit, SearchReply, hit_from_wire
 from miniredis.modules.search.ft.searching import Search
@@ -60,7 +62,7 @@ def shard_search(ctx: Context, argv: list[bytes]) -> object:
     catalog = catalog_of(ctx)
     entry = readable_index(ctx, argv)
     request = parse_request(argv, ctx.server.config, is_for_node=True)
-    entry.dialects |= 1 << request.dialect
+    catalog.admit_query(entry, request.dialect)
     resp = ctx.resp
     query = open_query(entry, request, [argv[2]], lambda: ShardSearch(catalog, entry, request, argv[2], resp))
     return reply_in_slices(catalog.engine, query, request.timeout_ms, ctx)
@@ -69,7 +71,8 @@ def shard_search(ctx: Context, argv: list[bytes]) -> object:
 def shared_options(request: SearchRequest) -> list[bytes]:
     """Options that are sent along, so that the nodes' configurations do not matter."""
     scorer = request.scorer.value
-    return [b"DIALECT", b"%d" % request.dialect, b"TIMEOUT", b"%d" % request.timeout_ms, b"SCORER", scorer]
+    factor = [b"BM25STD_TANH_FACTOR", b"%d" % request.tanh_factor] if request.scorer is Scorer.BM25_TANH else []
+    return [b"DIALECT", b"%d" % request.dialect, b"TIMEOUT", b"%d" % request.timeout_ms, b"SCORER", scorer, *factor]
 
 
 def patience_s(timeout_ms: int) -> float:
@@ -207,4 +210,5 @@ def merged_search(ctx: Context, shards: list[Shard], argv: list[bytes]) -> Slice
         tree = query_tree(argv[2], entry.definition, entry.index.stopwords, request)
         return MergedSearch(ctx, shards, request, argv, tree.count if isinstance(tree, VectorQuery) else -1)
 
-    return open_query(entry, request, [argv[2]], open_)
+    query = open_query(entry, request, [argv[2]], open_)
+    return PagedSearch(catalog_of(ctx).cursors, entry.definition, request, query) if request.has_cursor else query
