@@ -40,7 +40,7 @@ _LONG_DOUBLE_TEXT_MAX: Final = 5 * 1024
 _EXPONENT_CLAMP: Final = 40000
 _FRACTION_DIGITS: Final = 17
 #: Numbers of up to this many digits are parsed digit by digit, which is faster than int().
-_SHORT: Final = 8
+_SHORT: Final = 18
 _READY: Final[list[bytes]] = [b"%d" % number for number in range(1000)]
 
 # Shortcuts in C for plain decimals (native/resp/decimals.c), or None.  They return None for any other text.

@@ -32,7 +32,8 @@ get_rows(PyObject *sketch, Py_ssize_t cells, Rows *rows)
 static int64_t
 place_in(Rows rows, int64_t row, PyObject *item)
 {
-    return murmur32_of(item, (uint32_t)row) % rows.width + row * rows.width;
+    uint32_t hash = murmur32_of(item, (uint32_t)row); /* a division of 32 bits is faster */
+    return (rows.width > UINT32_MAX ? hash : hash % (uint32_t)rows.width) + row * rows.width;
 }
 
 /* -- count-min sketches */
@@ -321,10 +322,10 @@ top_k_add_all(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
     TopK sketch = {0};
     Array cells, decays;
     PyObject *replies, *result = NULL;
-    int64_t seed, count;
+    int64_t seed, count = 1;
     Py_ssize_t at, size;
-    if (!demand(nargs == 4 && PyList_Check(args[1]) && PyList_Check(args[2])
-                    && PyList_GET_SIZE(args[1]) == PyList_GET_SIZE(args[2]),
+    if (!demand(nargs == 4 && PyList_Check(args[1])
+                    && (args[2] == Py_None || (PyList_Check(args[2]) && PyList_GET_SIZE(args[1]) == PyList_GET_SIZE(args[2]))),
                 "top_k_add_all(sketch, items, counts, seed)")
         || !to_integer(args[3], &seed))
         return NULL;
@@ -339,7 +340,7 @@ top_k_add_all(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
     sketch.state = (uint64_t)seed;
     for (at = 0; at < size; at++) {
         PyObject *item = PyList_GET_ITEM(args[1], at);
-        if (!to_integer(PyList_GET_ITEM(args[2], at), &count)
+        if ((args[2] != Py_None && !to_integer(PyList_GET_ITEM(args[2], at), &count))
             || !demand(PyBytes_Check(item) && count >= 0 && count <= UINT32_MAX, "an item or a count is invalid"))
             goto done;
         PyList_SET_ITEM(replies, at, add_item(&sketch, item, (uint32_t)count));

@@ -75,8 +75,13 @@ sort_stably(Centroid *all, Py_ssize_t count, Centroid *spare)
     if (all[half - 1].mean <= all[half].mean)
         return;
     memcpy(spare, all, (size_t)half * sizeof(Centroid));
-    while (left < half)
-        all[to++] = right < count && all[right].mean < spare[left].mean ? all[right++] : spare[left++];
+    while (left < half && right < count) { /* without a branch, which would be mispredicted half of the time */
+        const int takes_right = all[right].mean < spare[left].mean;
+        all[to++] = *(takes_right ? &all[right] : &spare[left]);
+        right += takes_right;
+        left += !takes_right;
+    }
+    memcpy(all + to, spare + left, (size_t)(half - left) * sizeof(Centroid));
 }
 
 static void

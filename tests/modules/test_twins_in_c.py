@@ -92,7 +92,7 @@ def test_a_digest_with_many_equal_values_or_a_nan_is_sorted_alike(built: dict[st
             pair[1].add(value, weight)
         built["digests"].digest_compress(pair[0])
         pair[1].compress()
-        assert repr(vars(pair[0])) == repr(vars(pair[1]))
+        assert repr((pair[0].means, pair[0].weights)) == repr((pair[1].means, pair[1].weights))
 
 
 def test_damaged_objects_are_refused(built: dict[str, ModuleType]):

@@ -8,7 +8,6 @@ SCANDUMP.
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from math import ceil, log
 from struct import Struct, error
 from typing import Final
@@ -17,7 +16,6 @@ from miniredis.datatypes.murmur import MASK_32, MASK_64, MULTIPLIER_64, hash32, 
 from miniredis.formats.errors import FormatError
 from miniredis.modules.items import MAX_LOADED_COUNT, ItemReader, ItemWriter
 from miniredis.modules.values import OBJECT_BYTES, ModuleValue
-from miniredis.native import from_native
 
 #: RedisBloom's values of ln(2) squared and ln(2).
 LN2_SQUARED: Final = 0.480453013918201
@@ -107,6 +105,8 @@ class BloomFilter(ModuleValue):
     CHANGES_ON_READ = False
     ENCODING = 4
     OLDEST_ENCODING = 0
+
+    __slots__ = ("growth", "links", "options")
 
     def __init__(self, capacity: int, error_rate: float, growth: int, is_fixed: bool = False) -> None:
         self.options = HASHES_64 | NOT_ROUNDED | (FIXED_SIZE if is_fixed else 0)
@@ -299,11 +299,3 @@ class BloomFilter(ModuleValue):
             bits = bytearray(items.string())
             found.take_link(capacity, rate, per_item, hashes, power, items.unsigned(), bits)
         return found
-
-
-# -- twins of methods in C
-
-bloom_has: Final[Callable[[BloomFilter, bytes], bool]] = from_native("membership", "bloom_has", BloomFilter.has)
-bloom_add_if_room: Final[Callable[[BloomFilter, bytes], bool | None]] = from_native(
-    "membership", "bloom_add_if_room", BloomFilter.add_if_room
-)

@@ -122,7 +122,7 @@ def bf_insert(ctx: Context, argv: list[bytes]) -> object:
         raise wrong_number_of_arguments(b"bf.insert")
     if not 0 < settings.rate < 1 or settings.capacity < 1 or (settings.growth < 1 and not settings.is_fixed):
         raise plain_error(b"Bad argument received")
-    return add_to_bloom(ctx, argv[1], items, settings)
+    return add_to_bloom(ctx, argv[1], ctx.db.lookup_write(argv[1]), items, settings)
 
 
 @bf.command(

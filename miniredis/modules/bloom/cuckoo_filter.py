@@ -47,6 +47,8 @@ class CuckooFilter(ModuleValue):
     ENCODING = 4
     OLDEST_ENCODING = 0
 
+    __slots__ = ("bucket_size", "buckets", "deleted", "expansion", "items", "layers", "max_iterations")
+
     def __init__(self, capacity: int, bucket_size: int, max_iterations: int, expansion: int) -> None:
         self.bucket_size = bucket_size
         self.max_iterations = max_iterations
@@ -310,12 +312,6 @@ class CuckooFilter(ModuleValue):
 
 # -- twins of methods in C
 
-cuckoo_count: Final[Callable[[CuckooFilter, bytes], int]] = from_native(
-    "membership", "cuckoo_count", CuckooFilter.count
-)
-cuckoo_add_if_room: Final[Callable[[CuckooFilter, bytes], bool]] = from_native(
-    "membership", "cuckoo_add_if_room", CuckooFilter.add_if_room
-)
 cuckoo_remove_mark: Final[Callable[[CuckooFilter, bytes], bool]] = from_native(
     "membership", "cuckoo_remove_mark", CuckooFilter.remove_mark
 )

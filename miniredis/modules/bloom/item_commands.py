@@ -5,36 +5,58 @@ The filters of miniredis 0.1 have other hash functions, and use their own method
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import Final
 
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.commands.key_specs import CHANGE_KEY, READ_KEY
 from miniredis.keyspace.effects import NOTIFY_MODULE
-from miniredis.modules.bloom.bloom_filter import BloomFilter, FilterFull, bloom_add_if_room, bloom_has
-from miniredis.modules.bloom.cuckoo_filter import CuckooFilter, cuckoo_add_if_room, cuckoo_count, cuckoo_remove_mark
+from miniredis.modules.bloom.bloom_filter import BloomFilter, FilterFull
+from miniredis.modules.bloom.cuckoo_filter import CuckooFilter, cuckoo_remove_mark
 from miniredis.modules.bloom.filters import most_bytes, too_large
 from miniredis.modules.bloom.old_filters import OldCuckooFilter
 from miniredis.modules.bloom.settings import BloomSettings, CuckooSettings
 from miniredis.modules.bloom_directives import CUCKOO_EXPANSIONS
 from miniredis.modules.values import write_value
-from miniredis.resp.errors import ReplyError, error
+from miniredis.native import from_native
+from miniredis.resp.errors import ReplyError, error, wrong_type
 
 item_commands = CommandGroup("module")
 
 EXPANSIONS_DIRECTIVE: Final = CUCKOO_EXPANSIONS.name
+# Compiled code reads its own constants directly, but looks up an imported class each time.
+BLOOM: Final[type[BloomFilter]] = BloomFilter
+CUCKOO: Final[type[CuckooFilter]] = CuckooFilter
+
+bloom_has: Final[Callable[[BloomFilter, bytes], bool]] = from_native("membership", "bloom_has", BloomFilter.has)
+bloom_add_if_room: Final[Callable[[BloomFilter, bytes], bool | None]] = from_native(
+    "membership", "bloom_add_if_room", BloomFilter.add_if_room
+)
+cuckoo_count: Final[Callable[[CuckooFilter, bytes], int]] = from_native(
+    "membership", "cuckoo_count", CuckooFilter.count
+)
+cuckoo_add_if_room: Final[Callable[[CuckooFilter, bytes], bool]] = from_native(
+    "membership", "cuckoo_add_if_room", CuckooFilter.add_if_room
+)
 
 
-def add_to_bloom(ctx: Context, key: bytes, items: list[bytes], settings: BloomSettings | None) -> list[object]:
-    """Add items and return whether each is new; the first that does not fit ends the list with an error."""
-    found = write_value(ctx, key, BloomFilter)
+def add_to_bloom(
+    ctx: Context, key: bytes, found: object, items: list[bytes], settings: BloomSettings | None
+) -> list[object]:
+    """Add items to what was found at `key`, and return whether each is new.
+
+    The first that does not fit ends the list with an error.
+    """
     is_new = found is None
     if found is None:
         found = (settings or BloomSettings(ctx)).make(ctx, key)
+    if not isinstance(found, BLOOM):
+        raise wrong_type()
     replies: list[object] = []
     added: list[bytes] = []
     for item in items:
-        is_added = bloom_add_if_room(found, item) if type(found) is BloomFilter else None
+        is_added = bloom_add_if_room(found, item) if type(found) is BLOOM else None
         if is_added is None:
             try:
                 is_added = found.add(item, most_bytes(ctx))
@@ -53,9 +75,9 @@ def add_to_bloom(ctx: Context, key: bytes, items: list[bytes], settings: BloomSe
 
 
 def _is_in_bloom(found: object, item: bytes) -> bool:
-    if type(found) is BloomFilter:
-        return bloom_has(found, item)
-    return isinstance(found, BloomFilter) and found.has(item)
+    if not isinstance(found, BLOOM):
+        return False
+    return bloom_has(found, item) if type(found) is BLOOM else found.has(item)
 
 
 @item_commands.command(
@@ -68,10 +90,18 @@ def _is_in_bloom(found: object, item: bytes) -> bool:
     acl="only bloom write",
 )
 def bf_add(ctx: Context, argv: list[bytes]) -> object:
-    reply = add_to_bloom(ctx, argv[1], [argv[2]], None)[0]
-    if not isinstance(reply, bool) and isinstance(reply, ReplyError):
-        raise reply
-    return reply
+    found = ctx.db.lookup_write(argv[1])
+    is_added = bloom_add_if_room(found, argv[2]) if type(found) is BLOOM else None
+    if is_added is None:
+        reply = add_to_bloom(ctx, argv[1], found, [argv[2]], None)[0]
+        if isinstance(reply, ReplyError):
+            raise reply
+        return reply
+    if is_added:
+        if ctx.effects.replaying:
+            ctx.replay_as([b"BF.MADD", argv[1], argv[2]])
+        ctx.changed(NOTIFY_MODULE, b"bf.add", argv[1])
+    return is_added
 
 
 @item_commands.command(
@@ -84,7 +114,7 @@ def bf_add(ctx: Context, argv: list[bytes]) -> object:
     acl="only bloom write",
 )
 def bf_madd(ctx: Context, argv: list[bytes]) -> object:
-    return add_to_bloom(ctx, argv[1], argv[2:], None)
+    return add_to_bloom(ctx, argv[1], ctx.db.lookup_write(argv[1]), argv[2:], None)
 
 
 @item_commands.command(
@@ -121,7 +151,7 @@ def add_to_cuckoo(
     ctx: Context, key: bytes, items: list[bytes], settings: CuckooSettings | None, *, only_new: bool
 ) -> list[int]:
     """Add items and return a number for each: 1 for added, 0 for already present, -1 for no room."""
-    found = write_value(ctx, key, CuckooFilter)
+    found = write_value(ctx, key, CUCKOO)
     is_new = found is None
     if found is None:
         found = (settings or CuckooSettings(ctx)).make(ctx, key)
@@ -133,7 +163,7 @@ def add_to_cuckoo(
         if only_new and _count_in_cuckoo(found, item) > 0:
             replies.append(0)
             continue
-        is_added = (type(found) is CuckooFilter and cuckoo_add_if_room(found, item)) or found.add(item, most_bytes(ctx))
+        is_added = (type(found) is CUCKOO and cuckoo_add_if_room(found, item)) or found.add(item, most_bytes(ctx))
         if not is_added and isinstance(found, OldCuckooFilter) and ctx.client.is_replaying:
             found.add_in_new_layer(item)
             is_added = True
@@ -155,9 +185,9 @@ def _add_one(ctx: Context, argv: list[bytes], *, only_new: bool) -> bool:
 
 
 def _count_in_cuckoo(found: object, item: bytes) -> int:
-    if type(found) is CuckooFilter:
-        return cuckoo_count(found, item)
-    return found.count(item) if isinstance(found, CuckooFilter) else 0
+    if not isinstance(found, CUCKOO):
+        return 0
+    return cuckoo_count(found, item) if type(found) is CUCKOO else found.count(item)
 
 
 @item_commands.command(
@@ -237,9 +267,9 @@ def cf_count(ctx: Context, argv: list[bytes]) -> object:
 )
 def cf_del(ctx: Context, argv: list[bytes]) -> object:
     found = ctx.db.lookup_write(argv[1])
-    if not isinstance(found, CuckooFilter):
+    if not isinstance(found, CUCKOO):
         raise ReplyError(b"Not found")
-    is_single = type(found) is CuckooFilter and len(found.layers) == 1  # so it is not compacted
+    is_single = type(found) is CUCKOO and len(found.layers) == 1  # so it is not compacted
     removed = cuckoo_remove_mark(found, argv[2]) if is_single else found.remove(argv[2])
     if removed:
         ctx.changed(NOTIFY_MODULE, b"cf.del", argv[1])

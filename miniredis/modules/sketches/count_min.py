@@ -33,6 +33,8 @@ class CountMinSketch(ModuleValue):
     OLDEST_ENCODING = 0
     CHANGES_ON_READ = False
 
+    __slots__ = ("counters", "depth", "total", "width")
+
     def __init__(self, width: int, depth: int, counter_bytes: int = COUNTER_BYTES) -> None:
         self.width = width
         self.depth = depth
@@ -146,12 +148,6 @@ def little_endian(numbers: array[int]) -> bytes:
 
 # -- twins of methods in C
 
-count_min_add: Final[Callable[[CountMinSketch, bytes, int], int]] = from_native(
-    "counting", "count_min_add", CountMinSketch.add
-)
-count_min_count: Final[Callable[[CountMinSketch, bytes], int]] = from_native(
-    "counting", "count_min_count", CountMinSketch.count
-)
 count_min_merge_counters: Final[Callable[[CountMinSketch, list[CountMinSketch], list[int]], bool]] = from_native(
     "counting", "count_min_merge_counters", CountMinSketch.merge_counters
 )

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from math import isinf
 from typing import Final
 
@@ -9,7 +10,7 @@ from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.commands.key_specs import CHANGE_KEY, READ_KEY
 from miniredis.keyspace.effects import NOTIFY_MODULE
-from miniredis.modules.sketches.count_min import CountMinSketch, count_min_add, count_min_count
+from miniredis.modules.sketches.count_min import CountMinSketch
 from miniredis.modules.sketches.digest import Digest, digest_add, digest_quantiles, digest_share_below
 from miniredis.modules.sketches.keys import (
     COUNT_MIN_MISSING,
@@ -18,7 +19,8 @@ from miniredis.modules.sketches.keys import (
     sketch_to_change,
     sketch_to_read,
 )
-from miniredis.modules.sketches.top_k import TopK, top_k_add_all, top_k_has
+from miniredis.modules.sketches.top_k import TopK
+from miniredis.native import from_native
 from miniredis.resp.errors import ReplyError, error, wrong_number_of_arguments
 from miniredis.resp.numbers import INT64_MIN, parse_double, parse_int64
 from miniredis.resp.replies import OK
@@ -30,6 +32,23 @@ BAD_INCREMENT: Final = (
     b"TopK: increment must be an integer greater or equal to 0                            and smaller or equal to"
     b" 100,000"
 )
+#: A seed has the bits of one `Random.random`, which takes a fifth of the time of `getrandbits`.
+SEEDS: Final = float(1 << 53)
+# Compiled code reads its own constants directly, but looks up an imported class each time.
+COUNT_MIN: Final[type[CountMinSketch]] = CountMinSketch
+TOP_K: Final[type[TopK]] = TopK
+DIGEST: Final[type[Digest]] = Digest
+
+count_min_add: Final[Callable[[CountMinSketch, bytes, int], int]] = from_native(
+    "counting", "count_min_add", CountMinSketch.add
+)
+count_min_count: Final[Callable[[CountMinSketch, bytes], int]] = from_native(
+    "counting", "count_min_count", CountMinSketch.count
+)
+top_k_add_all: Final[Callable[[TopK, list[bytes], list[int] | None, int], tuple[list[object], bool]]] = from_native(
+    "counting", "top_k_add_all", TopK.add_all
+)
+top_k_has: Final[Callable[[TopK, bytes], bool]] = from_native("counting", "top_k_has", TopK.has)
 
 
 def _increment(text: bytes) -> int:
@@ -54,11 +73,13 @@ def _increment(text: bytes) -> int:
 def cms_incrby(ctx: Context, argv: list[bytes]) -> object:
     if len(argv) % 2:
         raise wrong_number_of_arguments(b"cms.incrby")
-    sketch = sketch_to_change(ctx, argv[1], CountMinSketch, COUNT_MIN_MISSING)
-    counts = [_increment(argv[at]) for at in range(3, len(argv), 2)]
+    sketch = sketch_to_change(ctx, argv[1], COUNT_MIN, COUNT_MIN_MISSING)
+    for at in range(5, len(argv), 2):  # an invalid number must be refused before the first change
+        _increment(argv[at])
     replies: list[object] = []
-    for number, count in enumerate(counts):
-        found = count_min_add(sketch, argv[2 + 2 * number], count)
+    for at in range(2, len(argv), 2):
+        count = _increment(argv[at + 1])
+        found = count_min_add(sketch, argv[at], count)
         if found >= 0:
             replies.append(found)
         else:
@@ -78,7 +99,7 @@ def cms_incrby(ctx: Context, argv: list[bytes]) -> object:
     acl="only cms read",
 )
 def cms_query(ctx: Context, argv: list[bytes]) -> object:
-    sketch = sketch_to_read(ctx, argv[1], CountMinSketch, COUNT_MIN_MISSING)
+    sketch = sketch_to_read(ctx, argv[1], COUNT_MIN, COUNT_MIN_MISSING)
     return [count_min_count(sketch, item) for item in argv[2:]]
 
 
@@ -87,8 +108,11 @@ def cms_query(ctx: Context, argv: list[bytes]) -> object:
 
 def count_in_top_k(ctx: Context, key: bytes, words: list[bytes], seed: int, *, has_counts: bool) -> list[object]:
     """Count items; if random numbers were used, the replicated command contains their seed."""
-    sketch = sketch_to_change(ctx, key, TopK, TOP_K_MISSING)
-    items, counts = _valid_pairs(words) if has_counts else (words, [1] * len(words))
+    sketch = sketch_to_change(ctx, key, TOP_K, TOP_K_MISSING)
+    items = words
+    counts: list[int] | None = None
+    if has_counts:
+        items, counts = _valid_pairs(words)
     replies, has_drawn = top_k_add_all(sketch, items, counts, seed)
     if has_counts and 2 * len(items) < len(words):
         replies.append(ReplyError(BAD_INCREMENT))
@@ -126,7 +150,7 @@ def _valid_pairs(words: list[bytes]) -> tuple[list[bytes], list[int]]:
     acl="only topk write",
 )
 def topk_add(ctx: Context, argv: list[bytes]) -> object:
-    return count_in_top_k(ctx, argv[1], argv[2:], ctx.server.random.getrandbits(63), has_counts=False)
+    return count_in_top_k(ctx, argv[1], argv[2:], int(ctx.server.random.random() * SEEDS), has_counts=False)
 
 
 @counting_commands.command(
@@ -142,7 +166,7 @@ def topk_add(ctx: Context, argv: list[bytes]) -> object:
 def topk_incrby(ctx: Context, argv: list[bytes]) -> object:
     if len(argv) % 2:
         raise wrong_number_of_arguments(b"topk.incrby")
-    return count_in_top_k(ctx, argv[1], argv[2:], ctx.server.random.getrandbits(63), has_counts=True)
+    return count_in_top_k(ctx, argv[1], argv[2:], int(ctx.server.random.random() * SEEDS), has_counts=True)
 
 
 @counting_commands.command(
@@ -156,7 +180,7 @@ def topk_incrby(ctx: Context, argv: list[bytes]) -> object:
     acl="only topk read",
 )
 def topk_query(ctx: Context, argv: list[bytes]) -> object:
-    sketch = sketch_to_read(ctx, argv[1], TopK, TOP_K_MISSING)
+    sketch = sketch_to_read(ctx, argv[1], TOP_K, TOP_K_MISSING)
     return [top_k_has(sketch, item) for item in argv[2:]]
 
 
@@ -165,6 +189,15 @@ def topk_query(ctx: Context, argv: list[bytes]) -> object:
 
 def digest_error(text: bytes) -> ReplyError:
     return error(b"T-Digest: " + text)
+
+
+def _observation(text: bytes) -> float:
+    value = parse_double(text)
+    if value is None:
+        raise digest_error(b"error parsing val parameter")
+    if isinf(value):
+        raise digest_error(b"val parameter needs to be a finite number")
+    return value
 
 
 def parse_numbers(words: list[bytes], name: bytes) -> list[float]:
@@ -188,17 +221,12 @@ def parse_numbers(words: list[bytes], name: bytes) -> list[float]:
     acl="only tdigest write",
 )
 def tdigest_add(ctx: Context, argv: list[bytes]) -> object:
-    digest = sketch_to_change(ctx, argv[1], Digest, DIGEST_MISSING)
-    values: list[float] = []
-    for text in argv[2:]:
-        value = parse_double(text)
-        if value is None:
-            raise digest_error(b"error parsing val parameter")
-        if isinf(value):
-            raise digest_error(b"val parameter needs to be a finite number")
-        values.append(value)
-    for value in values:
-        digest_add(digest, value, 1)
+    digest = sketch_to_change(ctx, argv[1], DIGEST, DIGEST_MISSING)
+    if len(argv) == 3:
+        digest_add(digest, _observation(argv[2]), 1)
+    else:
+        for value in [_observation(text) for text in argv[2:]]:
+            digest_add(digest, value, 1)
     ctx.changed(NOTIFY_MODULE, b"tdigest.add", argv[1])
     return OK
 
@@ -214,7 +242,7 @@ def tdigest_add(ctx: Context, argv: list[bytes]) -> object:
     acl="only tdigest read fast",
 )
 def tdigest_quantile(ctx: Context, argv: list[bytes]) -> object:
-    digest = sketch_to_read(ctx, argv[1], Digest, DIGEST_MISSING)
+    digest = sketch_to_read(ctx, argv[1], DIGEST, DIGEST_MISSING)
     shares = parse_numbers(argv[2:], b"quantile")
     if any(not 0 <= share <= 1 for share in shares):
         raise digest_error(b"quantile should be in [0,1]")
@@ -239,5 +267,5 @@ def tdigest_quantile(ctx: Context, argv: list[bytes]) -> object:
     acl="only tdigest read fast",
 )
 def tdigest_cdf(ctx: Context, argv: list[bytes]) -> object:
-    digest = sketch_to_read(ctx, argv[1], Digest, DIGEST_MISSING)
+    digest = sketch_to_read(ctx, argv[1], DIGEST, DIGEST_MISSING)
     return [digest_share_below(digest, value) for value in parse_numbers(argv[2:], b"cdf")]

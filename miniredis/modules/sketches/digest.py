@@ -34,6 +34,19 @@ class Digest(ModuleValue):
     ENCODING = 0
     OLDEST_ENCODING = 0
 
+    __slots__ = (
+        "capacity",
+        "compression",
+        "compressions",
+        "highest",
+        "lowest",
+        "means",
+        "merged",
+        "merged_weight",
+        "waiting_weight",
+        "weights",
+    )
+
     def __init__(self, compression: int) -> None:
         self.compression = compression
         self.capacity = 6 * compression + 10

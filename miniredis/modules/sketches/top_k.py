@@ -63,6 +63,8 @@ class TopK(ModuleValue):
     ENCODING = 0
     OLDEST_ENCODING = 0
 
+    __slots__ = ("cells", "decay", "decays", "depth", "heap", "items", "most", "text_bytes", "width")
+
     def __init__(self, most: int, width: int, depth: int, decay: float) -> None:
         self.most = most
         self.width = width
@@ -94,10 +96,11 @@ class TopK(ModuleValue):
         """The index in `cells` of the mark of the item's cell in each row."""
         return [2 * (hash32(item, row) % self.width + row * self.width) for row in range(self.depth)]
 
-    def add_all(self, items: list[bytes], counts: list[int], seed: int) -> tuple[list[object], bool]:
-        """Count items; return what `add` returns for each, and whether the result depends on the seed."""
+    def add_all(self, items: list[bytes], counts: list[int] | None, seed: int) -> tuple[list[object], bool]:
+        """Count items, once without `counts`; return what `add` returns for each, and whether the seed was used."""
         chance = Chance(seed)
-        return [self.add(item, count, chance) for item, count in zip(items, counts, strict=True)], chance.is_used
+        pairs = zip(items, counts or [1] * len(items), strict=True)
+        return [self.add(item, count, chance) for item, count in pairs], chance.is_used
 
     def add(self, item: bytes, count: int, chance: Chance) -> bytes | None:
         """Count an item; return the item that it displaces from the heap, or None."""
@@ -197,8 +200,4 @@ class TopK(ModuleValue):
 
 # -- twins of methods in C
 
-top_k_add_all: Final[Callable[[TopK, list[bytes], list[int], int], tuple[list[object], bool]]] = from_native(
-    "counting", "top_k_add_all", TopK.add_all
-)
-top_k_has: Final[Callable[[TopK, bytes], bool]] = from_native("counting", "top_k_has", TopK.has)
 top_k_count: Final[Callable[[TopK, bytes], int]] = from_native("counting", "top_k_count", TopK.count)
