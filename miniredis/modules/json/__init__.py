@@ -5,11 +5,14 @@ from miniredis.modules.builtin import VERSION
 from miniredis.modules.json import first_release
 from miniredis.modules.json.arrays import arrays
 from miniredis.modules.json.commands import documents
+from miniredis.modules.json.inspection import inspection
 from miniredis.modules.json.reading import reading
-from miniredis.modules.json.scalars import scalars
+from miniredis.modules.json.updates import updates
 from miniredis.modules.json.value import JsonValue
 
 __all__ = ["module"]
 
-module = Module("ReJSON", VERSION, groups=[documents, reading, arrays, scalars], types=[JsonValue], categories=["json"])
+module = Module(
+    "ReJSON", VERSION, groups=[documents, reading, inspection, updates, arrays], types=[JsonValue], categories=["json"]
+)
 module.first_release = first_release.COMMANDS

@@ -1,7 +1,8 @@
-"""The commands JSON.ARR*, for arrays in documents."""
+"""The commands JSON.ARR*, for arrays in documents; JSON.ARRAPPEND is in updates.py."""
 
 from __future__ import annotations
 
+from contextlib import suppress
 from typing import Final
 
 from miniredis.commands.key_specs import CHANGE_KEY, READ_KEY
@@ -12,7 +13,6 @@ from miniredis.modules.json.documents import (
     Kind,
     Place,
     demand_room,
-    index_of,
     no_document,
     no_such_path,
     read_document,
@@ -21,7 +21,7 @@ from miniredis.modules.json.documents import (
 from miniredis.modules.json.operators import same
 from miniredis.modules.json.path import path_of
 from miniredis.modules.json.replies import FORMAT_STRINGS, expanded, parse_format
-from miniredis.modules.json.text import DEEPEST, Json, copy_of, depth_of, parse, serialize, too_deep, type_of
+from miniredis.modules.json.text import Json, parse, serialize, type_of
 from miniredis.resp.errors import ReplyError, error, wrong_number_of_arguments
 from miniredis.resp.numbers import parse_int64
 
@@ -32,45 +32,11 @@ LAST: Final = (1 << 63) - 1
 NON_EMPTY_ARRAY: Final = Kind(ARRAY.name, lambda node: isinstance(node, list) and bool(node), ARRAY.complaint)
 
 
-def _items(place: Place) -> list[Json]:
-    assert isinstance(place.node, list)
-    return place.node
-
-
-def _demand_depth(place: Place, nodes: list[Json]) -> None:
-    if place.depth + depth_of(nodes) > DEEPEST:
-        raise too_deep()
-
-
-@arrays.command(
-    "JSON.ARRAPPEND",
-    arity=-3,
-    flags="write denyoom",
-    keys=CHANGE_KEY,
-    complexity="O(N) where N is the size of the values",
-    summary="Appends JSON values to the arrays at a path.",
-    syntax="key path json [json ...]",
-    acl="only json write",
-)
-def json_arrappend(ctx: Context, argv: list[bytes]) -> object:
-    path = path_of(argv[2])
-    if len(argv) < 4:
-        raise wrong_number_of_arguments(b"json.arrappend")
-    nodes = [parse(text) for text in argv[3:]]
-    change = Change(ctx, argv[1], path, ARRAY, b"json.arrappend", list)
-    change.demand_depth(nodes)
-    demand_room(ctx, change.places(), sum(map(len, argv[3:])))
-    if path.is_legacy:
-        change.demand_one(path.text)
-
-    def append(place: Place) -> object:
-        _demand_depth(place, nodes)
-        items = _items(place)
-        items += map(copy_of, nodes)
-        place.document.resized(nodes, [])
-        return len(items)
-
-    return change.reply(change.run(append))
+def _index_of(text: bytes) -> int:
+    number = parse_int64(text)
+    if number is None:
+        raise ReplyError(b"Couldn't parse as integer")
+    return number
 
 
 @arrays.command(
@@ -85,7 +51,7 @@ def json_arrappend(ctx: Context, argv: list[bytes]) -> object:
 )
 def json_arrinsert(ctx: Context, argv: list[bytes]) -> object:
     path = path_of(argv[2])
-    index = index_of(argv[3])
+    index = _index_of(argv[3])
     nodes = [parse(text) for text in argv[4:]]
     change = Change(ctx, argv[1], path, ARRAY, b"json.arrinsert", list if index == 0 else None)
     change.demand_depth(nodes)
@@ -93,16 +59,7 @@ def json_arrinsert(ctx: Context, argv: list[bytes]) -> object:
     if path.is_legacy:
         change.demand_one(path.full)
 
-    def insert(place: Place) -> object:
-        _demand_depth(place, nodes)
-        items = _items(place)
-        if not -len(items) <= index <= len(items):
-            raise error(b"index out of bounds")
-        items[index:index] = [copy_of(node) for node in nodes]
-        place.document.resized(nodes, [])
-        return len(items)
-
-    return change.reply(change.run(insert))
+    return change.reply(change.run(lambda place: place.insert(index, nodes)))
 
 
 @arrays.command(
@@ -137,9 +94,12 @@ def _index_in(node: Json, wanted: Json, start: int, stop: int) -> int:
     first = max(start + count, 0) if start < 0 else min(start, count - 1)
     # 0, the default, means the end of the array.
     last = count if stop == 0 else max(stop + count, 0) if stop < 0 else min(stop, count)
-    for index in range(max(first, 0), last):
-        if same(node[index], wanted):
-            return index
+    with suppress(ValueError):
+        # Python's search is quick, but takes 1, 1.0 and true for the same.
+        index = node.index(wanted, max(first, 0), last)
+        while not same(node[index], wanted):
+            index = node.index(wanted, index + 1, last)
+        return index
     return -1
 
 
@@ -154,8 +114,8 @@ def _index_in(node: Json, wanted: Json, start: int, stop: int) -> int:
 )
 def json_arrindex(ctx: Context, argv: list[bytes]) -> object:
     path = path_of(argv[2])
-    start = index_of(argv[4]) if len(argv) > 4 else 0
-    stop = index_of(argv[5]) if len(argv) > 5 else 0
+    start = _index_of(argv[4]) if len(argv) > 4 else 0
+    stop = _index_of(argv[5]) if len(argv) > 5 else 0
     if len(argv) > 6:
         raise wrong_number_of_arguments(b"json.arrindex")
     document = read_document(ctx, argv[1])
@@ -200,7 +160,7 @@ def json_arrpop(ctx: Context, argv: list[bytes]) -> object:
         change.demand_one(path.full)
 
     def pop(place: Place) -> object:
-        items = _items(place)
+        items = place.items()
         if not items:
             return None
         at = max(index + len(items), 0) if index < 0 else min(index, len(items) - 1)
@@ -222,13 +182,13 @@ def json_arrpop(ctx: Context, argv: list[bytes]) -> object:
 )
 def json_arrtrim(ctx: Context, argv: list[bytes]) -> object:
     path = path_of(argv[2])
-    start, stop = index_of(argv[3]), index_of(argv[4])
+    start, stop = _index_of(argv[3]), _index_of(argv[4])
     change = Change(ctx, argv[1], path, ARRAY, b"json.arrtrim")
     if path.is_legacy:
         change.demand_one(path.full)
 
     def trim(place: Place) -> object:
-        items = _items(place)
+        items = place.items()
         count = len(items)
         first = max(start + count, 0) if start < 0 else start
         last = max(stop + count, 0) if stop < 0 else min(stop, count - 1)

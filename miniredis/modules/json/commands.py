@@ -1,12 +1,10 @@
 """The commands that change documents as a whole or nodes of any type: JSON.SET, MSET, MERGE, DEL, CLEAR.
 
-The commands that only read are in reading.py, those for arrays in arrays.py, those for numbers, strings, booleans and
-objects in scalars.py.
+The other commands are in reading.py, inspection.py, updates.py and arrays.py.
 """
 
 from __future__ import annotations
 
-from functools import cmp_to_key
 from typing import Final
 
 from miniredis.commands.context import Context
@@ -17,10 +15,10 @@ from miniredis.modules.json.bson import parse_bson
 from miniredis.modules.json.creation import Missing, creates_paths, find_or_plan, names_at_end
 from miniredis.modules.json.documents import (
     Place,
+    definite_place,
     demand_room,
     edited,
     no_document,
-    packed_place,
     place_at,
     remove_name,
     tree_of,
@@ -29,8 +27,9 @@ from miniredis.modules.json.documents import (
 from miniredis.modules.json.half_floats import CONVERSIONS, with_floats
 from miniredis.modules.json.packing import Keys, locate, pack
 from miniredis.modules.json.path import Path, path_of
+from miniredis.modules.json.query import outermost
 from miniredis.modules.json.text import DEEPEST, DEEPEST_STORED, Json, copy_of, depth_of, parse, serialize, too_deep
-from miniredis.modules.json.value import MAX_GROWN_BYTES, JsonValue
+from miniredis.modules.json.value import JsonValue
 from miniredis.resp.errors import ReplyError, error, syntax_error, wrong_number_of_arguments
 from miniredis.resp.replies import OK
 
@@ -126,7 +125,7 @@ def _put(document: JsonValue, targets: list[_Target], node: Json, merges: bool =
             changed = True
         elif isinstance(place.node, dict) and name not in place.node:
             place.node[name] = value
-            document.resized({name: value}, {})
+            document.name_added(name, value)
             changed = True
     return changed
 
@@ -207,7 +206,10 @@ def _merge(document: JsonValue, target: dict[str, Json], patch: dict[str, Json])
             _merge(document, old, node)
         else:
             new = _without_nulls(node)
-            document.resized({name: new}, {name: old} if name in target else {})
+            if name in target:
+                document.resized(new, old)
+            else:
+                document.name_added(name, new)
             target[name] = new
 
 
@@ -341,8 +343,9 @@ def json_merge(ctx: Context, argv: list[bytes]) -> object:
     document = write_document(ctx, key)
     patch = options.value_of(ctx, argv[3])
     path = path_of(argv[2])
-    place = packed_place(document, path.head) if document is not None and path.is_definite else None
-    if place is not None and place.depth + depth_of(patch) <= DEEPEST and len(argv[3]) <= MAX_GROWN_BYTES:
+    place = definite_place(ctx, document, path.head) if document is not None and path.is_definite else None
+    if place is not None and place.depth + depth_of(patch) <= DEEPEST:
+        demand_room(ctx, 1, len(argv[3]))
         _merge_at(place, patch)
         place.finish()
         document = place.document
@@ -356,41 +359,29 @@ def json_merge(ctx: Context, argv: list[bytes]) -> object:
     return OK
 
 
-def _compared(one: Keys, other: Keys) -> int:
-    """Compare two paths for the order of deletions.
-
-    Inner nodes come before their containers, and the last elements of an array first.
-    """
-    for mine, its in zip(one, other, strict=False):
-        if mine == its:
-            continue
-        if isinstance(mine, int) and isinstance(its, int):
-            return its - mine
-        return -1 if str(mine) < str(its) else 1
-    return len(other) - len(one)
-
-
-def _outermost(places: list[Keys]) -> list[Keys]:
-    """The nodes to delete, in their order: neither the root, nor those inside another one."""
-    unique = {tuple(keys) for keys in places}
-    outer = [list(keys) for keys in unique if keys and not any(keys[:end] in unique for end in range(len(keys)))]
-    return sorted(outer, key=cmp_to_key(_compared))
-
-
-def _delete_packed(document: JsonValue, path: Path) -> int | None:
-    """Delete the node at a definite path of a packed document and count it; None if that must be unpacked."""
-    if not locate(document.packed, path.head)[1]:
+def _delete_definite(ctx: Context, document: JsonValue, keys: Keys) -> int:
+    """Delete the node with these keys; return 1 if it existed."""
+    if document.packed and not locate(document.packed, keys)[1]:
         return 0
-    owner = packed_place(document, path.head[:-1])
+    owner = definite_place(ctx, document, keys[:-1])
     if owner is None:
-        return None
-    node, key = owner.node, path.head[-1]
-    if isinstance(node, dict):
-        remove_name(document, node, str(key))
-    elif isinstance(node, list):
-        del node[max(int(key), -len(node))]
+        return 0
+    node, key = owner.node, keys[-1]
+    if isinstance(node, dict) and isinstance(key, str) and key in node:
+        remove_name(document, node, key)
+    elif isinstance(node, list) and isinstance(key, int) and max(key, 0) < len(node):
+        document.resized([], [node.pop(max(key, -len(node)))])
+    else:
+        return 0
     owner.finish()
     return 1
+
+
+def _delete_all(ctx: Context, document: JsonValue, path: Path) -> int:
+    """Delete the nodes at a path and count them.  A filter that matches the root deletes nothing, as in Redis."""
+    places: list[Keys] = []
+    path.find(tree_of(ctx, document), places)
+    return sum([_delete_definite(ctx, document, keys) for keys in outermost(places)])
 
 
 def _delete(ctx: Context, argv: list[bytes]) -> object:
@@ -402,17 +393,7 @@ def _delete(ctx: Context, argv: list[bytes]) -> object:
         ctx.db.remove(argv[1])
         ctx.changed(NOTIFY_MODULE, b"json.del", argv[1])
         return 1
-    count = _delete_packed(document, path) if document.packed and path.is_definite else None
-    if count is None:
-        places: list[Keys] = []
-        path.find(tree_of(ctx, document), places)
-        # A filter that matches the root deletes nothing, as in Redis.
-        places = places if len(places) == 1 and places[0] else _outermost(places)
-        count = len(places)
-        for keys in places:
-            place = place_at(document, keys)
-            assert place is not None
-            place.remove()
+    count = _delete_definite(ctx, document, path.head) if path.is_definite else _delete_all(ctx, document, path)
     if count:
         edited(ctx, argv[1], document, b"json.del")
     return count

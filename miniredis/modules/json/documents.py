@@ -10,16 +10,17 @@ from miniredis.keyspace.effects import NOTIFY_MODULE
 from miniredis.modules.json.creation import Missing, creates_paths, find_or_plan
 from miniredis.modules.json.packing import Keys, locate
 from miniredis.modules.json.path import Path
-from miniredis.modules.json.text import DEEPEST, DEEPEST_STORED, Json, decode, depth_of, serialize, too_deep, type_of
+from miniredis.modules.json.text import DEEPEST, DEEPEST_STORED, Json, copy_of, decode, depth_of, serialize, too_deep
 from miniredis.modules.json.value import JsonValue
 from miniredis.resp.errors import ReplyError, error
-from miniredis.resp.numbers import parse_int64
 
 #: Removing a name from an object with at most this many names moves the last name into its place, as Redis does.
 #: Larger objects keep their order.
 SMALL_OBJECT: Final = 256
 #: A change converts a node of a packed document to objects and back; for a longer node it unpacks the document.
 MAX_CONVERTED_BYTES: Final = 256
+#: The lowest value of proto-max-bulk-len.
+MIN_BULK_LIMIT: Final = 1 << 20
 
 
 def _document(value: object) -> JsonValue | None:
@@ -64,22 +65,16 @@ def wrong_node(wanted: bytes, found: bytes) -> ReplyError:
 
 def demand_room(ctx: Context, places: int, size: int) -> None:
     """Raise an error if `places` copies of `size` bytes exceed proto-max-bulk-len."""
-    if places * size > ctx.server.config.int("proto-max-bulk-len") and not ctx.client.is_replaying:
+    size *= places
+    if size > MIN_BULK_LIMIT and size > ctx.server.config.int("proto-max-bulk-len") and not ctx.client.is_replaying:
         raise error(b"the document would become too large")
-
-
-def index_of(text: bytes) -> int:
-    number = parse_int64(text)
-    if number is None:
-        raise ReplyError(b"Couldn't parse as integer")
-    return number
 
 
 # -- nodes
 
 
 class Place:
-    """A node of a document that can be replaced or removed.  `container` is None for the root."""
+    """A node of a document that can be changed or replaced.  `container` is None for the root."""
 
     def __init__(self, document: JsonValue, node: Json, depth: int) -> None:
         self.document = document
@@ -100,11 +95,21 @@ class Place:
             self.document.replace(node)
         self.node = node
 
-    def remove(self) -> None:
-        if isinstance(self.container, dict):
-            remove_name(self.document, self.container, str(self.key))
-        elif isinstance(self.container, list):
-            self.document.resized([], [self.container.pop(int(self.key))])
+    def items(self) -> list[Json]:
+        """The node, which is an array."""
+        assert isinstance(self.node, list)
+        return self.node
+
+    def insert(self, index: int, nodes: list[Json]) -> int:
+        """Insert copies of nodes into this array; return its new length."""
+        if self.depth + depth_of(nodes) > DEEPEST:
+            raise too_deep()
+        items = self.items()
+        if not -len(items) <= index <= len(items):
+            raise error(b"index out of bounds")
+        items[index:index] = [copy_of(node) for node in nodes]
+        self.document.resized(nodes, [])
+        return len(items)
 
     def finish(self) -> None:
         """Call this after a change of the node."""
@@ -132,24 +137,27 @@ def place_at(document: JsonValue, keys: Keys) -> Place | None:
         node = place.node
         if isinstance(node, dict) and isinstance(key, str) and key in node:
             place.node = node[key]
-        elif isinstance(node, list) and isinstance(key, int) and key < len(node):
-            place.node = node[int(key)]
+        elif isinstance(node, list) and isinstance(key, int) and max(key, 0) < len(node):
+            key = max(key + len(node), 0) if key < 0 else key
+            place.node = node[key]
         else:
             return None
         place.container, place.key = node, key
     return place
 
 
-def packed_place(document: JsonValue, keys: Keys) -> Place | None:
-    """The node with these keys, if it exists and can be changed in a packed document."""
-    if not document.packed:
-        return None
-    start, end = locate(document.packed, keys)
-    return PackedPlace(document, start, end, len(keys)) if 0 < end <= start + MAX_CONVERTED_BYTES else None
+def definite_place(ctx: Context, document: JsonValue, keys: Keys) -> Place | None:
+    """The node with these keys in a stored document, for a change; None if it does not exist."""
+    if document.packed:
+        start, end = locate(document.packed, keys)
+        if end - start <= MAX_CONVERTED_BYTES:
+            return PackedPlace(document, start, end, len(keys)) if end else None
+        tree_of(ctx, document)
+    return place_at(document, keys)
 
 
 def remove_name(document: JsonValue, node: dict[str, Json], name: str) -> None:
-    document.resized({}, {name: node[name]})
+    document.name_removed(name, node[name])
     if len(node) > SMALL_OBJECT:
         del node[name]
         return
@@ -207,15 +215,15 @@ class Change:
         self._document = document
         self._missing: list[tuple[Missing, Json]] = []
         self._places: list[Keys] = []
-        self._packed = packed_place(document, path.head) if path.is_definite else None
+        self._only = definite_place(ctx, document, path.head) if path.is_definite else None
         #: The nodes at the path.
         self.found: list[Json] = []
-        if self._packed is not None:
-            self.found.append(self._packed.node)
+        if self._only is not None:
+            self.found.append(self._only.node)
             return
         root = tree_of(ctx, document)
         self.found = path.find(root, self._places)
-        if start is not None and not (self.found and path.is_definite) and creates_paths(ctx, path):
+        if start is not None and creates_paths(ctx, path):
             self._plan_creation(root, start)
 
     def _plan_creation(self, root: Json, start: Callable[[], Json]) -> None:
@@ -260,7 +268,7 @@ class Change:
                 if not fits(node):
                     replies.append(None)
                     continue
-                place = self._packed or place_at(self._document, self._places[number])
+                place = self._only or place_at(self._document, self._places[number])
                 if place is not None and (place.node is node or fits(place.node)):
                     replies.append(change(place))
                     place.finish()
@@ -279,32 +287,5 @@ class Change:
         """All replies; for a legacy path the last reply about a node of this kind."""
         if not self._path.is_legacy:
             return replies
-        return [replies[number] for number, node in enumerate(self.found) if self._kind.fits(node)][-1]
-
-
-def answer_each(
-    ctx: Context,
-    key: bytes,
-    path: Path,
-    kind: Kind,
-    look: Callable[[Json], object],
-    missing: Callable[[], ReplyError] = no_document,
-) -> object:
-    """The reply of a command that reads: `look(node)` for each node of the kind, null for others.
-
-    A legacy path gives the reply for its first node only.  `missing` gives the error for a JSONPath if the key does not
-    exist.
-    """
-    document = read_document(ctx, key)
-    if document is None:
-        if path.is_legacy:
-            return None
-        raise missing()
-    found = path.values(document)
-    if not path.is_legacy:
-        return [look(node) if kind.fits(node) else None for node in found]
-    if not found:
-        raise no_such_path(path.full)
-    if not kind.fits(found[0]):
-        raise wrong_node(kind.name, type_of(found[0]))
-    return look(found[0])
+        fits = self._kind.fits
+        return next(replies[number] for number in range(len(replies) - 1, -1, -1) if fits(self.found[number]))

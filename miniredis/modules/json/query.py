@@ -6,6 +6,7 @@ path_parser.py creates them, operators.py and functions.py have the computations
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
+from functools import cmp_to_key
 from typing import Final
 
 from miniredis.modules.json.packing import Keys
@@ -47,6 +48,29 @@ class Match:
             found.append(place.key)
             place = place.parent
         return found[::-1]
+
+
+def _compared(one: Keys, other: Keys) -> int:
+    """Compare two paths for the order of deletions.
+
+    Inner nodes come before their containers, and the last elements of an array first.
+    """
+    for mine, its in zip(one, other, strict=False):
+        if mine == its:
+            continue
+        if isinstance(mine, int) and isinstance(its, int):
+            return its - mine
+        return -1 if str(mine) < str(its) else 1
+    return len(other) - len(one)
+
+
+def outermost(places: list[Keys]) -> list[Keys]:
+    """The nodes to delete, in their order: neither the root, nor those inside another one."""
+    if len(places) == 1 and places[0]:
+        return places
+    unique = {tuple(keys) for keys in places}
+    outer = [list(keys) for keys in unique if keys and not any(keys[:end] in unique for end in range(len(keys)))]
+    return sorted(outer, key=cmp_to_key(_compared))
 
 
 def children(match: Match) -> Iterator[Match]:

@@ -1,4 +1,4 @@
-"""The JSON commands that read documents: GET, MGET, TYPE, RESP, DEBUG."""
+"""JSON.GET and JSON.MGET."""
 
 from __future__ import annotations
 
@@ -8,9 +8,9 @@ from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.commands.key_specs import READ_KEY
 from miniredis.modules.json.documents import no_such_path, read_document
-from miniredis.modules.json.path import Path, expression_of, path_of
-from miniredis.modules.json.replies import FORMAT_STRING, as_resp, expanded, parse_format
-from miniredis.modules.json.text import Json, measure, serialize, serialize_spaced, type_of
+from miniredis.modules.json.path import Path, expression_of
+from miniredis.modules.json.replies import FORMAT_STRING, expanded, parse_format
+from miniredis.modules.json.text import Json, serialize, serialize_spaced
 from miniredis.modules.json.value import JsonValue
 from miniredis.resp.errors import ReplyError, error, wrong_number_of_arguments
 
@@ -18,7 +18,6 @@ reading = CommandGroup("module")
 
 #: All arguments except the last, which is the path.
 GET_KEYS: Final = "index:1>range:last-2/step1/limit0[RO+access]"
-DEBUG_KEYS: Final = "kw:MEMORY@1>range:last0/step1/limit0[RO+access]"
 
 
 def _is_path(word: bytes) -> bool:
@@ -150,78 +149,3 @@ def _one_of_several(ctx: Context, key: bytes, path: Path) -> object:
         return path.json_text(document)
     except ReplyError:
         return None
-
-
-@reading.command(
-    "JSON.TYPE",
-    flags="readonly",
-    keys=READ_KEY,
-    summary="Returns the types of the JSON values at a path.",
-    syntax="key [path]",
-    acl="only json read",
-)
-def json_type(ctx: Context, argv: list[bytes]) -> object:
-    text = argv[2] if len(argv) > 2 else b"."
-    document = read_document(ctx, argv[1])
-    reply: object = None
-    if document is not None:
-        path = path_of(text)
-        if path.is_legacy and not path.is_valid():
-            return [None] if ctx.resp == 3 else None
-        types: list[object] = [type_of(node) for node in path.values(document)]
-        reply = (types[0] if types else None) if path.is_legacy else types
-    return [reply] if ctx.resp == 3 else reply
-
-
-@reading.command(
-    "JSON.RESP",
-    flags="readonly",
-    keys=READ_KEY,
-    complexity="O(N) where N is the size of the value",
-    summary="Returns the JSON values at a path in the types of the Redis protocol.",
-    syntax="key [path]",
-    acl="only json read",
-)
-def json_resp(ctx: Context, argv: list[bytes]) -> object:
-    document = read_document(ctx, argv[1])
-    if document is None:
-        return None
-    path = expression_of(argv[2] if len(argv) > 2 else b".")
-    found = [as_resp(node) for node in path.values(document)]
-    if path.is_legacy and not found:
-        raise no_such_path(path.full)
-    return found[0] if path.is_legacy else found
-
-
-def _size_of(node: Json, document: JsonValue, path: Path) -> int:
-    if path.is_root():
-        return document.memory()
-    return len(serialize(node)) if document.packed else measure(node)
-
-
-@reading.command(
-    "JSON.DEBUG",
-    arity=-2,
-    flags="readonly movablekeys",
-    keys=DEBUG_KEYS,
-    complexity="O(N) where N is the size of the value",
-    summary="Estimates the memory used by the JSON values at a path, in bytes.",
-    syntax="<MEMORY | HELP> [key] [path]",
-    acl="only json read",
-)
-def json_debug(ctx: Context, argv: list[bytes]) -> object:
-    word = argv[1].upper()
-    if word == b"HELP":
-        return [b"MEMORY <key> [path] - reports memory usage", b"HELP                - this message"]
-    if word != b"MEMORY":
-        raise error(b"unknown subcommand - try `JSON.DEBUG HELP`")
-    if len(argv) < 3:
-        raise wrong_number_of_arguments(b"json.debug")
-    path = path_of(argv[3] if len(argv) > 3 else b".")
-    document = read_document(ctx, argv[2])
-    if document is None:
-        return 0 if path.is_legacy else []
-    sizes: list[object] = [_size_of(node, document, path) for node in path.values(document)]
-    if path.is_legacy and not sizes:
-        raise no_such_path(path.full)
-    return sizes[0] if path.is_legacy else sizes

@@ -23,7 +23,7 @@ def parse_format(word: bytes, known: tuple[bytes, ...]) -> bytes:
     return form
 
 
-def number_reply(number: float) -> object:
+def number_reply(number: int | float) -> object:
     return number if isinstance(number, int) and number < MAX_INTEGER else float(number)
 
 

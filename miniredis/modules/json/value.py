@@ -81,6 +81,14 @@ class JsonValue(ModuleValue):
         if self._bytes >= 0:
             self._bytes += measure(added) - measure(removed)
 
+    def name_added(self, name: str, node: Json) -> None:
+        if self._bytes >= 0:
+            self._bytes += NAME_BYTES + len(name) + measure(node)
+
+    def name_removed(self, name: str, node: Json) -> None:
+        if self._bytes >= 0:
+            self._bytes -= NAME_BYTES + len(name) + measure(node)
+
     def copy(self) -> JsonValue:
         return JsonValue(copy_of(self.tree), self.packed)
 

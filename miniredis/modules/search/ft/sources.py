@@ -4,19 +4,19 @@ from __future__ import annotations
 
 import struct
 from array import array
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from miniredis.datatypes.hashes import HashValue
 from miniredis.keyspace.database import Database
 from miniredis.keyspace.field_expiry import settle_fields
+from miniredis.modules.json.path import path_of
+from miniredis.modules.json.text import Json, serialize
+from miniredis.modules.json.value import JsonValue
 from miniredis.modules.search.base.schema import Definition, Field, FieldType
 from miniredis.modules.search.base.values import NULL, Null, number_text, parsed_number
 from miniredis.modules.search.ft.display_values import MAX_EXACT, with_display
 from miniredis.modules.search.index.field_values import CannotIndex, Value
 from miniredis.resp.errors import ReplyError
-
-if TYPE_CHECKING:
-    from miniredis.modules.json.text import Json
 
 # Errors for arrays whose values do not fit the field's type.
 UNFIT_FOR_NUMBERS: Final = b"NUMERIC fields can only contain numeric or nulls"
@@ -90,15 +90,13 @@ def _numeric(field: Field | None, text: bytes | Null | None) -> object:
 class JsonSource(Source):
     """A JSON document.  From dialect 3 on, replies show all values that a path matches."""
 
-    def __init__(self, root: Json, dialect: int) -> None:
+    def __init__(self, document: JsonValue, dialect: int) -> None:
         self.hidden = _NO_NAMES
-        self._root = root
+        self._document = document
         self._dialect = dialect
 
     def _find(self, path: bytes) -> list[Json]:
-        from miniredis.modules.json.path import path_of
-
-        found = path_of(path).find(self._root)
+        found = path_of(path).find_in(self._document)
         if not found and path.startswith(b"$") and path[1:2].isalpha():
             return self._find(b"$." + path[1:])  # RediSearch reads `$name` as `$.name`
         return found
@@ -121,7 +119,10 @@ class JsonSource(Source):
         return values
 
     def names_and_values(self) -> list[bytes]:
-        return [b"$", self._written([self._root])]
+        text = self._document.text()
+        if self._dialect >= 3:
+            return [b"$", b"".join([b"[", text, b"]"])]
+        return [b"$", text if text[0] == ord("{") else _plain(self._document.root)]
 
     def shown(self, field: Field | None, path: bytes) -> bytes | Null | None:
         return self._shown(field, self._find(path))
@@ -155,8 +156,6 @@ class JsonSource(Source):
         return number if abs(number) < MAX_EXACT and number_text(number) == shown else with_display(number, shown)
 
     def _written(self, found: list[Json]) -> bytes:
-        from miniredis.modules.json.text import serialize
-
         return serialize(found) if self._dialect >= 3 else _plain(found[0])
 
 
@@ -167,8 +166,6 @@ def _is_sorted_by(field: Field | None, found: list[Json]) -> bool:
 
 def _plain(node: Json) -> bytes:
     """Convert a value to text: strings unchanged, booleans as 0 or 1, others as JSON."""
-    from miniredis.modules.json.text import serialize
-
     if isinstance(node, bool):
         return b"1" if node else b"0"
     return node.encode() if isinstance(node, str) else serialize(node)
@@ -283,6 +280,4 @@ def source_to_return(database: Database, definition: Definition, key: bytes, dia
 
 
 def _json_source(value: object, dialect: int) -> Source | None:
-    from miniredis.modules.json.value import JsonValue
-
-    return JsonSource(value.root, dialect) if isinstance(value, JsonValue) else None
+    return JsonSource(value, dialect) if isinstance(value, JsonValue) else None

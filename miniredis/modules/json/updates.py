@@ -1,0 +1,186 @@
+"""The commands that compute a node from its old value: JSON.NUM*, STRAPPEND, ARRAPPEND and TOGGLE."""
+
+from __future__ import annotations
+
+import math
+from enum import Enum, auto
+from typing import cast
+
+from miniredis.commands.context import Context
+from miniredis.commands.declaration import CommandGroup
+from miniredis.commands.key_specs import CHANGE_KEY
+from miniredis.commands.strings.string_edits import length_limit
+from miniredis.modules.json.documents import ARRAY, BOOLEAN, NUMBER, STRING, Change, Place, demand_room, wrong_node
+from miniredis.modules.json.path import path_of
+from miniredis.modules.json.replies import MAX_INTEGER, number_reply
+from miniredis.modules.json.text import Json, parse, serialize
+from miniredis.resp.errors import ReplyError, error, wrong_number_of_arguments
+
+updates = CommandGroup("module")
+
+
+class Operation(Enum):
+    ADD = auto()
+    MULTIPLY = auto()
+    POWER = auto()
+
+
+def _of_integers(operation: Operation, one: int, other: int) -> int:
+    """The result, wrapped around to a signed 64-bit integer."""
+    if operation is Operation.POWER:
+        result: int = pow(one, other % (1 << 32), 2 * MAX_INTEGER)
+    else:
+        result = one + other if operation is Operation.ADD else one * other
+    return result if -MAX_INTEGER <= result < MAX_INTEGER else (result + MAX_INTEGER) % (2 * MAX_INTEGER) - MAX_INTEGER
+
+
+def _of_doubles(operation: Operation, one: float, other: float) -> float:
+    if operation is Operation.POWER:
+        try:
+            result = math.pow(one, other)
+        except (OverflowError, ValueError):
+            result = math.nan
+    else:
+        result = one + other if operation is Operation.ADD else one * other
+    if math.isnan(result) or math.isinf(result):
+        raise error(b"result is not a number")
+    return result
+
+
+def _put_result(place: Place, operation: Operation, operand: Json) -> object:
+    """Replace a number by the result; 64-bit integers stay integers."""
+    number = place.node
+    if isinstance(number, int) and number < MAX_INTEGER and isinstance(operand, int) and operand < MAX_INTEGER:
+        place.put(_of_integers(operation, number, operand))
+    else:
+        assert isinstance(number, (int, float)) and isinstance(operand, (int, float))
+        place.put(_of_doubles(operation, float(number), float(operand)))
+    return place.node
+
+
+def _calculate(ctx: Context, argv: list[bytes], operation: Operation, event: bytes) -> object:
+    path = path_of(argv[2])
+    change = Change(ctx, argv[1], path, NUMBER, event, int if operation is Operation.ADD else None)
+    if path.is_legacy and ctx.resp == 2:
+        change.demand_one(path.full)
+    operand = parse(argv[3], b"ERR ", is_whole=True) if change.places() else 0
+    if not NUMBER.fits(operand):
+        raise ReplyError(b"bad input number")
+    replies = change.run(lambda place: _put_result(place, operation, operand))
+    if ctx.resp == 3:
+        return [None if reply is None else number_reply(cast("int | float", reply)) for reply in replies]
+    return serialize(cast(Json, change.reply(replies)))
+
+
+@updates.command(
+    "JSON.NUMINCRBY",
+    flags="write",
+    keys=CHANGE_KEY,
+    summary="Adds a number to the numbers at a path.",
+    syntax="key path number",
+    acl="only json write",
+)
+def json_numincrby(ctx: Context, argv: list[bytes]) -> object:
+    return _calculate(ctx, argv, Operation.ADD, b"json.numincrby")
+
+
+@updates.command(
+    "JSON.NUMMULTBY",
+    flags="write",
+    keys=CHANGE_KEY,
+    summary="Multiplies the numbers at a path by a number.",
+    syntax="key path number",
+    acl="only json write",
+)
+def json_nummultby(ctx: Context, argv: list[bytes]) -> object:
+    return _calculate(ctx, argv, Operation.MULTIPLY, b"json.nummultby")
+
+
+@updates.command(
+    "JSON.NUMPOWBY",
+    flags="write",
+    keys=CHANGE_KEY,
+    summary="Raises the numbers at a path to a power.",
+    syntax="key path number",
+    acl="only json write",
+)
+def json_numpowby(ctx: Context, argv: list[bytes]) -> object:
+    return _calculate(ctx, argv, Operation.POWER, b"json.numpowby")
+
+
+@updates.command(
+    "JSON.STRAPPEND",
+    flags="write denyoom",
+    keys=CHANGE_KEY,
+    complexity="O(N) where N is the length of the text",
+    summary="Appends a string to the strings at a path.",
+    syntax="key [path] json-string",
+    acl="only json write",
+)
+def json_strappend(ctx: Context, argv: list[bytes]) -> object:
+    path = path_of(argv[2] if len(argv) > 3 else b".")
+    text = argv[3] if len(argv) > 3 else argv[2]
+    change = Change(ctx, argv[1], path, STRING, b"json.strappend", str)
+    if path.is_legacy:
+        change.demand_one(path.full)
+    if not change.places():
+        return [None] * len(change.found)
+    more = parse(text, b"ERR ", is_whole=True)
+    if not isinstance(more, str):
+        raise wrong_node(STRING.name, text.replace(b"\r", b" ").replace(b"\n", b" "))
+    demand_room(ctx, change.places(), len(text))
+    most = length_limit(ctx)
+
+    def append(place: Place) -> object:
+        longer = str(place.node) + more
+        if len(longer) > most:
+            raise error(b"string exceeds maximum allowed size (proto-max-bulk-len)")
+        place.put(longer)
+        return len(longer.encode())
+
+    return change.reply(change.run(append))
+
+
+@updates.command(
+    "JSON.ARRAPPEND",
+    arity=-3,
+    flags="write denyoom",
+    keys=CHANGE_KEY,
+    complexity="O(N) where N is the size of the values",
+    summary="Appends JSON values to the arrays at a path.",
+    syntax="key path json [json ...]",
+    acl="only json write",
+)
+def json_arrappend(ctx: Context, argv: list[bytes]) -> object:
+    path = path_of(argv[2])
+    if len(argv) < 4:
+        raise wrong_number_of_arguments(b"json.arrappend")
+    nodes = [parse(text) for text in argv[3:]]
+    change = Change(ctx, argv[1], path, ARRAY, b"json.arrappend", list)
+    change.demand_depth(nodes)
+    demand_room(ctx, change.places(), sum(len(text) for text in argv[3:]))
+    if path.is_legacy:
+        change.demand_one(path.text)
+    return change.reply(change.run(lambda place: place.insert(len(place.items()), nodes)))
+
+
+@updates.command(
+    "JSON.TOGGLE",
+    flags="write",
+    keys=CHANGE_KEY,
+    summary="Inverts the booleans at a path.",
+    syntax="key path",
+    acl="only json write",
+)
+def json_toggle(ctx: Context, argv: list[bytes]) -> object:
+    path = path_of(argv[2])
+    change = Change(ctx, argv[1], path, BOOLEAN, b"json.toggle")
+    if path.is_legacy:
+        change.demand_one(path.full)
+
+    def toggle(place: Place) -> object:
+        place.put(not place.node)
+        return int(bool(place.node))
+
+    reply = change.reply(change.run(toggle))
+    return (b"true" if reply else b"false") if path.is_legacy else reply
