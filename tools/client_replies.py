@@ -62,7 +62,7 @@ scored zdiff(withscores) zinter(withscores) zunion(withscores) zrandmember(withs
 pairs hrandfield(withvalues)
 claimed-ids xautoclaim(justid)
 claimed xautoclaim
-texts backup|list hotkeys|help backup|help bless|get
+texts acl|roles backup|list hotkeys|help backup|help bless|get
 texts xclaim(justid) hrandfield(count) srandmember(count) zrandmember(count)
 entries xclaim xrange xrevrange
 any xreadgroup(claim)
@@ -84,7 +84,7 @@ float incrbyfloat hincrbyfloat zincrby
 floats zmscore
 mapping config|get hgetall phgetall
 mapping-int pubsub|numsub pubsub|shardnumsub
-mapping-any? acl|getuser
+mapping-any? acl|getuser acl|getrole
 mapping-any arinfo client|trackinginfo command|docs function|stats latency|histogram memory|stats xinfo|stream lcs(idx)
 mappings cluster|links cluster|shards cluster|getslotmigrations function|list module|list xinfo|consumers xinfo|groups
  acl|log
@@ -132,8 +132,9 @@ texts? phget phmget argetrange arlastitems armget geohash hgetdel hgetex hmget m
 list argrep arscan increx rm phpathscan phprefixes
  cluster|slot-stats cluster|slots command command|getkeysandflags command|info commandlog|get georadius
  georadius_ro georadiusbymember georadiusbymember_ro latency|history latency|latest role slowlog|get
-status xcfgset xidmprecord trimslots hotkeys|start hotkeys|reset backup|start backup|seal backup|abort backup|cleanup
-int xnack phdel phpathcount phpathdel phpathexists
+status acl|setrole
+ xcfgset xidmprecord trimslots hotkeys|start hotkeys|reset backup|start backup|seal backup|abort backup|cleanup
+int acl|delrole xnack phdel phpathcount phpathdel phpathexists
 ints xackdel xdelex
 any cluster|migration hotkeys|stop hotkeys|get backup|status
 any arop bzmove zmove zmovemember debug eval eval_ro evalsha evalsha_ro fcall fcall_ro pfdebug

@@ -86,7 +86,9 @@ class MiniRedisService(Service):
         source = source or TimeSource(wall_us, real_time.clock.monotonic_ns, reactor.callLater, real_time.clock.sleep)
         self.engine = build_engine(config, source, random or SystemRandom(), self.log)
         self.engine.log_event = self.log_event
-        keep_users_in_file(self.engine.acl, config.string("aclfile"), len(config.lines("user")) > 0)
+        keep_users_in_file(
+            self.engine.acl, config.string("aclfile"), bool(config.lines("user") or config.lines("role"))
+        )
         self.engine.platform = describe_platform()
         self.upkeep = Upkeep(self.engine, self.engine.own_session(Port()))
         figures = ProcessFigures()

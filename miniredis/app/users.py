@@ -1,4 +1,4 @@
-"""Loads the `user` lines of a configuration.
+"""Loads the `role` and `user` lines of a configuration.
 
 CONFIG REWRITE cannot change an included file, so it writes changed users into the main file.  If both define a user,
 the main file's definition is used.
@@ -9,6 +9,7 @@ from __future__ import annotations
 from miniredis.config.config import Config
 from miniredis.config.reader import ConfigError, Line
 from miniredis.dispatch.acl.acl import AccessControl, AclError
+from miniredis.dispatch.acl.acl_rules import RuleError
 
 
 def load_users(acl: AccessControl, config: Config) -> None:
@@ -16,6 +17,7 @@ def load_users(acl: AccessControl, config: Config) -> None:
 
     Raises `ConfigError` with the line number but without the line, which may contain a password.
     """
+    _load_roles(acl, config)
     given = config.given_lines("user")
     lines = config.lines("user")
     if given:
@@ -26,6 +28,20 @@ def load_users(acl: AccessControl, config: Config) -> None:
     except AclError as problem:
         where, number = (given[problem.at].where, given[problem.at].number) if given else ("", 0)
         raise ConfigError(where, number, b"", problem.message) from problem
+
+
+def _load_roles(acl: AccessControl, config: Config) -> None:
+    given = without_overruled(config.given_lines("role"))
+    places = [(line.where, line.number, line.words) for line in given] or [
+        ("", 0, each) for each in config.lines("role")
+    ]
+    for where, number, (name, *rules) in places:
+        try:
+            acl.set_role(name, rules)
+        except RuleError as problem:
+            raise ConfigError(
+                where, number, b"", b"Error in declaration of role '%b': %b" % (name, problem.reason)
+            ) from problem
 
 
 def without_overruled(lines: list[Line]) -> list[Line]:

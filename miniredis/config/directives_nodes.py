@@ -407,6 +407,7 @@ SECURITY: Final = Group(
     [
         Directive("requirepass", Text("password"), "", "Password of the default user.", "sensitive"),
         Directive("aclfile", _PATH, "", "File with the ACL users; `user` lines are then not allowed here.", "fixed"),
+        Directive("role", Lines("name rule ...", 1), "", "An ACL role, in the syntax of ACL SETROLE.", "own"),
         Directive(
             "user",
             Lines("name rule ...", 1),

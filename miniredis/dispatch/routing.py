@@ -12,6 +12,7 @@ from typing import Final
 from mypy_extensions import mypyc_attr
 
 from miniredis.commands.declaration import ASKING, PUBSUB, WRITE, Command
+from miniredis.dispatch.clients.exec_conditions import condition_keys
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.gates import GATE_MULTI, GATE_SLOT_READS
 from miniredis.dispatch.rules import Rule
@@ -75,7 +76,7 @@ class Routing(Rule):
             if command.has_one_key and mark_of_key(self.state.served_slots, argv[1]) == OURS:
                 return None
         if command.name == b"exec" and not command.container:
-            self._admit_transaction(session, asking)
+            self._admit_transaction(session, argv, asking)
         elif (command.key_specs or command.key_search is not None) and not self._is_in_transaction(session):
             self._decide(session, command, argv, positions(command, argv), asking)
         return None
@@ -84,11 +85,11 @@ class Routing(Rule):
         """Whether EXEC runs the command, and so has checked its keys already; scripts have a session of their own."""
         return not session.context.may_block and self.state.sessions.get(session.id) is session
 
-    def _admit_transaction(self, session: Session, asking: bool) -> None:
-        """Check the keys of all queued commands together: they must be in one slot."""
+    def _admit_transaction(self, session: Session, argv: list[bytes], asking: bool) -> None:
+        """Check the keys of the conditions and all queued commands together: they must be in one slot."""
         if not session.gates & GATE_MULTI or session.queue_is_bad:
             return
-        keys: list[bytes] = []
+        keys: list[bytes] = condition_keys(argv) if len(argv) > 1 else []
         writes = False
         for queued in session.queued:
             writes = writes or queued.command.flags & WRITE != 0

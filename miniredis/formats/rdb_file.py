@@ -11,6 +11,7 @@ from typing import Final
 
 from miniredis.datatypes.layouts import learn_layouts
 from miniredis.datatypes.table import Table
+from miniredis.formats import compressed_stream
 from miniredis.formats.crc64 import crc64
 from miniredis.formats.errors import FormatError, IncompleteError
 from miniredis.formats.module_items import MODULE_UNSIGNED, read_module_items, skip_module_items, write_module_items
@@ -76,6 +77,7 @@ class RdbReader:
         self._verify: bool = verify
         self._source: RdbSource = RdbSource(total_size=total_size, checksum=verify)
         self._loader: ValueLoader | None = None
+        self._compressed: compressed_stream.CompressedStream | None = None
         self._started: bool = False
         self._crc: int = -1
         self._ended: bool = False
@@ -104,11 +106,11 @@ class RdbReader:
         self._fresh: bool = True
 
     def feed(self, chunk: bytes) -> None:
-        self._source.feed(chunk)
+        (self._compressed or self._source).feed(chunk)
 
     def finish(self) -> None:
         """Mark the end of the input; an incomplete item is corrupt from now on."""
-        self._source.finish()
+        (self._compressed or self._source).finish()
 
     def is_within_value(self) -> bool:
         """Whether a large value has been read only in part."""
@@ -116,11 +118,11 @@ class RdbReader:
 
     def offset(self) -> int:
         """The number of input bytes that were parsed."""
-        return self._source.offset()
+        return self._source.offset() if self._compressed is None else self._compressed.offset
 
     def rest(self) -> bytes:
         """The input after the end of the file: the commands of a log that begins with an RDB file."""
-        return self._source.rest()
+        return (self._compressed or self._source).rest()
 
     def load_into(self, table: Table, most: int, least_ms: int, expiring: list[object]) -> int:
         """Load the next keys directly into a table, as far as `Table.load` supports them; return their number."""
@@ -137,6 +139,18 @@ class RdbReader:
 
         `budget` is the approximate number of elements of a collection to read before returning UNDER_WAY.
         """
+        event = self._parse(budget)
+        compressed = self._compressed
+        if compressed is None or (event != NEED_INPUT and event != END):
+            return event
+        data = compressed.read()
+        self._source.feed(data)
+        if not compressed.is_complete():
+            return UNDER_WAY if data else NEED_INPUT
+        self._source.finish()
+        return END if event == END else UNDER_WAY
+
+    def _parse(self, budget: int) -> int:
         if self._ended:
             return END
         source = self._source
@@ -162,7 +176,7 @@ class RdbReader:
         if loader is None:
             if not self._started:
                 self._read_magic(source)
-                return HEADER
+                return HEADER if self._started else UNDER_WAY
             if self._crc >= 0:
                 return self._read_checksum(source)
             if self._fresh:
@@ -223,6 +237,13 @@ class RdbReader:
 
     def _read_magic(self, source: RdbSource) -> None:
         magic = source.read_bytes(MAGIC_SIZE)
+        if magic.startswith(compressed_stream.MAGIC) and self._compressed is None:
+            self._compressed = compressed_stream.CompressedStream(magic + source.read_bytes(2))
+            self._compressed.feed(source.rest())
+            if source.is_finished():
+                self._compressed.finish()
+            self._source = RdbSource(checksum=self._verify)
+            return
         valkey = magic.startswith(b"VALKEY")
         digits = magic[6:] if valkey else magic[5:]
         if not digits.isdigit() or not (valkey or magic.startswith(b"REDIS")):

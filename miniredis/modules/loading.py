@@ -301,10 +301,7 @@ class LoadedModules(ModuleServers):
 
     def _rebuild_permissions(self) -> None:
         """Apply the users' ACL rules again after commands were added or removed."""
-        acl = self.engine.acl
-        for user in {id(user): user for user in (*acl.users.values(), acl.default)}.values():
-            for selector in user.selectors:
-                selector.rebuild()
+        self.engine.acl.rebuild_permissions()
 
     def unload(self, name: bytes) -> None:
         """Unload a module.  Raises `CannotUnload`."""

@@ -23,7 +23,7 @@ from miniredis.persistence.functions import StoredFunctions
 
 CHUNK: Final = 1 << 20
 COMMANDS_A_STEP: Final = 500
-MAGICS: Final = (b"REDIS", b"VALKEY")
+MAGICS: Final = (b"REDIS", b"VALKEY", b"VCS")
 
 
 class LoadError(Exception):

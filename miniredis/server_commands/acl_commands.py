@@ -100,8 +100,10 @@ def acl_getuser(ctx: Context, argv: list[bytes]) -> object:
     passwords += user.passwords
     selectors: list[object] = [MapReply(_describe_selector(selector)) for selector in user.selectors[1:]]
     root = _describe_selector(user.root)
-    # RESP2 clients read the flat list by position, so the field that Redis does not have comes last.
+    # RESP2 clients read the flat list by position, so the fields that Redis does not have come last.
     in_redis, databases = root[:6], root[6:]
+    if user.roles:
+        databases += [b"roles", [role.name for role in user.roles]]
     return MapReply(
         [b"flags", SetReply(flags), b"passwords", passwords, *in_redis, b"selectors", selectors, *databases]
     )

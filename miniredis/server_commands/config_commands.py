@@ -91,6 +91,7 @@ def write_configuration(engine: Engine, with_defaults: bool = False) -> object:
     rewrite = engine.rewrite_config
     if rewrite is None:
         raise error(b"The server is running without a config file")
+    engine.config.assign_lines("role", engine.acl.role_lines())
     engine.config.assign_lines("user", engine.acl.config_lines())
     try:
         if with_defaults:

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
-from miniredis.commands.key_specs import TEST_KEYS
+from miniredis.commands.key_specs import READ, TEST_KEYS
+from miniredis.dispatch.clients.exec_conditions import condition_keys, holds, parse_conditions
 from miniredis.dispatch.contexts import engine_of, session_of
 from miniredis.dispatch.gates import GATE_MULTI
-from miniredis.resp.errors import ReplyError
+from miniredis.resp.errors import ReplyError, transaction_refused, wrong_number_of_arguments
 from miniredis.resp.replies import NULL_ARRAY, OK
 
 group = CommandGroup("transactions")
@@ -48,11 +49,17 @@ def discard(ctx: Context, argv: list[bytes]) -> object:
     flags="noscript loading stale skip_slowlog",
     since="1.2.0",
     complexity="Depends on commands in the transaction",
-    summary="Runs the queued commands as one transaction.",
+    summary="Runs the queued commands as one transaction, if all conditions hold: IFEQ or IFNE with a key and a value,"
+    " NX or XX with a key.",
+    syntax="[condition [condition ...]]",
 )
 def execute(ctx: Context, argv: list[bytes]) -> object:
     session = session_of(ctx)
     engine = engine_of(ctx)
+    if len(argv) > 1 and parse_conditions(argv) is None:
+        session.end_queue()
+        engine.unwatch(session)
+        raise transaction_refused(wrong_number_of_arguments(b"exec"))  # as in Redis, where EXEC has no arguments
     if not session.gates & GATE_MULTI:
         raise ReplyError(b"ERR EXEC without MULTI")
     queued = session.queued
@@ -62,7 +69,7 @@ def execute(ctx: Context, argv: list[bytes]) -> object:
     engine.unwatch(session)
     if is_bad:
         raise ReplyError(b"EXECABORT Transaction discarded because of previous errors.")
-    if is_broken:
+    if is_broken or (len(argv) > 1 and not _conditions_hold(ctx, argv)):
         return NULL_ARRAY
     ctx.may_block = False
     session.access_context = b"multi"
@@ -75,6 +82,12 @@ def execute(ctx: Context, argv: list[bytes]) -> object:
         session.access_context = b""
         session.last_command = own
         engine.end_block()
+
+
+def _conditions_hold(ctx: Context, argv: list[bytes]) -> bool:
+    if not engine_of(ctx).acl.admit_keys(session_of(ctx), argv, condition_keys(argv), READ):
+        raise transaction_refused(ReplyError(b"NOPERM No permissions to access a key"))
+    return all(holds(ctx, condition) for condition in parse_conditions(argv) or [])
 
 
 @group.command(

@@ -17,7 +17,7 @@ DOCUMENTED_OTHERWISE: dict[str, str] = {
     "both keys come from one specification, which Valkey numbers once": "lcs",
     "patterns name keys too, which Valkey numbers": "sort sort_ro",
     "the number of fields has the token": "hsetex",
-    "ours takes more": "lolwut debug bitcount zscan bgsave cluster|replicate cluster|setslot geosearch geosearchstore",
+    "ours takes more": "exec lolwut debug bitcount zscan bgsave cluster|replicate cluster|setslot geosearch geosearchstore",
     "a value is a text here and a number there, or the other way round; a token stands alone or with its value": (
         "ardelrange argetrange argrep arop arscan cluster|migration delex hotkeys|start set trimslots vadd vrange vsim"
     ),
@@ -41,6 +41,7 @@ DECLARED_OTHERWISE: dict[str, str] = {
     "Redis's module names none; with them rules like +@read mean these commands as well": (
         "categories: vadd vcard vdim vemb vgetattr vinfo vismember vlinks vrandmember vrange vrem vsetattr vsim"
     ),
+    "it takes conditions, as in Valkey 9.2": "arity: exec",
     "NO ONE, and the debugger's words, are arguments too": "arity: cluster|replicate script|debug",
 }
 

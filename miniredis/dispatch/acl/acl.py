@@ -13,7 +13,7 @@ from typing import Final
 
 from miniredis.commands.declaration import Command
 from miniredis.dispatch.acl.acl_log import AclLog
-from miniredis.dispatch.acl.acl_rules import UNKNOWN, RuleError, apply_rules, has_blanks
+from miniredis.dispatch.acl.acl_rules import UNKNOWN, RuleError, apply_role_rules, apply_rules, has_blanks
 from miniredis.dispatch.acl.acl_users import (
     ALLOWED,
     DENIED_CHANNEL,
@@ -81,6 +81,7 @@ class AccessControl(Rule):
         #: Whether new users may use all channels or none (acl-pubsub-default).
         self.all_channels = False
         self.users: dict[bytes, User] = {}
+        self.roles: dict[bytes, User] = {}
         #: Functions that read and write the ACL file and may raise `OSError`; None if no ACL file is configured.
         self.read_file: Callable[[], bytes] | None = None
         self.write_file: Callable[[bytes], None] | None = None
@@ -223,7 +224,9 @@ class AccessControl(Rule):
         assert user is not None
         assert command is not None
         database, count = session.context.db.index, len(self.state.keyspace.databases)
-        return [selector for selector in user.selectors if selector.check(command, argv, database, count) == ALLOWED]
+        return [
+            selector for selector in user.all_selectors() if selector.check(command, argv, database, count) == ALLOWED
+        ]
 
     def refuse(self, session: Session, command: Command, argv: list[bytes], denial: int) -> ReplyError:
         """Log a denial and return the error to reply."""
@@ -263,12 +266,33 @@ class AccessControl(Rule):
         """Create or change a user by applying all `words`, or none if one is invalid.  Raises `RuleError`."""
         known = self.users.get(name)
         changed = known.copy() if known is not None else User(name, self.state.commands, self.all_channels)
-        apply_rules(changed, words, self.all_channels)
+        apply_rules(changed, words, self.all_channels, self.roles)
         if known is None:
             self.users[name] = changed
         else:
             known.take(changed)
             self._act_on_clients(known)
+
+    def set_role(self, name: bytes, words: list[bytes]) -> None:
+        """As `set_user`, for a role."""
+        known = self.roles.get(name)
+        changed = known.copy() if known is not None else User(name, self.state.commands, self.all_channels)
+        apply_role_rules(changed, words, self.all_channels)
+        if known is None:
+            self.roles[name] = changed
+        else:
+            known.take(changed)
+            for user in self.holders_of(known):
+                self._act_on_clients(user)
+
+    def holders_of(self, role: User) -> list[User]:
+        return [user for user in self.users.values() if role in user.roles]
+
+    def rebuild_permissions(self) -> None:
+        """Apply the rules of all users and roles again after commands were added or removed."""
+        for user in [*self.users.values(), *self.roles.values()]:
+            for selector in user.selectors:
+                selector.rebuild()
 
     def delete_user(self, name: bytes) -> bool:
         """Delete a user and disconnect its clients; return whether it existed."""
@@ -305,8 +329,18 @@ class AccessControl(Rule):
     # -- rules as text
 
     def describe(self) -> list[bytes]:
-        """One line for each user, sorted by name."""
+        """One line for each role, then for each user, sorted by name."""
+        return self._describe_roles() + self._describe_users()
+
+    def _describe_roles(self) -> list[bytes]:
+        return [b"role " + name + b" " + self.roles[name].describe_selectors() for name in sorted(self.roles)]
+
+    def _describe_users(self) -> list[bytes]:
         return [b"user " + name + b" " + self.users[name].describe() for name in sorted(self.users)]
+
+    def role_lines(self) -> list[list[bytes]]:
+        """The `role` lines for CONFIG REWRITE: none if an ACL file is used."""
+        return [line.split(b" ")[1:] for line in self._describe_roles() if self.read_file is None]
 
     def config_lines(self) -> list[list[bytes]]:
         """The `user` lines for CONFIG REWRITE: none if an ACL file is used or if `requirepass` describes all users."""
@@ -318,7 +352,7 @@ class AccessControl(Rule):
             apply_rules(expected, [b"resetpass", b">" + password], all_channels=True)
         if len(self.users) == 1 and self.default.describe() == expected.describe():
             return []
-        return [line.split(b" ")[1:] for line in self.describe()]
+        return [line.split(b" ")[1:] for line in self._describe_users()]
 
     def load_lines(self, lines: list[list[bytes]]) -> None:
         """Apply the `user` lines of a configuration file, each a name and its rules.  Raises `AclError`."""
@@ -336,7 +370,9 @@ class AccessControl(Rule):
             seen.add(name)
             user = self.users.setdefault(name, User(name, self.state.commands, self.all_channels))
             try:
-                apply_rules(user, [b"reset", *words[1:]] if user is self.default else words[1:], self.all_channels)
+                apply_rules(
+                    user, [b"reset", *words[1:]] if user is self.default else words[1:], self.all_channels, self.roles
+                )
             except RuleError as problem:
                 rule = b", rule '" + problem.rule + b"'" if problem.rule else b""
                 raise AclError(
@@ -347,12 +383,16 @@ class AccessControl(Rule):
         """Replace all users by those of an ACL file's text.  If it has errors, raise `AclError` with all of them."""
         loaded: dict[bytes, User] = {}
         errors: list[bytes] = []
-        for number, raw in enumerate(text.split(b"\n"), start=1):
+        roles: dict[bytes, User] = {}
+        lines = list(enumerate(text.split(b"\n"), start=1))
+        # Roles first, so that a user may name one of a later line.
+        for number, raw in sorted(lines, key=lambda line: line[1].lstrip()[:4].lower() != b"role"):
             words = [word for word in raw.strip(b"\r\n").replace(b"\t", b" ").split(b" ") if word]
             place = self.file_name + b":%d" % number
             if not words or words[0].startswith(b"#"):
                 continue
-            if words[0].lower() != b"user" or len(words) < 2:
+            is_role = words[0].lower() == b"role"
+            if not (is_role or words[0].lower() == b"user") or len(words) < 2:
                 odd = b"It has no-break spaces; type ordinary ones. " if b"\xc2\xa0" in raw else b""
                 errors.append(place + b" should start with user keyword followed by the username. " + odd)
                 continue
@@ -360,14 +400,19 @@ class AccessControl(Rule):
             if has_blanks(name):
                 errors.append(place + b": username '" + name + b"' contains invalid characters. ")
                 continue
-            if name in loaded:
-                errors.append(b"WARNING: Duplicate user '" + name + b"' found on line %d. " % number)
+            of_its_kind = roles if is_role else loaded
+            if name in of_its_kind:
+                errors.append(b"WARNING: Duplicate %b '%b' found on line %d. " % (words[0].lower(), name, number))
                 continue
-            user = loaded[name] = User(name, self.state.commands, self.all_channels)
+            user = User(name, self.state.commands, self.all_channels)
+            of_its_kind[name] = user
             try:
-                apply_rules(user, words[2:], self.all_channels)
+                if is_role:
+                    apply_role_rules(user, words[2:], self.all_channels)
+                else:
+                    apply_rules(user, words[2:], self.all_channels, roles)
             except RuleError as problem:
-                if not problem.rule:
+                if problem.reason.startswith(b"Unmatched"):
                     errors.append(place + b": Unmatched parenthesis in selector definition.")
                     continue
                 # Show the rule only if its command or category is unknown: any other could be a mistyped password.
@@ -380,6 +425,7 @@ class AccessControl(Rule):
                 b"".join(errors)
                 + b"WARNING: ACL errors detected, no change to the previously active ACL rules was performed"
             )
+        self.roles = roles
         self._replace_users(loaded)
 
     def _replace_users(self, loaded: dict[bytes, User]) -> None:

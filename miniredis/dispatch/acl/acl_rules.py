@@ -5,6 +5,7 @@
     db=0,1 alldbs resetdbs
     +command -command +container|sub +@category -@category allcommands nocommands
     (rules of a selector) clearselectors reset
+    role=name,name resetroles
 
 A rule that cannot be applied raises RuleError.  To apply several rules or none, apply them to a copy of the user and
 keep the copy only if all succeed.  Error messages do not contain passwords.
@@ -36,7 +37,10 @@ SUBCOMMAND_ARGUMENT: Final = b"Allowing first-arg of a subcommand is not support
 
 OUT_OF_RANGE: Final = b"The provided database ID is out of range"
 
+NO_SUCH_ROLE: Final = b"The specified ACL role does not exist"
+
 DATABASES: Final = b"db="
+ROLES: Final = b"role="
 #: A number as C's strtol() accepts it, and the largest valid one.
 NUMBER: Final = re.compile(rb"[ \t\n\v\f\r]*([+-]?[0-9]+)")
 LARGEST: Final = (1 << 31) - 1
@@ -84,10 +88,29 @@ def join_selectors(words: list[bytes]) -> list[bytes]:
     return rules
 
 
-def apply_rules(user: User, words: list[bytes], all_channels: bool) -> None:
+def apply_rules(user: User, words: list[bytes], all_channels: bool, roles: dict[bytes, User] | None = None) -> None:
     """Apply all rules in order.  `all_channels`: whether new selectors may use all channels (acl-pubsub-default)."""
     for rule in join_selectors(words):
-        apply_rule(user, rule, all_channels)
+        if rule.lower() == b"resetroles":
+            user.roles = []
+        elif rule.lower().startswith(ROLES):
+            names = dict.fromkeys(rule[len(ROLES) :].split(b","))
+            if roles is None or not names.keys() <= roles.keys():
+                raise RuleError(rule, NO_SUCH_ROLE)
+            user.roles = [roles[name] for name in names]
+        else:
+            apply_rule(user, rule, all_channels)
+
+
+def apply_role_rules(role: User, words: list[bytes], all_channels: bool) -> None:
+    """Apply the rules that are about selectors; a role takes no others."""
+    if not role.name or has_blanks(role.name) or b"," in role.name:
+        raise RuleError(b"", b"Role names can't be empty or contain commas, spaces or null characters")
+    for rule in join_selectors(words):
+        if rule[:1] == b"(" or rule.lower() in (b"", b"clearselectors"):
+            apply_rule(role, rule, all_channels)
+        else:
+            apply_to_selector(role.root, rule, rule[:1] + b"(redacted)" if rule[:1] in b"<>#!" else rule)
 
 
 def apply_rule(user: User, rule: bytes, all_channels: bool) -> None:

@@ -270,7 +270,10 @@ class Selector:
 
 
 class User:
-    """An ACL user: its name, passwords and permissions.  A new user is off and may do nothing."""
+    """An ACL user: its name, passwords and permissions.  A new user is off and may do nothing.
+
+    A role is a user of which only the selectors count.
+    """
 
     def __init__(self, name: bytes, table: CommandTable, all_channels: bool) -> None:
         self.name = name
@@ -281,6 +284,7 @@ class User:
         self.sanitizing = b"sanitize-payload"
         self.passwords: list[bytes] = []  # hashes
         self.selectors: list[Selector] = [Selector(table, all_channels)]
+        self.roles: list[User] = []
 
     @property
     def root(self) -> Selector:
@@ -299,17 +303,25 @@ class User:
         self.sanitizing = other.sanitizing
         self.passwords = list(other.passwords)
         self.selectors = [selector.copy() for selector in other.selectors]
+        self.roles = list(other.roles)
+
+    def all_selectors(self) -> list[Selector]:
+        """Its own and those of its roles: a command is allowed if one of them allows it."""
+        if not self.roles:
+            return self.selectors
+        return self.selectors + [selector for role in self.roles for selector in role.selectors]
 
     def is_unrestricted(self) -> bool:
         """Whether the user may run every command, so that no check is needed."""
         return any(
-            each.all_commands and each.all_keys and each.all_channels and each.all_databases for each in self.selectors
+            each.all_commands and each.all_keys and each.all_channels and each.all_databases
+            for each in self.all_selectors()
         )
 
     def check(self, command: Command, argv: list[bytes], database: int, count: int) -> int:
         """ALLOWED, or the denial with the largest reason of all selectors.  `database`: the current one of `count`."""
         denial = ALLOWED
-        for selector in self.selectors:
+        for selector in self.all_selectors():
             found = selector.check(command, argv, database, count)
             if found == ALLOWED:
                 return ALLOWED
@@ -320,7 +332,7 @@ class User:
 
     def reads_all_keys(self, command: Command, argv: list[bytes], database: int, count: int) -> bool:
         """Whether the user may run the command and read every key; SORT needs this for its BY and GET patterns."""
-        for selector in self.selectors:
+        for selector in self.all_selectors():
             if selector.check(command, argv, database, count) == ALLOWED and (
                 selector.all_keys or any(each.pattern == b"*" and each.access & READ for each in selector.key_patterns)
             ):
@@ -335,7 +347,9 @@ class User:
         return all(self._allows_channel(pattern, is_pattern=True) for pattern in patterns)
 
     def _allows_channel(self, channel: bytes, is_pattern: bool) -> bool:
-        return any(selector.all_channels or selector.allows_channel(channel, is_pattern) for selector in self.selectors)
+        return any(
+            selector.all_channels or selector.allows_channel(channel, is_pattern) for selector in self.all_selectors()
+        )
 
     def accepts(self, password: bytes) -> bool:
         """Whether the user is enabled and the password is right; the time does not depend on the password."""
@@ -355,6 +369,10 @@ class User:
 
     def describe(self) -> bytes:
         """The rules that create an equal user, with hashed passwords."""
-        words = self.flags() + [b"#" + password for password in self.passwords] + [self.root.describe()]
-        words += [b"(" + selector.describe() + b")" for selector in self.selectors[1:]]
+        words = [*self.flags(), *[b"#" + password for password in self.passwords], self.describe_selectors()]
+        if self.roles:
+            words.append(b"role=" + b",".join([role.name for role in self.roles]))
         return b" ".join(words)
+
+    def describe_selectors(self) -> bytes:
+        return b" ".join([self.root.describe(), *[b"(" + each.describe() + b")" for each in self.selectors[1:]]])

@@ -173,7 +173,9 @@ def _uses_data(session: Session, command: Command, argv: list[bytes]) -> bool:
         return command.name != b"publish" or argv[1] != HELLO_CHANNEL
     if command.name != b"exec":
         return False
-    return len(session.watched) > 0 or any(each.command.flags & USES_DATA for each in session.queued)
+    if len(session.watched) > 0 or len(argv) > 1:
+        return True
+    return any(each.command.flags & USES_DATA for each in session.queued)
 
 
 def _receives_pushes(session: Session) -> bool:

@@ -101,8 +101,6 @@ def complete(engine: Engine) -> None:
         return
     # A copy, whose subcommands are marked as shared: otherwise all servers would count their calls together.
     engine.commands.take_rest(declared_commands().copy())
-    for user in (*engine.acl.users.values(), engine.acl.default):
-        for selector in user.selectors:
-            selector.rebuild()
+    engine.acl.rebuild_permissions()
     provide_scripting(engine)
     LoadedModules(engine)

@@ -1,0 +1,41 @@
+"""The conditions of EXEC, as in Valkey 9.2: `EXEC [IFEQ key value | IFNE key value | NX key | XX key]...`."""
+
+from __future__ import annotations
+
+from typing import Final, NamedTuple
+
+from miniredis.commands.context import Context
+from miniredis.commands.lookup import read_string
+
+_LENGTHS: Final = {b"IFEQ": 3, b"IFNE": 3, b"NX": 2, b"XX": 2}
+
+
+class Condition(NamedTuple):
+    word: bytes
+    key: bytes
+    value: bytes
+
+
+def parse_conditions(argv: list[bytes]) -> list[Condition] | None:
+    """None if the arguments of EXEC are not conditions."""
+    conditions = []
+    at = 1
+    while at < len(argv):
+        word = argv[at].upper()
+        end = at + _LENGTHS.get(word, len(argv))
+        if end > len(argv):
+            return None
+        conditions.append(Condition(word, argv[at + 1], argv[end - 1]))
+        at = end
+    return conditions
+
+
+def condition_keys(argv: list[bytes]) -> list[bytes]:
+    return [condition.key for condition in parse_conditions(argv) or []]
+
+
+def holds(ctx: Context, condition: Condition) -> bool:
+    """Raises WRONGTYPE if a value that is to be compared is not a string."""
+    if condition.word in (b"NX", b"XX"):
+        return (ctx.db.examine(condition.key) is not None) == (condition.word == b"XX")
+    return (read_string(ctx, condition.key) == condition.value) == (condition.word == b"IFEQ")
