@@ -16,10 +16,7 @@ from array import array
 from collections.abc import Mapping
 from ctypes import c_int, c_long, c_void_p
 from selectors import EVENT_READ, EVENT_WRITE, BaseSelector, SelectorKey
-from typing import TYPE_CHECKING, Any, Final
-
-if TYPE_CHECKING:
-    from _typeshed import FileDescriptorLike
+from typing import Any, Final, Protocol
 
 #: A SOCKET has the size of a pointer, and the count before the first one is padded to it.
 SOCKET_TYPE: Final = "Q" if ctypes.sizeof(c_void_p) == 8 else "I"
@@ -28,6 +25,13 @@ MAX_WAIT_S: Final = 0.2
 
 _select: Final = ctypes.WinDLL("ws2_32", use_last_error=True)["select"]
 _select.argtypes = (c_int, c_void_p, c_void_p, c_void_p, c_long * 2)
+
+
+class HasDescriptor(Protocol):
+    def fileno(self) -> int: ...
+
+
+FileDescriptorLike = int | HasDescriptor
 
 
 class WideSelector(BaseSelector):

@@ -8,3 +8,7 @@
 void CPyError_OutOfMemory(void) __attribute__((cold));
 void CPy_TypeError(const char *expected, PyObject *value) __attribute__((cold));
 void CPy_AddTraceback(const char *filename, const char *funcname, int line, PyObject *globals) __attribute__((cold));
+
+/* mypyc's name for an attribute `_argv` is a macro of stdlib.h on Windows. */
+#undef __argv
+#undef __argc

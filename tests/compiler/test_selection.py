@@ -12,6 +12,7 @@ from tools.compiler import selection
 from tools.compiler.selection import ROOT, compiled_modules, hot_functions, module_name, source_path
 
 MODULES = sorted(module_name(path) for path in (ROOT / "miniredis").rglob("*.py") if not path.stem.startswith("__"))
+ONLY_ON_WINDOWS = {"miniredis.operating_system.win32", "miniredis.operating_system.winsock"}
 
 
 @cache
@@ -55,7 +56,7 @@ def test_interpreted_classes_derive_only_from_compiled_classes_that_allow_it():
     """Otherwise mypyc raises an error, but only for the first instance, in an installed server."""
     compiled = set(compiled_modules())
     refused = []
-    for module in set(MODULES) - compiled:
+    for module in set(MODULES) - compiled - ONLY_ON_WINDOWS:
         for name in classes_of(module):
             for base in getattr(getattr(importlib.import_module(module), name), "__mro__", ())[1:]:
                 if base.__module__ not in compiled or issubclass(base, Exception):

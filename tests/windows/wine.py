@@ -69,6 +69,7 @@ def wine_environment() -> dict[str, str]:
         | {
             "LC_ALL": "C.UTF-8",  # for the names of files
             "WINEPREFIX": str(PREFIX),
+            "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1",  # or pytest would rewrite the assertions of our whole package
             "WINEDEBUG": "-all",
             # Microsoft's own C runtime, which comes with this Python: Wine's lacks functions that numpy calls.
             "WINEDLLOVERRIDES": "ucrtbase=n,b;mscoree,mshtml,winemenubuilder.exe,winedbg.exe=",
@@ -191,7 +192,7 @@ def main(words: Sequence[str]) -> None:
         with wine_session():
             run("wine", "cmd", "/c", "exit", environment=wine_environment())  # starts Wine's services without our pipes
             chosen = words or ["@tests/windows/suite.txt"]
-            run_python("-m", "pytest", "--no-skips", "-q", "-p", "no:cacheprovider", *chosen)
+            run_python("-m", "pytest", "--no-skips", "-q", "-p", "no:cacheprovider", "-p", "pytest_timeout", *chosen)
 
 
 if __name__ == "__main__":
