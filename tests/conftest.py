@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import gc
 import os
+import sys
 from collections import Counter
 from collections.abc import Callable, Iterator
 from importlib import import_module
@@ -45,10 +46,10 @@ def pytest_configure(config: pytest.Config) -> None:
 def pytest_sessionstart() -> None:
     """Import all modules: Hypothesis draws constants from imported ones, so that each run draws the same.
 
-    Tests of an installed package have no source package to import.
+    Tests of an installed package have no source package to import, and those for Windows do not use Hypothesis.
     """
     package = find_spec("miniredis")
-    if package is not None:
+    if package is not None and sys.platform != "win32":
         for module in walk_packages(package.submodule_search_locations, "miniredis."):
             if not module.name.startswith("miniredis.operating_system.win"):  # they load only on Windows
                 import_module(module.name)
