@@ -200,7 +200,7 @@ def main() -> int:
     parser.add_argument("--calls", type=int, choices=range(1, 901), default=100, metavar="N", help="in a batch")
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--write", type=Path, help="folder with benchmark.rst")
-    options = figures.parse_options(parser, calls=50, rounds=2)
+    options = figures.parse_options(parser, rounds=2)
     calls = [call for call in typical_calls() if call.name.startswith(tuple(word.upper() for word in options.only))]
     unit = "instructions" if options.instructions else "ns"
     swept: dict[str, list[Result]] = {}
