@@ -33,19 +33,21 @@ def stored(command: Command) -> list[object]:
 
 
 @cache
-def _all_stored() -> dict[str, list[list[object]]]:
+def _all_stored() -> dict[bytes, list[Command]]:
+    """The commands of each module.  All servers share them, since they are only listed."""
     try:
         found: dict[str, list[list[object]]] = json.loads(PATH.read_text("utf-8"))
     except OSError:
         return {}
-    return found
+    return {name.encode(): _commands_of(name.encode(), rows) for name, rows in found.items()}
 
 
 def stored_commands(module: bytes) -> list[Command] | None:
     """A module's commands, for listing only: they cannot run.  None if the file does not have the module."""
-    rows = _all_stored().get(module.decode())
-    if rows is None:
-        return None
+    return _all_stored().get(module)
+
+
+def _commands_of(module: bytes, rows: list[list[object]]) -> list[Command]:
     commands: dict[bytes, Command] = {}
     for *arguments, is_container in rows:
         command = Command(arguments[0], _cannot_run, *arguments[1:], None)  # type: ignore[arg-type, call-arg]

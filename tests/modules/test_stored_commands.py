@@ -67,3 +67,7 @@ def test_calling_a_command_imports_its_module(path: Path) -> None:
     assert call(client, "JSON.SET k $ 1") == b"+OK\r\n"
     assert used_modules(server) == 1
     assert call(client, "COMMAND COUNT") == count
+
+
+def test_the_stored_commands_are_made_only_once() -> None:
+    assert stored_commands.stored_commands(b"bf") is stored_commands.stored_commands(b"bf")
