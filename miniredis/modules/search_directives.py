@@ -59,7 +59,7 @@ MAX_AGGREGATE_RESULTS: Final = Directive(
     "search-max-aggregate-results",
     Integer(-1, MOST),
     str(UNLIMITED),
-    "Highest LIMIT of FT.AGGREGATE; the default and -1 mean no limit.",
+    "Most rows that FT.AGGREGATE returns; the default and -1 mean no limit.",
 )
 CURSOR_IDLE: Final = Directive(
     "search-cursor-max-idle", Integer(1, MOST), "300000", "Most milliseconds for which an unread cursor is kept."

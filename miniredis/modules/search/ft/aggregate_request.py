@@ -89,8 +89,16 @@ def parse_aggregation(argv: list[bytes], config: Config) -> AggregateRequest:
     """Parse the arguments after the query.  Raises an error reply."""
     request = AggregateRequest(config)
     parse_steps(request, ArgumentReader(argv, 3))
+    if 0 <= request.max_rows < UNLIMITED and not request.has_cursor:
+        _limit_rows(request.order(), request.max_rows)
     choose_dialect(request)
     return request
+
+
+def _limit_rows(order: OrderClause, max_rows: int) -> None:
+    """Make the last SORTBY or LIMIT end at the row that the configuration allows."""
+    wanted = order.count if order.count >= 0 else max_rows if order.keys is None else SORTED_ROWS
+    order.count = max(min(wanted, max_rows - order.offset), 0)
 
 
 def parse_steps(request: AggregateRequest, words: ArgumentReader) -> None:

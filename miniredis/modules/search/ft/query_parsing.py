@@ -15,7 +15,7 @@ from miniredis.modules.search.ft.index_access import catalog_of
 from miniredis.modules.search.ft.indexer import Entry
 from miniredis.modules.search.ft.request import SearchRequest
 from miniredis.modules.search.ft.scheduler import QuerySteps, SlicedQuery, Wait, reply_in_slices
-from miniredis.modules.search.query.expansion import expand
+from miniredis.modules.search.query.expansion import EVERY_KIND, expand
 from miniredis.modules.search.query.parser import QueryParser
 
 #: Texts up to this number of bytes are parsed at once: that takes less than a millisecond.
@@ -39,7 +39,8 @@ def build_tree(parser: QueryParser, request: SearchRequest) -> Steps:
     if not request.is_verbatim:
         yield
         roots = [parser.tree]
-        yield from expand(roots, stemmer_for(request.language or parser.definition.language), parser.definition)
+        stemmer = stemmer_for(request.language or parser.definition.language)
+        yield from expand(roots, stemmer, parser.definition, request.expander or EVERY_KIND)
         parser.tree = roots[0]
     for condition in request.conditions:
         parser.tree = _with_condition(parser.tree, condition)
@@ -63,8 +64,8 @@ def query_tree(text: bytes, definition: Definition, stopwords: frozenset[bytes],
     if known is not None:
         return known
     query = (text, request.dialect, request.is_verbatim, request.keeps_stopwords, request.language)
-    # Parameters are part of the tree, and conditions change it.
-    is_plain = len(text) <= MAX_CACHED_TEXT and not request.parameters and not request.conditions
+    # Parameters are part of the tree, and conditions and expanders change it.
+    is_plain = len(text) <= MAX_CACHED_TEXT and not (request.parameters or request.conditions or request.expander)
     if is_plain:
         known = definition.cached_tree(query)
         if known is not None:

@@ -64,6 +64,7 @@ class SearchRequest:
     in_order = False
     slop = -1
     language = b""
+    expander = b""
     payload = b""
     in_fields: list[bytes] | None = None
     returned: list[ReturnField] | None = None
@@ -197,7 +198,7 @@ def parse_option(request: SearchRequest, words: ArgumentReader) -> None:
     elif option == b"SUMMARIZE":
         _highlight_of(request).parse_summary(words)
     elif option == b"EXPANDER":
-        words.argument(b"EXPANDER")
+        request.expander = words.argument(b"EXPANDER")
     elif option == b"TIMEOUT":
         request.timeout_ms = _parse_timeout(words)
     elif option == b"FORMAT":
@@ -299,6 +300,8 @@ def _parse_sorting(request: SearchRequest, words: ArgumentReader) -> None:
         request.descends = True
     else:
         words.take(b"ASC")
+    if words.take(b"MAX"):
+        raise search_error(Code.PARSE_ARGS, b"SORTBY MAX is not supported by FT.SEARCH")
 
 
 def _parse_returned(given: list[bytes]) -> list[ReturnField]:

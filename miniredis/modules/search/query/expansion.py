@@ -13,6 +13,11 @@ from miniredis.modules.search.base.schema import Definition
 
 #: Nodes that are examined in one step.
 NODES_AT_ONCE: Final = 500
+#: The values of the option EXPANDER: all expansions, or one kind.  Any other name gives none.
+EVERY_KIND: Final = b"DEFAULT"
+STEMS: Final = b"SBSTEM"
+SYNONYMS: Final = b"SYNONYM"
+SOUNDS: Final = b"PHONETIC"
 
 
 def expanded(tree: Node, stemmer: Stemmer, definition: Definition) -> Node:
@@ -22,7 +27,7 @@ def expanded(tree: Node, stemmer: Stemmer, definition: Definition) -> Node:
     return roots[0]
 
 
-def expand(roots: list[Node], stemmer: Stemmer, definition: Definition) -> Steps:
+def expand(roots: list[Node], stemmer: Stemmer, definition: Definition, expander: bytes = EVERY_KIND) -> Steps:
     """Replace each word in or below `roots` that has expansions by a union of them.  Raises an error reply.
 
     Words in exact phrases, after `-` or `~`, and in the filter of a KNN query stay as they are.
@@ -35,7 +40,7 @@ def expand(roots: list[Node], stemmer: Stemmer, definition: Definition) -> Steps
             node = nodes[at]
             if isinstance(node, Word):
                 if not node.is_verbatim and node.text:
-                    nodes[at] = _with_stems(node, stemmer, definition)
+                    nodes[at] = _with_stems(node, stemmer, definition, expander)
             elif isinstance(node, Union) or (isinstance(node, Intersection) and not node.exact):
                 waiting.append(node.children)
             examined += 1
@@ -43,7 +48,7 @@ def expand(roots: list[Node], stemmer: Stemmer, definition: Definition) -> Steps
                 yield
 
 
-def _with_stems(word: Word, stemmer: Stemmer, definition: Definition) -> Node:
+def _with_stems(word: Word, stemmer: Stemmer, definition: Definition, expander: bytes) -> Node:
     mask = word.mask
     if mask != ALL_FIELDS:
         for field in definition.text_fields:
@@ -55,14 +60,16 @@ def _with_stems(word: Word, stemmer: Stemmer, definition: Definition) -> Node:
     ]
     if word.phonetic is not None and not phonetic_fields:
         raise search_error(Code.QUERY_BAD, b"field does not support phonetics")
-    if phonetic_fields and word.phonetic is not False and len(word.text) >= definition.analysis.min_phonetic:
+    has_sounds = expander in (EVERY_KIND, SOUNDS) and len(word.text) >= definition.analysis.min_phonetic
+    if phonetic_fields and word.phonetic is not False and has_sounds:
         code = shared_phonetic().term(word.text)
         if code:
             children.append(Word(code, is_verbatim=True))
-    for group in definition.synonyms.get(word.text, []):
-        children.append(Word(SYNONYM_MARK + group, is_verbatim=True))
+    if expander in (EVERY_KIND, SYNONYMS):
+        for group in definition.synonyms.get(word.text, []):
+            children.append(Word(SYNONYM_MARK + group, is_verbatim=True))
     first_stem = len(children)
-    if mask or not word.mask:  # not if all its fields have NOSTEM
+    if expander in (EVERY_KIND, STEMS) and (mask or not word.mask):  # not if all its fields have NOSTEM
         stem = stemmer.query_stem(word.text)
         children.append(Word(STEM_MARK + stem, is_verbatim=True))
         if stem != word.text:

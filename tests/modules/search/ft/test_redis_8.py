@@ -136,6 +136,19 @@ def test_a_query_may_open_as_many_brackets_as_in_redis(client: MemoryClient, dia
     assert keys(client, f"'{query}' DIALECT {dialect}") == ["d0", "d1", "d2", "d3"]
 
 
+def test_an_expander_chooses_one_kind_of_expansion(client: MemoryClient) -> None:
+    ask(client, "FT.SYNUPDATE i g run old")
+    assert keys(client, "ponies|old") == ["d0", "d1", "d2", "d4"]
+    assert keys(client, "old EXPANDER SYNONYM") == keys(client, "ponies|old EXPANDER none") == ["d2", "d4"]
+    assert keys(client, "old EXPANDER SBSTEM") == ["d2"]
+
+
+def test_an_excluded_dictionary_holds_in_any_case(client: MemoryClient) -> None:
+    ask(client, "FT.DICTADD names Tony")
+    assert ask(client, "FT.SPELLCHECK i tony")
+    assert ask(client, "FT.SPELLCHECK i tony TERMS EXCLUDE names") == []
+
+
 def test_errors_have_a_code_and_their_older_words(client: MemoryClient) -> None:
     assert ask(client, "FT.INFO x") == "SEARCH_INDEX_NOT_FOUND Index not found: x: Unknown index name"
     assert ask(client, "FT.SEARCH i (").startswith("SEARCH_SYNTAX Syntax error")
@@ -233,6 +246,9 @@ def test_settings_decide_which_terms_a_text_has() -> None:
 def test_limits_cut_results_and_warn(client: MemoryClient) -> None:
     ask(client, "CONFIG SET search-max-search-results 3 search-max-prefix-expansions 1")
     assert ask(client, "FT.SEARCH i * SORTBY n LIMIT 2 2 NOCONTENT") == [5, "d2"]
+    ask(client, "CONFIG SET search-max-aggregate-results 2")
+    assert ask(client, "FT.AGGREGATE i * LOAD 1 @n")[1:] == [["n", "0"], ["n", "1"]]
+    assert ask(client, "FT.AGGREGATE i * SORTBY 1 @n LIMIT 1 2")[1:] == [["n", "1"]]
     ask(client, "HELLO 3")
     for command in ("FT.SEARCH i pon*", "FT.AGGREGATE i *on*"):
         assert ask(client, command)["warning"] == ["Max prefix expansions limit was reached"]
@@ -252,6 +268,22 @@ def test_ft_config_has_the_older_names_and_words(client: MemoryClient) -> None:
     assert options["MAXEXPANSIONS"] == options["MAXPREFIXEXPANSIONS"] == "7"
     assert (options["EXTLOAD"], options["MAXAGGREGATERESULTS"], options["GC_POLICY"]) == (None, "unlimited", "fork")
     assert ask(client, "FT.CONFIG SET GC_POLICY fork").endswith("Not modifiable at runtime")
+
+
+@pytest.mark.parametrize(
+    ("setting", "reply"),
+    [
+        ("MAXSEARCHRESULTS -5", "OK"),
+        ("TIMEOUT 5 6", "EXCESSARGS"),
+        ("TIMEOUT x", "Could not convert argument to expected type"),
+        ("TIMEOUT -1", "Value is outside acceptable bounds"),
+        ("ON_TIMEOUT x", "Invalid ON_TIMEOUT value"),
+        ("MINSTEMLEN 1", "cannot be lower than 2"),
+        ("DEFAULT_DIALECT 9", "cannot be higher than 4"),
+    ],
+)
+def test_ft_config_says_what_is_wrong_with_a_value(client: MemoryClient, setting: str, reply: str) -> None:
+    assert ask(client, f"FT.CONFIG SET {setting}").endswith(reply)
 
 
 # -- reports

@@ -9,17 +9,22 @@ from miniredis.commands.declaration import CommandGroup
 from miniredis.config.config import SetFailed
 from miniredis.config.directive import Directive
 from miniredis.config.module_libraries import SEARCH_NAMES, directive_of
+from miniredis.config.values import Choice
 from miniredis.modules.search.base.errors import Code, search_error
+from miniredis.modules.search.ft.request import DIALECTS
 from miniredis.modules.search_directives import (
+    DIALECT,
     DIRECTIVES,
     MAX_AGGREGATE_RESULTS,
     MAX_EXPANSIONS,
     MAX_RESULTS,
+    MIN_STEMMED,
     SCORER,
     UNLIMITED,
 )
 from miniredis.modules.search_tuning import SWITCH
-from miniredis.resp.errors import wrong_number_of_arguments
+from miniredis.resp.errors import ReplyError, wrong_number_of_arguments
+from miniredis.resp.numbers import parse_int64
 from miniredis.resp.replies import OK, MapReply, Status
 
 settings = CommandGroup("module")
@@ -97,12 +102,27 @@ def ft_config_set(ctx: Context, argv: list[bytes]) -> object:
     found = _find(argv[2])
     if found is None:
         raise search_error(Code.OPTION_INVALID, b"Invalid option")
-    value = b"-1" if found in LIMITS and argv[3].lower() == b"unlimited" else argv[3]
+    number = parse_int64(argv[3])
+    is_unlimited = argv[3].lower() == b"unlimited" or (number is not None and number < 0)
+    value = b"-1" if found in LIMITS and is_unlimited else argv[3]
     try:
         ctx.server.config.set_many([(found.name.encode(), value)])
     except SetFailed as failed:
-        raise search_error(Code.PARSE_ARGS, b"Could not convert argument to expected type") from failed
-    return OK
+        raise _refusal(found, number) from failed
+    return OK if len(argv) == 4 else Status(b"EXCESSARGS")
+
+
+def _refusal(directive: Directive, number: int | None) -> ReplyError:
+    """The error for an invalid value; `number` is None if it is no whole number."""
+    if isinstance(directive.kind, Choice) and directive.kind is not SWITCH:
+        return search_error(Code.VALUE_BAD, b"Invalid %s value" % _name_of(directive))
+    if number is None:
+        return search_error(Code.PARSE_ARGS, b"Could not convert argument to expected type")
+    if directive is MIN_STEMMED and number == 1:
+        return search_error(Code.SYNTAX, b"Minimum stem length cannot be lower than 2")
+    if directive is DIALECT and number > DIALECTS[-1]:
+        return search_error(Code.VALUE_BAD, b"Default dialect version cannot be higher than %d" % DIALECTS[-1])
+    return search_error(Code.PARSE_ARGS, b"Value is outside acceptable bounds")
 
 
 def _declare(name: str) -> None:

@@ -9,6 +9,7 @@ from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.modules.search.aggregation.reducers import whole
 from miniredis.modules.search.analysis.chinese import segmenter_for
+from miniredis.modules.search.analysis.tokenizer import lower_case
 from miniredis.modules.search.base.ast import ALL_FIELDS, Node, Word
 from miniredis.modules.search.base.long_work import Steps
 from miniredis.modules.search.execution.suggestions import is_close
@@ -84,11 +85,18 @@ class SpellCheck(SlicedQuery):
         self._parser = QueryParser(text, entry.definition, frozenset(), dialect, {})
         self._parser.segmenter = segmenter_for(entry.definition.language)
         self._report = _Report(resp, options.shows_counts)
+        #: The terms of the excluded dictionaries, in lower case like the words of the index.
+        self._excluded: set[bytes] = set()
 
     def reply(self) -> object:
         return self._report.whole()
 
     def run(self) -> QuerySteps:
+        for dictionary in self._options.excluded:
+            terms = list(dictionary)
+            for at in range(0, len(terms), NODES_AT_ONCE):
+                self._excluded.update(map(lower_case, terms[at : at + NODES_AT_ONCE]))
+                yield None
         yield from wait_for_index(self._entry)
         self._index = self._entry.index
         yield from self._parser.parse()
@@ -107,7 +115,7 @@ class SpellCheck(SlicedQuery):
 
     def _is_misspelled(self, word: bytes) -> bool:
         is_known = self._index.terms.present(word) is not None
-        return not is_known and not any(word in excluded for excluded in self._options.excluded)
+        return not is_known and word not in self._excluded
 
     def _correct(self, word: bytes, mask: int) -> Steps:
         """Find the corrections of a word in the fields of `mask`, the most frequent first."""
@@ -118,7 +126,7 @@ class SpellCheck(SlicedQuery):
         yield from search.run()
         for term in search.found:
             postings = terms.present(term)
-            if postings is None or term[:1] in b"+~<" or any(term in excluded for excluded in options.excluded):
+            if postings is None or term[:1] in b"+~<" or term in self._excluded:
                 continue
             if mask != ALL_FIELDS:
                 for some in postings.lists(mask):
