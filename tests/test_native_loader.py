@@ -2,12 +2,17 @@
 
 from __future__ import annotations
 
+import ast
+import re
 import sys
+from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
 
-from miniredis.native import from_native, native_module
+from miniredis.native import MODULES, from_native, native_module
+
+ROOT = Path(__file__).resolve().parents[1]
 
 
 def test_python_is_used_without_the_c_module(monkeypatch):
@@ -27,3 +32,29 @@ def test_a_misspelt_name_is_an_error(monkeypatch):
         from_native("lzf", "compres", "twin")
     with pytest.raises(LookupError):
         from_native("lfz", "compress", "twin")
+
+
+def names_in_c(source: str) -> set[str]:
+    """The functions of the module's own table, which is the one that its definition names, and its classes."""
+    table = re.search(r"PyModuleDef \w+ = \{.*?(\w*(?:methods|functions))\b(?! =).*?\};", source, re.DOTALL)
+    entries = table and re.search(rf"PyMethodDef {table[1]}\[\] = \{{(.*?)\n\}};", source, re.DOTALL)
+    functions = re.findall(r'(?:\{"|FUNCTION\(|FAST\()(\w+)', entries[1]) if entries else []
+    return {*functions, *re.findall(r'PyModule_AddObject\w*\(\w+, "(\w+)"', source)}
+
+
+@pytest.mark.parametrize("module", MODULES)
+def test_a_stub_declares_every_function_of_its_module(module):
+    (source,) = (ROOT / "native").glob(f"*/{module}.c")
+    stub = ast.parse((ROOT / "miniredis" / "native" / f"_{module}.pyi").read_text())
+    declared = {node.name for node in stub.body if isinstance(node, ast.FunctionDef | ast.ClassDef)}
+    declared |= {each.asname for node in stub.body if isinstance(node, ast.ImportFrom) for each in node.names}
+    assert names_in_c(source.read_text()) <= declared
+    text = "".join(path.read_text() for path in source.parent.glob("*.[ch]"))
+    assert [name for name in declared - {None} if not re.search(rf"\b{name}\b", text)] == []
+
+
+def test_a_twin_has_the_name_of_its_function():
+    calls = re.compile(r'from_native\(\s*"\w+",\s*"(\w+)",\s*(\w+)_in_python')
+    pairs = [pair for path in (ROOT / "miniredis").rglob("*.py") for pair in calls.findall(path.read_text("utf-8"))]
+    assert len(pairs) > 50
+    assert [(name, twin) for name, twin in pairs if name != twin] == []

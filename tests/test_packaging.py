@@ -54,7 +54,7 @@ def imported_from_elsewhere() -> set[str]:
                 found |= {alias.name.split(".")[0] for alias in node.names}
             elif isinstance(node, ast.ImportFrom) and node.module and not node.level:
                 found.add(node.module.split(".")[0])
-    return found - set(sys.stdlib_module_names) - {"miniredis"} - set(OPTIONAL)
+    return found - set(sys.stdlib_module_names) - {"miniredis", "_typeshed"} - set(OPTIONAL)
 
 
 def test_every_folder_is_in_the_package_list() -> None:

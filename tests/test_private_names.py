@@ -85,3 +85,9 @@ def test_no_other_module_imports_a_private_name():
         if "._" in node.module or any(alias.name.startswith("_") for alias in node.names)
     ]
     assert found == []
+
+
+def test_no_other_file_in_c_uses_a_private_name():
+    private = re.compile(r"\b(?:lv_tag|ob_digit|_Py(?!Bytes_Resize)[A-Z_]\w+)")
+    sources = (Path(__file__).resolve().parents[1] / "native").rglob("*.[ch]")
+    assert [path.name for path in sources if private.search(path.read_text("utf-8"))] == ["private_names.h"]

@@ -11,7 +11,7 @@ from miniredis.config.config import Config
 from miniredis.dispatch.clients.pubsub import subscription_confirmations
 from miniredis.dispatch.clients.session import REPLY_ON, REPLY_SKIP, REPLY_SKIP_NEXT, Session
 from miniredis.dispatch.clients.tracking import Tracking
-from miniredis.dispatch.delivery import Delivery
+from miniredis.dispatch.clients.unblocking import Unblocking
 from miniredis.dispatch.gates import (
     GATE_IMPORT,
     GATE_TRACKING,
@@ -28,7 +28,7 @@ from miniredis.resp.errors import (
 )
 
 
-class Replying(Delivery):
+class Replying(Unblocking):
     """The output of one server's clients; executor.Engine runs their commands."""
 
     def __init__(

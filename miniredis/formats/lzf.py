@@ -24,7 +24,7 @@ Compress = Callable[[bytes, int], bytes | None]
 Decompress = Callable[[bytes, int], bytes | None]
 
 
-def pure_compress(data: bytes, limit: int) -> bytes | None:
+def compress_in_python(data: bytes, limit: int) -> bytes | None:
     """Compress `data`; None if the result would exceed `limit` bytes."""
     size = len(data)
     seen: dict[bytes, int] = {}
@@ -70,7 +70,7 @@ def _put_literals(out: list[bytes], data: bytes, start: int, end: int) -> int:
     return written
 
 
-def pure_decompress(data: bytes, size: int) -> bytes | None:
+def decompress_in_python(data: bytes, size: int) -> bytes | None:
     """Decompress to `size` bytes.  Returns None or raises ValueError if the data is corrupt or has another size."""
     out = bytearray()
     position = 0
@@ -102,8 +102,8 @@ def pure_decompress(data: bytes, size: int) -> bytes | None:
     return bytes(out)
 
 
-_compress: Final[Compress] = from_native("lzf", "compress", pure_compress)
-_decompress: Final[Decompress] = from_native("lzf", "decompress", pure_decompress)
+_compress: Final[Compress] = from_native("lzf", "compress", compress_in_python)
+_decompress: Final[Decompress] = from_native("lzf", "decompress", decompress_in_python)
 
 
 def compress(data: bytes) -> bytes | None:

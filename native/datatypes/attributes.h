@@ -11,6 +11,7 @@
 #define MINIREDIS_ATTRIBUTES_H
 
 #include <string.h>
+#include "../common/private_names.h"
 
 typedef enum { BY_NAME, OBJECT, INT64, TAGGED_INT, BOOL } Form;
 
@@ -158,11 +159,7 @@ id_at(PyObject *holder, int which, unsigned char *id)
         found = object_at(holder, which);
     if (found == NULL)
         return -1;
-#if PY_VERSION_HEX >= 0x030D0000
-    return PyLong_AsNativeBytes(found, id, 16, Py_ASNATIVEBYTES_BIG_ENDIAN | Py_ASNATIVEBYTES_UNSIGNED_BUFFER) < 0 ? -1 : 0;
-#else
-    return _PyLong_AsByteArray((PyLongObject *)found, id, 16, 0, 0);
-#endif
+    return UNSIGNED_TO_BIG_ENDIAN(found, id, 16);
 }
 
 static int

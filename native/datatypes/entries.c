@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "../common/digits.h"
+#include "../common/private_names.h"
 
 #define DELETED 1
 #define SAME_FIELDS 2
@@ -95,20 +96,6 @@ element_size(PyObject *element)
     return size < 268435456 ? size + 4 : size + 5;
 }
 
-/* The digits of a Python integer, the lowest first, and their number, which is negative if the integer is. */
-static const digit *
-digits_of(PyObject *number, Py_ssize_t *count)
-{
-#if PY_VERSION_HEX >= 0x030C0000
-    const uintptr_t tag = ((PyLongObject *)number)->long_value.lv_tag;
-    *count = (Py_ssize_t)(tag >> 3) * (1 - (Py_ssize_t)(tag & 3)); /* the lowest bits: 0 positive, 1 zero, 2 negative */
-    return ((PyLongObject *)number)->long_value.ob_digit;
-#else
-    *count = Py_SIZE(number);
-    return ((PyLongObject *)number)->ob_digit;
-#endif
-}
-
 /* Split an ID, an integer of 128 bits, into its halves; 0 with an exception. */
 static int
 read_id(PyObject *number, uint64_t *ms, uint64_t *seq)
@@ -143,11 +130,7 @@ new_id(uint64_t ms, uint64_t seq)
         bytes[at] = (unsigned char)(seq >> 8 * at);
         bytes[8 + at] = (unsigned char)(ms >> 8 * at);
     }
-#if PY_VERSION_HEX >= 0x030D0000
-    return PyLong_FromUnsignedNativeBytes(bytes, sizeof(bytes), Py_ASNATIVEBYTES_LITTLE_ENDIAN);
-#else
-    return _PyLong_FromByteArray(bytes, sizeof(bytes), 1, 0);
-#endif
+    return UNSIGNED_FROM_LITTLE_ENDIAN(bytes, sizeof(bytes));
 }
 
 static int

@@ -10,6 +10,7 @@
 
 #include <stdint.h>
 #include <string.h>
+#include "../common/private_names.h"
 
 #define POSITION_MASK ((1ULL << 48) - 1)
 #define TAG_OF(hash) ((unsigned char)((unsigned long long)(hash) >> 56))
@@ -54,10 +55,8 @@ text_of_bytes(PyObject *bytes)
 static inline Py_hash_t
 hash_of_text(Text text)
 {
-#if PY_VERSION_HEX >= 0x030E0000
-    return Py_HashBuffer(text.text, text.size);
-#elif PY_VERSION_HEX < 0x030D0000
-    return _Py_HashBytes(text.text, text.size);
+#ifdef HASH_OF_BYTES
+    return HASH_OF_BYTES(text.text, text.size);
 #else
     PyObject *bytes = PyBytes_FromStringAndSize(text.text, text.size);
     const Py_hash_t hash = bytes == NULL ? -1 : PyObject_Hash(bytes);

@@ -29,12 +29,12 @@ def test_compressed_data_is_decompressed(data: bytes) -> None:
 @settings(max_examples=examples(100))
 @given(COMPRESSIBLE.map(b"".join))
 def test_python_and_c_decompress_each_others_data(native: ModuleType, data: bytes) -> None:
-    by_python = lzf.pure_compress(data, len(data) + 64)
+    by_python = lzf.compress_in_python(data, len(data) + 64)
     assert by_python is not None
-    assert lzf.pure_decompress(by_python, len(data)) == data
+    assert lzf.decompress_in_python(by_python, len(data)) == data
     assert native.decompress(by_python, len(data)) == data
     by_c = native.compress(data, len(data) + 64)
-    assert not data or lzf.pure_decompress(by_c, len(data)) == data
+    assert not data or lzf.decompress_in_python(by_c, len(data)) == data
     assert not data or native.compress(data, len(by_c) - 1) is None
 
 
@@ -48,7 +48,7 @@ def test_python_and_c_agree_on_any_compressed_data(native: ModuleType, stream: b
             return None
         return plain if plain is not None and len(plain) == size else None
 
-    assert outcome(lzf.pure_decompress) == outcome(native.decompress)
+    assert outcome(lzf.decompress_in_python) == outcome(native.decompress)
 
 
 @pytest.mark.parametrize("after", [0, 1, 7, 8, 31, 32])
@@ -66,13 +66,13 @@ def test_c_copies_matches_of_every_overlap_up_to_the_end(native, after):
 def test_data_that_does_not_shrink_by_four_bytes_is_not_compressed() -> None:
     assert lzf.compress(bytes(range(100))) is None
     assert lzf.compress(b"aaaa") is None
-    assert lzf.pure_compress(bytes(range(100)), 96) is None
-    assert lzf.pure_compress(b"abcd" * 20, 5) is None
+    assert lzf.compress_in_python(bytes(range(100)), 96) is None
+    assert lzf.compress_in_python(b"abcd" * 20, 5) is None
 
 
 def test_a_match_too_far_back_is_not_used() -> None:
     data = b"needle" + bytes(index * 7 % 251 for index in range(9000)) + b"needle"
-    packed = lzf.pure_compress(data, 2 * len(data))
+    packed = lzf.compress_in_python(data, 2 * len(data))
     assert packed is not None and lzf.decompress(packed, len(data)) == data
 
 
@@ -94,7 +94,7 @@ def test_corrupt_compressed_data_is_refused(stream: bytes, size: int) -> None:
     with pytest.raises(FormatError):
         lzf.decompress(stream, size)
     try:
-        plain = lzf.pure_decompress(stream, size)
+        plain = lzf.decompress_in_python(stream, size)
     except ValueError:
         plain = None
     assert plain is None or len(plain) != size

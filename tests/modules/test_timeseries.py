@@ -429,7 +429,7 @@ def native(tmp_path_factory: pytest.TempPathFactory):
 @given(st.binary(max_size=64), st.integers(-1, 300), st.integers(0, 1 << 63), st.integers(0, (1 << 64) - 1))
 def test_c_and_python_unpack_the_same_samples(native, data: bytes, count: int, time_ms: int, value: int):
     found: list[object] = []
-    for twin in (native.unpack_samples, gorilla.unpack_in_python):
+    for twin in (native.unpack_samples, gorilla.unpack_samples_in_python):
         try:
             found.append(twin(data, count, time_ms, value))
         except ValueError:
@@ -445,7 +445,7 @@ def test_c_and_python_unpack_the_same_samples(native, data: bytes, count: int, t
 )
 def test_c_and_python_pack_the_same_bytes(native, times: list[int], values: list[int], size: int):
     words = array("q", sorted(times)), array("Q", values[: len(times)])
-    assert native.pack_samples(*words, 0, size) == gorilla.pack_in_python(*words, 0, size)
+    assert native.pack_samples(*words, 0, size) == gorilla.pack_samples_in_python(*words, 0, size)
 
 
 def test_series_of_miniredis_0_1_can_be_restored(client: MemoryClient):

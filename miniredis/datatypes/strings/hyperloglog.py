@@ -249,7 +249,7 @@ def registers(blob: bytes | bytearray) -> bytes:
 
 
 def _spread_masks() -> list[int]:
-    """Bit masks for `unpack_in_python`, one for each step, from large groups of registers to small ones."""
+    """Bit masks for `unpack_registers_in_python`, one for each step, from large groups of registers to small ones."""
     masks: list[int] = []
     for level in range(_INDEX_BITS - 1, -1, -1):
         # In this step, groups of 2**(level+1) registers with 6 bits each start at multiples of 8 bits per register.
@@ -263,7 +263,7 @@ def _spread_masks() -> list[int]:
 _MASKS: Final = _spread_masks()
 
 
-def unpack_in_python(packed: bytes | bytearray) -> bytes:
+def unpack_registers_in_python(packed: bytes | bytearray) -> bytes:
     """Unpack 6-bit registers to one byte each: each step moves the upper half of every group to its final position."""
     lanes = int.from_bytes(packed, "little")
     for step in range(_INDEX_BITS):
@@ -274,8 +274,8 @@ def unpack_in_python(packed: bytes | bytearray) -> bytes:
     return lanes.to_bytes(REGISTERS, "little")
 
 
-def pack_in_python(unpacked: bytes) -> bytes:
-    """The reverse of `unpack_in_python`."""
+def pack_registers_in_python(unpacked: bytes) -> bytes:
+    """The reverse of `unpack_registers_in_python`."""
     lanes = int.from_bytes(unpacked, "little")
     for step in range(_INDEX_BITS - 1, -1, -1):
         mask = _MASKS[step]
@@ -285,7 +285,7 @@ def pack_in_python(unpacked: bytes) -> bytes:
     return lanes.to_bytes(DENSE_SIZE - HEADER_SIZE, "little")
 
 
-def greatest_in_python(all_registers: list[bytes]) -> bytes:
+def greatest_registers_in_python(all_registers: list[bytes]) -> bytes:
     """The maximum of each register over at least one set of registers, one byte each."""
     result = int.from_bytes(all_registers[0], "little")
     for other_registers in all_registers[1:]:
@@ -297,14 +297,16 @@ def greatest_in_python(all_registers: list[bytes]) -> bytes:
     return result.to_bytes(REGISTERS, "little")
 
 
-def raise_in_python(value: bytearray, other: bytes | bytearray) -> None:
+def raise_registers_in_python(value: bytearray, other: bytes | bytearray) -> None:
     """Raise the registers of a dense value to those of another dense value."""
-    value[HEADER_SIZE:] = pack_in_python(
-        greatest_in_python([unpack_in_python(value[HEADER_SIZE:]), unpack_in_python(other[HEADER_SIZE:])])
+    value[HEADER_SIZE:] = pack_registers_in_python(
+        greatest_registers_in_python(
+            [unpack_registers_in_python(value[HEADER_SIZE:]), unpack_registers_in_python(other[HEADER_SIZE:])]
+        )
     )
 
 
-def count_in_python(unpacked: bytes) -> list[int]:
+def count_registers_in_python(unpacked: bytes) -> list[int]:
     """For each of the 64 values, the number of registers that have it."""
     counts = [0] * 64
     left = REGISTERS
@@ -316,13 +318,15 @@ def count_in_python(unpacked: bytes) -> list[int]:
     return counts
 
 
-_counted: Final[Callable[[bytes], list[int]]] = from_native("bits", "count_registers", count_in_python)
-_unpacked: Final[Callable[[bytes | bytearray], bytes]] = from_native("bits", "unpack_registers", unpack_in_python)
-_packed: Final[Callable[[bytes], bytes]] = from_native("bits", "pack_registers", pack_in_python)
-raise_registers: Final[Callable[[bytearray, bytes | bytearray], None]] = from_native(
-    "bits", "raise_registers", raise_in_python
+_counted: Final[Callable[[bytes], list[int]]] = from_native("bits", "count_registers", count_registers_in_python)
+_unpacked: Final[Callable[[bytes | bytearray], bytes]] = from_native(
+    "bits", "unpack_registers", unpack_registers_in_python
 )
-merged: Final[Callable[[list[bytes]], bytes]] = from_native("bits", "greatest_registers", greatest_in_python)
+_packed: Final[Callable[[bytes], bytes]] = from_native("bits", "pack_registers", pack_registers_in_python)
+raise_registers: Final[Callable[[bytearray, bytes | bytearray], None]] = from_native(
+    "bits", "raise_registers", raise_registers_in_python
+)
+merged: Final[Callable[[list[bytes]], bytes]] = from_native("bits", "greatest_registers", greatest_registers_in_python)
 
 
 def merge_into(blob: bytearray, all_registers: list[bytes], dense: bool, sparse_max_bytes: int) -> None:

@@ -1,6 +1,6 @@
 """Clients blocked on keys, in the order in which they blocked.
 
-This module only stores them; the engine decides when to retry a client's command.
+This module only stores them; unblocking.py retries their commands and ends their time-outs.
 """
 
 from __future__ import annotations

@@ -47,7 +47,7 @@ class Chunk(NamedTuple):
 Packed = tuple[int, int, int, int, int, int, int, bytes]
 
 
-def pack_in_python(times: array[int], values: array[int], start: int, size: int) -> Packed:
+def pack_samples_in_python(times: array[int], values: array[int], start: int, size: int) -> Packed:
     """Pack as many samples as fit into a chunk of `size` bytes, beginning at `start`; at least one.
 
     Values are the bits of doubles.  Raises ValueError if `size` is no multiple of 8.
@@ -135,7 +135,7 @@ class _Bits:
         return found
 
 
-def unpack_in_python(data: bytes, count: int, time_ms: int, value: int) -> tuple[bytes, bytes]:
+def unpack_samples_in_python(data: bytes, count: int, time_ms: int, value: int) -> tuple[bytes, bytes]:
     """Unpack `count` samples; the first has the given time and value.  Raises ValueError if the data is damaged."""
     if count < 1 or count - 1 > len(data) * 4:
         raise ValueError("a chunk claims more samples than it can have")
@@ -170,10 +170,10 @@ def _change(take: Callable[[int], int]) -> int:
 
 
 pack_samples: Final[Callable[[array[int], array[int], int, int], Packed]] = from_native(
-    "samples", "pack_samples", pack_in_python
+    "samples", "pack_samples", pack_samples_in_python
 )
 unpack_samples: Final[Callable[[bytes, int, int, int], tuple[bytes, bytes]]] = from_native(
-    "samples", "unpack_samples", unpack_in_python
+    "samples", "unpack_samples", unpack_samples_in_python
 )
 
 

@@ -12,7 +12,7 @@ from budget import examples
 from miniredis.datatypes.limits import EncodingLimits
 from miniredis.datatypes.streams import stream_blocks, stream_ids
 from miniredis.datatypes.streams.stream_entries import append_entry_in_python
-from miniredis.datatypes.streams.stream_ids import MAX_ID, format_in_python, make_id
+from miniredis.datatypes.streams.stream_ids import MAX_ID, format_id_in_python, make_id
 from miniredis.datatypes.streams.streams import StreamValue
 from miniredis.resp.encoder import encode_reply
 from miniredis.resp.replies import EncodedItems
@@ -88,7 +88,7 @@ def test_append_entry_refuses_ids_out_of_range(native: ModuleType, master_id: in
 @settings(max_examples=examples(200))
 @given(numbers, numbers)
 def test_format_id_is_equal_in_c_and_python(native: ModuleType, ms: int, seq: int) -> None:
-    assert native.format_id(make_id(ms, seq)) == format_in_python(make_id(ms, seq)) == b"%d-%d" % (ms, seq)
+    assert native.format_id(make_id(ms, seq)) == format_id_in_python(make_id(ms, seq)) == b"%d-%d" % (ms, seq)
 
 
 ids = st.builds(make_id, st.integers(0, 6) | st.just((1 << 64) - 2), st.integers(0, 6) | st.just((1 << 64) - 2))

@@ -14,12 +14,12 @@ from miniredis.datatypes.murmur import MASK_64, hash32_in_python, hash64_in_pyth
 from miniredis.datatypes.strings.bitmaps import combine_in_python, count_ones_in_python
 from miniredis.datatypes.strings.hyperloglog import (
     REGISTERS,
-    count_in_python,
+    count_registers_in_python,
     find_run_in_python,
-    greatest_in_python,
-    pack_in_python,
-    raise_in_python,
-    unpack_in_python,
+    greatest_registers_in_python,
+    pack_registers_in_python,
+    raise_registers_in_python,
+    unpack_registers_in_python,
 )
 from native_build import build_native
 
@@ -58,16 +58,16 @@ def test_hashes_are_equal_in_c_and_python(native: ModuleType, element: bytes, se
 def test_register_functions_are_equal_in_c_and_python(native: ModuleType, seeds: list[int]) -> None:
     each = [bytes(Random(seed).choices(range(64), k=REGISTERS)) for seed in seeds]
     packed = native.pack_registers(each[0])
-    assert packed == pack_in_python(each[0])
-    assert native.unpack_registers(packed) == unpack_in_python(packed) == each[0]
-    assert native.greatest_registers(each) == greatest_in_python(each)
-    assert native.count_registers(each[0]) == count_in_python(each[0])
+    assert packed == pack_registers_in_python(each[0])
+    assert native.unpack_registers(packed) == unpack_registers_in_python(packed) == each[0]
+    assert native.greatest_registers(each) == greatest_registers_in_python(each)
+    assert native.count_registers(each[0]) == count_registers_in_python(each[0])
     header = bytes(16)
     here, there = bytearray(header + packed), bytearray(header + packed)
     for registers in each[1:]:
-        native.raise_registers(here, header + pack_in_python(registers))
-        raise_in_python(there, header + pack_in_python(registers))
-    assert here == there == header + native.pack_registers(greatest_in_python(each))
+        native.raise_registers(here, header + pack_registers_in_python(registers))
+        raise_registers_in_python(there, header + pack_registers_in_python(registers))
+    assert here == there == header + native.pack_registers(greatest_registers_in_python(each))
 
 
 def test_register_functions_refuse_other_lengths_and_types(native: ModuleType) -> None:

@@ -1,0 +1,3 @@
+"""native/server/growth.c"""
+
+def map_growing(is_on: bool, /) -> None: ...

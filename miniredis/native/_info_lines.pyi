@@ -1,0 +1,6 @@
+"""native/server/info_lines.c"""
+
+from collections.abc import Callable
+
+def fixed(number: float, places: int, /) -> str: ...
+def info_lines(fields: list[tuple[str, object]], safe_line: Callable[[str, object], bytes], /) -> bytes: ...

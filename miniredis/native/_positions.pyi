@@ -1,0 +1,14 @@
+"""native/datatypes/positions.c"""
+
+from miniredis.datatypes.sorted_sets.geo import Found
+
+def within(
+    members: list[bytes],
+    scores: list[object],
+    start: int,
+    stop: int,
+    longitude: float,
+    latitude: float,
+    most_m: float,
+    /,
+) -> list[Found]: ...
