@@ -121,4 +121,4 @@ def test_the_lines_of_a_long_plan_are_those_of_its_text(client: MemoryClient) ->
 def test_a_long_query_has_a_profile(client: MemoryClient, command: list[bytes]) -> None:
     reply = client.call(*command)
     assert reply.startswith(b"*2\r\n*")
-    assert b"+Counter\r\n:40\r\n" in reply
+    assert b"+Results processed\r\n:40\r\n" in reply
