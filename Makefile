@@ -26,7 +26,7 @@ PY := $(TEST_VENV)/bin/python
 CLIENT_METHODS := miniredis/client/methods.py
 SOURCES := setup.py setup.cfg pyproject.toml tools/compiler/hot_functions.txt $(filter-out $(CLIENT_METHODS) miniredis/client/table.py,\
 $(shell find miniredis twisted native tools -name '*.py' -o -name '*.[ch]'))
-TYPED := miniredis twisted/plugins setup.py tools $(filter-out docs/conf.py,$(wildcard docs/*.py))
+TYPED := miniredis native twisted/plugins setup.py tools $(filter-out docs/conf.py,$(wildcard docs/*.py))
 # $(call tier,NAME): the tests that tests/tiers.py sorts into this tier.  ARGS may leave a tier without tests (status 5).
 tier = $(PY) -P -m pytest --no-skips -q -p no:cacheprovider --tier $(1) $(ARGS) $(if $(strip $(ARGS)),|| test $$? = 5)
 PARALLEL := -n $(WORKERS) --dist worksteal

@@ -45,7 +45,7 @@ def names_in_c(source: str) -> set[str]:
 @pytest.mark.parametrize("module", MODULES)
 def test_a_stub_declares_every_function_of_its_module(module):
     (source,) = (ROOT / "native").glob(f"*/{module}.c")
-    stub = ast.parse((ROOT / "miniredis" / "native" / f"_{module}.pyi").read_text())
+    stub = ast.parse(source.with_suffix(".pyi").read_text())
     declared = {node.name for node in stub.body if isinstance(node, ast.FunctionDef | ast.ClassDef)}
     declared |= {each.asname for node in stub.body if isinstance(node, ast.ImportFrom) for each in node.names}
     assert names_in_c(source.read_text()) <= declared

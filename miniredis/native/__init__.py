@@ -1,7 +1,7 @@
 """The modules that are written in C, and the only way to them.  Their source is in the project's folder `native`.
 
 An installation without a C compiler has none of them.  So each function has a twin in Python, or its caller another
-way to the same result.  The stub `_NAME.pyi` of each module lists its functions.
+way to the same result.  Beside each NAME.c, the stub NAME.pyi lists its functions.
 """
 
 from __future__ import annotations

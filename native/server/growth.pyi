@@ -1,3 +1,3 @@
-"""native/server/growth.c"""
+"""The interface of growth.c."""
 
 def map_growing(is_on: bool, /) -> None: ...

@@ -1,4 +1,4 @@
-"""native/resp/bytework.c"""
+"""The interface of bytework.c."""
 
 from typing import Any
 

@@ -1,4 +1,4 @@
-"""native/datatypes/positions.c"""
+"""The interface of positions.c."""
 
 from miniredis.datatypes.sorted_sets.geo import Found
 

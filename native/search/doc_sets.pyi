@@ -1,4 +1,4 @@
-"""native/search/doc_sets.c"""
+"""The interface of doc_sets.c."""
 
 from array import array
 

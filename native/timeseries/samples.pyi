@@ -1,4 +1,4 @@
-"""native/timeseries/samples.c"""
+"""The interface of samples.c."""
 
 from array import array
 

@@ -1,4 +1,4 @@
-"""native/search/block_scoring.c"""
+"""The interface of block_scoring.c."""
 
 from typing_extensions import Buffer
 

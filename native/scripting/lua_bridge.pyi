@@ -1,4 +1,4 @@
-"""native/scripting/lua_bridge.c"""
+"""The interface of lua_bridge.c."""
 
 class Bridge:
     address: int

@@ -1,4 +1,4 @@
-"""native/server/info_lines.c"""
+"""The interface of info_lines.c."""
 
 from collections.abc import Callable
 

@@ -1,4 +1,4 @@
-"""native/vectors/vectors.c"""
+"""The interface of vectors.c."""
 
 from miniredis.datatypes.vectors.vector_index import Graph, Vectors
 

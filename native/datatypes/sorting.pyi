@@ -1,4 +1,4 @@
-"""native/datatypes/sorting.c"""
+"""The interface of sorting.c."""
 
 from array import array
 

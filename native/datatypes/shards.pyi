@@ -1,4 +1,4 @@
-"""native/datatypes/shards.c"""
+"""The interface of shards.c."""
 
 from miniredis.datatypes.shards import Shard as Shard
 from miniredis.datatypes.shards import UseOfKeys

@@ -1,4 +1,4 @@
-"""native/vectors/filters.c"""
+"""The interface of filters.c."""
 
 class Matcher:
     def __init__(self, names: tuple[bytes, ...], steps: tuple[tuple[int, object], ...], /) -> None: ...
