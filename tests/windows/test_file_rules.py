@@ -73,12 +73,14 @@ def test_a_replica_with_a_log_gets_two_full_syncs(rules: FileRules, diskless: st
     with MiniRedis("thread", **options) as primary, MiniRedis("thread", appendonly="yes", save="100 1") as replica:
         writer, reader = primary.client(), replica.client()
         for _ in range(2):
-            count = writer.incr("syncs")
+            writer.incr("syncs")
             reader.replicaof(primary.host, primary.port)
             until(lambda: reader.info()["master_link_status"] == "up")
-            assert int(reader.get("syncs")) == count
+            until(lambda: reader.get("syncs") == writer.get("syncs"))
             settle(reader)
             reader.replicaof("NO", "ONE")
+            reader.set("own", 1)  # or it could continue where it was
+        assert writer.info()["sync_full"] == 2
     assert rules.refused == []
 
 
