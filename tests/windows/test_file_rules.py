@@ -68,9 +68,9 @@ def test_files_are_saved_rewritten_and_backed_up(rules: FileRules, tmp_path: Pat
 
 
 @pytest.mark.parametrize("diskless", ["yes", "no"])
-def test_a_replica_with_a_log_syncs_and_syncs_again_after_a_promotion(rules: FileRules, diskless: str) -> None:
+def test_a_replica_with_a_log_gets_two_full_syncs(rules: FileRules, diskless: str) -> None:
     options = {"repl_diskless_sync": diskless, "repl_diskless_sync_delay": 0}
-    with MiniRedis("thread", **options) as primary, MiniRedis("thread", appendonly="yes", save="100 1") as replica:
+    with MiniRedis("thread", **options) as primary, MiniRedis("thread", seed=1, appendonly="yes") as replica:
         writer, reader = primary.client(), replica.client()
         for _ in range(2):
             writer.incr("syncs")
@@ -79,6 +79,8 @@ def test_a_replica_with_a_log_syncs_and_syncs_again_after_a_promotion(rules: Fil
             until(lambda: reader.get("syncs") == writer.get("syncs"))
             settle(reader)
             reader.replicaof("NO", "ONE")
+            reader.set("own", 1)  # or it could continue where it was
+        assert writer.info()["sync_full"] == 2
     assert rules.refused == []
 
 
