@@ -30,6 +30,9 @@ if TYPE_CHECKING:
 TICK_S = 0.1
 #: How long a primary is cut off to be replaced.
 DEPOSED_S = 2.0
+#: How long the operator gives a new primary.  Replicas try once a second, and one without its state file needs two
+#: tries: an operator who chooses anew every second lets no primary begin, except by luck.
+SETTLING_S = 4
 
 
 class Elector:
@@ -67,6 +70,12 @@ class Elector:
 class Operator(Elector):
     """Promotes and repoints servers at random, whatever their state: more than any sentinel would do."""
 
+    def __init__(self, world: Simulation) -> None:
+        super().__init__(world)
+        #: The server that `mend` has chosen, and for how many seconds.
+        self.chosen: Server | None = None
+        self.waited_s = 0
+
     def switch_over(self) -> None:
         servers = self.world.running()
         if len(servers) < 2:
@@ -100,7 +109,11 @@ class Operator(Elector):
 
     def mend(self) -> None:
         servers = self.world.running()
-        chosen = next((each for each in servers if each.is_leading()), self.chance.choice(servers))
+        chosen = self.chosen
+        self.waited_s += 1
+        if chosen is None or chosen.engine.is_replica or self.waited_s >= SETTLING_S:
+            chosen, self.waited_s = self.chance.choice(servers), 0
+        self.chosen = chosen = next((each for each in servers if each.is_leading()), chosen)
         for each in servers:
             each.connect().call(b"FAILOVER", b"ABORT")
             _order(each, *((b"NO", b"ONE") if each is chosen else (HOST.encode(), b"%d" % chosen.number)))
