@@ -127,7 +127,12 @@ class FullSyncs:
 
     def _may_join(self, job: Job) -> bool:
         backlog = self.history.backlog
-        return backlog is not None and backlog.holds(job.offset)
+        if backlog is None:
+            return False
+        if self.engine.reply_barrier is not None:
+            # min-sync-replicas: an older snapshot may lack writes that this replica has acknowledged.
+            return job.offset == backlog.end
+        return backlog.holds(job.offset)
 
     def remove(self, replica: Replica) -> None:
         """Remove a replica that has disconnected."""

@@ -358,6 +358,8 @@ class ServerReplication(Replication):
         stream = self.primary_link.stream
         if log is None or (stream is None and self.engine.is_replica):
             return
+        if self.group is not None and not self.group.ledger.is_annotated(log):
+            return  # after a crash we would have the data with an older position, and a takeover could discard it
         offset = stream.applied if stream is not None else self.history.offset()
         if not self._marks or self._marks[-1][1] != offset:
             self._marks.append((log.appended, offset))
@@ -465,6 +467,8 @@ class ServerReplication(Replication):
         self.primary.request_acknowledgements()
 
     def begin_failover(self, host: str, port: int, is_forced: bool, timeout_ms: int) -> None:
+        if self.group is not None and self.group.commits is not None:
+            self.group.commits.ask_at_once()  # no round begins during the failover
         self.failover.begin(host, port, is_forced, timeout_ms)
 
     def abort_failover(self) -> bool:

@@ -96,6 +96,11 @@ class Commits:
         if self._wanted > self._asked and self.barrier.committed >= self._asked:
             self._round()
 
+    def ask_at_once(self) -> None:
+        """Begin a round if output waits for one, even if another is under way."""
+        if self._wanted > self._asked:
+            self._round()
+
     def _may_write(self) -> bool:
         return not (self.is_over or self.primary.is_paused or self.engine.gates & GATE_BUSY)
 
@@ -105,6 +110,7 @@ class Commits:
         history = self.history
         if self.ledger.roster is not None and not self.ledger.mark():
             return
+        self._read_config()
         offset = history.offset()
         if offset != self._round_end:
             self._data_end = offset + len(PING)
@@ -152,7 +158,8 @@ class Commits:
             return
         if len(self._counted) != len(self.primary.replicas) or self._is_short:
             self._review_replicas()
-        offset = self._confirmed_offset()
+        # Replicas also acknowledge unasked, but only a round has marked our own position for a restart.
+        offset = min(self._confirmed_offset(), self._round_end)
         if offset > self.barrier.committed:
             self.barrier.commit(offset)
             self.ask()

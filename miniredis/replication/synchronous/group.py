@@ -13,8 +13,8 @@ operators only choose who tries to become the primary; the servers themselves de
    a commit, a higher offset includes it.  A later term began with such a takeover and so includes it by induction.
 4. *Lost data.*  A server that has restarted without proof that its data is whole, has just joined, or has deleted its
    data for a full synchronisation is no witness (ledger.py).  It counts among the N that may be missing, until it has
-   the data of a primary whose term is not below its promise.  A full synchronisation beside the old data changes
-   nothing until it is complete.
+   the data of a primary whose term is not below its promise, from a snapshot that is not older than its request
+   (full_sync.py).  A full synchronisation beside the old data changes nothing until it is complete.
 5. *Restarted primaries.*  No server keeps a term over a restart.  A primary serves neither clients nor replicas until
    it has taken over again, which also brings back what it has lost.
 6. *Lost disks.*  A replica without its state file has forgotten its promise, so a primary accepts it only after the

@@ -75,6 +75,11 @@ class Ledger:
         """Whether acknowledgements mean "on disk"."""
         return self.engine.log_buffer is not None and self.engine.config.text("appendfsync") == b"always"
 
+    def is_annotated(self, log: LogBuffer) -> bool:
+        """Whether the log names the position of all its data, or we have none to name."""
+        position = self.position()
+        return position is None or self._marked_at == (log, log.appended, position.term)
+
     def mark(self) -> bool:
         """Record the position where a restart finds it; call this before the data counts for a commit."""
         position = self.position()

@@ -306,3 +306,46 @@ def test_a_new_history_stays_in_the_group(world: World):
     assert Client(primary).call("SET k v") == b"+OK\r\n"
     assert primary.engine.counters.full_syncs == 2
     assert replica.is_witness()
+
+
+def test_a_write_counts_only_when_a_restart_would_find_its_position(world: World):
+    primary, _ = servers = formed(world, 2, appendfsync="always")
+    world.run(0.1)
+    primary.replication.primary.is_paused = True  # no round begins, but the replica acknowledges every second
+    client = Client(primary)
+    client.send("SET k v")
+    end = primary.replication.offset()
+    primary.engine.log_buffer.settle()
+    world.run(0.2)
+    for each in servers:
+        assert each.files.log.endswith(b"v\r\n")
+        each.engine.log_buffer.is_syncing = True
+    world.run(2.5)
+    assert client.received() == b""
+    assert all(each.replication.durable_offset() < end for each in servers)
+
+
+def test_a_write_is_not_answered_while_the_primary_cannot_save_its_state(world: World):
+    primary, _ = formed(world, 2, appendfsync="always")
+    primary.call("CONFIG", "SET", "appendfsync", "everysec")
+    primary.storage.is_full = True  # the file still says that a restart may trust the log
+    assert Client(primary).call("SET k v").startswith(b"-UNCONFIRMED")
+
+
+def test_a_higher_number_of_replicas_holds_for_the_next_write(world: World):
+    primary, _ = formed(world, 2)
+    primary.call("CONFIG", "SET", "min-sync-replicas", 2)
+    assert Client(primary).call("SET k v").startswith((b"-UNCONFIRMED", b"-NOREPLICAS"))
+
+
+def test_failover_answers_the_writes_that_wait_for_the_next_round(world: World):
+    primary, replica = formed(world, 2)
+    replica.is_paused = True
+    clients = [Client(primary), Client(primary)]
+    for client in clients:
+        client.send("INCR n")
+        world.run(0.01)
+    assert primary.call("FAILOVER") == b"+OK\r\n"
+    replica.is_paused = False
+    world.run_until(replica.is_leading)
+    assert [client.received() for client in clients] == [b":1\r\n", b":2\r\n"]

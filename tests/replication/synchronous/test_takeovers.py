@@ -300,3 +300,23 @@ def test_a_former_member_without_its_disk_does_not_empty_the_group(world: World)
     for each in (new, replica):
         restart(each, Restart.STOP).follow(old)
     assert read_when_leading(old) == VALUE
+
+
+@pytest.mark.parametrize("policy", ["everysec", "always"])
+def test_a_restarted_replica_gets_no_snapshot_from_before_its_last_acknowledgement(world: World, policy: str):
+    primary, ahead, behind = formed(world, 3, repl_diskless_sync="no", appendfsync=policy)
+    primary.source.takes = 1 << 30
+    behind = restart(behind, Restart.CRASH)
+    world.run_until(primary.replication.primary.full_syncs.is_making)
+    primary.source.takes = 0
+    assert Client(primary).call("SET k v") == b"+OK\r\n"
+    ahead = restart(ahead, Restart.CRASH)
+    world.run(0.5)
+    primary.source.begun[-1].takes = 0
+    # The primary fails before the stream after the snapshots has left it.
+    primary.replication.history.open_backlog().fetch = lambda reader, most: None
+    world.run_until(lambda: ahead.is_in_step() and behind.is_in_step())
+    primary.crash()
+    assert Client(behind).call("REPLICAOF NO ONE") == b"+OK\r\n"
+    ahead.follow(behind)
+    assert read_when_leading(behind) == VALUE
