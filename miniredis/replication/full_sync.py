@@ -3,7 +3,7 @@
     waiting --(delay is over, or a file is needed)--> job: start the snapshot, send +FULLRESYNC id offset
     streamed job:   send each piece to all replicas when all have accepted the last one; then the end mark
     file job:       when the file is complete, send $size and the data to each replica at its own speed;
-                    more replicas can join until then
+                    more replicas can join until then (with min-sync-replicas, only while the stream has not grown)
 
 Writes that happen meanwhile stay in the backlog, where each of these replicas has a reader.
 """

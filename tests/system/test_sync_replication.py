@@ -170,6 +170,20 @@ def test_a_real_replica_counts(group: Callable[..., list[ServerProcess]], kind: 
     assert ask(primary, "INCR", "n").startswith(b"-UNCONFIRMED")
 
 
+def test_real_servers_load_the_files_of_a_member(group: Callable[..., list[ServerProcess]], start: Start) -> None:
+    primary, _ = group("", words=ALWAYS)
+    for _ in range(3):
+        ask(primary, "INCR", "n")
+    assert ask(primary, "SAVE") == b"+OK\r\n"
+    kill(primary)
+    assert b"sync-position" in (primary.folder / "dump.rdb").read_bytes()
+    assert any(b"#SYNC:" in each.read_bytes() for each in primary.folder.glob("appendonlydir/*.incr.aof"))
+    for kind, has_log in itertools.product(("redis8", "valkey"), ("yes", "no")):
+        real = start("--dir", str(primary.folder), "--appendonly", has_log, command=reference_servers.command(kind))
+        assert ask(real, "GET", "n") == b"$1\r\n3\r\n"
+        kill(real)
+
+
 @pytest.mark.parametrize("kind", ["redis8", "valkey"])
 def test_a_takeover_fetches_a_write_that_only_a_real_replica_has(
     group: Callable[..., list[ServerProcess]], kind: str
