@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from twisted.internet import tcp
 from twisted.internet.protocol import connectionDone
 from twisted.python.failure import Failure
 
@@ -17,12 +18,15 @@ class TcpLink(OutgoingConnection, OutgoingProtocol):
     def __init__(self, engine: Engine, user: ConnectionUser) -> None:
         self.engine = engine
         self.user: ConnectionUser | None = user
+        #: Whether `send` may bypass the buffer of the transport: there is no TLS, and nothing was ever left in it.
+        self._is_direct = False
 
     # -- events
 
     def connectionMade(self) -> None:
         super().connectionMade()
         self.transport.setTcpKeepAlive(True)
+        self._is_direct = isinstance(self.transport, tcp.Connection)
         self.peer = address_text(self.transport.getPeer())
         self.local = address_text(self.transport.getHost())
         if self.user is not None:
@@ -48,11 +52,21 @@ class TcpLink(OutgoingConnection, OutgoingProtocol):
     # -- requests
 
     def send(self, data: bytes) -> None:
-        if self.connected:
-            self.transport.write(data)
+        """Twisted would send in its next turn, and clients wait for our acknowledgements (min-sync-replicas, WAIT)."""
+        if not self.connected:
+            return
+        if self._is_direct:
+            sent = self.transport.writeSomeData(data)
+            if sent == len(data):
+                return
+            self._is_direct = False
+            if isinstance(sent, int):  # otherwise an error, which the transport will meet too
+                data = data[sent:]
+        self.transport.write(data)
 
     def close(self) -> None:
         self.user = None
+        self._is_direct = False
         self.abort()
 
     def pause(self) -> None:

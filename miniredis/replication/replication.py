@@ -345,8 +345,8 @@ class ServerReplication(Replication):
     def _acknowledged(self) -> None:
         if self.engine.gates & GATE_BUSY:
             return  # roles must not change, nor clients be unblocked, while a script runs: the next tick checks
-        if self.group is not None:
-            self.group.acknowledged()
+        if self.group is not None and self.group.commits is not None:
+            self.group.commits.acknowledged()
         self.failover.tick()
         self.shutdown_wait.tick()
         self.waits.check_all()

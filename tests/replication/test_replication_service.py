@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import os
+import socket
 import time
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 from pathlib import Path
 
 import pytest
@@ -202,6 +204,31 @@ def test_a_tcp_link_carries_bytes_and_reports_its_end(reactor: PollReactor):
     link.close()
     link.pause()
     link.resume()
+
+
+def test_a_link_sends_at_once_and_keeps_the_order_when_the_kernel_is_full(reactor: PollReactor):
+    user = User()
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        link = TcpNetwork(MemoryServer().engine, reactor).connect("127.0.0.1", listener.getsockname()[1], user, 5)
+        turn(reactor, lambda: user.reported == ["made"])
+        with listener.accept()[0] as peer:
+            peer.settimeout(30)
+            link.send(b"ack")
+            assert peer.recv(3) == b"ack"  # without a turn of the reactor
+            pieces = [bytes(range(251)) * 4000, b"last"]
+            for piece in pieces:
+                link.send(piece)
+            received = bytearray()
+            peer.settimeout(0)
+
+            def has_all() -> bool:
+                with suppress(BlockingIOError):
+                    received.extend(peer.recv(1 << 20))
+                return len(received) >= sum(map(len, pieces))
+
+            turn(reactor, has_all)
+            assert received == b"".join(pieces)
+        link.close()
 
 
 def test_a_closed_link_reports_nothing(reactor: PollReactor):

@@ -51,7 +51,7 @@ INTERPRETED = """
     modules.search.expr.calendar modules.search.query.explain modules.search.index.geoshape
 """.split()  # noqa: SIM905
 #: All functions of these modules are hot: they need a replica or a cluster, which the profile does not have.
-ALL_HOT = ["dispatch.routing", "keyspace.slots", "replication.*"]
+ALL_HOT = ["dispatch.clients.reply_barrier", "dispatch.routing", "keyspace.slots", "replication.*"]
 
 
 def module_name(path: Path) -> str:

@@ -54,7 +54,7 @@ class ReplyBarrier(Rule):
         call_soon: Callable[[Callable[[], None]], object],
         count_error: Callable[[bytes], None],
     ) -> None:
-        self._ticket = ticket
+        self.ticket = ticket
         self._ask_replicas = ask_replicas
         self._call_soon = call_soon
         self._count_error = count_error
@@ -97,7 +97,7 @@ class ReplyBarrier(Rule):
             port.has_used_data = False
         is_partial = port.is_in_reply or session.drawn is not None
         port.is_in_reply = session.drawn is not None
-        ticket = self._ticket(has_used_data)
+        ticket = self.ticket(has_used_data)
         if ticket <= self.committed:
             port.release()
             return True

@@ -38,7 +38,8 @@ class Commits:
         self, primary: Primary, ledger: Ledger, barrier: ReplyBarrier, term: int, durable_offset: Callable[[], int]
     ) -> None:
         self.engine = primary.engine
-        self.history = primary.history
+        #: It stays open for the whole term.
+        self.backlog = primary.history.open_backlog()
         self.primary = primary
         self.ledger = ledger
         self.barrier = barrier
@@ -62,6 +63,8 @@ class Commits:
         self._is_short = True
         self._needed = 0
         self._is_durable = False
+        #: If every commit needs every member, no other primary can commit without us: our data cannot be stale.
+        self._may_be_stale = True
 
     def begin(self) -> None:
         roster = self.ledger.roster
@@ -74,19 +77,19 @@ class Commits:
         roster = self.ledger.roster
         self._needed = max(self.engine.config.int("min-sync-replicas"), roster.needed if roster else 0)
         self._is_durable = self.ledger.is_durable()
+        self._may_be_stale = roster is None or len(roster.members) > roster.needed + 1
 
     # -- rounds
 
     def ticket(self, has_used_data: bool) -> int:
-        """The offset that must be committed before output of this moment is sent."""
-        offset = self.history.offset()
+        """The offset that must be committed before output of this moment is sent; called for each reply."""
+        offset = self.backlog.end
         if offset != self._round_end:
             self._data_end = offset
-        roster = self.ledger.roster
-        # If every commit needs every member, no other primary can commit without us: our data cannot be stale.
-        may_be_stale = has_used_data and (roster is None or len(roster.members) > roster.needed + 1)
+        ticket = self._data_end
         # A running script has changed data that is not in the stream yet.
-        ticket = offset + 1 if may_be_stale or self.engine.gates & GATE_BUSY else self._data_end
+        if (has_used_data and self._may_be_stale) or self.engine.gates & GATE_BUSY:
+            ticket = offset + 1
         if ticket > self._wanted:
             self._wanted = ticket
         return ticket
@@ -107,16 +110,16 @@ class Commits:
     def _round(self) -> None:
         if not self._may_write():
             return
-        history = self.history
+        backlog = self.backlog
         if self.ledger.roster is not None and not self.ledger.mark():
             return
         self._read_config()
-        offset = history.offset()
+        offset = backlog.end
         if offset != self._round_end:
             self._data_end = offset + len(PING)
         self._announced = self.barrier.committed
-        history.write(PING + encode_command([b"REPLCONF", b"GETACK", b"%d" % self._announced]))
-        self._round_end = history.offset()
+        backlog.write(PING + encode_command([b"REPLCONF", b"GETACK", b"%d" % self._announced]))
+        self._round_end = backlog.end
         self._asked = self._wanted = max(self._wanted, self._data_end)
         self._round_ms = self.barrier.now_ms
         log = self.engine.log_buffer
@@ -254,7 +257,9 @@ class Commits:
         before = self.ledger.roster
         if not self.ledger.learn(roster):
             self.is_over = True
+            self._may_be_stale = True
             return
+        self._read_config()
         if before is None or before.voters != roster.voters:
             self.engine.log("notice", f"Servers that count for commits: {b' '.join(sorted(roster.voters)).decode()}")
         self._roster_end = self._send_roster()
@@ -265,8 +270,8 @@ class Commits:
         """Add the roster and a round to the stream; return an offset that only a replica with this roster has."""
         roster = self.ledger.roster
         if roster is not None:
-            self.history.write(encode_command([b"REPLCONF", b"GETACK", roster.encode()]))
-        first = self.history.offset() + len(PING)
+            self.backlog.write(encode_command([b"REPLCONF", b"GETACK", roster.encode()]))
+        first = self.backlog.end + len(PING)
         self._round()
         return first
 

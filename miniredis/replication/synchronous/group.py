@@ -154,17 +154,12 @@ class Group:
         self._choose_refusal()
 
     def _ticket(self, has_used_data: bool) -> int:
-        if self.commits is not None:
-            return self.commits.ticket(has_used_data)
+        """The ticket while we do not lead; `Commits.ticket` takes its place for a term."""
         return self.member_link.ticket() if self.engine.is_replica else NEVER
 
     def _ask_replicas(self) -> None:
         if self.commits is not None:
             self.commits.ask()
-
-    def acknowledged(self) -> None:
-        if self.commits is not None:
-            self.commits.acknowledged()
 
     def _choose_refusal(self) -> None:
         if self.commits is not None:
@@ -195,6 +190,7 @@ class Group:
         self.barrier.ping_refusal = b""
         self._applicants = {}
         self.commits = Commits(self.primary, ledger, self.barrier, ledger.promised, self.roles.durable_offset)
+        self.barrier.ticket = self.commits.ticket
         self.commits.begin()
         self.engine.log("notice", f"This server is the primary of term {ledger.promised} (min-sync-replicas)")
 
@@ -203,6 +199,7 @@ class Group:
         if commits is not None:
             commits.is_over = True
             self._next_attempt_ms = self.primary.now_ms() + PATIENCE_MS
+        self.barrier.ticket = self._ticket
         self.barrier.reset()
         self.member_link.forget_commits()
         self.primary.cut_all()
