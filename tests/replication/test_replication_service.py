@@ -91,8 +91,8 @@ def test_a_snapshot_can_contain_only_functions(source: ForkedSource):
     assert (state, load(data).keys) == (SnapshotState.READY, 0)
 
 
-def test_a_missing_directory_fails_the_snapshot(source: ForkedSource, server: MemoryServer):
-    server.engine.config.assign("dir", b"/nonexistent")
+def test_a_missing_directory_fails_the_snapshot(source: ForkedSource, server: MemoryServer, tmp_path: Path):
+    server.engine.config.assign("dir", bytes(tmp_path / "missing"))
     snapshot = source.begin(request(False))
     state, _ = collect(snapshot, False)
     assert state == SnapshotState.FAILED
