@@ -89,7 +89,7 @@ class Dialer:
         self.check: Callable[[Connection], Deferred[None]] | None = None
 
     def with_prepared(self, prepare: Sequence[Sequence[bytes]]) -> Dialer:
-        """The same dialer with more commands to send on each connection."""
+        """A copy of this dialer with more commands to send on each connection."""
         other = Dialer(self.reactor, self.settings, self.locate, [*self.prepare, *prepare])
         other.check = self.check
         other.endpoint = self.endpoint

@@ -190,7 +190,7 @@ class Config:
         return [list(words) for words in value]
 
     def given_lines(self, name: str) -> list[Line]:
-        """The same as `lines` with file names and line numbers for errors; empty if the value was assigned."""
+        """The lines of a directive with file names and line numbers for errors; empty if the value was assigned."""
         return list(self._given.get(name, []))
 
     def located(self, problem: ConfigError) -> ConfigError:

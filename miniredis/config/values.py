@@ -92,7 +92,7 @@ class Kind(ABC):
         return [[self.render(value)]]
 
     def lines_to_write(self, value: object, default: object, standing: list[list[bytes]]) -> list[list[bytes]]:
-        """The same, but lines that only repeat `default` may be omitted unless they are in `standing`."""
+        """The lines for a file; those that only repeat `default` may be omitted unless they are in `standing`."""
         return self.lines(value)
 
     @abstractmethod

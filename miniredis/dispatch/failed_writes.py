@@ -1,6 +1,6 @@
 """Keeps the log and the replicas equal to memory after a command has failed halfway.
 
-Nobody knows how much of such a command was done, and running it again elsewhere would fail too.  So what is replayed is
+How much of such a command was done is unknown, and running it elsewhere would fail too.  So what is replayed is
 the present state of its keys: RESTORE for each, or DEL.  If the keys do not describe all that it may have changed, the
 log is rewritten and the replicas synchronise again.
 """

@@ -145,7 +145,7 @@ class SessionPort:
 
 
 class UnixSessionPort(SessionPort):
-    """The same for a Unix socket, which it gets by `adopt`."""
+    """Accepts connections on a Unix socket, which it gets by `adopt`."""
 
     def _take(self, accepted: socket.socket, address: Any) -> None:
         accepted.setblocking(False)  # noqa: FBT003

@@ -88,7 +88,7 @@ class MemoryClient(Port):
             self.notify()
 
     def notify(self) -> None:
-        """Tell whoever waits for this connection to look at it again."""
+        """Wake the code that waits for this connection."""
         if self.on_output is not None:
             self.on_output()
 

@@ -191,7 +191,7 @@ class AccessControl(Rule):
         )
 
     def admit_keys(self, session: Session, argv: list[bytes], keys: list[bytes], access: int) -> bool:
-        """The same, but a denial is logged."""
+        """As `allows_keys`, but a denial is logged."""
         if self.allows_keys(session, argv, keys, access):
             return True
         denied = next((key for key in keys if not self.allows_keys(session, argv, [key], access)), b"".join(keys[:1]))

@@ -199,7 +199,7 @@ def load(series: SeriesData, items: ItemReader, encoding: int) -> None:
         items.unsigned()
     policy = items.unsigned() if encoding >= KNOWS_POLICY else 0
     if policy >= len(POLICIES) or series.retention_ms >= HALF:
-        raise FormatError("a time series has options that nobody knows")
+        raise FormatError("a time series has unknown options")
     series.policy = POLICIES[policy]
     series.source = items.string() if encoding >= KNOWS_CHUNKS and items.unsigned() else b""
     if encoding >= KNOWS_IGNORE:
@@ -225,7 +225,7 @@ def _load_rule(items: ItemReader, encoding: int) -> Rule:
     align_ms = items.unsigned() if encoding >= KNOWS_ALIGNMENT else 0
     number, open_ms = items.unsigned(), items.unsigned()
     if not 1 <= number <= len(NAMES) or not 1 <= bucket_ms < HALF or align_ms >= HALF:
-        raise FormatError("a rule of a time series that nobody knows")
+        raise FormatError("an unknown rule of a time series")
     name = NAMES[number - 1]
     # Skip the saved state of the bucket, which is computed from the samples instead.
     for kind in _state_of(name, encoding):
@@ -299,14 +299,14 @@ def load_released(series: SeriesData, items: ItemReader) -> None:
     for _ in range(items.count(4)):
         target, aggregate, bucket_ms, align_ms = items.string(), items.string(), items.unsigned(), items.number()
         if aggregate not in NAMES or bucket_ms < 1 or align_ms < 0:
-            raise FormatError("a rule of a time series that nobody knows")
+            raise FormatError("an unknown rule of a time series")
         series.rules.append(Rule(target, aggregate, bucket_ms, align_ms))
     samples = Samples(array("q", items.string()), array("d", items.string()))
     if IS_BIG_ENDIAN:
         samples.times.byteswap()
         samples.values.byteswap()
     if series.policy not in POLICIES:
-        raise FormatError("a policy of a time series that nobody knows")
+        raise FormatError("an unknown policy of a time series")
     _complete(series, samples)
     for rule in series.rules:
         rule.open_ms = rule.bucket_of(series.last_ms()) if samples.times else -1

@@ -55,7 +55,7 @@ def find_index(ctx: Context, argv: list[bytes], name: bytes) -> Entry | None:
 
 
 def find_alias(ctx: Context, argv: list[bytes], alias: bytes) -> Entry | None:
-    """The same for an alias only, even if an index has that name."""
+    """The index that has this alias, even if an index has that name."""
     entry = catalog_of(ctx).aliases.get(alias)
     if entry is not None:
         demand_access(ctx, argv, entry.definition)
