@@ -49,7 +49,7 @@ class ModuleAux:
         raise AssertionError("a subclass must define ModuleAux.load")
 
     def load_from(self, server_version: bytes, encoding: int, items: list[tuple[int, object]]) -> object:
-        """As `load`, with the field redis-ver of the file, for data whose meaning depends on the server that wrote it."""
+        """As `load`, with the file's redis-ver, for data whose meaning depends on the server that wrote it."""
         return self.load(encoding, items)
 
     def replace(self, loaded: list[object]) -> None:
