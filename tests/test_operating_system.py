@@ -54,6 +54,11 @@ def test_resident_memory_is_read_from_the_task_info_of_macos(monkeypatch: pytest
     assert operating_system.resident_bytes() == 12_345
 
 
+def test_resident_memory_is_the_peak_on_systems_without_proc(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(operating_system.resources, "MEMORY_FIGURES", "/proc/self/missing")
+    assert operating_system.resident_bytes() > 1 << 20
+
+
 def test_a_keepalive_time_that_the_kernel_refuses_does_not_end_the_connection() -> None:
     with socket.socket() as client:
         operating_system.tune_client_socket(client, 86_400)

@@ -28,8 +28,18 @@ _proc_pidinfo: Final = c_function("proc_pidinfo")
 #: From proc_info.h of macOS: the request for a struct proc_taskinfo, and that struct with only pti_resident_size named.
 PROC_PIDTASKINFO: Final = 4
 TASK_INFO: Final = struct.Struct("8xQ80x")
+MEMORY_FIGURES: Final = "/proc/self/statm"
 SCHEDULER_FIGURES: Final = "/proc/thread-self/schedstat"
 _HAS_SCHEDULER_FIGURES: Final = os.path.exists(SCHEDULER_FIGURES)
+
+
+def _second_number(path: str) -> int:
+    """The second number in a short file of /proc.  It is read often, and a file object costs as much as the reading."""
+    descriptor = os.open(path, os.O_RDONLY)
+    try:
+        return int(os.read(descriptor, 256).split()[1])
+    finally:
+        os.close(descriptor)
 
 
 def resident_bytes() -> int:
@@ -45,10 +55,11 @@ def resident_bytes() -> int:
             size = _proc_pidinfo(os.getpid(), PROC_PIDTASKINFO, ctypes.c_uint64(0), found, TASK_INFO.size)
             if size == TASK_INFO.size:
                 return int(TASK_INFO.unpack(found.raw)[0])
-        with suppress(FileNotFoundError, PermissionError), open("/proc/self/statm", "rb", buffering=0) as file:
-            return int(file.read(256).split()[1]) * mmap.PAGESIZE
-        peak = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
-        return peak if sys.platform == "darwin" else peak * 1024
+        try:
+            return _second_number(MEMORY_FIGURES) * mmap.PAGESIZE
+        except (FileNotFoundError, PermissionError):
+            peak = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
+            return peak if sys.platform == "darwin" else peak * 1024
 
 
 def private_bytes() -> int:
@@ -87,8 +98,7 @@ def queued_ns() -> int:
     """How long the calling thread has waited for a processor; 0 on systems other than Linux.  Raises `OSError`."""
     if not _HAS_SCHEDULER_FIGURES:
         return 0
-    with open(SCHEDULER_FIGURES, "rb") as file:
-        return int(file.read().split()[1])
+    return _second_number(SCHEDULER_FIGURES)
 
 
 def file_limits() -> tuple[int, int]:
