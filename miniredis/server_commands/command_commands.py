@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import Final
 
 from miniredis.commands.context import Context
@@ -9,10 +10,11 @@ from miniredis.commands.declaration import FLAG_BITS, NO_MANDATORY_KEYS, Command
 from miniredis.commands.key_specs import INDEX, KEYNUM, KEYWORD, RANGE, KeySpec
 from miniredis.commands.syntax import Argument, parse_syntax
 from miniredis.dispatch.contexts import engine_of
-from miniredis.dispatch.registry import with_subcommands
+from miniredis.dispatch.registry import CommandTable, with_subcommands
+from miniredis.resp.encoder import encode_reply
 from miniredis.resp.errors import ReplyError, error, syntax_error
 from miniredis.resp.glob import Glob
-from miniredis.resp.replies import MapReply, SetReply, Status
+from miniredis.resp.replies import MapReply, Preencoded, SetReply, Status
 
 group = CommandGroup("server")
 
@@ -112,8 +114,42 @@ def document_argument(argument: Argument) -> object:
     return MapReply(flat)
 
 
+Describe = Callable[[Command], object]
+
+
+class EncodedDescriptions:
+    """The descriptions that clients have asked for, encoded.
+
+    Cluster clients send COMMAND when they connect, and redis-cli sends COMMAND DOCS.  Describing all commands takes
+    many milliseconds, and a command does not change while it is in the table.
+    """
+
+    def __init__(self, table: CommandTable) -> None:
+        self._known: dict[tuple[Describe, Command, int], Preencoded] = {}
+        table.on_removal.append(self._known.clear)  # or the code of unloaded modules would stay in memory
+
+    def of(self, command: Command, describe: Describe, resp: int) -> Preencoded:
+        key = (describe, command, resp)
+        found = self._known.get(key)
+        if found is None:
+            found = self._known[key] = Preencoded(encode_reply(describe(command), resp))
+        return found
+
+
+def _description(ctx: Context, command: Command, describe: Describe) -> object:
+    """The result of `describe`, encoded already if it goes straight to a client."""
+    if not ctx.may_block:
+        return describe(command)
+    engine = engine_of(ctx)
+    descriptions = engine.parts.find(EncodedDescriptions)
+    if descriptions is None:
+        descriptions = EncodedDescriptions(engine.commands)
+        engine.parts.add(descriptions)
+    return descriptions.of(command, describe, ctx.resp)
+
+
 def command_(ctx: Context, argv: list[bytes]) -> object:
-    return [describe_command(command) for command in engine_of(ctx).commands.every()]
+    return [_description(ctx, command, describe_command) for command in engine_of(ctx).commands.every()]
 
 
 group.container(
@@ -150,7 +186,7 @@ def command_info(ctx: Context, argv: list[bytes]) -> object:
     found: list[object] = []
     for name in argv[2:]:
         command = engine_of(ctx).commands.find_by_full_name(name)
-        found.append(None if command is None else describe_command(command))
+        found.append(None if command is None else _description(ctx, command, describe_command))
     return found
 
 
@@ -172,7 +208,7 @@ def command_docs(ctx: Context, argv: list[bytes]) -> object:
         chosen = [command for name in argv[2:] if (command := table.find_by_full_name(name)) is not None]
     flat: list[object] = []
     for command in chosen:
-        flat += [command.full_name, document_command(command)]
+        flat += [command.full_name, _description(ctx, command, document_command)]
     return MapReply(flat)
 
 
