@@ -170,9 +170,8 @@ SNAPSHOTS: Final = Group(
             "forkless-policy",
             Choice([b"prefer-fork", b"require-fork", b"prefer-forkless"]),
             "prefer-fork",
-            "Whether a forked child writes snapshots, or the server itself, in slices.  prefer-fork: a child unless "
-            "memory is short or the fork fails; require-fork: then the snapshot fails.  A server never forks on "
-            "Windows, or in an application with other threads.",
+            "Whether a forked child writes snapshots, or the server itself, in slices; prefer-fork does the latter if"
+            " it cannot fork.",
             "valkey recent",
         ),
         Directive(

@@ -22,6 +22,7 @@ from miniredis.config.config import Config
 from miniredis.dispatch.acl.acl import AccessControl
 from miniredis.dispatch.admission import admit, admit_queued
 from miniredis.dispatch.clients.client_limits import ClientLimits
+from miniredis.dispatch.clients.exec_conditions import has_conditions
 from miniredis.dispatch.clients.pause import Pause
 from miniredis.dispatch.clients.pubsub import KeyspaceNotifications, PubSub
 from miniredis.dispatch.clients.session import REPLY_ON, REPLY_SKIP, QueuedCommand, Session
@@ -303,7 +304,7 @@ class Engine(Replying):
                 if command is None:
                     return Preencoded(b"")
             count = len(argv)
-            if count < command.min_arguments or count > command.max_arguments:
+            if (count < command.min_arguments or count > command.max_arguments) and not has_conditions(command, argv):
                 raise wrong_number_of_arguments(command.name_in_errors)
             gates = self.gates | session.gates
             # Usually a cluster node has only this gate set and owns the key's slot: then no other check is needed.

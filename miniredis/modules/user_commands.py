@@ -245,9 +245,9 @@ class AsyncCall:
         if self._awaited is not None:  # only a disconnect schedules a step before the Deferred has fired
             return cannot_wait()
         try:
-            for gate in (GATE_ACL, GATE_CLUSTER):
+            for gate, rule in ((GATE_ACL, engine.acl_rule), (GATE_CLUSTER, engine.slot_rule)):
                 if (engine.gates | session.gates) & gate:
-                    engine.rules[gate].apply(session, self._command, self._argv)
+                    rule.apply(session, self._command, self._argv)
             refuse_by_state(engine, session, self._command, self._argv)
         except ReplyError as refusal:
             return refusal

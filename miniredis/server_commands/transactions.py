@@ -8,7 +8,7 @@ from miniredis.commands.key_specs import READ, TEST_KEYS
 from miniredis.dispatch.clients.exec_conditions import condition_keys, holds, parse_conditions
 from miniredis.dispatch.contexts import engine_of, session_of
 from miniredis.dispatch.gates import GATE_MULTI
-from miniredis.resp.errors import ReplyError, transaction_refused, wrong_number_of_arguments
+from miniredis.resp.errors import ReplyError, transaction_refused
 from miniredis.resp.replies import NULL_ARRAY, OK
 
 group = CommandGroup("transactions")
@@ -46,6 +46,7 @@ def discard(ctx: Context, argv: list[bytes]) -> object:
 
 @group.command(
     "EXEC",
+    arity=1,  # as in Redis; the engine lets valid conditions pass
     flags="noscript loading stale skip_slowlog",
     since="1.2.0",
     complexity="Depends on commands in the transaction",
@@ -56,10 +57,6 @@ def discard(ctx: Context, argv: list[bytes]) -> object:
 def execute(ctx: Context, argv: list[bytes]) -> object:
     session = session_of(ctx)
     engine = engine_of(ctx)
-    if len(argv) > 1 and parse_conditions(argv) is None:
-        session.end_queue()
-        engine.unwatch(session)
-        raise transaction_refused(wrong_number_of_arguments(b"exec"))  # as in Redis, where EXEC has no arguments
     if not session.gates & GATE_MULTI:
         raise ReplyError(b"ERR EXEC without MULTI")
     queued = session.queued

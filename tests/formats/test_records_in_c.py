@@ -112,7 +112,7 @@ def test_records_contain_idle_times_and_frequencies(native: ModuleType, counts: 
             log.created(key)
             if counts:
                 log.set_frequency(key, number)
-            native.shard_set([used], 48, key, log._records.get(key))
+            native.shard_set([used], 48, key, log.records.get(key))
     clock.now_ms = 10_000_000 + 3 * 90_000 + 1
     writer = RdbWriter(build_registry(EncodingLimits()), compress=False)
     writer.take()

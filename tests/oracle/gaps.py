@@ -126,6 +126,7 @@ WITHOUT_EFFECT: Final[dict[str, str]] = {
         " active-defrag-cycle-min active-defrag-cycle-max active-defrag-cycle-us active-defrag-max-scan-fields"
         " jemalloc-bg-thread disable-thp"
     ),
+    "Snapshots without a fork need no preparation.": "forkless-infrastructure-enabled",
     "Tables always grow in small steps, and Python chooses the seed.": "activerehashing hash-seed",
     "Arrays choose the encoding of their blocks themselves.": "array-slice-size array-sparse-kmax array-sparse-kmin",
     "Bitmaps are strings; compressed ones of Redis 8.12 are loaded as such.": "bitmap-default-roaring",

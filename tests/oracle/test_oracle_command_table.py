@@ -41,7 +41,6 @@ DECLARED_OTHERWISE: dict[str, str] = {
     "Redis's module names none; with them rules like +@read mean these commands as well": (
         "categories: vadd vcard vdim vemb vgetattr vinfo vismember vlinks vrandmember vrange vrem vsetattr vsim"
     ),
-    "it takes conditions, as in Valkey 9.2": "arity: exec",
     "NO ONE, and the debugger's words, are arguments too": "arity: cluster|replicate script|debug",
 }
 

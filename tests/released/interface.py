@@ -19,6 +19,8 @@ MODULES = (
     "miniredis.server.endpoint",
     "miniredis.testing",
 )
+#: Names that a documented module offers although another one defines them.
+IMPORTED_THERE = {"miniredis.app.service.ListenFailed"}
 
 
 def describe(own_only: bool = False) -> dict[str, list[str] | None]:
@@ -38,7 +40,8 @@ def describe(own_only: bool = False) -> dict[str, list[str] | None]:
         names = getattr(module, "__all__", None) or [
             name
             for name, value in vars(module).items()
-            if getattr(value, "__module__", module_name) == module_name and not inspect.ismodule(value)
+            if (getattr(value, "__module__", module_name) == module_name and not inspect.ismodule(value))
+            or f"{module_name}.{name}" in IMPORTED_THERE
         ]
         for name in sorted(names):
             if not name.startswith("_"):

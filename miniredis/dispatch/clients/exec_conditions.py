@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Final, NamedTuple
 
 from miniredis.commands.context import Context
+from miniredis.commands.declaration import Command
 from miniredis.commands.lookup import read_string
 
 _LENGTHS: Final = {b"IFEQ": 3, b"IFNE": 3, b"NX": 2, b"XX": 2}
@@ -28,6 +29,11 @@ def parse_conditions(argv: list[bytes]) -> list[Condition] | None:
         conditions.append(Condition(word, argv[at + 1], argv[end - 1]))
         at = end
     return conditions
+
+
+def has_conditions(command: Command, argv: list[bytes]) -> bool:
+    """Whether this is an EXEC with valid conditions; other arguments are too many, as in Redis."""
+    return command.full_name == b"exec" and parse_conditions(argv) is not None
 
 
 def condition_keys(argv: list[bytes]) -> list[bytes]:

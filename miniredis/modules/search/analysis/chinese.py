@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable
+from importlib import import_module
 from typing import Final
 
 CHINESE: Final = b"chinese"
@@ -33,7 +34,7 @@ class Segmenter:
         self._cut_finely: Callable[[str, bool], list[str]] = _characters
         self.has_library = False
         try:
-            import rjieba
+            rjieba = import_module("rjieba")
         except ImportError:
             return
         self._cut = rjieba.cut

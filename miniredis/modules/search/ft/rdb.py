@@ -311,7 +311,9 @@ class SavedIndexes(ModuleAux):
             try:
                 found.append(load_index(reader, name, encoding, is_own))
             except (FormatError, ReplyError) as problem:
-                reason = problem.message.decode("utf-8", "replace") if isinstance(problem, ReplyError) else problem
+                reason = problem.message.decode("utf-8", "replace") if isinstance(problem, ReplyError) else str(problem)
+                if reason.startswith("SEARCH_"):  # the code is for clients
+                    reason = reason.partition(" ")[2]
                 raise FormatError(f"the index {name.decode('utf-8', 'replace')!r} cannot be loaded: {reason}") from None
         if reader.left():
             raise FormatError("there is more than the definitions of indexes")
