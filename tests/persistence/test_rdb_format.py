@@ -29,7 +29,7 @@ def test_rdb_format_selects_the_version_of_written_files(start: Start, tmp_path:
     server.wait_for_child()
     path = tmp_path / ("appendonlydir/appendonly.aof.1.base.rdb" if "AOF" in command else "dump.rdb")
     version = FORMS[form.encode()] or 10
-    assert path.read_bytes()[:9] == (b"VALKEY080" if version == 80 else b"REDIS%04d" % version)
+    assert path.read_bytes()[:9] == (b"VALKEY%03d" % version if form.startswith("valkey-9") else b"REDIS%04d" % version)
     assert start(appendonly="yes" if "AOF" in command else "no").digest() == server.digest()
 
 

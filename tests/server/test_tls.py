@@ -14,7 +14,6 @@ import pytest
 from OpenSSL import SSL
 
 from miniredis.config.config import SetFailed
-from miniredis.server import tls_context
 from miniredis.server.tls_port import HANDSHAKE_SECONDS
 from server.tls_edge import Client, Edge, make_files, trusting
 
@@ -536,6 +535,6 @@ def test_only_groups_of_tls_groups_are_accepted(start: Start, files: Path) -> No
 
 def test_tls_groups_needs_a_library_that_can_set_them(start: Start, monkeypatch: pytest.MonkeyPatch) -> None:
     edge = start()
-    monkeypatch.setattr(tls_context, "openssl", object())
+    monkeypatch.setattr("OpenSSL._util.lib", object())
     with pytest.raises(SetFailed, match="the installed version of cryptography cannot set groups"):
         edge.set(("tls-groups", "X25519"))

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 from enum import Enum
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
-from miniredis.cluster.local_node import LocalNode
 from miniredis.cluster.protocol.ranges import Ranges, format_range, slots_in
 from miniredis.config.config import Config
 from miniredis.resp.replies import MapReply
+
+if TYPE_CHECKING:
+    from miniredis.cluster.local_node import LocalNode
 
 #: The timeout for a reply of the other node.
 ANSWER_S: Final = 10.0
