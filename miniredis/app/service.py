@@ -103,6 +103,7 @@ class MiniRedisService(Service):
         self.replication = ReplicationService(
             self.engine, reactor, self._start_child, may_fork, available_bytes, writers
         )
+        self.replication.replication.history.random = SystemRandom()  # servers of tests share their seed
         self.upkeep.rounds.append(self.replication.tick)
         full_syncs = self.replication.replication.primary.full_syncs
         self.upkeep.has_child = lambda: self.persistence.persistence.has_child() or full_syncs.is_making()

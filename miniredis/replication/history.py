@@ -26,7 +26,9 @@ class History:
 
     def __init__(self, engine: Engine) -> None:
         self.engine: Engine = engine
-        self.id: bytes = new_id(engine.random)
+        #: The source of IDs.  Servers that can meet must not draw the same ones, or they would skip a full sync.
+        self.random: Random = engine.random
+        self.id: bytes = new_id(self.random)
         self.second_id: bytes = NO_ID
         #: The second ID is valid up to this offset, inclusive; -1 without a second ID.
         self.second_until: int = -1
@@ -52,14 +54,14 @@ class History:
 
     def begin_new(self) -> None:
         """Start a new history without a shared past."""
-        self.id = new_id(self.engine.random)
+        self.id = new_id(self.random)
         self.forget_second()
 
     def part(self) -> None:
         """Start a history of our own at this offset; the old ID stays valid up to here."""
         self.second_id = self.id
         self.second_until = self.offset()
-        self.id = new_id(self.engine.random)
+        self.id = new_id(self.random)
 
     def rename(self, replication_id: bytes) -> None:
         """Adopt the primary's new ID for our history; the old ID stays valid up to here."""

@@ -282,6 +282,18 @@ def test_failover_waits_until_a_new_replica_has_all_data(start: Start):
     assert plain_client(replica).role()[0] == b"master"
 
 
+def test_a_replica_gets_the_data_of_a_new_primary_with_the_same_seed(start: Start):
+    first, second = start(), start()
+    replica, other = start(replicaof=["127.0.0.1", first.port]), start(replicaof=["127.0.0.1", second.port])
+    for primary, its_replica, value in ((first, replica, "1"), (second, other, "2")):
+        wait_for(lambda: plain_client(its_replica).info("replication")["master_link_status"] == "up")  # noqa: B023
+        assert plain_client(primary).pipeline(transaction=False).set("key", value).wait(1, 0).execute() == [True, 1]
+    moved = plain_client(replica)
+    moved.replicaof("127.0.0.1", second.port)
+    wait_for(lambda: moved.info("replication")["master_link_status"] == "up")
+    assert moved.get("key") == b"2"
+
+
 def wait_for(holds: Callable[[], bool]) -> None:
     """Repeat until the condition holds."""
     end = time.monotonic() + 30

@@ -104,7 +104,7 @@ class RunningQuery:
 
     def _next(self) -> None:
         platform = self.engine.platform
-        platform.map_growing_memory(True)
+        platform.map_growing_memory(True)  # noqa: FBT003 (in C, without keywords)
         try:
             if not run_slice(self):
                 # Left alone, the collector would examine the objects of many slices at once, for tens of milliseconds.
@@ -118,7 +118,7 @@ class RunningQuery:
             self.engine.log_failure("a search failed", defect)
             reply = internal_error()
         finally:
-            platform.map_growing_memory(False)
+            platform.map_growing_memory(False)  # noqa: FBT003
         free_in_slices(self.engine, [self.steps, self.query])
         self.steps = iter(())
         self.query = SlicedQuery()
