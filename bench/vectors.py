@@ -16,7 +16,7 @@ from pathlib import Path
 
 from clients import Client, Watch
 from figures import write_figures
-from servers import Server, grid, running_pair
+from servers import Server, grid, running_all
 
 from miniredis.datatypes.vectors.vector_index import FlatIndex
 
@@ -37,7 +37,7 @@ def made_up_vectors(count: int, dimension: int) -> Iterator[bytes]:
         yield array("f", [x + a * y + b * z + rest for x, y, z, rest in parts]).tobytes()
 
 
-def measure(servers: tuple[Server, Server], count: int, dimension: int, searches: int) -> list[list[str]]:
+def measure(servers: list[Server], count: int, dimension: int, searches: int) -> list[list[str]]:
     vectors = list(made_up_vectors(count + searches, dimension))
     queries = vectors[count:]
     truth = FlatIndex(dimension, b"COSINE", b"f32")
@@ -101,7 +101,7 @@ def main() -> None:
     parser.add_argument("--searches", type=int, default=1000)
     parser.add_argument("--write", type=Path, help="folder of the documentation, whose search.rst gets the table")
     arguments = parser.parse_args()
-    with running_pair(arguments.server, arguments.peer) as servers:
+    with running_all({"miniredis": arguments.server, "Redis": arguments.peer}) as servers:
         rows = measure(servers, arguments.vectors, arguments.dimension, arguments.searches)
     print(f"{arguments.vectors} vectors of {arguments.dimension} numbers\n")
     table = grid(["figure", "miniredis", "Redis 8", "ratio"], rows)
