@@ -46,6 +46,8 @@ class Code(Enum):
     TIMEOUT = b"TIMEOUT"
     VALUE_BAD = b"VALUE_BAD"
     VALUE_NOT_FOUND = b"VALUE_NOT_FOUND"
+    VECTOR_NOT_ALLOWED = b"VECTOR_NOT_ALLOWED"
+    WEIGHT_NOT_ALLOWED = b"WEIGHT_NOT_ALLOWED"
 
 
 #: The text of a timeout, as an error or a warning.
@@ -56,6 +58,14 @@ TOO_MANY_EXPANSIONS: Final = b"Max prefix expansions limit was reached"
 
 def search_error(code: Code, text: bytes) -> ReplyError:
     return ReplyError(b"SEARCH_%s %s" % (code.value, text))
+
+
+def has_code(refusal: ReplyError, code: Code) -> bool:
+    return refusal.message.startswith(b"SEARCH_%s " % code.value)
+
+
+def parameter_not_found(name: bytes) -> ReplyError:
+    return search_error(Code.PARAM_NOT_FOUND, b"No such parameter `" + name + b"`")
 
 
 def index_not_found(name: bytes, words: bytes = b"") -> ReplyError:

@@ -27,6 +27,8 @@ class Options:
         #: Set while the query runs, if an affix or a pattern matches more terms than that.
         self.has_more_expansions = False
         self.tanh_factor: int = 4
+        #: Whether a matching tag adds to the score; in FT.HYBRID it does not.
+        self.scores_tags = True
 
     def limited(self, terms: list[bytes]) -> list[bytes]:
         """The terms that an affix or a pattern may expand to."""

@@ -301,6 +301,7 @@ class Planner:
         postings = tags.present(tag)
         if postings is None:
             return None
+        weight = weight if self.options.scores_tags else 0.0
         return TermIterator(tag, postings, ALL_FIELDS, weight, self._documents, self.budget)
 
     # -- positions, vectors and keys

@@ -189,7 +189,7 @@ def parse_option(request: SearchRequest, words: ArgumentReader) -> None:
     elif option == b"SCORER":
         name = words.argument(b"SCORER")
         if name not in SCORERS:
-            raise search_error(Code.PARSE_ARGS, b"No such scorer " + name)
+            raise search_error(Code.QUERY_BAD, b"No such scorer " + name)
         request.scorer = SCORERS[name]
     elif option == b"PAYLOAD":
         request.payload = words.argument(b"PAYLOAD")

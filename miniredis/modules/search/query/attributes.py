@@ -6,7 +6,7 @@ from typing import Final
 
 from miniredis.modules.search.base.ast import GeoRadius, Node, VectorQuery
 from miniredis.modules.search.base.errors import Code, search_error
-from miniredis.modules.search.base.schema import Field
+from miniredis.modules.search.base.schema import Field, VectorOptions
 from miniredis.resp.errors import ReplyError
 
 #: The length of each unit in metres.
@@ -68,8 +68,7 @@ def set_vector_option(node: VectorQuery, name: bytes, value: bytes) -> None:
             if node.epsilon <= 0:
                 raise ValueError
         elif upper == b"SHARD_K_RATIO":
-            if not 0 < float(value) <= 1:
-                raise ValueError
+            demand_shard_ratio(value)
         elif upper == b"HYBRID_POLICY":
             if value.upper() not in (b"BATCHES", b"ADHOC_BF"):
                 raise search_error(
@@ -83,6 +82,27 @@ def set_vector_option(node: VectorQuery, name: bytes, value: bytes) -> None:
             Code.VALUE_BAD, b"Error parsing vector similarity parameters: Invalid value was given"
         ) from None
     node.options.append((name, value))
+
+
+def demand_vector_size(vector: bytes, spec: VectorOptions) -> None:
+    """Raise an error reply if the vector of a query does not fit its field."""
+    if len(vector) != spec.vector_bytes():
+        raise search_error(
+            Code.QUERY_BAD,
+            b"Error parsing vector similarity query: query vector blob size (%d) does not match index's "
+            b"expected size (%d)." % (len(vector), spec.vector_bytes()),
+        )
+
+
+def demand_shard_ratio(value: bytes) -> None:
+    """Raise an error reply for an invalid SHARD_K_RATIO.  It has no effect: each shard returns all K nearest."""
+    try:
+        ratio = float(value)
+    except ValueError:
+        raise search_error(Code.QUERY_BAD, b"Invalid shard k ratio value '" + value + b"'") from None
+    if not 0 < ratio <= 1:
+        text = b"Invalid shard k ratio value: Shard k ratio must be greater than 0 and at most 1 (got %g)" % ratio
+        raise search_error(Code.QUERY_BAD, text)
 
 
 def check_vector_options(node: VectorQuery, field: Field) -> None:

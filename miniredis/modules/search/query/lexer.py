@@ -8,7 +8,7 @@ from typing import Final
 
 from mypy_extensions import i64
 
-from miniredis.modules.search.base.errors import Code, search_error
+from miniredis.modules.search.base.errors import Code, parameter_not_found, search_error
 from miniredis.modules.search.base.long_work import Steps
 from miniredis.resp.errors import ReplyError
 from miniredis.resp.numbers import INT64_MAX
@@ -261,7 +261,7 @@ class TokenReader:
     def parameter(self, name: bytes) -> bytes:
         value = self.parameters.get(name)
         if value is None:
-            raise search_error(Code.PARAM_NOT_FOUND, b"No such parameter `" + name + b"`")
+            raise parameter_not_found(name)
         return value
 
     def count(self) -> int:

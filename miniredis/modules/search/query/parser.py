@@ -39,7 +39,12 @@ from miniredis.modules.search.base.errors import Code, search_error
 from miniredis.modules.search.base.long_work import Steps, run_to_end
 from miniredis.modules.search.base.schema import Definition, FieldType
 from miniredis.modules.search.index.geoshape import RELATIONS
-from miniredis.modules.search.query.attributes import apply_attribute, checked_circle, set_vector_option
+from miniredis.modules.search.query.attributes import (
+    apply_attribute,
+    checked_circle,
+    demand_vector_size,
+    set_vector_option,
+)
 from miniredis.modules.search.query.lexer import TokenKind, TokenReader, unescape
 
 #: The limit for nesting, in calls: Python allows 1,000.  A parenthesis takes three calls, a sign or a field four.
@@ -435,13 +440,7 @@ class QueryParser(TokenReader):
         vector = self.parameter(token.text)
         field = self.definition.field(name)
         if field is not None and field.kind is FieldType.VECTOR and field.vector is not None:
-            expected = field.vector.vector_bytes()
-            if len(vector) != expected:
-                raise search_error(
-                    Code.QUERY_BAD,
-                    b"Error parsing vector similarity query: query vector blob size (%d) does not match index's "
-                    b"expected size (%d)." % (len(vector), expected),
-                )
+            demand_vector_size(vector, field.vector)
         return VectorQuery(name, token.text, vector)
 
     def _nearest(self, filtered: Node | None) -> Node:

@@ -219,6 +219,10 @@ def test_a_cursor_reads_all_shards(searching: SearchingCluster) -> None:
         "RANGE 2 RADIUS 500 COMBINE LINEAR 4 ALPHA 0 BETA 1 LIMIT 2 5 LOAD 1 @__key",
         "KNN 2 K 6 FILTER @tag:{a1} GROUPBY 1 @m REDUCE COUNT 0 AS c SORTBY 2 @m ASC",
         "KNN 2 K 6 LOAD * NOSORT",
+        "KNN 2 K 30 COMBINE RRF 2 WINDOW 8 LOAD 2 @m @__score FILTER @m>1 LIMIT 0 3 TIMEOUT 900",
+        "KNN 2 K 6 LIMIT 0 20 APPLY upper(@t) AS loud LOAD 1 @t COMBINE RRF 0 YIELD_SCORE_AS both",
+        "KNN 2 K 6 GROUPBY 1 @m REDUCE COUNT_DISTINCT 1 @__key AS c FILTER @c>1 SORTBY 1 @m",
+        "KNN 2 K 1 YIELD_SCORE_AS near APPLY @near*2 AS twice",
     ],
 )
 def test_a_hybrid_search_combines_the_results_of_all_shards(searching: SearchingCluster, options: str) -> None:
@@ -226,6 +230,15 @@ def test_a_hybrid_search_combines_the_results_of_all_shards(searching: Searching
     command = [*words.encode().split(), pack("2f", 20, 0)]
     replies = [reply.split(b"execution_time")[0] for reply in (searching.ask(*command), searching.expected(*command))]
     assert replies[0] == replies[1]
+
+
+def test_a_hybrid_search_has_the_warnings_of_all_shards_once(searching: SearchingCluster) -> None:
+    for node in searching.nodes:
+        node.call("CONFIG", "SET", "search-max-prefix-expansions", 1)
+    reply = searching.ask(*b"FT.HYBRID i SEARCH w'w?' VSIM @v $q PARAMS 2 q".split(), pack("2f", 20, 0))
+    for node in searching.nodes:
+        node.call("CONFIG", "SET", "search-max-prefix-expansions", 200)
+    assert b"+warnings\r\n*1\r\n+Max prefix expansions limit was reached (SEARCH)\r\n" in reply
 
 
 def test_ft_profile_shows_all_shards(searching: SearchingCluster) -> None:

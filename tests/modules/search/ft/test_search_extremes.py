@@ -173,10 +173,16 @@ def test_sizes_of_a_vector_field_are_checked_before_the_index_is_changed(text: s
     assert (b"VECTOR" in call(client, "FT.INFO i")) == (reply == b"+OK")
 
 
-@pytest.mark.parametrize("option", ["RANGE 2 RADIUS nan", "COMBINE RRF 2 CONSTANT -1"])
-def test_ft_hybrid_refuses_numbers_that_cannot_rank(option: str) -> None:
+@pytest.mark.parametrize(
+    ("option", "refusal"),
+    [
+        ("RANGE 2 RADIUS nan", b"-SEARCH_SYNTAX Invalid RADIUS value\r\n"),
+        ("COMBINE RRF 2 CONSTANT -1", b"-SEARCH_PARSE_ARGS CONSTANT: Value below minimum\r\n"),
+    ],
+)
+def test_ft_hybrid_refuses_numbers_that_cannot_rank(option: str, refusal: bytes) -> None:
     reply = call(Tried().client, f"FT.HYBRID pub SEARCH hello VSIM @h $q {option} PARAMS 2 q abcd")
-    assert reply == b"-SEARCH_PARSE_ARGS Invalid %s value\r\n" % option.split()[-2].encode()
+    assert reply == refusal
 
 
 def test_a_schema_with_an_invalid_json_path_is_refused() -> None:

@@ -8,13 +8,11 @@ from typing import Final
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.modules.search.aggregation.pipeline import Pipeline, RowSource
-from miniredis.modules.search.aggregation.steps import Group, Step
 from miniredis.modules.search.aggregation.wire_values import rows_to_wire
 from miniredis.modules.search.base.columns import Columns, Row
-from miniredis.modules.search.base.long_work import advance
+from miniredis.modules.search.base.errors import TIMED_OUT, Code, has_code, search_error
 from miniredis.modules.search.execution.fusion import BranchHit, FusedHit
-from miniredis.modules.search.ft.aggregate_plan import SCORE, Plan
-from miniredis.modules.search.ft.aggregate_request import GroupClause, LoadClause
+from miniredis.modules.search.ft.aggregate_plan import SCORE
 from miniredis.modules.search.ft.aggregating import ALL, Aggregation
 from miniredis.modules.search.ft.catalog import Catalog
 from miniredis.modules.search.ft.commands.hybrid_branches import (
@@ -24,6 +22,7 @@ from miniredis.modules.search.ft.commands.hybrid_branches import (
     LocalBranches,
 )
 from miniredis.modules.search.ft.commands.hybrid_explaining import explained_fusion
+from miniredis.modules.search.ft.commands.hybrid_plan import EXPLAINED, HybridPlan
 from miniredis.modules.search.ft.commands.hybrid_request import HybridRequest, parse_hybrid
 from miniredis.modules.search.ft.coordinator.search_merging import shared_options
 from miniredis.modules.search.ft.coordinator.shards import Shard, demand_waiting, shards_of
@@ -31,17 +30,18 @@ from miniredis.modules.search.ft.formatting import format_score
 from miniredis.modules.search.ft.index_access import catalog_of, readable_index
 from miniredis.modules.search.ft.indexer import Entry
 from miniredis.modules.search.ft.query_parsing import open_query
+from miniredis.modules.search.ft.request import demand_expandable
 from miniredis.modules.search.ft.result_cursors import OpenCursor
-from miniredis.modules.search.ft.row_loading import KEY, Load
+from miniredis.modules.search.ft.row_loading import KEY
 from miniredis.modules.search.ft.row_writing import Explained
 from miniredis.modules.search.ft.scheduler import QuerySteps, SlicedQuery, reply_in_slices
+from miniredis.resp.errors import ReplyError
 from miniredis.resp.replies import Double, MapReply, Status
 
 hybrids = CommandGroup("module")
 
-#: The number of results without a LIMIT.
-ROWS: Final = 10
-EXPLAINED: Final = b"score"
+#: What a warning from a step after the merge says about its origin.
+IN_STEPS: Final = b" (POST PROCESSING)"
 HYBRID_SYNTAX: Final = (
     "index SEARCH query [SCORER scorer] [YIELD_SCORE_AS yield_score_as] VSIM field vector "
     "[KNN count K k [EF_RUNTIME ef_runtime] [SHARD_K_RATIO shard_k_ratio] [YIELD_SCORE_AS yield_score_as] | "
@@ -85,85 +85,92 @@ class FusedRows(RowSource):
             (request.vector_name, None if vector is None else vector.score),
             (request.score_name or SCORE, fused.score),
         ):
-            if columns.has(name):
+            if value is not None and columns.has(name):
                 row[columns.place(name)] = value
         if request.explains_scores:
             row[columns.place(EXPLAINED)] = Explained(fused.score, explained_fusion(fused, request))
         return row
 
 
-def hybrid_plan(catalog: Catalog, entry: Entry, request: HybridRequest, random: Random) -> Plan:
-    """The steps after the merge, and their columns."""
-    is_plain = not any(isinstance(step, (LoadClause, GroupClause)) for step in request.steps)
-    names = [EXPLAINED] if request.explains_scores else []
-    if is_plain:
-        names.append(KEY)
-    names += [name for name in (request.text_name, request.vector_name) if name]
-    if request.has_cursor:
-        # With a cursor, clients read the results of each search; the only steps are those that load fields.
-        request.steps = [step for step in request.steps if isinstance(step, LoadClause)]
-    else:
-        names.append(request.score_name or SCORE)
-        order = request.order()
-        if order.count < 0:
-            order.count = ROWS
-    return Plan(catalog, entry.definition, request, names, random)
-
-
 class Hybrid(SlicedQuery):
     """One FT.HYBRID: runs both searches, merges them, and runs the steps."""
 
     def __init__(
-        self, catalog: Catalog, entry: Entry, ctx: Context, request: HybridRequest, branches: Branches
+        self, catalog: Catalog, entry: Entry, request: HybridRequest, branches: Branches, random: Random, resp: int
     ) -> None:
+        demand_expandable(request, entry.definition, resp)
         self._request = request
         self._catalog = catalog
         self._definition = entry.definition
         self._branches = branches
         self._clock_ns = catalog.engine.time.monotonic_ns
         self._began_ns = self._clock_ns()
-        self._plan = hybrid_plan(catalog, entry, request, ctx.server.random)
+        self._plan = HybridPlan(catalog, entry.definition, request, random)
+        if isinstance(branches, ClusterBranches):
+            loaded_by_shards = self._plan.loads()
+            self._plan.steps = [step for step in self._plan.steps if step not in loaded_by_shards]
         self._source = FusedRows(self._plan.columns, request, branches)
-        pipeline = Pipeline(self._source, self._steps())
-        columns = self._plan.last_columns
-        self._aggregation = Aggregation(pipeline, columns, ALL, request.fails_on_timeout, ctx.resp, wraps_rows=False)
-
-    def _steps(self) -> list[Step]:
-        """The steps to run here; without LOAD in a cluster, where shards have loaded the fields."""
-        steps = self._plan.steps
-        return steps if isinstance(self._branches, LocalBranches) else _without_loads(steps)
+        self._pipeline = Pipeline(self._source, self._plan.steps)
+        self._aggregation = Aggregation(
+            self._pipeline,
+            self._plan.last_columns,
+            ALL,
+            request.fails_on_timeout,
+            resp,
+            wraps_rows=False,
+            expands=request.expands,
+        )
+        self._is_merged = False
+        #: Why the steps ended early.
+        self._step_warning = b""
 
     def run(self) -> QuerySteps:
         request, branches = self._request, self._branches
         if branches.pending is not None:
             yield branches.pending
-        searching = branches.search()
-        while not self.is_late and advance(searching):
-            yield None
-        yield from request.fusion.fuse(branches.texts, branches.vectors, request.is_sorted, self._source.found)
-        if not request.has_cursor:
+        yield from branches.search()
+        if request.has_cursor:
+            return
+        yield from request.fusion.fuse(branches.texts, branches.vectors, self._plan.is_ranked, self._source.found)
+        self._is_merged = True
+        try:
             yield from self._aggregation.run()
+        except ReplyError as refusal:
+            # A row that only one search found lacks the other's score.  Redis reports that as a warning.
+            if not has_code(refusal, Code.VALUE_NOT_FOUND):
+                raise
+            self._step_warning = refusal.message
+        if self._pipeline.failure is not None:
+            self._step_warning = self._pipeline.failure.message
 
     def time_is_over(self) -> None:
-        self._aggregation.time_is_over()
-        self.is_late = True
+        """End the searches or the steps.  What the searches have found is still merged, and passes the steps."""
+        if self._request.fails_on_timeout:
+            raise search_error(Code.TIMEOUT, TIMED_OUT)
+        self.is_late = self._branches.is_late = True
+        if self._is_merged:
+            self._aggregation.time_is_over()
+            self._step_warning = TIMED_OUT
 
     def is_long(self) -> bool:
         return self._aggregation.is_long()
 
     def profile_counts(self) -> list[tuple[bytes, int]]:
-        return [(b"Hybrid Merger", self._source.taken), *self._aggregation.profile_counts()[1:]]
+        return [(b"Hybrid Merger", len(self._source.found)), *self._plan.profile_counts()]
 
     def reply(self) -> object:
-        warnings = self._aggregation.warnings + self._branches.warnings()
+        branches = self._branches
+        texts = [*branches.warnings, self._step_warning + IN_STEPS] if self._step_warning else branches.warnings
+        warnings = [Status(text.replace(b"\r", b" ").replace(b"\n", b" ")) for text in texts]
         if self._request.has_cursor:
-            cursors = [self._open_cursor(half) for half in (self._branches.texts, self._branches.vectors)]
+            cursors = [self._open_cursor(half) for half in (branches.texts, branches.vectors)]
             names = (Status(b"SEARCH"), Status(b"VSIM"))
             return MapReply([names[0], cursors[0], names[1], cursors[1], Status(b"warnings"), warnings])
+        total = self._plan.total(len(self._source.found), self._source.taken)
         milliseconds = Double(format_score((self._clock_ns() - self._began_ns) / 1e6))
         return MapReply(
             [
-                *(Status(b"total_results"), len(self._source.found), Status(b"results"), self._aggregation.rows),
+                *(Status(b"total_results"), total, Status(b"results"), self._aggregation.rows),
                 *(Status(b"warnings"), warnings, Status(b"execution_time"), milliseconds),
             ]
         )
@@ -178,13 +185,9 @@ class Hybrid(SlicedQuery):
             else:
                 fused.vector = found
             source.found.append(fused)
-        pipeline = Pipeline(source, self._steps())
-        return self._catalog.cursors.keep(OpenCursor(pipeline, self._plan.columns, self._definition, self._request))
-
-
-def _without_loads(steps: list[Step]) -> list[Step]:
-    """The steps without those that read documents."""
-    return [step for step in steps if not isinstance(step, Load)]
+        pipeline = Pipeline(source, self._plan.steps)
+        cursor = OpenCursor(pipeline, self._plan.last_columns, self._definition, self._request)
+        return self._catalog.cursors.keep(cursor)
 
 
 class ShardHybrid(SlicedQuery):
@@ -194,20 +197,16 @@ class ShardHybrid(SlicedQuery):
         self._branches = LocalBranches(entry, request, by_name=True)
         #: For each result: its key, whether it was found by text, its score, the explanation of that, and its row.
         self._results: list[object] = []
-        plan = hybrid_plan(catalog, entry, request, ctx.server.random)
+        plan = HybridPlan(catalog, entry.definition, request, ctx.server.random)
         self._columns = plan.columns
-        self._loads: list[Step] = []
-        for step in plan.steps:
-            if isinstance(step, Group):
-                break
-            if isinstance(step, Load):
-                self._loads.append(step)
+        self._loads = plan.loads()
+
+    def time_is_over(self) -> None:
+        self._branches.is_late = True
 
     def run(self) -> QuerySteps:
         branches = self._branches
-        searching = branches.search()
-        while not self.is_late and advance(searching):
-            yield None
+        yield from branches.search()
         for half in (branches.texts, branches.vectors):
             while some := half[:MATCHES_AT_ONCE]:
                 del half[:MATCHES_AT_ONCE]
@@ -220,14 +219,15 @@ class ShardHybrid(SlicedQuery):
                 yield None
 
     def reply(self) -> object:
-        return [self._results, self._columns.names if self._columns.has_everything else None, self.is_late]
+        return [self._results, self._columns.names if self._columns.has_everything else None, self._branches.warnings]
 
 
 def shard_hybrid(ctx: Context, argv: list[bytes]) -> object:
     """Run FT.HYBRID for another node."""
     catalog = catalog_of(ctx)
     entry = readable_index(ctx, argv)
-    request = parse_hybrid(argv, ctx.server.config)
+    request = parse_hybrid(argv, ctx.server.config, is_for_node=True)
+    catalog.admit_query(entry, request.dialect)
     query = open_query(entry, request, request.texts(), lambda: ShardHybrid(catalog, entry, ctx, request))
     return reply_in_slices(catalog.engine, query, request.timeout_ms, ctx)
 
@@ -241,7 +241,7 @@ def merged_hybrid(ctx: Context, shards: list[Shard], argv: list[bytes], request:
     demand_waiting(ctx, argv)
     words = [*argv, *shared_options(request)]
     branches = ClusterBranches(shards, request, words, lambda: shard_hybrid(ctx, words))
-    return Hybrid(catalog, entry, ctx, request, branches)
+    return Hybrid(catalog, entry, request, branches, ctx.server.random, ctx.resp)
 
 
 @hybrids.command(
@@ -262,7 +262,10 @@ def ft_hybrid(ctx: Context, argv: list[bytes]) -> object:
     entry = readable_index(ctx, argv)
     if request.has_cursor:
         catalog.cursors.demand_room(entry.definition, 2)
-    query = open_query(
-        entry, request, request.texts(), lambda: Hybrid(catalog, entry, ctx, request, LocalBranches(entry, request))
-    )
-    return reply_in_slices(catalog.engine, query, request.timeout_ms, ctx)
+    catalog.admit_query(entry, request.dialect)
+    random, resp = ctx.server.random, ctx.resp
+
+    def open_() -> Hybrid:
+        return Hybrid(catalog, entry, request, LocalBranches(entry, request), random, resp)
+
+    return reply_in_slices(catalog.engine, open_query(entry, request, request.texts(), open_), request.timeout_ms, ctx)

@@ -8,14 +8,15 @@ from typing import Any, Final
 from twisted.internet.defer import Deferred, DeferredList
 
 from miniredis.modules.search.aggregation.wire_values import rows_from_wire
-from miniredis.modules.search.base.ast import MatchAll, Node, VectorQuery
+from miniredis.modules.search.base.ast import Node, VectorQuery, special_nodes
 from miniredis.modules.search.base.columns import Columns, Row
-from miniredis.modules.search.base.errors import Code, search_error
-from miniredis.modules.search.base.long_work import Steps
-from miniredis.modules.search.base.schema import FieldType
+from miniredis.modules.search.base.errors import TIMED_OUT, TOO_MANY_EXPANSIONS, Code, parameter_not_found, search_error
+from miniredis.modules.search.base.long_work import Steps, advance
+from miniredis.modules.search.base.schema import VectorOptions
 from miniredis.modules.search.base.sorted_runs import sort_in_steps
 from miniredis.modules.search.execution.fusion import BranchHit, vector_score
 from miniredis.modules.search.execution.matches import Matches
+from miniredis.modules.search.execution.scoring import Scorer
 from miniredis.modules.search.execution.top_k import Hit, Order, TopK
 from miniredis.modules.search.ft.commands.hybrid_request import HybridRequest
 from miniredis.modules.search.ft.coordinator.search_merging import Answers, patience_s
@@ -26,8 +27,17 @@ from miniredis.modules.search.ft.indexer import Entry
 from miniredis.modules.search.ft.query_parsing import query_tree
 from miniredis.modules.search.ft.searching import options_of
 from miniredis.modules.search.index.doc_table import Document
+from miniredis.modules.search.query.attributes import demand_vector_size
+from miniredis.resp.replies import Status
 
 MATCHES_AT_ONCE: Final = 128
+#: The matches of the text search that are ranked in one step: this number divided by its nodes, within the limits.
+SCORED_NODES: Final = 5120
+MIN_TEXTS: Final = 8
+MAX_TEXTS: Final = 512
+#: What warnings say about their origin.
+IN_SEARCH: Final = b" (SEARCH)"
+IN_VSIM: Final = b" (VSIM)"
 
 
 class Branches:
@@ -36,6 +46,9 @@ class Branches:
     def __init__(self) -> None:
         self.texts: list[BranchHit] = []
         self.vectors: list[BranchHit] = []
+        self.warnings: list[bytes] = []
+        #: Set at the timeout: each search ends with what it has found.
+        self.is_late = False
         #: Fires when `search` can begin; None: at once.
         self.pending: Deferred[None] | None = None
 
@@ -47,58 +60,105 @@ class Branches:
         """The values of a document for these columns."""
         raise NotImplementedError
 
-    def warnings(self) -> list[object]:
-        return []
+
+def _vector_query(request: HybridRequest, spec: VectorOptions) -> VectorQuery:
+    """The vector search without its filter.  Raises an error reply."""
+    name = request.vector.removeprefix(b"$")
+    vector = request.parameters.get(name) if request.vector.startswith(b"$") else request.vector
+    if vector is None:
+        raise parameter_not_found(name)
+    if vector is request.vector and len(vector) != spec.vector_bytes():
+        raise search_error(Code.SYNTAX, b"Invalid vector argument, expected a parameter name starting with $")
+    demand_vector_size(vector, spec)
+    node = VectorQuery(request.field, name, vector)
+    node.distance_name = b"__" + request.field + b"_score"
+    node.ef_runtime = request.ef_runtime
+    node.epsilon = request.epsilon
+    node.radius = request.radius
+    if not request.is_range:
+        node.count = min(request.nearest, request.fusion.window)
+    return node
+
+
+def _subquery(text: bytes, clause: bytes, entry: Entry, request: HybridRequest) -> Node:
+    """The tree of the query of a clause.  Raises an error reply."""
+    tree = query_tree(text, entry.definition, entry.index.stopwords, request)
+    if b"$" in text and any(isinstance(node, VectorQuery) for node in special_nodes(tree)):
+        raise search_error(Code.VECTOR_NOT_ALLOWED, b"Vector expressions are not allowed in FT.HYBRID " + clause)
+    return tree
+
+
+def _has_weight(node: Node) -> bool:
+    return node.weight != 1.0 or any(map(_has_weight, node.children))
 
 
 class LocalBranches(Branches):
-    """Searches this server: first by text, then by vector.  Raises an error reply."""
+    """Searches this server.  The two searches take turns, so a slow one leaves time for the other.
+
+    Raises an error reply.
+    """
 
     def __init__(self, entry: Entry, request: HybridRequest, by_name: bool = False) -> None:
         super().__init__()
         definition = entry.definition
         field = definition.field(request.field)
-        if field is None or field.kind is not FieldType.VECTOR or field.vector is None:
-            raise search_error(Code.SYNTAX, b"Unknown vector field `" + request.field + b"`")
+        if field is None or field.vector is None:
+            problem = b"Unknown field" if field is None else b"Expected a VECTOR field"
+            raise search_error(Code.SYNTAX, problem + b" `" + request.field + b"`")
         self._metric = field.vector.metric
-        vector = request.parameter(request.vector)
-        if len(vector) != field.vector.vector_bytes():
-            raise search_error(
-                Code.QUERY_BAD,
-                b"Error parsing vector similarity query: query vector blob size (%d) does not match index's expected "
-                b"size (%d)." % (len(vector), field.vector.vector_bytes()),
-            )
-        node = VectorQuery(request.field, request.vector.removeprefix(b"$"), vector)
-        node.distance_name = b"__" + request.field + b"_score"
-        node.ef_runtime = request.ef_runtime
-        node.epsilon = request.epsilon
-        node.radius = request.radius
-        stopwords = entry.index.stopwords
+        node = _vector_query(request, field.vector)
+        text_options = options_of(request, definition)
+        text_options.scores_tags = False
+        self.text_matches = Matches(entry.index, _subquery(request.query, b"SEARCH", entry, request), text_options)
+
         options = options_of(request, definition)
-        filtered = query_tree(request.filter, definition, stopwords, request)
-        allowing: Node | None = None
-        if not request.is_range:
-            node.count = request.nearest
-            if not isinstance(filtered, MatchAll):
-                node.children = [filtered]
-        elif not isinstance(filtered, MatchAll):
-            allowing = filtered
-        self.text_matches = Matches(entry.index, query_tree(request.query, definition, stopwords, request), options)
-        self.vector_matches = Matches(entry.index, node, options)
+        options.scorer = Scorer.DOCSCORE  # the cheapest: only distances count here
         #: Finds the documents that pass the filter of a range query.
-        self._allowing = None if allowing is None else Matches(entry.index, allowing, options)
-        self._allowed = bytearray(0 if allowing is None else entry.index.documents.last_number + 1)
+        self._allowing: Matches | None = None
+        if request.filter != b"*" or request.conditions:
+            filtered = _subquery(request.filter, b"VSIM FILTER", entry, request)
+            if b"$" in request.filter and _has_weight(filtered):
+                text = b"Weight attributes are not allowed in FT.HYBRID VSIM FILTER"
+                raise search_error(Code.WEIGHT_NOT_ALLOWED, text)
+            if request.is_range:
+                self._allowing = Matches(entry.index, filtered, options)
+            else:
+                node.children = [filtered]
+        self.vector_matches = Matches(entry.index, node, options)
+        self._allowed = bytearray(0 if self._allowing is None else entry.index.documents.last_number + 1)
         self._text_ranking = TopK(request.fusion.window, Order.BY_SCORE, request.explains_scores, by_name)
         self._vector_ranking = TopK(request.fusion.window, Order.BY_SCORE, by_name=by_name)
-        #: The number of documents found by vector, also of those outside the window.
+        # The number of documents that each search found, also of those outside the window.
+        self.text_count = 0
         self.vector_count = 0
 
     def search(self) -> Steps:
-        yield from self.text_matches.prepare()
-        while not self.text_matches.is_over:
-            self._text_ranking.take(self.text_matches, MATCHES_AT_ONCE)
-            yield
+        running = {IN_SEARCH: self._rank_texts(), IN_VSIM: self._rank_vectors()}
+        while running and not self.is_late:
+            for origin, steps in list(running.items()):
+                if self.is_late:
+                    break
+                if advance(steps):
+                    yield
+                else:
+                    del running[origin]
+        for origin, matches in ((IN_SEARCH, self.text_matches), (IN_VSIM, self.vector_matches)):
+            if origin in running:
+                self.warnings.append(TIMED_OUT + origin)
+            elif matches.options.has_more_expansions:
+                self.warnings.append(TOO_MANY_EXPANSIONS + origin)
         yield from _read(self._text_ranking, self.texts)
+        yield from _read(self._vector_ranking, self.vectors)
+
+    def _rank_texts(self) -> Steps:
+        matches = self.text_matches
+        yield from matches.prepare()
+        at_once = min(max(SCORED_NODES // matches.nodes, MIN_TEXTS), MAX_TEXTS)
+        while not matches.is_over:
+            self.text_count += self._text_ranking.take(matches, at_once)
+            yield
+
+    def _rank_vectors(self) -> Steps:
         if self._allowing is not None:
             yield from self._allowing.prepare()
             while not self._allowing.is_over:
@@ -109,7 +169,6 @@ class LocalBranches(Branches):
         while not self.vector_matches.is_over:
             self._rank_some_vectors()
             yield
-        yield from _read(self._vector_ranking, self.vectors)
 
     def _rank_some_vectors(self) -> None:
         matches = self.vector_matches
@@ -162,15 +221,16 @@ class ClusterBranches(Branches):
         replies = [reply for _, result in self._results if (reply := answers.take(result)) is not None]
         answers.demand_some()
         parts: list[Any] = []
-        for parts_of_shard, names, was_cut in replies:
+        for parts_of_shard, names, warnings in replies:
             for first in range(0, len(parts_of_shard), MATCHES_AT_ONCE):
                 some = parts_of_shard[first : first + MATCHES_AT_ONCE]
                 for part, row in zip(some, rows_from_wire([part[-1] for part in some], with_display), strict=True):
                     self._rows[part[0]] = (names, row)
                 parts += some
                 yield
-            if was_cut:
-                answers.miss(is_late=True)
+            self._note_warnings(warnings)
+        own = [warning.text for warning in answers.warnings() if isinstance(warning, Status)]
+        self.warnings += [text for text in own if not any(known.startswith(text) for known in self.warnings)]
         # Number the documents by key, so that every node returns equal scores in the same order.
         yield from sort_in_steps(parts, itemgetter(0))
         document = None
@@ -190,5 +250,9 @@ class ClusterBranches(Branches):
         row = placed_rows(columns, names, [row])[0]
         return row + [None] * (len(columns.names) - len(row))
 
-    def warnings(self) -> list[object]:
-        return self._answers.warnings()
+    def _note_warnings(self, warnings: list[bytes] | int) -> None:
+        """Keep the warnings of a shard.  A node of an older release only tells whether it reached the timeout."""
+        texts = warnings if isinstance(warnings, list) else [TIMED_OUT] * warnings
+        if any(text.startswith(TIMED_OUT) for text in texts):
+            self._answers.miss(is_late=True)
+        self.warnings += [text for text in texts if text not in self.warnings]

@@ -164,8 +164,10 @@ class ProfiledHybrid(ProfiledQuery):
         reply = self.query.reply()
         assert isinstance(reply, MapReply)
         branches = self._branches
-        texts = [(b"Index", len(branches.texts)), (b"Scorer", len(branches.texts)), (b"Sorter", len(branches.texts))]
-        vectors = [(b"Index", branches.vector_count), (b"Vector Normalizer", branches.vector_count)]
+        texts = [(name, branches.text_count) for name in (b"Index", b"Scorer")]
+        texts += [(name, len(branches.texts)) for name in (b"Sorter", b"Loader", b"Depleter")]
+        vectors = [(name, branches.vector_count) for name in (b"Index", b"Metrics Applier", b"Vector Normalizer")]
+        vectors += [(name, len(branches.vectors)) for name in (b"Loader", b"Depleter")]
         halves = MapReply(
             [
                 *(Status(b"SEARCH"), self.described(self.profiles[0], texts)),
@@ -304,12 +306,7 @@ def _profiled(ctx: Context, command: list[bytes], is_limited: bool) -> object:
 
         def open_hybrid() -> SlicedQuery:
             branches = LocalBranches(entry, hybrid_request)
-            own = ctx.resp
-            ctx.resp = resp
-            try:
-                hybrid = Hybrid(catalog, entry, ctx, hybrid_request, branches)
-            finally:
-                ctx.resp = own
+            hybrid = Hybrid(catalog, entry, hybrid_request, branches, random, resp)
             return ProfiledHybrid(hybrid, branches, resp, times, is_limited)
 
         query = open_query(entry, hybrid_request, hybrid_request.texts(), open_hybrid)
