@@ -526,6 +526,22 @@ DIFFERENCES: tuple[Difference, ...] = (
     ),
     Difference(
         SEARCH,
+        rb"FT\.SEARCH i -@v:\[VECTOR_RANGE,.*",
+        rb"\*3\r\n.*",
+        rb"\*2\r\n.*",
+        "A negated vector range excludes all documents in the range, and each range of a union gives its distance;"
+        " RediSearch 2.10 can keep the last document of the range, and lose a distance if the union is in an"
+        " intersection.",
+        (
+            "FT.CREATE i SCHEMA v VECTOR FLAT 6 TYPE FLOAT32 DIM 1 DISTANCE_METRIC L2",
+            "HSET a v aaaa",
+            "HSET b v bbbb",
+            "HSET c v aaaa",
+            "FT.SEARCH i -@v:[VECTOR_RANGE,1,$q] NOCONTENT PARAMS 2 q aaaa DIALECT 2",
+        ),
+    ),
+    Difference(
+        SEARCH,
         rb"FT\.SEARCH \S+",
         rb"-No query string provided\r\n",
         rb"-ERR wrong number of arguments for 'ft\.search' command\r\n",

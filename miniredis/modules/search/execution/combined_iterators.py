@@ -60,6 +60,10 @@ class CombinedIterator(DocIterator):
         found.sort()
         return found
 
+    def add_distances(self, found: list[tuple[bytes, float]]) -> None:
+        for child in self.matching():
+            child.add_distances(found)
+
     def word_distance(self) -> int:
         children = self.matching()
         if len(children) <= 1:

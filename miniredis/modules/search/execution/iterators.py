@@ -16,6 +16,8 @@ from typing import Final
 from mypy_extensions import i64
 
 from miniredis.modules.search.base.ast import ALL_FIELDS
+from miniredis.modules.search.base.split_dict import SplitDict
+from miniredis.modules.search.execution.document_searches import FoundDocuments
 from miniredis.modules.search.execution.scoring import Scorable, Similarity, rounded_idf
 from miniredis.modules.search.index.postings import (
     PostingList,
@@ -71,6 +73,9 @@ class DocIterator(Scorable):
     def lone_position(self) -> int:
         """The position of the match's only word; 0: see `positions`; -1: it does not count for distances."""
         return 0 if self.is_placed() else -1
+
+    def add_distances(self, found: list[tuple[bytes, float]]) -> None:
+        """Append the named distances of the vector ranges that take part in this match."""
 
 
 class TermIterator(DocIterator):
@@ -192,6 +197,18 @@ class UnscoredIterator(ListIterator):
         return 0.0
 
 
+class VectorRangeIterator(UnscoredIterator):
+    """Documents found by a vector range whose distances have a name."""
+
+    def __init__(self, found: FoundDocuments, weight: float, name: bytes, distances: SplitDict) -> None:
+        super().__init__(found.numbers(), weight, found.marks, found.count)
+        self._name = name
+        self._distances = distances
+
+    def add_distances(self, found: list[tuple[bytes, float]]) -> None:
+        found.append((self._name, self._distances.get(self.current)))
+
+
 class MatchAllIterator(DocIterator):
     """All documents."""
 
@@ -286,3 +303,7 @@ class OptionalIterator(DocIterator):
 
     def word_distance(self) -> int:
         return self.child.word_distance() if self.matches() else 1
+
+    def add_distances(self, found: list[tuple[bytes, float]]) -> None:
+        if self.matches():
+            self.child.add_distances(found)

@@ -15,6 +15,7 @@ from operator import itemgetter
 from typing import Final
 
 from miniredis.modules.search.base.ast import Node, VectorQuery, special_nodes
+from miniredis.modules.search.base.errors import Code, search_error
 from miniredis.modules.search.base.long_work import Steps, run_to_end
 from miniredis.modules.search.base.schema import FieldType
 from miniredis.modules.search.base.sorted_runs import SortedRuns
@@ -92,6 +93,10 @@ class Matches:
         self._distance_names = [
             node.distance_name for node in special if isinstance(node, VectorQuery) and node.distance_name
         ]
+        if len(self._distance_names) > 1:
+            _demand_distinct(self._distance_names)
+        #: The distances of the ranges in the filter of a KNN query, by document number.
+        self._filter_distances = SplitDict() if self.is_nearest and len(self._distance_names) > 1 else None
         self._blocks: BlockMatches | None = None
         self._tried_blocks = False
         #: Whether the query returns distances.
@@ -182,6 +187,7 @@ class Matches:
         while True:
             number = iterator.seek(number)
             if number > self._last:
+                self._next_number = self._last + 1  # callers may ask again, and iterators cannot go back
                 self._document = None
                 self.is_over = True
                 return None
@@ -335,16 +341,19 @@ class Matches:
         return part
 
     def distances(self) -> list[tuple[bytes, float]]:
-        """The distances that vector queries measured for the document that `next` returned."""
+        """The distances of the document that `next` returned: that of KNN, then those of the ranges that it matched.
+
+        A range does not count inside a negation, or inside an intersection that the document does not match.
+        """
         document = self._document
         assert document is not None
         found: list[tuple[bytes, float]] = []
-        if self._nearest is not None:
-            found.append((self._nearest_name, self._nearest[self._nearest_at - 1][0]))
-        for name, known in self._planner.distances.items():
-            distance = known.get(document.number)
-            if distance is not None:
-                found.append((name, distance))
+        if self._nearest is None:
+            self._iterator.add_distances(found)
+            return found
+        found.append((self._nearest_name, self._nearest[self._nearest_at - 1][0]))
+        if self._filter_distances is not None:
+            found += self._filter_distances.get(document.number) or []
         return found
 
     def distance_names(self) -> list[bytes]:
@@ -430,5 +439,17 @@ class Matches:
             document = self._documents.get(result[1])
             if document is not None and self._is_at(iterator, document.number):
                 self._scores.put(document.number, self._similarity.document(document, iterator, -1.0))
+                if self._filter_distances is not None:
+                    distances: list[tuple[bytes, float]] = []
+                    iterator.add_distances(distances)
+                    self._filter_distances.put(document.number, distances)
             if at % SCORED_AT_ONCE == 0:
                 yield
+
+
+def _demand_distinct(names: list[bytes]) -> None:
+    seen: set[bytes] = set()
+    for name in names:
+        if name in seen:
+            raise search_error(Code.FIELD_DUP, b"Property `" + name + b"` specified more than once")
+        seen.add(name)

@@ -28,7 +28,6 @@ from miniredis.modules.search.base.doc_sets import Numbers, mark
 from miniredis.modules.search.base.errors import Code, search_error
 from miniredis.modules.search.base.long_work import Steps, run_to_end
 from miniredis.modules.search.base.schema import Field, FieldType
-from miniredis.modules.search.base.split_dict import SplitDict
 from miniredis.modules.search.execution.combined_iterators import (
     LISTS_AT_ONCE,
     IntersectionIterator,
@@ -53,6 +52,7 @@ from miniredis.modules.search.execution.iterators import (
     OptionalIterator,
     TermIterator,
     UnscoredIterator,
+    VectorRangeIterator,
 )
 from miniredis.modules.search.execution.options import Options
 from miniredis.modules.search.execution.term_scans import expansions, in_lower_case, tag_node, tag_text
@@ -85,8 +85,6 @@ class Planner:
         self.options = options
         #: The number of documents, for scores.
         self._documents = index.documents.size()
-        #: Distances that vector ranges measured, by the name that results use, then by document number.
-        self.distances: dict[bytes, SplitDict] = {}
         #: Terms that `TermScan` found beforehand, by the id() of their node.
         self.known: dict[int, list[bytes]] = {}
         #: Finished searches, by the id() of their node.
@@ -330,7 +328,7 @@ class Planner:
         search = self._searched(node)
         assert isinstance(search, RadiusSearch)
         if node.distance_name:
-            self.distances[node.distance_name] = search.distances
+            return VectorRangeIterator(search.found, node.weight, node.distance_name, search.distances)
         return self._unscored(node)
 
     def _unscored(self, node: Node) -> DocIterator:

@@ -67,6 +67,9 @@ class CountedIterator(DocIterator):
     def word_distance(self) -> int:
         return self.child.word_distance()
 
+    def add_distances(self, found: list[tuple[bytes, float]]) -> None:
+        self.child.add_distances(found)
+
 
 class CountedPlanner(Planner):
     """Wraps the iterator of each node in a CountedIterator."""

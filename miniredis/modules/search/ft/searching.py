@@ -92,6 +92,8 @@ class Search(SlicedQuery):
         for name in self.matches.distance_names():
             if entry.definition.field(name) is not None:
                 raise search_error(Code.INDEX_EXISTS, b"Property `" + name + b"` already exists in schema")
+            if request.returned is None and request.highlight is None:
+                self._names[name] = None  # distances come first, also if the first document lacks one
         if request.highlight is not None and not request.no_content:
             returned = request.returned
             names = None if returned is None else [each.path for each in returned]
