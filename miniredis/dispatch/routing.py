@@ -66,7 +66,7 @@ class Routing(Rule):
     def apply(self, session: Session, command: Command, argv: list[bytes]) -> object:
         if session.gates & GATE_SLOT_READS:
             asking = session.asking
-            if asking and command.name != b"asking" and not session.takes_slots:
+            if asking and not session.takes_slots and not _keeps_asking(session, command):
                 session.asking = False
                 if not session.reads_replica:
                     session.gates &= ~GATE_SLOT_READS
@@ -199,6 +199,13 @@ def read_from_replica(session: Session, allowed: bool) -> None:
         session.gates |= GATE_SLOT_READS
     else:
         session.gates &= ~GATE_SLOT_READS
+
+
+def _keeps_asking(session: Session, command: Command) -> bool:
+    """Whether ASKING still holds after this command: if it precedes MULTI, it covers the whole transaction."""
+    if session.gates & GATE_MULTI:
+        return command.full_name not in (b"exec", b"discard")
+    return command.full_name in (b"asking", b"multi")
 
 
 def ask_once(session: Session) -> None:

@@ -142,11 +142,18 @@ def test_exec_is_redirected_when_its_slot_has_moved() -> None:
     assert node.call("EXEC") == b"-ERR EXEC without MULTI\r\n"
 
 
-def test_asking_applies_to_the_next_command_only() -> None:
+def test_asking_applies_to_the_next_command_or_transaction_only() -> None:
     first, second, _ = three()
     first.call("CLUSTER", "SETSLOT", 0, "MIGRATING", second.id)
     second.call("CLUSTER", "SETSLOT", 0, "IMPORTING", first.id)
+    for end, reply in (("EXEC", b"*2\r\n+OK\r\n:1\r\n"), ("DISCARD", b"+OK\r\n")):
+        second.call("ASKING")
+        second.call("MULTI")
+        assert second.call("SET", OURS, "v") == second.call("STRLEN", OURS) == b"+QUEUED\r\n"
+        assert second.call(end) == reply
+        assert second.call("GET", OURS).startswith(b"-MOVED")
     second.call("ASKING")
+    second.call("PING")
     second.call("MULTI")
     assert second.call("SET", OURS, "v").startswith(b"-MOVED")
 
