@@ -4,19 +4,24 @@ Messages are JSON.  From the page:
 
     {"id": 1, "lane": "page", "db": 0, "argv": ["GET", "key"]}      ->  {"id": 1, "reply": ...}
     {"id": 2, "edit": {...}}                                        ->  {"id": 2, "reply": ...}; see edits.py
+    {"id": 3, "survey": {...}}, {"id": 4, "remove": {...}}          ->  {"id": 3, "reply": ...}; see scans.py
+    {"id": 5, "similar": {...}}                                     ->  {"id": 5, "reply": ...}; see similar.py
     {"watch": true}                                                 ->  {"sample": {...}} once a second
 
 and events without a request: `{"lane": "feed", "events": [...], "skipped": 0}`.  Each lane is a separate connection to
 the engine, so that MULTI at the command line does not affect the key browser.  While a page does not read, events and
 samples are dropped and its commands are refused, so that no output piles up in memory.
+
+In a cluster a command runs where its keys are; one without keys runs here, or on the node whose ID is given as "node".
+A reply from another node has that node's address as "node".
 """
 
 from __future__ import annotations
 
 import json
-from collections.abc import Callable
+from collections.abc import Callable, Coroutine
 from functools import partial
-from typing import Any, Final
+from typing import Any, Final, TypeVar
 
 from twisted.internet.defer import Deferred
 from twisted.internet.interfaces import IAddress, IPushProducer
@@ -25,11 +30,15 @@ from twisted.python.failure import Failure
 from zope.interface import implementer
 
 from miniredis.server.protocol import SessionFactory
-from miniredis.web.edits import Edit, Editor, parse_edit
+from miniredis.web.edits import Edit, parse_edit
 from miniredis.web.lane import Lane
 from miniredis.web.live import LiveFigures, Sample
 from miniredis.web.logins import Login
+from miniredis.web.node_lane import Endpoint, NodeLane
 from miniredis.web.replies import command_of, error_of
+from miniredis.web.router import HERE, LineRouter, Nodes, Router
+from miniredis.web.scans import Scans, measurable, parse_scan
+from miniredis.web.similar import parse_example, similar_documents
 
 LANES: Final = ("page", "line", "feed")
 #: Events are collected and sent ten times a second; at most MAX_EVENTS are kept.
@@ -41,6 +50,10 @@ MAX_WAITING: Final = 1000
 #: Our own status codes for closing a WebSocket.
 LOGGED_OUT: Final = 4401
 BAD_MESSAGE: Final = 4400
+
+Asked = TypeVar("Asked")
+#: Runs a request, and returns the message for the page without its "id".
+Run = Callable[[], Coroutine[Any, Any, dict[str, object]]]
 
 
 @implementer(IPushProducer)
@@ -63,8 +76,11 @@ class Conversation:
         self._live = live
         self._reactor = reactor
         self._transport: Any = None
-        self._lanes: dict[str, Lane] = {}
-        self._edit_lanes: set[Lane] = set()
+        self._nodes = Nodes(factory.engine)
+        self._routers: dict[str, Router] = {}
+        #: The routers of edits and scans.
+        self._own_routers: set[Router] = set()
+        self._scans: Scans | None = None
         self._events: dict[str, list[object]] = {}
         self._skipped = 0
         self._flush: Any = None
@@ -98,7 +114,7 @@ class Conversation:
                 self._watch(bool(request["watch"]))
                 return
             number = int(request["id"])
-            run = partial(self._edit, parse_edit(request["edit"])) if "edit" in request else self._command(request)
+            run = self._checked(request)
         except (ValueError, KeyError, TypeError, AttributeError, OverflowError, RecursionError):
             self._end(BAD_MESSAGE)
             return
@@ -106,7 +122,7 @@ class Conversation:
             self._send({"id": number, "reply": {"error": "ERR too many pending commands: replies are not read"}})
             return
         self._waiting += 1
-        run().addErrback(self._failed).addCallback(self._replied, number)
+        Deferred.fromCoroutine(run()).addErrback(self._failed).addCallback(self._replied, number)
 
     def bytesMessageReceived(self, data: bytes | bytearray) -> None:
         self._end(BAD_MESSAGE)
@@ -125,9 +141,9 @@ class Conversation:
         if self._logged_out in self.login.on_end:
             self.login.on_end.remove(self._logged_out)
         self._live.remove(self._sampled)
-        for lane in [*self._lanes.values(), *self._edit_lanes]:
-            lane.close()
-        self._lanes = {}
+        for router in [*self._routers.values(), *self._own_routers]:
+            router.close()
+        self._routers, self._own_routers, self._scans = {}, set(), None
 
     # -- backpressure
 
@@ -146,52 +162,76 @@ class Conversation:
         if not self._is_over:
             self._transport.sendTextMessage(json.dumps(message, separators=(",", ":")))
 
-    def _lane(self, name: str) -> Lane:
+    def _router(self, name: str) -> Router:
         if name not in LANES:
             raise ValueError("no such lane")
-        if name not in self._lanes:
-            self._lanes[name] = self._new_lane(name)
-        return self._lanes[name]
+        if name not in self._routers:
+            self._routers[name] = self._new_router(name)
+        return self._routers[name]
 
-    def _new_lane(self, name: str) -> Lane:
-        return Lane(
-            self._factory,
-            self._addresses,
-            self.login.user,
-            self.login.password,
-            lambda event: self._event(name, event),
-            self._end_login,
-            self._closed,
-            name == "page",
+    def _page_scans(self) -> Scans:
+        if self._scans is None:
+            router = self._new_router("page")
+            self._own_routers.add(router)
+            self._scans = Scans(router, partial(measurable, self._factory.engine, self.login.user))
+        return self._scans
+
+    def _new_router(self, name: str) -> Router:
+        """Its lanes connect when they are first used."""
+        user, password = self.login.user, self.login.password
+        on_event = partial(self._event, name)
+        here = Lane(
+            self._factory, self._addresses, user, password, on_event, self._end_login, self._closed, name == "page"
         )
 
-    def _command(self, request: Any) -> Callable[[], Deferred[object]]:
-        """Check a request for one command; returns the function that runs it."""
-        db = request.get("db")
-        if db is not None and not isinstance(db, int):
-            raise ValueError("db is a number")
-        return partial(self._lane(request["lane"]).call, command_of(request["argv"]), db)
+        def open_lane(endpoint: Endpoint) -> NodeLane:
+            return NodeLane(self._reactor, endpoint, user, password, on_event, may_block=name != "page")
 
-    def _edit(self, edit: Edit) -> Deferred[object]:
-        """An edit has a new lane, so that no other command of the page gets into its transaction."""
-        lane = self._new_lane("page")
-        self._edit_lanes.add(lane)
+        return (LineRouter if name == "line" else Router)(self._nodes, here, open_lane, self._reactor)
 
-        def over(result: object) -> object:
-            self._edit_lanes.discard(lane)
-            lane.close()
-            return result
+    def _checked(self, request: Any) -> Run:
+        """Check a request; returns the function that runs it."""
+        if "edit" in request:
+            return partial(_as_message, self._edit, parse_edit(request["edit"]))
+        if "survey" in request:
+            return partial(_as_message, self._page_scans().survey, parse_scan(request["survey"]))
+        if "remove" in request:
+            return partial(_as_message, self._page_scans().remove, parse_scan(request["remove"]))
+        if "similar" in request:
+            search = partial(similar_documents, self._router("page"))
+            return partial(_as_message, search, parse_example(request["similar"]))
+        db, node_id = request.get("db"), request.get("node", "")
+        if (db is not None and not isinstance(db, int)) or not isinstance(node_id, str):
+            raise ValueError("db is a number, and node a text")
+        return partial(self._command, self._router(request["lane"]), command_of(request["argv"]), db, node_id)
 
-        return Deferred.fromCoroutine(Editor(lane, self._reactor).apply(edit)).addBoth(over)
+    async def _command(self, router: Router, argv: list[bytes], db: int | None, node_id: str) -> dict[str, object]:
+        place = self._nodes.named(node_id) if node_id else HERE
+        if place is None:
+            return {"reply": {"error": "ERR the cluster has no such node"}}
+        routed = await router.call(argv, db, place)
+        if routed.place.node is None:
+            return {"reply": routed.reply}
+        return {"reply": routed.reply, "node": str(self._nodes.endpoint(routed.place.node))}
 
-    def _failed(self, failure: Failure) -> object:
+    async def _edit(self, edit: Edit) -> object:
+        """An edit has new lanes, so that no other command of the page gets into its transaction."""
+        router = self._new_router("page")
+        self._own_routers.add(router)
+        try:
+            return await router.edit(edit)
+        finally:
+            self._own_routers.discard(router)
+            router.close()
+
+    def _failed(self, failure: Failure) -> dict[str, object]:
         assert failure.value is not None
         self._factory.engine.log_failure("the console failed", failure.value)
-        return {"error": "ERR internal error; the log has the reason"}
+        return {"reply": {"error": "ERR internal error; the log has the reason"}}
 
-    def _replied(self, reply: object, number: int) -> None:
+    def _replied(self, message: dict[str, object], number: int) -> None:
         self._waiting -= 1
-        self._send({"id": number, "reply": reply})
+        self._send({"id": number, **message})
 
     def _event(self, lane: str, event: object) -> None:
         if self._is_paused or sum(map(len, self._events.values())) >= MAX_EVENTS:
@@ -216,7 +256,7 @@ class Conversation:
 
     def _try_again(self) -> None:
         self._probe = None
-        self._lane("page").call([b"PING"])
+        self._router("page").here.call([b"PING"])
 
     def _watch(self, wanted: bool) -> None:
         self._live.remove(self._sampled)
@@ -226,7 +266,7 @@ class Conversation:
     def _sampled(self, sample: Sample) -> None:
         """Send the sample only if the user may run INFO; this is checked each time, since permissions can change."""
         if not self._is_paused:
-            self._lane("page").call([b"INFO", b"server"]).addCallback(self._may_see, sample)
+            self._router("page").here.call([b"INFO", b"server"]).addCallback(self._may_see, sample)
 
     def _may_see(self, reply: object, sample: Sample) -> None:
         refusal = error_of(reply)
@@ -248,3 +288,7 @@ class Conversation:
         if not self._is_over:
             self._is_over = True
             self._transport.loseConnection(code)
+
+
+async def _as_message(run: Callable[[Asked], Coroutine[Any, Any, object]], asked: Asked) -> dict[str, object]:
+    return {"reply": await run(asked)}

@@ -16,9 +16,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Any, Final
 
-from twisted.internet.task import deferLater
-
-from miniredis.web.lane import GONE, Lane
+from miniredis.web.lane import GONE, BaseLane, outside_of_engine
 from miniredis.web.replies import argument, command_of, error_of
 
 CHANGED: Final = {"error": "Nothing was changed: the server no longer has what is shown.", "stale": True}
@@ -71,12 +69,14 @@ def matches(expected: object, reply: object) -> bool:
 
 
 class Editor:
-    """Runs one edit on a lane of its own."""
+    """Runs one edit on a lane of its own.  `is_asking`: the key has moved to a node that still imports its slot."""
 
-    def __init__(self, lane: Lane, reactor: Any) -> None:
+    def __init__(self, lane: BaseLane, reactor: Any, *, is_asking: bool = False) -> None:
+        self._is_asking = is_asking
         self._lane = lane
         self._reactor = reactor
         self._has_begun = False
+        self._is_in_transaction = False
 
     async def apply(self, edit: Edit) -> object:
         """The reply of the first command that failed, or else of the last one; an error if a check failed."""
@@ -123,10 +123,8 @@ class Editor:
         if self._has_begun and not self._lane.is_open():
             return GONE
         self._has_begun = True
-        replied = self._lane.call(argv)
-        is_late = not replied.called
-        reply = await replied
-        if is_late:
-            # It arrives while the engine writes to the lane, and the engine must not be entered again.
-            await deferLater(self._reactor, 0)
-        return reply
+        if self._is_asking and not self._is_in_transaction:  # the ASKING before MULTI holds until EXEC
+            self._lane.call([b"ASKING"])
+        if argv[0] in (b"MULTI", b"EXEC"):
+            self._is_in_transaction = argv[0] == b"MULTI"
+        return await outside_of_engine(self._lane.call(argv), self._reactor)

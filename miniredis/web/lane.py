@@ -6,21 +6,26 @@ append-only file apply to it.  CLIENT LIST shows it with the address of the brow
 
 from __future__ import annotations
 
+from abc import ABC, abstractmethod
 from collections import deque
 from collections.abc import Callable
-from typing import Any, Final
+from typing import Any, Final, TypeVar
 
 from twisted.internet.defer import Deferred, succeed
 from twisted.internet.interfaces import IAddress
+from twisted.internet.task import deferLater
 
 from miniredis.resp.encoder import encode_command
 from miniredis.server.protocol import SessionFactory, SessionProtocol
 from miniredis.web.replies import error_of, parse_replies
 
+Reply = TypeVar("Reply")
+
 #: Larger replies are not shown: converting them to JSON would block all clients.
 MAX_REPLY_BYTES: Final = 2 * 1024 * 1024
 TOO_LARGE: Final = {"error": "ERR the reply is larger than 2 MB, which the console does not show. Use redis-cli."}
 GONE: Final = {"error": "ERR the server closed this connection"}
+LOGIN_REFUSED: Final = {"error": "NOAUTH Authentication required."}
 NEEDS_REPLIES: Final = {"error": "ERR the console needs an answer to every command"}
 #: In RESP3 these commands are answered by push messages only.
 ANSWERED_BY_PUSHES: Final = (
@@ -33,12 +38,85 @@ ANSWERED_BY_PUSHES: Final = (
 )
 
 
-class Lane:
-    """One connection to the engine; replies arrive in the order of the commands.
+class BaseLane(ABC):
+    """One connection to a server; replies arrive in the order of the commands.
 
-    `on_event` gets push messages and lines of MONITOR.  `on_closed` is called when the server closes the connection;
-    the next command opens a new one.  `on_refused` is called if the user may no longer log in.  `is_of_page`: the page
-    itself sends the commands, and no person typed them.
+    `on_event` gets push messages and lines of MONITOR.  After a close, the next command opens a new connection.
+    """
+
+    def __init__(self, on_event: Callable[[object], None]) -> None:
+        self._on_event = on_event
+        #: For each command without a reply yet, the function that takes the reply.
+        self._pending: deque[Callable[[object], None]] = deque()
+        self.db: int = 0
+
+    def call(self, argv: list[bytes], db: int | None = None) -> Deferred[object]:
+        """Run a command, in database `db` if that is given, and return its reply.
+
+        If the login or the database is refused, the command does not run, and the reply is an error.
+        """
+        name = argv[0].lower()
+        if name == b"client" and len(argv) > 1 and argv[1].lower() == b"reply":
+            return succeed(NEEDS_REPLIES)
+        refusal = self._prepare(db)
+        if refusal is not None:
+            return succeed(refusal)
+        if name in ANSWERED_BY_PUSHES:
+            self._feed(encode_command(argv))
+            return succeed({"ok": "OK"})
+        return self._send(argv)
+
+    def call_all(self, commands: list[list[bytes]], db: int) -> Deferred[list[object]]:
+        """Run one or more commands as a pipeline; each of them must have a reply."""
+        refusal = self._prepare(db)
+        if refusal is not None:
+            return succeed([refusal] * len(commands))
+        replies: list[object] = []
+        deferred: Deferred[list[object]] = Deferred()
+        self._pending.extend([replies.append] * (len(commands) - 1))
+        self._pending.append(lambda last: deferred.callback([*replies, last]))
+        self._feed(b"".join(map(encode_command, commands)))
+        return deferred
+
+    @abstractmethod
+    def is_open(self) -> bool: ...
+
+    @abstractmethod
+    def close(self) -> None:
+        """Close the connection; pending commands get an error as their reply."""
+
+    @abstractmethod
+    def _prepare(self, db: int | None) -> object:
+        """Log in and select the database, if necessary.  Returns an error if that is refused at once, else None."""
+
+    @abstractmethod
+    def _feed(self, data: bytes) -> None: ...
+
+    def _send(self, argv: list[bytes]) -> Deferred[object]:
+        deferred: Deferred[object] = Deferred()
+        self._pending.append(deferred.callback)
+        self._feed(encode_command(argv))
+        return deferred
+
+    def _deliver(self, data: bytes) -> None:
+        """Pass on whole replies."""
+        for reply in parse_replies(data):
+            if self._pending and not (isinstance(reply, dict) and "push" in reply):
+                self._pending.popleft()(reply)
+            else:
+                self._on_event(reply)
+
+    def _fail_pending(self, error: object) -> None:
+        pending, self._pending = self._pending, deque()
+        for take in pending:
+            take(error)
+
+
+class Lane(BaseLane):
+    """A connection to the engine of this process.
+
+    `on_closed` is called when the server closes the connection, and `on_refused` if the user may no longer log in.
+    `is_of_page`: the page itself sends the commands, and no person typed them.
     """
 
     def __init__(
@@ -52,17 +130,15 @@ class Lane:
         on_closed: Callable[[], None],
         is_of_page: bool = False,
     ) -> None:
+        super().__init__(on_event)
         self._factory = factory
         self._peer, self._host = addresses
         self._user = user
         self._password = password
-        self._on_event = on_event
         self._on_refused = on_refused
         self._on_closed = on_closed
         self._is_of_page = is_of_page
         self._protocol: SessionProtocol | None = None
-        self._pending: deque[Deferred[object]] = deque()
-        self.db: int = 0
 
     # -- called by the console
 
@@ -74,35 +150,22 @@ class Lane:
         self._protocol.makeConnection(self)
         if self._protocol.session is not None:
             self._protocol.session.is_console = self._is_of_page
-        hello = [b"HELLO", b"3"]
-        if self._password is not None:
-            hello += [b"AUTH", self._user.encode(), self._password.encode("utf-8", "surrogatepass")]
-        return self._send([*hello, b"SETNAME", b"console"])
+        return self._send(hello(self._user, self._password))
 
-    def call(self, argv: list[bytes], db: int | None = None) -> Deferred[object]:
-        """Run a command, in database `db` if that is given, and return its reply.
-
-        If the login is refused, the reply is that error.
-        """
-        name = argv[0].lower()
-        if name == b"client" and len(argv) > 1 and argv[1].lower() == b"reply":
-            return succeed(NEEDS_REPLIES)
+    def _prepare(self, db: int | None) -> object:
+        refusals: list[object] = []
         if self._protocol is None:
-            self.log_in().addCallback(self._logged_in)
-        if db is not None and db != self.db:
+            self.log_in().addCallback(self._logged_in, refusals)
+        if db is not None and db != self.db and not refusals:
             previous, self.db = self.db, db
-            refusals: list[object] = []
             self._send([b"SELECT", b"%d" % db]).addCallback(self._selected, previous, refusals)
-            if refusals:  # the command would run in another database
-                return succeed(refusals[0])
-        if name in ANSWERED_BY_PUSHES:
-            self._feed(argv)
-            return succeed({"ok": "OK"})
-        return self._send(argv)
+        return refusals[0] if refusals else None
 
-    def _logged_in(self, reply: object) -> None:
-        # If the login was refused, the command after it fails with NOAUTH.
+    def _logged_in(self, reply: object, refusals: list[object]) -> None:
         if error_of(reply):
+            # The connection is that of the default user now, who may need no password.
+            refusals.append(LOGIN_REFUSED)
+            self.close()
             self._on_refused()
 
     def _selected(self, reply: object, previous: int, refusals: list[object]) -> None:
@@ -114,38 +177,23 @@ class Lane:
         return self._protocol is not None
 
     def close(self) -> None:
-        """Close the connection; pending commands get an error as their reply."""
         protocol, self._protocol = self._protocol, None
         if protocol is not None:
             protocol.connectionLost()
-        pending, self._pending = self._pending, deque()
-        for deferred in pending:
-            deferred.callback(GONE)
+        self._fail_pending(GONE)
 
-    def _send(self, argv: list[bytes]) -> Deferred[object]:
-        deferred: Deferred[object] = Deferred()
-        self._pending.append(deferred)
-        self._feed(argv)
-        return deferred
-
-    def _feed(self, argv: list[bytes]) -> None:
+    def _feed(self, data: bytes) -> None:
         if self._protocol is not None:
-            self._protocol.dataReceived(encode_command(argv))
+            self._protocol.dataReceived(data)
 
     # -- called by the protocol, as its transport
 
     def write(self, data: bytes) -> None:
         if len(data) > MAX_REPLY_BYTES:
-            pending, self._pending = self._pending, deque()
-            for deferred in pending:
-                deferred.callback(TOO_LARGE)
+            self._fail_pending(TOO_LARGE)
             self.close()
-            return
-        for reply in parse_replies(data):
-            if self._pending and not (isinstance(reply, dict) and "push" in reply):
-                self._pending.popleft().callback(reply)
-            else:
-                self._on_event(reply)
+        else:
+            self._deliver(data)
 
     def loseConnection(self) -> None:
         self.close()
@@ -165,3 +213,19 @@ class Lane:
 
     def unregisterProducer(self) -> None:
         """Ignored, like `registerProducer`."""
+
+
+def hello(user: str, password: str | None) -> list[bytes]:
+    """The first command of a lane."""
+    login = [] if password is None else [b"AUTH", user.encode(), password.encode("utf-8", "surrogatepass")]
+    return [b"HELLO", b"3", *login, b"SETNAME", b"console"]
+
+
+async def outside_of_engine(replied: Deferred[Reply], reactor: Any) -> Reply:
+    """Wait for a reply, and until the next command may be sent."""
+    is_late = not replied.called
+    reply = await replied
+    if is_late:
+        # It arrives while the engine writes to the lane, and the engine must not be entered again.
+        await deferLater(reactor, 0)
+    return reply

@@ -35,9 +35,13 @@ class ConsoleUnderTest:
         settings.assign("web-port", b"8081")
         for name, value in config.items():
             settings.assign(name.replace("_", "-"), value.encode())
-        self.server = MemoryServer(settings)
+        server = MemoryServer(settings)
+        self.serve(server, Reactor(server))
+
+    def serve(self, server: MemoryServer, reactor: object) -> None:
+        self.server = server
         self.edge = ProcessFigures()
-        self.console = Console(self.server.engine, Reactor(self.server), self.edge)
+        self.console = Console(server.engine, reactor, self.edge)
         self.root = self.console.root()
 
     def fetch(
@@ -79,7 +83,9 @@ class WebSocket:
     """The browser's end of a WebSocket."""
 
     def __init__(self, under_test: ConsoleUnderTest, cookie: str, **headers: str) -> None:
+        self.under_test = under_test
         self.visit = Visit(under_test.root)
+        self._unfinished = ""
         self.wire = WSConnection(ConnectionType.CLIENT)
         extra = [("Cookie", cookie), *headers.items()]
         request = self.wire.send(
@@ -116,7 +122,10 @@ class WebSocket:
         found = []
         for event in self.wire.events():
             if isinstance(event, TextMessage):
-                found.append(json.loads(event.data))
+                self._unfinished += event.data
+                if event.message_finished:
+                    found.append(json.loads(self._unfinished))
+                    self._unfinished = ""
             elif isinstance(event, CloseConnection):
                 self.closed = event.code
             elif isinstance(event, Ping):
@@ -130,6 +139,22 @@ class WebSocket:
         (message,) = self.received()
         assert message["id"] == self.number
         return message["reply"]
+
+    def request(self, **message: object) -> Any:
+        """The message that answers a request, for which the server needs some turns."""
+        self.number += 1
+        self.send({"id": self.number, **message})
+        self.under_test.advance(0.1)
+        (answer,) = self.received()
+        assert answer.pop("id") == self.number
+        return answer
+
+    def scan(self, kind: str = "survey", **scan: object) -> Any:
+        """The last state of a new survey or removal."""
+        scan.setdefault("name", self.number)
+        while not (state := self.request(**{kind: scan})["reply"]).get("done", True):
+            pass
+        return state
 
     def lose(self) -> None:
         """Disconnect the browser."""
