@@ -39,6 +39,18 @@ class Pool(redis.ConnectionPool):
 class AsyncPool(redis.asyncio.ConnectionPool):
     membership: Membership
 
+    def make_connection(self) -> Any:
+        connection: Any = super().make_connection()  # type: ignore[no-untyped-call]
+        if redis.VERSION < (5, 1):
+            # Without hiredis these versions report a closed connection as b"", which their pool takes for False.
+            can_read = connection.can_read_destructive
+
+            async def can_read_or_is_closed() -> bool:
+                return await can_read() is not False
+
+            connection.can_read_destructive = can_read_or_is_closed
+        return connection
+
     async def get_connection(self, *args: Any, **kwargs: Any) -> Any:
         failures = 0
         while True:
