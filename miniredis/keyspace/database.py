@@ -288,6 +288,11 @@ class Database:
         """Remove the expiry; True if there was one."""
         return self.expires.size() > 0 and self.expires.pop(key) is not None
 
+    def report_expiry(self, key: bytes) -> None:
+        """Tell the follower, if this is one of its documents, that a command has changed only the expiry."""
+        if self.effects.followed is not None and _is_document(self.table.peek(key)):
+            self.effects.note_retimed(self.index, key)
+
     def clear(self) -> None:
         """Delete all keys.  Keyspace.flush corrects the memory count."""
         self.generation += 1

@@ -79,7 +79,7 @@ class Removal:
 
 
 def _may_write_document(kind: int, name: bytes) -> bool:
-    """Whether the follower needs such an event.  It gets deletions through `dropped`."""
+    """Whether the follower needs such an event.  It gets the others through `dropped` and `retimed`."""
     if kind == NOTIFY_GENERIC:
         return name not in (b"del", b"expire", b"persist")
     return kind & NOT_DOCUMENTS == 0
@@ -110,6 +110,8 @@ class Effects:
         self.concerns_follower = False
         #: `followed` keys whose document may have been deleted or overwritten; their events may be missing.
         self.dropped: list[bytes] = []
+        #: `followed` keys whose document got another expiry, or lost it.
+        self.retimed: list[bytes] = []
         #: Whether commands to replay are recorded (for the AOF and the backlog).
         self.replaying = False
         #: Whether the changed fields of hashes are recorded; implies `records_all`.
@@ -152,6 +154,12 @@ class Effects:
         """Record that a value which may be a document was deleted or overwritten."""
         if self._follows(db_index, key):
             self.dropped.append(key)
+            self._alert_follower()
+
+    def note_retimed(self, db_index: int, key: bytes) -> None:
+        """Record that the expiry of a document has changed."""
+        if self._follows(db_index, key):
+            self.retimed.append(key)
             self._alert_follower()
 
     def _follows(self, db_index: int, key: bytes) -> bool:
@@ -245,6 +253,7 @@ class Effects:
             self.removals = []
         if self.concerns_follower:
             self.dropped.clear()
+            self.retimed.clear()
             self.flushed.clear()
             self.is_reload = False
             self.swapped.clear()

@@ -72,12 +72,14 @@ class Peer:
         flush: bool = True,
         normalise: Mapping[bytes, Normaliser] | None = None,
         ordered: bool = False,
+        for_theirs: Callable[[list[bytes]], list[bytes]] = list,
     ) -> list[bytes]:
         """Check that both reply to the commands with equal bytes; return the real server's replies.
 
         Commands are lists of bytes, or text split at spaces.  `normalise` maps a command's name in upper case to a
         function that makes its replies comparable, in addition to the replies whose order is undefined (`ordered=True`
         compares those as they are).  `flush=False` keeps the data of earlier comparisons on both sides.
+        `for_theirs` turns a command into one of the same meaning for the real server.
         """
         prepared = [words(command) for command in commands]
         normalisers = {**({} if ordered else UNORDERED), **(normalise or {})}
@@ -90,7 +92,9 @@ class Peer:
             try:
                 if opening:
                     connection.pipeline(opening)
-                replies.append(connection.pipeline(prepared))
+                replies.append(
+                    connection.pipeline([*map(for_theirs, prepared)] if backend is self.theirs else prepared)
+                )
             finally:
                 connection.close()
         self._counted(len(prepared))

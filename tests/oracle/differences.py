@@ -542,6 +542,123 @@ DIFFERENCES: tuple[Difference, ...] = (
     ),
     Difference(
         SEARCH,
+        rb"FT\.AGGREGATE i \* APPLY 3/0 AS x",
+        rb".*\r\nnan\r\n",
+        rb".*\r\ninf\r\n",
+        "Expressions compute as in Redis 8: a division by zero gives infinity, and % keeps fractions.  RediSearch 2.10"
+        " gives NaN, and cuts the operands of % to integers.",
+        ("FT.CREATE i SCHEMA n NUMERIC", "HSET a n 9", "FT.AGGREGATE i * APPLY 3/0 AS x"),
+    ),
+    Difference(
+        SEARCH,
+        rb"FT\.AGGREGATE i \* APPLY 2\*3\^2 AS x",
+        rb".*\r\n36\r\n",
+        rb".*\r\n18\r\n",
+        "As in Redis 8, a power is computed before a product, and AND before OR; RediSearch 2.10 goes from left to right.",
+        ("FT.CREATE i SCHEMA n NUMERIC", "HSET a n 9", "FT.AGGREGATE i * APPLY 2*3^2 AS x"),
+    ),
+    Difference(
+        SEARCH,
+        rb"FT\.AGGREGATE i \* APPLY 9-1 AS x",
+        rb"-Syntax error .*",
+        rb".*\r\n8\r\n",
+        "Expressions accept 9-1, .5, 1e+3 and inf; RediSearch 2.10 refuses them, and reads .5 as 5.",
+        ("FT.CREATE i SCHEMA n NUMERIC", "HSET a n 9", "FT.AGGREGATE i * APPLY 9-1 AS x"),
+    ),
+    Difference(
+        SEARCH,
+        rb"FT\.AGGREGATE .* REDUCE (SUM 1 @n|QUANTILE 2 @m 0\.5 DIALECT 3)",
+        rb".*__generated_alias(sumn|quantilem,0\.5)\r\n\$1\r\n0\r\n.*",
+        rb".*__generated_alias(sumn|quantilem,0\.5)\r\n\$3\r\nnan\r\n.*",
+        "For a group without numbers, SUM, AVG and QUANTILE give nan, MIN inf and MAX -inf, as in Redis 8; RediSearch"
+        " 2.10 gives 0.",
+        ("FT.CREATE i SCHEMA n NUMERIC", "HSET a t x", "FT.AGGREGATE i * GROUPBY 0 REDUCE SUM 1 @n"),
+    ),
+    Difference(
+        SEARCH,
+        rb"FT\.AGGREGATE i \* GROUPBY 0 REDUCE AVG 1 @n AS x",
+        rb".*\r\n4\r\n",
+        rb".*\r\n8\r\n",
+        "As in Redis 8, AVG and FIRST_VALUE BY pass over rows without a value; RediSearch 2.10 counts them.",
+        (
+            "FT.CREATE i SCHEMA n NUMERIC",
+            "HSET a n 8",
+            "HSET b t x",
+            "FT.AGGREGATE i * GROUPBY 0 REDUCE AVG 1 @n AS x",
+        ),
+    ),
+    Difference(
+        SEARCH,
+        rb"FT\.AGGREGATE i \* LOAD [12] (@m )?@[um] APPLY (split|strlen|startswith|substr|timefmt|geodistance)\(.* DIALECT 3",
+        rb"-Invalid type \(9\) .*|.*\r\nnan\r\n.*",
+        rb".*",
+        "Functions and comparisons use the first of several JSON values, which every loaded value is in dialect 3, and"
+        " copies and lists show it as the property does.  RediSearch refuses it as a text, compares it as an empty one,"
+        " and shows its JSON in copies and lists.",
+        (
+            "FT.CREATE i ON JSON SCHEMA $.u AS u TEXT",
+            'JSON.SET a $ {"u":"abc"}',
+            "FT.AGGREGATE i * LOAD 1 @u APPLY strlen(@u) AS x DIALECT 3",
+        ),
+    ),
+    Difference(
+        SEARCH,
+        rb"FT\.SEARCH i \* SORTBY several NOCONTENT",
+        rb"\*3\r\n:2\r\n\$1\r\nb\r\n.*",
+        rb"\*3\r\n:2\r\n\$1\r\na\r\n.*",
+        "Documents are sorted by their first value, however many they have.  RediSearch sorts those with several texts"
+        " before those with one.",
+        (
+            "FT.CREATE i ON JSON SCHEMA $.t[*] AS several TAG SORTABLE",
+            'JSON.SET a $ {"t":["a"]}',
+            'JSON.SET b $ {"t":["b","c"]}',
+            "FT.SEARCH i * SORTBY several NOCONTENT",
+        ),
+    ),
+    Difference(
+        SEARCH,
+        rb"FT\.SEARCH arrays \* NOCONTENT",
+        rb"\*1\r\n:0\r\n",
+        rb"\*2\r\n:1\r\n.*",
+        "A document with an empty array in a SORTABLE field, or with booleans among several tags, is indexed;"
+        " RediSearch 2.10 leaves it out.",
+        (
+            "FT.CREATE arrays ON JSON SCHEMA $.t AS t TAG SORTABLE",
+            'JSON.SET a $ {"t":[]}',
+            "FT.SEARCH arrays * NOCONTENT",
+        ),
+    ),
+    Difference(
+        SEARCH,
+        rb"FT\.SEARCH i \* SORTBY t NOCONTENT DIALECT 4",
+        rb"\*3\r\n:\d\r\n\$1\r\nb\r\n.*",
+        rb"\*3\r\n:2\r\n\$1\r\na\r\n.*",
+        "Dialect 4 returns the rows of dialect 3.  With it RediSearch 2.10 ignores SORTBY of a field that is not"
+        " numeric, and leaves out documents without a value.",
+        ("FT.CREATE i SCHEMA t TAG", "HSET b t y", "HSET a t x", "FT.SEARCH i * SORTBY t NOCONTENT DIALECT 4"),
+    ),
+    Difference(
+        SEARCH,
+        rb"FT\.AGGREGATE i \* APPLY day\(1700000000123\) AS x",
+        rb".*\r\n1700034825600\r\n",
+        rb".*\r\n1699999920000\r\n",
+        "hour, day and month follow the Gregorian calendar; RediSearch is off by days after the year 2100.",
+        ("FT.CREATE i SCHEMA n NUMERIC", "HSET a n 9", "FT.AGGREGATE i * APPLY day(1700000000123) AS x"),
+    ),
+    Difference(
+        SEARCH,
+        rb"FT\.AGGREGATE i \* GROUPBY 1 @latin",
+        rb".*\r\ncaf\xe9..\r\n",
+        rb".*\r\ncaf\xe9\r\n",
+        "The sort value of a text that is not UTF-8 keeps its bytes; RediSearch damages them.",
+        (
+            "FT.CREATE i SCHEMA latin TEXT SORTABLE",
+            "EVAL redis.call('HSET','a','latin','caf\\233') 0",
+            "FT.AGGREGATE i * GROUPBY 1 @latin",
+        ),
+    ),
+    Difference(
+        SEARCH,
         rb"FT\.SEARCH \S+",
         rb"-No query string provided\r\n",
         rb"-ERR wrong number of arguments for 'ft\.search' command\r\n",

@@ -23,9 +23,12 @@ SCHEMA = (
     ("w", "TEXT SORTABLE UNF"),
     ("s", "TAG SORTABLE"),
     ("u", "TEXT"),
+    ("c", "NUMERIC SORTABLE"),
 )
 SORTED = ["n", "t", "w", "s"]
-REDUCERS = ["SUM", "MIN", "MAX", "AVG", "STDDEV", "COUNT_DISTINCT", "COUNT_DISTINCTISH", "TOLIST", "FIRST_VALUE"]
+#: Redis 8 has changed what these, QUANTILE and FIRST_VALUE BY do without a number; every document has one in `c`.
+OF_NUMBERS = ["SUM", "MIN", "MAX", "AVG"]
+REDUCERS = ["STDDEV", "COUNT_DISTINCT", "COUNT_DISTINCTISH", "TOLIST", "FIRST_VALUE"]
 
 
 class Generator:
@@ -48,13 +51,13 @@ class Generator:
     def document(self, number: int) -> list[bytes]:
         fields: dict[str, str] = {"other": str(number % 5)}
         for name, kind in SCHEMA:
-            if self.chance(0.8):
+            if name == "c" or self.chance(0.8):
                 fields[name] = self.random.choice(NUMBERS if kind.startswith("NUMERIC") else WORDS)
         if self.has_empty_tags and self.chance(0.2):
             fields["s"] = ""
         if self.on_json:
             members = [
-                f'"{name}":{text if name in "nm" else chr(34) + text + chr(34)}' for name, text in fields.items()
+                f'"{name}":{text if name in "nmc" else chr(34) + text + chr(34)}' for name, text in fields.items()
             ]
             members.append(f'"y":{self.random.choice([*NUMBERS, "true"])}')
             return [b"JSON.SET", b"d:%d" % number, b"$", ("{" + ",".join(members) + "}").encode()]
@@ -70,7 +73,9 @@ class Generator:
             return f"@{self.random.choice(names)}"
         if kind == 2:
             sign = self.random.choice(["+", "-", "*", "/", "^"])
-            return f"({self.number(names, depth + 1)} {sign} {self.number(names, depth + 1)})"
+            # Division by zero gives infinity in Redis 8, and NaN in RediSearch 2.10.
+            right = self.random.choice(["2.5", "-3", "100"]) if sign == "/" else self.number(names, depth + 1)
+            return f"({self.number(names, depth + 1)} {sign} {right})"
         if kind == 3:
             return f"{self.random.choice(['floor', 'ceil', 'abs', 'sqrt', 'log2'])}({self.number(names, depth + 1)})"
         if kind == 4:
@@ -97,7 +102,7 @@ class Generator:
         if kind == 1:
             return f"!({self.condition(names)})"
         if kind == 2:
-            return f"{self.condition(names)} {self.random.choice(['&&', '||'])} {self.condition(names)}"
+            return f"({self.condition(names)} {self.random.choice(['&&', '||'])} {self.condition(names)})"
         sign = self.random.choice(["==", "!=", "<", ">=", ">"])
         if kind == 3:
             return f"{self.text(names)} {sign} {self.text(names)}"
@@ -110,6 +115,7 @@ class Generator:
         sortable = ["n", "m", "t", "w", "s", "u"]
         words = ["FT.AGGREGATE", "i", self.random.choice(["*", "*", "king|queen|rook", "@n:[1 10]"])]
         is_grouped = is_ordered = False
+        full = ["c"]
         for _ in range(self.random.randint(1, 4)):
             kind = self.random.randrange(7)
             if kind == 0 and not is_grouped and self.on_json and self.chance(0.5):
@@ -136,9 +142,12 @@ class Generator:
                 keys = keys[:1] if self.has_empty_tags else keys
                 words += ["GROUPBY", str(len(keys)), *["@" + name for name in keys]]
                 names = list(keys)
+                numbers, full = full, []
                 for index in range(self.random.randint(1, 3)):
-                    words += ["REDUCE", *self.reducer(known), "AS", f"a{index}{len(words)}"]
+                    reducer = self.reducer(known, numbers)
+                    words += ["REDUCE", *reducer, "AS", f"a{index}{len(words)}"]
                     names.append(words[-1])
+                    full += [words[-1]] if reducer[0] in (*OF_NUMBERS, "COUNT") else []
                 sortable = []
                 is_grouped, is_ordered = True, False
             elif kind == 5 and not is_grouped:
@@ -152,17 +161,20 @@ class Generator:
                 words += ["LIMIT", str(self.random.randrange(4)), str(self.random.randrange(1, 20))]
         return [word.encode() for word in words]
 
-    def reducer(self, names: list[str]) -> list[str]:
+    def reducer(self, names: list[str], numbers: list[str]) -> list[str]:
         name = f"@{self.random.choice(names)}"
         kind = self.random.randrange(8)
-        if kind == 0:
+        if kind >= 5:
+            return [self.random.choice(REDUCERS), "1", name]
+        if kind == 0 or not numbers:
             return ["COUNT", "0"]
+        number = f"@{self.random.choice(numbers)}"
         if kind == 1:
-            return ["QUANTILE", "2", name, self.random.choice(["0.1", "0.5", "0.99"])]
+            return ["QUANTILE", "2", number, self.random.choice(["0.1", "0.5", "0.99"])]
         if kind == 2:
-            by = f"@{self.random.choice(names)}"
-            return ["FIRST_VALUE", "4", name, "BY", by, self.random.choice(["ASC", "DESC"])]
-        return [self.random.choice(REDUCERS), "1", name]
+            by = f"@{self.random.choice(numbers)}"
+            return ["FIRST_VALUE", "4", number, "BY", by, self.random.choice(["ASC", "DESC"])]
+        return [self.random.choice(OF_NUMBERS), "1", number]
 
     def commands(self) -> list[list[bytes]]:
         found = [self.schema(), *[self.document(number) for number in range(self.random.randint(1, 60))]]

@@ -30,7 +30,7 @@ COMPILED = """
     modules.search.base.* modules.search.analysis.* modules.search.expr.* modules.search.index.*
     modules.search.query.* modules.search.execution.* modules.search.aggregation.*
     modules.search.ft.catalog modules.search.ft.commands.queries modules.search.ft.formatting
-    modules.search.ft.index_access modules.search.ft.key_listener modules.search.ft.key_scan
+    modules.search.ft.deadlines modules.search.ft.index_access modules.search.ft.key_listener modules.search.ft.key_scan
     modules.search.ft.query_parsing modules.search.ft.request modules.search.ft.row_loading
     modules.search.ft.indexer modules.search.ft.row_writing modules.search.ft.scheduler
     modules.search.ft.search_replies modules.search.ft.searching modules.search.ft.sources
@@ -47,7 +47,7 @@ INTERPRETED = """
     formats.codecs.bitmap_loader formats.manifest formats.module_aux formats.compact.ziplist formats.compact.zipmap
     scripting.lua_api scripting.lua_base scripting.lua_integers scripting.lua_json scripting.lua_libraries
     scripting.lua_msgpack scripting.lua_replies
-    modules.search.execution.score_explanation
+    modules.search.base.display_values modules.search.execution.score_explanation
     modules.search.expr.calendar modules.search.query.explain modules.search.index.geoshape
 """.split()  # noqa: SIM905
 #: All functions of these modules are hot: they need a replica or a cluster, which the profile does not have.

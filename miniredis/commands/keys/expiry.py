@@ -92,6 +92,7 @@ def expire_key(ctx: Context, key: bytes, when_ms: int) -> None:
         ctx.replay_as([b"DEL", key])
     else:
         ctx.db.expire_at(key, when_ms)
+        ctx.db.report_expiry(key)
         ctx.changed(NOTIFY_GENERIC, b"expire", key)
         if ctx.effects.replaying:
             ctx.replay_as([b"PEXPIREAT", key, b"%d" % when_ms])
@@ -193,6 +194,7 @@ def persist(ctx: Context, argv: list[bytes]) -> object:
     key = argv[1]
     if ctx.db.lookup_write(key) is None or not ctx.db.persist(key):
         return 0
+    ctx.db.report_expiry(key)
     ctx.changed(NOTIFY_GENERIC, b"persist", key)
     return 1
 

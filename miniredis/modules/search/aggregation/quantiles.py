@@ -85,7 +85,7 @@ class Quantile(Reducer):
         runs = [*self._runs.get(group, []), sorted(self._numbers[group])]
         count = sum([len(run) for run in runs])
         if not count:
-            return 0.0
+            return math.nan
         rank = math.ceil(self._share * count)
         rank += int(rank * QUANTILE_SHARE)
         return number_at(runs, min(max(rank, 1), count) - 1)

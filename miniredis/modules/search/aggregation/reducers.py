@@ -15,7 +15,7 @@ from typing import Final
 from miniredis.modules.search.aggregation.value_hashes import DistinctValues, HyperLogLog
 from miniredis.modules.search.base.columns import Row
 from miniredis.modules.search.base.split_dict import SplitDict
-from miniredis.modules.search.base.values import NULL, compare, distinct_mark, number_of
+from miniredis.modules.search.base.values import NULL, Null, compare, distinct_mark, number_of
 
 #: The highest sample size of RANDOM_SAMPLE.
 MAX_SAMPLES: Final = 1000
@@ -119,7 +119,7 @@ class Count(Reducer):
 
 
 class Sum(Reducer):
-    """SUM and AVG.  Values that are not numeric count as 0."""
+    """SUM and AVG.  Values that are not numeric are left out; the result of none is NaN."""
 
     def __init__(self, is_average: bool) -> None:
         super().__init__()
@@ -136,15 +136,21 @@ class Sum(Reducer):
         counts = self._counts
         for index in range(len(groups)):
             group = groups[index]
-            counts[group] = counts[group] + 1
             value = values[index]
             if isinstance(value, float):
                 totals[group] = totals[group] + value
-            elif value is not None:
-                totals[group] += number_of(value) or 0.0
+            else:
+                number = number_of(value)
+                if number is None:
+                    continue
+                totals[group] += number
+            counts[group] = counts[group] + 1
 
     def result(self, group: int) -> object:
-        return self._totals[group] / self._counts[group] if self._is_average else self._totals[group]
+        count = self._counts[group]
+        if not count:
+            return math.nan
+        return self._totals[group] / count if self._is_average else self._totals[group]
 
     def state(self, group: int) -> list[object]:
         return [self._totals[group], self._counts[group]]
@@ -155,17 +161,15 @@ class Sum(Reducer):
 
 
 class Extreme(Reducer):
-    """MIN and MAX of the numeric values."""
+    """MIN and MAX of the numeric values; the result of none is infinite."""
 
     def __init__(self, is_lowest: bool) -> None:
         super().__init__()
         self._is_lowest = is_lowest
         self._found: list[float] = []
-        self._counts: list[int] = []
 
     def open(self) -> None:
-        self._found.append(0.0)
-        self._counts.append(0)
+        self._found.append(math.inf if self._is_lowest else -math.inf)
 
     def take(self, groups: list[int], values: list[object]) -> None:
         found = self._found
@@ -176,18 +180,17 @@ class Extreme(Reducer):
                 continue
             group = groups[index]
             best = found[group]
-            if not self._counts[group] or (number < best if self._is_lowest else number > best):
+            if number < best if self._is_lowest else number > best:
                 found[group] = number * 1.0  # a plain float, without its text in replies
-            self._counts[group] += 1
 
     def result(self, group: int) -> object:
         return self._found[group]
 
     def state(self, group: int) -> list[object]:
-        return [self._found[group]] if self._counts[group] else []
+        return [self._found[group]]
 
     def merge(self, group: int, state: list[object]) -> None:
-        self.take([group] * len(state), state)
+        self.take([group], state)
 
 
 class Deviation(Reducer):
@@ -369,20 +372,17 @@ class FirstValue(Reducer):
 
     def take_pairs(self, groups: list[int], values: list[object], others: list[object]) -> None:
         for index in range(len(groups)):
-            value = values[index]
-            if value is None:
-                continue
             group = groups[index]
-            other = None if others[index] is NULL else others[index]
+            other = None if isinstance(others[index], Null) else others[index]
             if not self._is_open[group]:
                 best = self._others[group]
-                # If exactly one value is missing: ascending order takes the new row, descending order keeps the old
-                # one.
-                order = -int(other is not best) if other is None or best is None else compare(other, best)
-                if order <= 0 if self._descends else order >= 0:
+                # In both directions, a row without the other property comes after those with it.
+                if other is None:
+                    continue
+                if best is not None and (compare(other, best) <= 0 if self._descends else compare(other, best) >= 0):
                     continue
             self._is_open[group] = False
-            self._values[group] = value
+            self._values[group] = values[index]
             self._others[group] = other
 
     def result(self, group: int) -> object:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from miniredis.modules.search.base.errors import Code, search_error
-from miniredis.modules.search.base.schema import Definition, Field
+from miniredis.modules.search.base.schema import Definition, Field, FieldType
 
 #: A row: one value for each column; None if the document lacks it.
 Row = list[object]
@@ -29,10 +29,12 @@ class Columns:
         self.measured: int = 0
         #: LOAD *: the columns depend on the documents.
         self.has_everything = False
-        #: Columns of numeric fields that rows are sorted or grouped by: LOAD * reads numbers into them, not texts.
+        #: Columns of numeric fields that rows are compared by: LOAD * reads numbers into them, not texts.
         self.numeric: set[int] = set()
         #: Columns that APPLY computed: LOAD does not overwrite them.
         self.computed: set[int] = set()
+        #: The names that LOAD has filled: a later field of the same name is left out.
+        self.loaded: set[bytes] = set()
 
     def place(self, name: bytes) -> int:
         """The place of a column; adds it if it is new."""
@@ -55,14 +57,23 @@ class Columns:
         field = None if self.definition is None else self.definition.field(name)
         if field is None or not (field.is_sortable or self._is_loaded(field)):
             return -1
-        place = self.place(name)
-        if field.is_sortable:
-            self.sortable.append((place, field.sort_number))
-        return place
+        return self.add_sortable(name, field) if field.is_sortable else self.place(name)
 
     def _is_loaded(self, field: Field) -> bool:
         """Whether LOAD * has read a field: it reads those of a hash under their own names, and JSON as a whole."""
         return self.has_everything and field.path == field.name and not (self.definition and self.definition.on_json)
+
+    def keep_type(self, name: bytes) -> None:
+        """Make LOAD * read numbers into a column that rows are compared by, if the schema declares it numeric."""
+        field = None if self.definition is None else self.definition.field(name)
+        if self.has_everything and field is not None and field.kind is FieldType.NUMERIC:
+            self.numeric.add(self.place(name))
+
+    def add_sortable(self, name: bytes, field: Field) -> int:
+        """Add a column for the sort values of a field."""
+        place = self.place(name)
+        self.sortable.append((place, field.sort_number))
+        return place
 
     def hidden_place(self) -> int:
         """Add a column that neither properties nor results can name."""
@@ -81,11 +92,12 @@ class Columns:
         return dict(self.sortable)
 
     def is_measured(self, name: bytes) -> bool:
-        """Whether the column exists and was computed, not read from documents: a distance, the score or an APPLY."""
-        place = self._places.get(name, -1)
-        if place < 0 or place in self.computed:
-            return place >= 0
-        return place < self.measured
+        """Whether the column holds a distance or the score."""
+        return 0 <= self._places.get(name, -1) < self.measured
+
+    def is_filled(self, name: bytes) -> bool:
+        """Whether the column was computed or loaded already, so that LOAD must leave it alone."""
+        return name in self.loaded or self.is_measured(name) or self._places.get(name, -1) in self.computed
 
     def demand(self, name: bytes) -> int:
         """The place of the column that an expression uses.  Raises an error reply if there is none."""

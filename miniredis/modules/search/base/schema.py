@@ -87,6 +87,8 @@ class Field:
         self.index_missing = False
         self.coordinates: bytes = b"SPHERICAL"
         self.vector: VectorOptions | None = None
+        #: Whether a JSON document had several values for this sortable field; the index keeps only the first.
+        self.has_arrays = False
         #: The number of documents that this field kept from being indexed; the last error and its key.
         self.failures: int = 0
         self.last_failure: bytes = b"N/A"

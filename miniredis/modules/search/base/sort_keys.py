@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any, Final
 
-from miniredis.modules.search.base.values import Null, Record
+from miniredis.modules.search.base.values import Null, Record, long_integer
 
 _INVERTED: Final = bytes(range(255, -1, -1))
 
@@ -15,8 +15,13 @@ def _in_reverse(text: bytes) -> bytes:
 
 
 def value_sort_key(value: object, descends: bool) -> tuple[int, Any]:
-    """The sort key of a value.  Missing values come last in both directions."""
+    """The sort key of a value.  NaN and then missing values come last in both directions."""
+    digits = long_integer(value) if type(value) is not bytes else None
+    if digits is not None:
+        return (-1, -digits) if descends else (1, digits)
     if isinstance(value, float):
+        if value != value:
+            return (8, 0)
         return (-1, -value) if descends else (1, value)
     if isinstance(value, bytes):
         return (-2, _in_reverse(value)) if descends else (2, value)

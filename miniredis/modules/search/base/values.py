@@ -9,6 +9,7 @@ import math
 from typing import Final
 
 from miniredis.modules.search.base.errors import Code, search_error
+from miniredis.resp.errors import ReplyError
 
 
 class Null:
@@ -47,7 +48,15 @@ def text_of(value: object) -> bytes | None:
     """A text, or a number converted to text; None for anything else."""
     if isinstance(value, bytes):
         return value
-    return number_text(value) if isinstance(value, float) else None
+    if not isinstance(value, float):
+        return None
+    digits = long_integer(value)
+    return number_text(value) if digits is None else b"%d" % digits
+
+
+def long_integer(value: object) -> int | None:
+    """The exact value of an integer that was loaded with more digits than a float holds; None for other values."""
+    return None if type(value) is float else getattr(value, "digits", None)
 
 
 def parsed_number(text: bytes) -> float | None:
@@ -134,9 +143,13 @@ def compare_strictly(one: object, other: object) -> int:
     """Like `compare`, for `<`, `<=`, `>` and `>=`.  Raises an error reply for a number and a non-numeric text."""
     for value, number in ((one, other), (other, one)):
         if isinstance(value, (bytes, list)) and isinstance(number, float) and number_of(value) is None:
-            text = value if isinstance(value, bytes) else b"(null)"
-            raise search_error(Code.NUMERIC_VALUE_INVALID, b"Error converting string '" + text + b"' to number")
+            raise not_a_number(value if isinstance(value, bytes) else b"(null)")
     return compare(one, other)
+
+
+def not_a_number(text: bytes) -> ReplyError:
+    """The error for a text that is compared with a number."""
+    return search_error(Code.NUMERIC_VALUE_INVALID, b"Error converting string '" + text + b"' to number")
 
 
 def is_equal(one: object, other: object) -> bool:
@@ -147,7 +160,7 @@ def is_equal(one: object, other: object) -> bool:
         return one == other
     if isinstance(one, (bytes, float)) and isinstance(other, (bytes, float)):
         number, other_number = number_of(one), number_of(other)
-        return number is not None and other_number is not None and number == other_number
+        return number is not None and other_number is not None and is_equal(number, other_number)
     if isinstance(one, list) and isinstance(other, list):
         return compare(one, other) == 0
     if isinstance(one, (bytes, list)) and isinstance(other, (bytes, list)):

@@ -206,10 +206,11 @@ class TopK:
 def place_of(key: object, descends: bool, tie: bytes | int) -> Any:
     """A sort key from a hit's key and its tie-breaker; for a descending order the list is reversed."""
     if key is None:
-        return (0 if descends else 2, 0, tie)
+        return (0 if descends else 3, 0, tie)
     if key is NULL:
         return (1 if descends else 0, 0, tie)
-    return (2 if descends else 1, key, tie)
+    # One shard may have numbers where another has the JSON of arrays; these come behind.
+    return (3 if descends else 1, key, tie) if isinstance(key, float) else (2, key, tie)
 
 
 def _number(hit: Hit) -> Any:

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable
+from functools import partial
 from typing import Final
 
 DAY: Final = 86400
@@ -26,7 +27,8 @@ _LONGER: Final = {
     b"x": b"%m/%d/%y",
     b"X": b"%H:%M:%S",
 }
-_letters: Final = re.compile(rb"%(.)", re.DOTALL)
+#: A conversion with glibc's flags and width, as in `%-d`; the modifiers E and O mean nothing in the C locale.
+_letters: Final = re.compile(rb"%([-_0^]*)(\d{0,3})[EO]?(.)", re.DOTALL)
 
 
 class Date:
@@ -120,20 +122,30 @@ def _letter(date: Date, letter: bytes) -> bytes | None:
     return texts.get(letter)
 
 
+def _padded(text: bytes, flags: bytes, width: int) -> bytes:
+    """Apply flags: `-` removes the padding of a number, `_` and `0` choose it, and `^` gives upper case."""
+    padding = flags.replace(b"^", b"")[-1:]
+    if not text.lstrip().isdigit():
+        return (text.upper() if b"^" in flags else text).rjust(width, b"0" if padding == b"0" else b" ")
+    digits = b"%d" % int(text)
+    if padding == b"-":
+        return digits.rjust(width)
+    has_blanks = padding == b"_" or (not padding and text.startswith(b" "))
+    return digits.rjust(max(width, len(text)), b" " if has_blanks else b"0")
+
+
+def _converted(date: Date, match: re.Match[bytes]) -> bytes:
+    flags, width, letter = match.groups()
+    longer = _LONGER.get(letter)
+    text = _letter(date, letter) if longer is None else _letters.sub(partial(_converted, date), longer)
+    if text is None:
+        return match.group()
+    return _padded(text, flags, int(width or 0)) if flags or width else text
+
+
 def format_time(seconds: int, form: bytes) -> bytes:
-    """Format a time as C's strftime does."""
-    for letter, longer in _LONGER.items():
-        form = form.replace(b"%%", b"%\x00").replace(b"%" + letter, longer).replace(b"%\x00", b"%%")
-    date = Date(seconds)
-    parts: list[bytes] = []
-    at = 0
-    for match in _letters.finditer(form):
-        parts.append(form[at : match.start()])
-        written = _letter(date, match.group(1))
-        parts.append(match.group() if written is None else written)
-        at = match.end()
-    parts.append(form[at:])
-    return b"".join(parts)
+    """Format a time as the strftime of glibc does."""
+    return _letters.sub(partial(_converted, Date(seconds)), form)
 
 
 # -- reading
@@ -243,8 +255,7 @@ class _Reader:
 
 def parse_time(text: bytes, form: bytes) -> int | None:
     """Parse a time as C's strptime does; None if the text does not match the format."""
-    for letter, longer in _LONGER.items():
-        form = form.replace(b"%" + letter, longer)
+    form = _letters.sub(lambda match: _LONGER.get(match[3], b"%" + match[3]), form)
     reader = _Reader(text)
     at = 0
     try:

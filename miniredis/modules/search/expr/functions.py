@@ -13,16 +13,15 @@ from miniredis.modules.search.expr.calendar import TIME_FUNCTIONS, format_time, 
 from miniredis.modules.search.expr.nodes import Function
 from miniredis.resp.errors import ReplyError
 
-#: The type numbers in error texts.
-_KINDS: Final = {float: 1, bytes: 3, list: 6}
 #: The null of `upper` and `lower`, which COUNT_DISTINCT counts as a value.
 NO_TEXT: Final = Null()
+#: Later times have a year that does not fit 32 bits.
+MAX_SECONDS: Final = 6.7e16
 
 
 def _refused(value: object, place: int, function: bytes, demanded: bytes) -> ReplyError:
-    kind = _KINDS.get(type(value), 4)
-    if isinstance(value, (bytes, float, Null)) and type(value) not in _KINDS and value not in (NULL, NO_TEXT):
-        kind = 9  # a value that replies show in another form
+    """The error for an argument of the wrong type; the types have the numbers of RediSearch."""
+    kind = 1 if isinstance(value, float) else 3 if isinstance(value, bytes) else 6 if isinstance(value, list) else 4
     return search_error(
         Code.PARSE_ARGS,
         b"Invalid type (%d) for argument %d in function '%s'. %s was false." % (kind, place, function, demanded),
@@ -30,9 +29,8 @@ def _refused(value: object, place: int, function: bytes, demanded: bytes) -> Rep
 
 
 def _text(arguments: list[object], place: int, function: bytes) -> bytes:
-    """A text argument.  As in RediSearch, this excludes the texts of JSON documents that dialect 3 has loaded."""
     value = arguments[place]
-    if type(value) is not bytes:
+    if not isinstance(value, bytes):
         raise _refused(value, place, function, b"VALIDATE_ARG__STRING(v, 0)")
     return value
 
@@ -68,7 +66,7 @@ def _numeric(name: bytes, compute: Callable[[float], float]) -> Function:
 def _rounded(number: float, up: bool) -> float:
     if math.isinf(number):
         return number
-    return float(math.ceil(number) if up else math.floor(number))
+    return math.copysign(float(math.ceil(number) if up else math.floor(number)), number)
 
 
 def _log(number: float) -> float:
@@ -133,7 +131,7 @@ def _substring(arguments: list[object]) -> object:
     numbers: list[int] = []
     for place in (1, 2):
         number = arguments[place]
-        if type(number) is not float or not math.isfinite(number):
+        if not isinstance(number, float) or not math.isfinite(number):
             raise _refused(number, place, b"substr", b"VALIDATE_ARG__TYPE(v, RSValue_Number)")
         numbers.append(int(number))
     offset, count = numbers
@@ -182,7 +180,7 @@ def _split(arguments: list[object]) -> object:
     stripped = _text(arguments, 2, b"split") if len(arguments) > 2 else b" "
     for code in separators[1:]:
         text = text.replace(bytes([code]), separators[:1])
-    parts = text.split(separators[:1]) if separators else [text]
+    parts = text.split(separators[:1]) if separators else [bytes(text)]
     found: list[object] = []
     for part in parts:
         kept = part.strip(stripped) if stripped else part
@@ -216,7 +214,7 @@ def _distance(arguments: list[object]) -> object:
         number = number_of(value)
         if number is not None:
             places.append(number)
-        elif type(value) is bytes:
+        elif isinstance(value, bytes):
             parts = value.split(b"," if b"," in value else b" ")
             numbers = [parsed_number(part) for part in parts]
             if len(parts) != 2 or numbers[0] is None or numbers[1] is None or parts[0] != parts[0].strip():
@@ -240,7 +238,7 @@ def _time_function(name: bytes, compute: Callable[[int], int]) -> Function:
 
     def of_value(arguments: list[object]) -> object:
         number = number_of(arguments[0])
-        return float(compute(int(number))) if number is not None and 0 <= number < 1e15 else NULL
+        return float(compute(int(number))) if number is not None and 0 <= number < MAX_SECONDS else NULL
 
     return Function(1, 1, of_value, b"Invalid arguments for function '" + name + b"'")
 
@@ -249,11 +247,11 @@ def _format_time(arguments: list[object]) -> object:
     form = b"%FT%TZ"
     if len(arguments) > 1:
         given = arguments[1]
-        if type(given) is not bytes:
+        if not isinstance(given, bytes):
             raise _refused(given, 1, b"time", b"VALIDATE_ARG__TYPE(v, RSValue_String)")
         form = given
     number = number_of(arguments[0])
-    if number is None or not -1e15 < number < 1e15:
+    if number is None or not -MAX_SECONDS < number < MAX_SECONDS:
         return NULL
     return format_time(int(number), form) or NULL
 

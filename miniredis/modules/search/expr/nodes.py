@@ -19,8 +19,6 @@ from miniredis.modules.search.base.values import (
 
 #: The highest number of terms that `matched_terms` returns.
 MAX_TERMS: Final = 100
-#: The result of converting a number that does not fit 64 bits.
-_LOWEST: Final = -(1 << 63)
 
 
 class Expression:
@@ -132,6 +130,14 @@ class Operations(Expression):
     def name(self) -> bytes:
         return self.operations[-1].name()
 
+    def bind(self, columns: Columns) -> None:
+        super().bind(columns)
+        left, right = self.children[0], self.children[1]
+        # Two numbers that LOAD * has read as texts must not be compared as texts.
+        if isinstance(self.operations[0], Comparison) and isinstance(left, Property) and isinstance(right, Property):
+            columns.keep_type(left.property)
+            columns.keep_type(right.property)
+
     def value(self, row: Row) -> object:
         result = self.children[0].value(row)
         for operation in self.operations:
@@ -178,7 +184,7 @@ class Arithmetic(Operation):
         one = number_of(left)
         other = number_of(self.right.value(row))
         if one is None or other is None:
-            raise search_error(Code.EXPR, b"Could not convert value to a number")
+            raise search_error(Code.NUMERIC_VALUE_INVALID, b"Could not convert value to a number")
         sign = self.sign
         if sign == b"+":
             return one + other
@@ -187,22 +193,18 @@ class Arithmetic(Operation):
         if sign == b"*":
             return one * other
         if sign == b"/":
-            return one / other if other else math.nan
+            return one / other if other else _by_zero(one, other)
         return _remainder(one, other) if sign == b"%" else power(one, other)
 
 
-def _whole(number: float) -> int:
-    """The integer part as a signed 64-bit number."""
-    return int(number) if -9.2e18 < number < 9.2e18 else _LOWEST
+def _by_zero(number: float, zero: float) -> float:
+    """The quotient by IEEE 754, for which Python raises an exception."""
+    return number * math.copysign(math.inf, zero) if number else math.nan
 
 
 def _remainder(left: float, right: float) -> float:
-    divisor = _whole(right)
-    if divisor == 0:
-        return math.nan
-    whole = _whole(left)
-    rest = abs(whole) % abs(divisor)
-    return float(-rest if whole < 0 else rest)
+    """C's fmod: the result has the sign of `left`, and may be a fraction."""
+    return math.nan if right == 0 or math.isinf(left) else math.fmod(left, right)
 
 
 def power(left: float, right: float) -> float:

@@ -1,7 +1,8 @@
 """Parse the expressions of APPLY and FILTER into trees.
 
-Operators from the highest precedence to the lowest: `* / % ^`, `+ -`, comparisons, `!`, `&& ||`.  Those of one level
-are left-associative.  A minus directly before a digit belongs to the number: `5-1` is an error, `5 - 1` is 4.
+Operators from the highest precedence to the lowest, as in Redis 8: `^`, `* / %`, `+ -`, comparisons, `!`, `&&`, `||`.
+`^` is right-associative, the others are left-associative.  A minus directly before a digit belongs to the number unless
+it follows an operand: `-2^2` is 4, and so is `5-1`.
 """
 
 from __future__ import annotations
@@ -49,7 +50,7 @@ class _Kind(Enum):
 
 _NAME: Final = rb"(?:[^\x00-\x20!-/:-@\[-`{-\x7f]|_|\\[!-/:-@\[-`{-~\s])+"
 _token: Final = re.compile(
-    rb"(?P<number>-?\d+(?:\.\d+)?(?:[eE]-?\d+)?|-inf\b)"
+    rb"(?P<number>-?(?:(?:\d+(?:\.\d+)?|\.\d+)(?:[eE][-+]?\d+)?|inf\b))"
     rb"|(?P<text>[\"'])"
     rb"|@(?P<property>" + _NAME + rb")"
     rb"|(?P<symbol>[A-Za-z][A-Za-z0-9_]*)"
@@ -66,11 +67,19 @@ _KINDS: Final = {
 _texts: Final = {b'"': re.compile(rb'"(?:[^"\\]|\\.)*"', re.DOTALL), b"'": re.compile(rb"'(?:[^'\\]|\\.)*'", re.DOTALL)}
 _escape: Final = re.compile(rb"\\([!-/:-@\[-`{-~\s])")
 
+_OR: Final = 1
+_AND: Final = 2
+_COMPARISON: Final = 3
+_SUM: Final = 4
+_PRODUCT: Final = 5
+_POWER: Final = 6
 _LEVELS: Final = {
-    **dict.fromkeys((b"&&", b"||"), 1),
-    **dict.fromkeys((b"==", b"!=", b"<", b"<=", b">", b">="), 2),
-    **dict.fromkeys((b"+", b"-"), 3),
-    **dict.fromkeys((b"*", b"/", b"%", b"^"), 4),
+    b"||": _OR,
+    b"&&": _AND,
+    **dict.fromkeys((b"==", b"!=", b"<", b"<=", b">", b">="), _COMPARISON),
+    **dict.fromkeys((b"+", b"-"), _SUM),
+    **dict.fromkeys((b"*", b"/", b"%"), _PRODUCT),
+    b"^": _POWER,
 }
 
 
@@ -82,6 +91,9 @@ class _Token:
 
     def is_sign(self, sign: bytes) -> bool:
         return self.kind is _Kind.SIGN and self.text == sign
+
+    def ends_operand(self) -> bool:
+        return self.kind is not _Kind.SIGN or self.text == b")"
 
 
 def _tokens(source: bytes) -> list[_Token]:
@@ -95,7 +107,9 @@ def _tokens(source: bytes) -> list[_Token]:
         assert name is not None
         text = match.group(name)
         at = match.end()
-        if name == "text":
+        if name == "number" and text.startswith(b"-") and found and found[-1].ends_operand():
+            name, text, at = "sign", b"-", match.start() + 1
+        elif name == "text":
             whole = None if text in unclosed else _texts[text].match(source, match.start())
             if whole is None:
                 unclosed.add(text)
@@ -158,14 +172,14 @@ class _Parser:
             if own <= level:
                 break
             self.at += 1
-            right = self.expression(own)
+            right = self.expression(_PRODUCT if own == _POWER else own)
             if isinstance(right, Unknown):
-                right.complaint = _MISSING + (b"expr->op.right" if own > 2 else b"expr->pred.right")
+                right.complaint = _MISSING + (b"expr->op.right" if own > _COMPARISON else b"expr->pred.right")
             if operations is None:
                 operations = Operations(left)
-            if own == 1:
+            if own < _COMPARISON:
                 operations.add(Logic(token.text, right))
-            elif own == 2:
+            elif own == _COMPARISON:
                 operations.add(Comparison(token.text, right))
             else:
                 operations.add(Arithmetic(token.text, right))
@@ -188,7 +202,7 @@ class _Parser:
                 raise self.syntax_error()
             return inner
         if token.is_sign(b"!"):
-            return Negation(self.expression(1))
+            return Negation(self.expression(_AND))
         if token.is_sign(b"-"):
             number = self.next()
             if number.kind is _Kind.NUMBER:

@@ -5,12 +5,13 @@ from __future__ import annotations
 from random import Random
 from typing import Final
 
+from miniredis.cluster.cluster import Cluster
 from miniredis.modules.search.aggregation.counting import Count
 from miniredis.modules.search.aggregation.reducers import Reducer
 from miniredis.modules.search.aggregation.steps import Apply, Filter, Group, Limit, Sort, Step
 from miniredis.modules.search.base.columns import Columns
 from miniredis.modules.search.base.errors import Code, search_error
-from miniredis.modules.search.base.schema import Definition, FieldType
+from miniredis.modules.search.base.schema import Definition, Field
 from miniredis.modules.search.expr.parser import parse_expression
 from miniredis.modules.search.ft.aggregate_reducers import make_reducer
 from miniredis.modules.search.ft.aggregate_request import (
@@ -78,17 +79,37 @@ class Plan:
         columns = self.last_columns
         if columns.definition is None:
             raise search_error(Code.QUERY_BAD, b"LOAD cannot be applied after projectors or reducers")
-        if fields is not None:
-            known = [field for field in fields if columns.is_measured(field.path)]
-            fields = [field for field in fields if field not in known]
-        else:
+        if fields is None:
             columns.has_everything = True
-        if fields is None or fields:
-            wanted = None if fields is None else [(field.path, field.name) for field in fields]
-            last = self.steps[-1] if self.steps and self._request.clock_ns is None else None
-            if wanted is not None and isinstance(last, Load) and last.add(wanted):
-                return  # one step reads each document once; FT.PROFILE shows both
-            self.steps.append(Load(columns, self._catalog, self._definition, wanted, self._request.dialect))
+            self._read(None)
+            return
+        known = len(columns.sortable)
+        unread: list[ReturnField] = []
+        for each in fields:
+            if columns.is_filled(each.name) or columns.is_measured(each.path):
+                continue
+            columns.loaded.add(each.name)
+            field = self._definition.field(each.path)
+            if field is None or not self._is_in_index(field) or (columns.has(each.name) and each.name != each.path):
+                columns.place(each.name)
+                unread.append(each)
+            elif not columns.has(each.name):
+                columns.add_sortable(each.name, field)
+        if unread:
+            self._read(unread)
+        self._load_arrays(known)
+
+    def _is_in_index(self, field: Field) -> bool:
+        """Whether LOAD gives the sort value.  Before dialect 3, it gives booleans and arrays in another form."""
+        return field.is_sortable and field.keeps_case and (not self._definition.on_json or self._request.dialect >= 3)
+
+    def _read(self, fields: list[ReturnField] | None) -> None:
+        """Add a step that reads fields from documents; None: all."""
+        wanted = None if fields is None else [(field.path, field.name) for field in fields]
+        last = self.steps[-1] if self.steps and self._request.clock_ns is None else None
+        if wanted is not None and isinstance(last, Load) and last.add(wanted):
+            return  # one step reads each document once; FT.PROFILE shows both
+        self.steps.append(Load(self.last_columns, self._catalog, self._definition, wanted, self._request.dialect))
 
     def _apply(self, wanted: ApplyClause) -> None:
         columns = self.last_columns
@@ -117,24 +138,31 @@ class Plan:
                     raise search_error(Code.PROP_NOT_FOUND, complaint % name)
                 missing.append(ReturnField(name, name))
                 place = columns.place(name)
-            if field is not None and field.kind is FieldType.NUMERIC and columns.has_everything:
-                columns.numeric.add(place)
+            columns.keep_type(name)
             found.append(place)
         if missing:
-            self._load(missing)
+            columns.loaded.update([each.name for each in missing])
+            self._read(missing)
         self._load_arrays(known)
         return found
 
     def _load_arrays(self, known: int) -> None:
-        """Load the sortable JSON fields after the first `known` that can have several values.
+        """Load the sortable JSON fields after the first `known` that have several values.
 
-        From dialect 3 on replies show all of them, but the index keeps only the first.
+        From dialect 3 on replies show all of them, but the index keeps only the first.  The nodes of a cluster must
+        make the same plan, so they load every field.
         """
-        if self._definition.on_json and self._request.dialect >= 3:
-            fields = [self._definition.sort_fields[number] for _, number in self.last_columns.sortable[known:]]
-            arrays = [ReturnField(field.name, field.name) for field in fields if field.has_several_places()]
-            if arrays:
-                self._load(arrays)
+        if not self._definition.on_json or self._request.dialect < 3:
+            return
+        columns = self.last_columns
+        is_cluster = self._catalog.engine.parts.find(Cluster) is not None
+        arrays: list[ReturnField] = []
+        for place, number in columns.sortable[known:]:
+            field = self._definition.sort_fields[number]
+            if field.has_arrays or is_cluster:
+                arrays.append(ReturnField(field.name, columns.names[place]))
+        if arrays:
+            self._read(arrays)
 
     def _order(self, wanted: OrderClause) -> None:
         columns = self.last_columns

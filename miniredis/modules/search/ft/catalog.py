@@ -144,6 +144,9 @@ class Catalog(IndexedKeys):
     def key_changed(self, key: bytes) -> None:
         self.indexer.key_changed(key)
 
+    def expiry_changed(self, key: bytes) -> None:
+        self.indexer.expiry_changed(key)
+
     def key_renamed(self, old: bytes, new: bytes) -> None:
         self.indexer.key_renamed(old, new)
 

@@ -16,6 +16,7 @@ from miniredis.modules.search.base.long_work import Steps, advance
 from miniredis.modules.search.base.schema import Definition, FieldType
 from miniredis.modules.search.base.values import parsed_number
 from miniredis.modules.search.expr.document_filter import DocumentFilter
+from miniredis.modules.search.ft.deadlines import Deadlines
 from miniredis.modules.search.ft.key_scan import KeyScan
 from miniredis.modules.search.ft.sources import Source, source_to_index
 from miniredis.modules.search.index.cleaning import start_cleaning
@@ -42,6 +43,7 @@ class Entry:
         #: A document that is being indexed in steps, and the keys that have changed since: they wait for it.
         self.long_document: LongDocument | None = None
         self.changed_keys: OrderedDict[bytes, None] = OrderedDict()
+        self.deadlines = Deadlines(definition)
         self.definition = definition
         self.filter = DocumentFilter(definition.filter) if definition.filter else None
         self.aliases: list[bytes] = []
@@ -76,7 +78,11 @@ class Entry:
 
     def is_behind(self) -> bool:
         """Whether some changes of documents are not in the index yet."""
-        return self.long_document is not None or len(self.changed_keys) > 0
+        return self.long_document is not None or len(self.changed_keys) > 0 or self.deadlines.has_due
+
+    def begin_query(self) -> None:
+        """Count what has expired by now among the changes."""
+        self.deadlines.begin_query(self._indexer.engine.keyspace.databases[0].clock.now_ms)
 
     def is_scanning(self) -> bool:
         return self.scan is not None and not self.scan.is_done()
@@ -97,6 +103,7 @@ class Entry:
     def forget_changes(self) -> None:
         self.long_document = None
         self.changed_keys.clear()
+        self.deadlines = Deadlines(self.definition)
 
     def share_indexed(self) -> float:
         """The share of the existing keys that was scanned."""
@@ -153,6 +160,14 @@ class Indexer:
                 self._index_or_log(entry, key)
             self.note_use(entry)
 
+    def expiry_changed(self, key: bytes) -> None:
+        for entry in self.covering(key):
+            if entry.deadlines.has_expired(key):
+                self._index_later(entry, key)
+            else:
+                entry.deadlines.note(self.engine.keyspace.databases[0], key)
+                self._note_change(entry)
+
     def key_renamed(self, old: bytes, new: bytes) -> None:
         for entry in dict.fromkeys(self.covering(old) + self.covering(new)):
             self.note_use(entry)
@@ -162,9 +177,11 @@ class Indexer:
                         self._index_later(entry, key)
                 continue
             index = entry.current_index
+            entry.deadlines.note(self.engine.keyspace.databases[0], old)
             if old != new and index.documents.find(old) is not None and entry.definition.covers(new):
                 index.remove(new)
                 index.documents.rename(old, new)
+                entry.deadlines.note(self.engine.keyspace.databases[0], new)
             else:
                 index.remove(old)
                 if entry.definition.covers(new):
@@ -204,7 +221,7 @@ class Indexer:
         while entry.is_behind():
             document = entry.long_document
             if document is None:
-                key, _ = entry.changed_keys.popitem(last=False)
+                key = entry.changed_keys.popitem(last=False)[0] if entry.changed_keys else entry.deadlines.take_due()
                 self._begin_to_index(entry, key)
             else:
                 try:
@@ -222,7 +239,9 @@ class Indexer:
         """Index a key.  Returns a long document instead of indexing it."""
         definition = entry.definition
         index = entry.current_index
-        source = source_to_index(self.engine.keyspace.databases[0], definition, key)
+        database = self.engine.keyspace.databases[0]
+        entry.deadlines.note(database, key)
+        source = source_to_index(database, definition, key)
         if source is None or (entry.filter is not None and not _passes_filter(entry.filter, definition, source, key)):
             index.remove(key)
             return None
@@ -247,6 +266,7 @@ class Indexer:
 
     def _note_change(self, entry: Entry) -> None:
         """Count the memory of an index again, and clean it later if that is worthwhile."""
+        entry.current_index.deadline_bytes = entry.deadlines.memory()
         self.memory.recount(entry.current_index)
         if entry.current_index.needs_cleaning() and entry.cleaning is None:
             entry.cleaning = start_cleaning(entry.current_index)

@@ -18,6 +18,10 @@ class IndexedKeys:
         """A key of database 0 was set, changed or deleted."""
         raise NotImplementedError
 
+    def expiry_changed(self, key: bytes) -> None:
+        """A document of database 0 got another expiry, or lost it."""
+        raise NotImplementedError
+
     def key_renamed(self, old: bytes, new: bytes) -> None:
         """A key of database 0 was renamed."""
         raise NotImplementedError
@@ -45,6 +49,8 @@ class KeyListener(EventSink):
             for first, second in effects.swapped:
                 if first != second and 0 in (first, second):
                     self._indexed.replaced()
+        for key in effects.retimed:
+            self._indexed.expiry_changed(key)
         events = effects.events
         if len(events) == 1 and not effects.dropped:
             event = events[0]

@@ -11,10 +11,10 @@ from miniredis.datatypes.hashes import HashValue
 from miniredis.keyspace.field_expiry import settle_fields
 from miniredis.modules.search.aggregation.steps import Step
 from miniredis.modules.search.base.columns import Columns, Row
+from miniredis.modules.search.base.display_values import with_display
 from miniredis.modules.search.base.schema import Definition, Field, FieldType
 from miniredis.modules.search.base.values import parsed_number
 from miniredis.modules.search.ft.catalog import Catalog
-from miniredis.modules.search.ft.display_values import with_display
 from miniredis.modules.search.ft.sources import Source, without_fields
 from miniredis.modules.search.index.doc_table import Document
 
@@ -54,6 +54,8 @@ class Load(Step):
         self._dialect = dialect
         #: What LOAD * leaves out; fields of the schema stay, since later steps may use them.
         self._hidden = [name for name in definition.special_fields() if definition.field(name) is None]
+        #: The columns that earlier steps have computed, which LOAD * does not overwrite.
+        self._kept: set[int] = set(columns.computed)
         if columns.document_place < 0:
             columns.document_place = columns.hidden_place()
         self._has_fields = fields is not None
@@ -145,8 +147,11 @@ class Load(Step):
         """Store each field of a hash in the column of the same name."""
         columns = self.columns
         numeric = columns.numeric
+        kept = self._kept
         for at in range(0, len(items), 2):
             place = columns.place(items[at])
+            if kept and place in kept:
+                continue
             if place >= len(row):
                 row += [None] * (len(columns.names) - len(row))
             row[place] = _number_as_stored(items[at + 1]) if numeric and place in numeric else items[at + 1]

@@ -9,8 +9,8 @@ from typing import Final
 
 from miniredis.modules.json.text import parse
 from miniredis.modules.search.base.columns import Columns, Row
+from miniredis.modules.search.base.display_values import DisplayNumber, DisplayText
 from miniredis.modules.search.base.values import MAX_WHOLE, Null, Record, number_text
-from miniredis.modules.search.ft.display_values import DisplayNumber, DisplayText
 from miniredis.modules.search.ft.formatting import format_score
 from miniredis.resp.bytework import encode_plain
 from miniredis.resp.encoder import append_reply, encode_reply

@@ -13,7 +13,7 @@ from miniredis.modules.search.analysis.tokenizer import stemmer_for
 from miniredis.modules.search.base.errors import TIMED_OUT, TOO_MANY_EXPANSIONS, Code, search_error
 from miniredis.modules.search.base.schema import Definition, Field, FieldType
 from miniredis.modules.search.base.sorted_runs import skip_some
-from miniredis.modules.search.base.values import NULL, Null, number_text
+from miniredis.modules.search.base.values import NULL, Null, not_a_number, number_text, text_of
 from miniredis.modules.search.execution.matches import Matches
 from miniredis.modules.search.execution.options import Options
 from miniredis.modules.search.execution.top_k import Hit, Order, TopK
@@ -23,7 +23,7 @@ from miniredis.modules.search.ft.query_parsing import open_query, query_tree
 from miniredis.modules.search.ft.request import ReturnField, SearchRequest, demand_expandable, parse_request
 from miniredis.modules.search.ft.result_cursors import PagedSearch
 from miniredis.modules.search.ft.row_loading import KEY
-from miniredis.modules.search.ft.row_writing import expanded_reply
+from miniredis.modules.search.ft.row_writing import expanded_reply, value_reply
 from miniredis.modules.search.ft.scheduler import QuerySteps, SlicedQuery, reply_in_slices
 from miniredis.modules.search.ft.search_replies import ReplyHit, SearchReply
 from miniredis.modules.search.ft.sources import Source
@@ -99,6 +99,9 @@ class Search(SlicedQuery):
             names = None if returned is None else [each.path for each in returned]
             request.highlight.demand_known(names, entry.definition)
         self._sort_field = self._find_sort_field()
+        #: What was loaded of a numeric sort field: a text, and whether there was a number.
+        self._text_key: bytes | None = None
+        self._has_number_key = False
         #: Whether the index has all that is needed for sorting.
         self._sorts_by_index = (
             self._sort_field is not None
@@ -188,11 +191,23 @@ class Search(SlicedQuery):
             return dict(hit.distances).get(self._request.sort_by)
         if field.is_sortable:
             return hit.document.sort_value(field.sort_number)
-        source = self._catalog.source(self._definition, hit.document.key, 1)
-        value = None if source is None else source.computed(field, field.path)
-        if field.kind is FieldType.NUMERIC and isinstance(value, bytes):
-            raise search_error(Code.NUMERIC_VALUE_INVALID, b"Error converting string '" + value + b"' to number")
+        value = self._loaded(field, hit)
+        if isinstance(value, Null):
+            return NULL
+        if field.kind is not FieldType.NUMERIC:
+            return text_of(value)  # booleans are numbers
+        # Before dialect 3, an array of numbers is its JSON text, and cannot be compared with a number.
+        if isinstance(value, bytes):
+            self._text_key = value
+        elif value is not None:
+            self._has_number_key = True
+        if self._has_number_key and self._text_key is not None:
+            raise not_a_number(self._text_key)
         return value
+
+    def _loaded(self, field: Field, hit: Hit) -> object:
+        source = self._catalog.source(self._definition, hit.document.key, self._request.dialect)
+        return None if source is None else source.computed(field, field.path)
 
     def time_is_over(self) -> None:
         if self._request.fails_on_timeout:
@@ -239,13 +254,16 @@ class Search(SlicedQuery):
             return None
         field = self._sort_field
         is_whole = self._request.returned is None and not self._definition.on_json
-        if is_whole and shown and field is not None and not field.is_sortable:
+        if is_whole and shown and field is not None and not field.is_sortable and field.name == field.path:
             # The reply shows the document's text instead of the number that was used for sorting.
-            return b"$" + bytes(shown[shown.index(field.name) + 1])  # type: ignore[call-overload, no-any-return]
-        if isinstance(hit.key, bytes):
-            return b"$" + hit.key
-        assert isinstance(hit.key, float)
-        return b"#%.17g" % hit.key
+            text = dict(zip(shown[::2], shown[1::2], strict=True)).get(field.name)
+            return b"$" + text if isinstance(text, bytes) else None
+        key = hit.key
+        if field is not None and field.kind is FieldType.TAG and not field.is_sortable:
+            key = self._loaded(field, hit)  # a boolean was ranked as a text
+        if isinstance(key, bytes):
+            return b"$" + key
+        return b"#%.17g" % key if isinstance(key, float) else None
 
     def _shown(self, hit: Hit) -> list[object] | None:
         """The fields of a document as names and values in turn; None if not requested or the document was deleted."""
@@ -343,14 +361,14 @@ class Search(SlicedQuery):
     def _show_sort_field(
         self, field: Field, document: Document, source: Source, fields: dict[bytes, bytes], nulls: set[bytes]
     ) -> None:
-        value = document.sort_value(field.sort_number) if field.is_sortable and not self._definition.on_json else None
-        if value is None:
-            text = source.shown(field, field.path)
+        if field.is_sortable and not (field.has_arrays and self._request.dialect >= 3):
+            value: object = document.sort_value(field.sort_number)
         else:
-            text = value if isinstance(value, bytes) else number_text(value)
+            value = source.computed(field, field.path)
+        text = value_reply(value)
         if isinstance(text, bytes):
             fields[field.name] = text
-        elif text is NULL and not field.is_sortable:
+        elif value is not None:
             nulls.add(field.name)
 
 

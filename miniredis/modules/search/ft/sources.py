@@ -12,10 +12,10 @@ from miniredis.keyspace.field_expiry import settle_fields
 from miniredis.modules.json.path import path_of
 from miniredis.modules.json.text import Json, serialize
 from miniredis.modules.json.value import JsonValue
+from miniredis.modules.search.base.display_values import MAX_EXACT, with_display
 from miniredis.modules.search.base.schema import Definition, Field, FieldType
 from miniredis.modules.search.base.values import NULL, Null, number_text, parsed_number
-from miniredis.modules.search.ft.display_values import MAX_EXACT, with_display
-from miniredis.modules.search.index.field_values import CannotIndex, Value
+from miniredis.modules.search.index.field_values import AfterNull, CannotIndex, Value
 from miniredis.resp.errors import ReplyError
 
 # Errors for arrays whose values do not fit the field's type.
@@ -69,7 +69,11 @@ class Source:
 
     def computed(self, field: Field | None, path: bytes) -> object:
         """The value for an aggregation: a text, a number, `NULL`, or None if the document lacks it."""
-        return _numeric(field, self._hash.get(path))
+        text = self._hash.get(path)
+        if text is None or field is None or field.kind is not FieldType.NUMERIC:
+            return text
+        number = parsed_number(text)
+        return text if number is None else number
 
 
 def without_fields(items: list[bytes], names: list[bytes]) -> list[bytes]:
@@ -77,14 +81,6 @@ def without_fields(items: list[bytes], names: list[bytes]) -> list[bytes]:
     if not names:
         return items
     return [part for at in range(0, len(items), 2) if items[at] not in names for part in items[at : at + 2]]
-
-
-def _numeric(field: Field | None, text: bytes | Null | None) -> object:
-    """Convert the text of a numeric field to a number."""
-    if field is None or field.kind is not FieldType.NUMERIC or not isinstance(text, bytes):
-        return text
-    number = parsed_number(text)
-    return text if number is None else number
 
 
 class JsonSource(Source):
@@ -125,43 +121,66 @@ class JsonSource(Source):
         return [b"$", text if text[0] == ord("{") else _plain(self._document.root)]
 
     def shown(self, field: Field | None, path: bytes) -> bytes | Null | None:
-        return self._shown(field, self._find(path))
-
-    def _shown(self, field: Field | None, found: list[Json]) -> bytes | Null | None:
+        found = self._find(path)
         if not found:
             return None
         first = found[0]
         if self._dialect < 3:
             return NULL if first is None else _exact(first)
-        if not _is_sorted_by(field, found):
-            return None if found == [[]] else self._written(found)
-        if isinstance(first, bool):
-            return b"true" if first else b"false"
-        return None if first is None else _exact(first)
+        if field is None or not field.is_sortable or not _is_single(found):
+            return None if first == [] else serialize(found)
+        return None if first is None else _tag(first) if isinstance(first, bool) else _exact(first)
 
     def computed(self, field: Field | None, path: bytes) -> object:
         found = self._find(path)
-        shown = self._shown(field, found)
-        if not isinstance(shown, bytes):
-            return shown
-        if self._dialect >= 3 and not _is_sorted_by(field, found):
-            # The reply shows all values, but expressions use the first one.
-            first = found[0][0] if isinstance(found[0], list) and found[0] else found[0]
-            if isinstance(first, (int, float)):
-                return with_display(float(first), shown)
-            return with_display(None if first is None else _plain(first), shown)
-        if field is not None or not isinstance(found[0], (int, float)):
-            return _numeric(field, shown)
-        number = float(found[0])
-        return number if abs(number) < MAX_EXACT and number_text(number) == shown else with_display(number, shown)
-
-    def _written(self, found: list[Json]) -> bytes:
-        return serialize(found) if self._dialect >= 3 else _plain(found[0])
+        if not found:
+            return None
+        first = found[0]
+        if self._dialect < 3:
+            return _exact_operand(first)
+        if field is not None and field.is_sortable and _is_single(found):
+            return _sort_value(first)
+        if isinstance(first, list):
+            if not first:
+                return None
+            first = first[0]
+        # The reply shows all values, but expressions use the first one.
+        return with_display(_operand(first), serialize(found))
 
 
-def _is_sorted_by(field: Field | None, found: list[Json]) -> bool:
-    """Whether this is the only value of a sortable field: dialect 3 then shows its sort value."""
-    return field is not None and field.is_sortable and len(found) == 1 and not isinstance(found[0], (list, dict))
+def _is_single(found: list[Json]) -> bool:
+    """Whether a path has matched one value that is not an array."""
+    return len(found) == 1 and not isinstance(found[0], list)
+
+
+def _tag(flag: bool) -> bytes:
+    return b"true" if flag else b"false"
+
+
+def _sort_value(node: Json) -> object:
+    """The only value of a sortable field, as the index has it."""
+    if node is None:
+        return None
+    return _tag(node) if isinstance(node, bool) else _operand(node)
+
+
+def _operand(node: Json) -> object:
+    """Convert a value for expressions: booleans to 0 or 1, arrays and objects to their JSON."""
+    if isinstance(node, str):
+        return node.encode()
+    if isinstance(node, (int, float)):
+        return float(node)
+    return NULL if node is None else serialize(node)
+
+
+def _exact_operand(node: Json) -> object:
+    """Like `_operand`, but replies show all digits of a number."""
+    if not isinstance(node, (int, float)):
+        return _operand(node)
+    number = float(node)
+    if abs(number) < MAX_EXACT and (isinstance(node, int) or float(number_text(number)) == number):
+        return number
+    return with_display(number, _exact(node))
 
 
 def _plain(node: Json) -> bytes:
@@ -182,30 +201,54 @@ def _exact(node: Json) -> bytes:
 
 def json_value(field: Field, found: list[Json]) -> Value:
     """Convert the values that a field's path matches to what the index stores."""
-    if not found or (len(found) == 1 and found[0] is None):
+    if not found:
         return None
+    first = found[0]
+    if first is None and len(found) == 1:
+        return []
     if field.kind is FieldType.VECTOR:
         return _vector(field, found)
-    nodes = found[0] if len(found) == 1 and isinstance(found[0], list) else found
-    is_single = nodes is found and len(found) == 1
+    if _is_single(found):
+        return _single_value(field, first)
+    nodes = first if len(found) == 1 and isinstance(first, list) else found
+    values = _numbers(field, nodes) if field.kind is FieldType.NUMERIC else _texts(field, nodes)
+    if field.is_sortable:
+        field.has_arrays = True
+        if nodes and nodes[0] is None:
+            return AfterNull(values)
+    return values
+
+
+def _single_value(field: Field, node: Json) -> Value:
     if field.kind is FieldType.NUMERIC:
-        numbers: list[float] = []
-        for node in nodes:
-            if isinstance(node, bool) or not isinstance(node, (int, float, type(None))):
-                raise CannotIndex(field, _unfit(node) if is_single else UNFIT_FOR_NUMBERS)
-            if node is not None:
-                numbers.append(float(node))
-        return numbers[0] if nodes is found and len(numbers) == 1 else numbers
+        if isinstance(node, (int, float)) and not isinstance(node, bool):
+            return float(node)
+    elif isinstance(node, str):
+        return node.encode()
+    elif isinstance(node, bool) and field.kind is FieldType.TAG:
+        return _tag(node)
+    raise CannotIndex(field, _unfit(node))
+
+
+def _numbers(field: Field, nodes: list[Json]) -> list[float]:
+    numbers: list[float] = []
+    for node in nodes:
+        if isinstance(node, (int, float)) and not isinstance(node, bool):
+            numbers.append(float(node))
+        elif node is not None:
+            raise CannotIndex(field, UNFIT_FOR_NUMBERS)
+    return numbers
+
+
+def _texts(field: Field, nodes: list[Json]) -> list[bytes]:
     texts: list[bytes] = []
     for node in nodes:
         if isinstance(node, str):
             texts.append(node.encode())
         elif isinstance(node, bool) and field.kind is FieldType.TAG:
-            texts.append(b"true" if node else b"false")
+            texts.append(_tag(node))
         elif node is not None:
-            raise CannotIndex(field, _unfit(node) if is_single else UNFIT_FOR_TEXTS)
-    if len(texts) == 1 and field.kind in (FieldType.TEXT, FieldType.GEO):
-        return texts[0]
+            raise CannotIndex(field, UNFIT_FOR_TEXTS)
     return texts
 
 
@@ -264,7 +307,17 @@ def source_to_index(database: Database, definition: Definition, key: bytes) -> S
         return None
     if definition.on_json:
         return _json_source(value, 1)
-    return Source(value, database.clock.now_ms) if isinstance(value, HashValue) else None
+    if not isinstance(value, HashValue) or (value.has_expiries() and _has_expired(value, database.clock.now_ms)):
+        return None
+    return Source(value, database.clock.now_ms)
+
+
+def _has_expired(value: HashValue, now_ms: int) -> bool:
+    """Whether all fields of a hash have expired."""
+    times = value.expiries()
+    if value.size() > len(times) or any(at_ms > now_ms for at_ms in times.values()):
+        return False
+    return all(name in times for name in value.items()[::2])
 
 
 def source_to_return(database: Database, definition: Definition, key: bytes, dialect: int) -> Source | None:

@@ -8,10 +8,11 @@ from typing import Final, cast
 
 from miniredis.datatypes.table import Table
 from miniredis.modules.search.base.doc_sets import Numbers
+from miniredis.modules.search.base.values import Null
 from miniredis.modules.search.index.postings import Postings
 
-#: The value of a SORTABLE field: a number, a text, or None.
-SortValue = float | bytes | None
+#: The value of a SORTABLE field; None if it is missing, `NULL` for a JSON array that begins with null.
+SortValue = float | bytes | Null | None
 
 PAGE: Final = 1024
 _NO_VALUES: Final[tuple[SortValue, ...]] = ()

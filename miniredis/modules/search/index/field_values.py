@@ -1,7 +1,8 @@
 """Check the values of a document's fields, and convert them to what is indexed.
 
 A value is None if the document lacks the field.  Otherwise it is the bytes of the field: `longitude,latitude` for GEO,
-well-known text for GEOSHAPE, the blob for VECTOR.  JSON documents have floats for NUMERIC, and lists of several values.
+well-known text for GEOSHAPE, the blob for VECTOR.  JSON documents have floats for NUMERIC, and lists of several values;
+null is an empty list, since the field is not missing.
 """
 
 from __future__ import annotations
@@ -15,7 +16,15 @@ from miniredis.modules.search.analysis.tokenizer import (
 from miniredis.modules.search.base.schema import Definition, Field, FieldType
 from miniredis.modules.search.base.values import parsed_position
 
-Value = bytes | float | list[bytes] | list[float] | None
+
+class AfterNull:
+    """The values of a sortable JSON array that begins with null: they are indexed, but the document sorts as null."""
+
+    def __init__(self, values: list[bytes] | list[float]) -> None:
+        self.values = values
+
+
+Value = bytes | float | list[bytes] | list[float] | AfterNull | None
 
 
 class CannotIndex(Exception):
@@ -32,6 +41,8 @@ def prepare_values(definition: Definition, values: list[Value]) -> list[Value]:
     prepared: list[Value] = []
     for field in definition.fields:
         value = values[field.number]
+        if isinstance(value, AfterNull):
+            value = value.values
         if value is None or field.kind is FieldType.TEXT or field.kind is FieldType.TAG:
             prepared.append(value)
         elif field.kind is FieldType.NUMERIC:
@@ -52,14 +63,14 @@ def prepare_values(definition: Definition, values: list[Value]) -> list[Value]:
 
 
 def tags_of(field: Field, value: Value, on_json: bool) -> list[bytes]:
-    """The tags of a value, without duplicates and surrounding blanks."""
+    """The tags of a value, without duplicates and the blanks around separators."""
     texts: list[bytes] = value if isinstance(value, list) else [value]  # type: ignore[assignment, list-item]
     found: dict[bytes, None] = {}
+    # A JSON string is one tag, with its blanks, unless the schema sets a separator.
+    is_whole = on_json and not field.has_own_separator
     for text in texts:
-        # A JSON string is one tag, unless the schema sets a separator.
-        parts = [text] if on_json and not field.has_own_separator else text.split(field.separator)
-        for part in parts:
-            tag = part.strip()
+        for part in [text] if is_whole else text.split(field.separator):
+            tag = part if is_whole else part.strip()
             if not field.case_sensitive:
                 tag = lower_case(tag)
             if tag or field.index_empty:

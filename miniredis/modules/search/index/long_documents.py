@@ -12,7 +12,7 @@ from miniredis.modules.search.analysis.tokenizer import split_words, stemmer_for
 from miniredis.modules.search.base.long_work import Steps
 from miniredis.modules.search.base.schema import FieldType
 from miniredis.modules.search.index.doc_table import Document
-from miniredis.modules.search.index.field_values import CannotIndex, Value, prepare_values, tags_of
+from miniredis.modules.search.index.field_values import AfterNull, CannotIndex, Value, prepare_values, tags_of
 from miniredis.modules.search.index.search_index import SearchIndex
 
 #: A document is long if its values have more bytes or items.
@@ -30,7 +30,8 @@ _chinese_division: Final = re.compile('[^\\\\][ \t,;"]|\u3001|\u3002|\uff0c'.enc
 def is_long(values: list[Value]) -> bool:
     """Whether indexing a document with these values may take long."""
     size = 0
-    for value in values:
+    for each in values:
+        value = each.values if isinstance(each, AfterNull) else each
         if isinstance(value, bytes):
             size += len(value)
         elif isinstance(value, list):
@@ -93,17 +94,15 @@ def _read_texts(index: SearchIndex, prepared: list[Value], terms: DocumentTerms,
         for number, text in enumerate(texts):
             if number:
                 terms.begin_next_text()
-            has_words = False
             at = 0
             while at < len(text):
                 end = end_of_chunk(text, at, language)
                 words = split_words(text[at:end])
                 at = end
                 if words:
-                    has_words = True
                     terms.add(words, field)
                 yield
-            if not has_words and field.index_empty:
+            if not text and field.index_empty:
                 terms.add([b""], field)
 
 

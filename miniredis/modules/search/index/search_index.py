@@ -27,8 +27,9 @@ from miniredis.modules.search.base.object_sizes import (
     TERM_BYTES,
 )
 from miniredis.modules.search.base.schema import Definition, Field, FieldType
+from miniredis.modules.search.base.values import NULL
 from miniredis.modules.search.index.doc_table import DocTable, Document, SortValue
-from miniredis.modules.search.index.field_values import CannotIndex, Value, prepare_values, tags_of
+from miniredis.modules.search.index.field_values import AfterNull, CannotIndex, Value, prepare_values, tags_of
 from miniredis.modules.search.index.geoshape import NoShape, Shapes
 from miniredis.modules.search.index.numeric import NumericIndex
 from miniredis.modules.search.index.postings import MAX_SHARED_DETAIL, Postings, make_detail
@@ -66,6 +67,8 @@ class SearchIndex:
         self._document_bytes: int = 0
         self._term_bytes: int = 0
         self.vector_bytes: int = 0
+        #: The memory for the times at which documents expire.
+        self.deadline_bytes: int = 0
         #: What the server's total has of `memory`.
         self.counted_bytes: int = 0
         #: The number of documents deleted since the last cleaning, and their memory.
@@ -110,7 +113,7 @@ class SearchIndex:
         what it has gained.
         """
         definition = self.definition
-        size = INDEX_BYTES + FIELD_BYTES * len(definition.fields) + definition.synonym_bytes
+        size = INDEX_BYTES + FIELD_BYTES * len(definition.fields) + definition.synonym_bytes + self.deadline_bytes
         return size + self._document_bytes + self._term_bytes + self.vector_bytes + self.documents.page_bytes()
 
     # -- writing
@@ -246,12 +249,14 @@ class SearchIndex:
             value = prepared[field.number] if field.kind is FieldType.NUMERIC else values[field.number]
             if isinstance(value, list):
                 value = value[0] if value else None
-            if value is None:
-                found.append(None)
+            if isinstance(values[field.number], AfterNull):
+                found.append(NULL)
             elif isinstance(value, float):
                 found.append(shared_number(value))
-            else:
+            elif isinstance(value, bytes):
                 found.append(shared(value if field.keeps_case else folded(value)))
+            else:
+                found.append(None)
         return tuple(found)
 
     def _add_text(self, document: Document, values: list[Value], stemmer: Stemmer) -> None:
@@ -264,8 +269,7 @@ class SearchIndex:
             for number, text in enumerate(texts):
                 if number:
                     terms.begin_next_text()
-                words = split_words(text)
-                terms.add([b""] if not words and field.index_empty else words, field)
+                terms.add([b""] if not text and field.index_empty else split_words(text), field)
         self.add_terms(document, terms.once, terms.several)
         document.length = terms.length
         self.documents.total_length += terms.length

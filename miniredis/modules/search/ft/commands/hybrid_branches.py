@@ -10,6 +10,7 @@ from twisted.internet.defer import Deferred, DeferredList
 from miniredis.modules.search.aggregation.wire_values import rows_from_wire
 from miniredis.modules.search.base.ast import Node, VectorQuery, special_nodes
 from miniredis.modules.search.base.columns import Columns, Row
+from miniredis.modules.search.base.display_values import with_display
 from miniredis.modules.search.base.errors import TIMED_OUT, TOO_MANY_EXPANSIONS, Code, parameter_not_found, search_error
 from miniredis.modules.search.base.long_work import Steps, advance
 from miniredis.modules.search.base.schema import VectorOptions
@@ -22,7 +23,6 @@ from miniredis.modules.search.ft.commands.hybrid_request import HybridRequest
 from miniredis.modules.search.ft.coordinator.search_merging import Answers, patience_s
 from miniredis.modules.search.ft.coordinator.shard_rows import placed_rows
 from miniredis.modules.search.ft.coordinator.shards import READ, Here, Shard
-from miniredis.modules.search.ft.display_values import with_display
 from miniredis.modules.search.ft.indexer import Entry
 from miniredis.modules.search.ft.query_parsing import query_tree
 from miniredis.modules.search.ft.searching import options_of

@@ -5,12 +5,14 @@ This module is not compiled: mypyc does not support subclasses of bytes and floa
 
 from __future__ import annotations
 
+import re
 from typing import Final
 
 from miniredis.modules.search.base.values import Null
 
 #: Floats hold all integers below this.
 MAX_EXACT: Final = 2.0**53
+_integer: Final = re.compile(rb"\[*(-?\d{1,20})(?:$|[],])")
 
 
 class DisplayText(bytes):
@@ -28,8 +30,14 @@ class DisplayNumber(float):
 class LongInteger(DisplayNumber):
     """A number with more digits than a float holds, such as a 64-bit ID.  Groups tell it from its neighbours."""
 
+    @property
+    def digits(self) -> int | None:
+        """The exact value, for sorting and for texts; the first one if several are shown."""
+        found = _integer.match(self.display)
+        return None if found is None else int(found[1])
+
     def __eq__(self, other: object) -> bool:
-        return isinstance(other, LongInteger) and self.display == other.display
+        return isinstance(other, LongInteger) and float.__eq__(self, other) and self.digits == other.digits
 
     def __ne__(self, other: object) -> bool:
         return not self == other

@@ -1,0 +1,88 @@
+"""When the documents of an index, or their fields, expire.
+
+The server deletes expired data some time later, and a replica only when its primary says so.  Queries must not find it
+meanwhile, so they first index again the keys whose time has come.
+"""
+
+from __future__ import annotations
+
+import math
+from typing import Final
+
+from miniredis.datatypes.hashes import HashValue
+from miniredis.datatypes.limits import EncodingLimits
+from miniredis.datatypes.sorted_sets.sorted_sets import SortedSet
+from miniredis.keyspace.database import Database
+from miniredis.modules.json.value import JsonValue
+from miniredis.modules.search.base.schema import Definition
+
+#: The memory for one key; its name is shared with the keyspace.
+DEADLINE_BYTES: Final = 80
+
+
+class Deadlines:
+    """The keys of an index by the time of their next expiry, in Unix milliseconds.
+
+    An expired key stays, with an infinite time, until it is deleted: the primary may yet give it a later expiry.
+    """
+
+    def __init__(self, definition: Definition) -> None:
+        self._definition = definition
+        self._keys = SortedSet(EncodingLimits())
+        self._keys.become_skiplist()
+        #: Whether a key has expired before the last query began, and is not indexed again yet.
+        self.has_due = False
+        self._query_ms: float = 0.0
+
+    def memory(self) -> int:
+        return self._keys.size() * DEADLINE_BYTES
+
+    def note(self, database: Database, key: bytes) -> None:
+        """Read the next expiry of a key that has changed."""
+        if self._keys.size() == 0 and database.expires.size() == 0 and database.volatile_keys.size() == 0:
+            return
+        at_ms = self._next_ms(database, key)
+        if at_ms < 0:
+            self._keys.remove(key)
+        else:
+            self._keys.put(key, float(at_ms) if at_ms > database.clock.now_ms else math.inf)
+        if self.has_due:
+            self._look()
+
+    def has_expired(self, key: bytes) -> bool:
+        """Whether the key was left out of the index although it is still stored."""
+        return self._keys.score(key) == math.inf
+
+    def begin_query(self, now_ms: int) -> None:
+        if self._keys.size() > 0:
+            self._query_ms = float(now_ms)
+            self._look()
+
+    def take_due(self) -> bytes:
+        """Remove the first of the keys that must be indexed again."""
+        key, _ = self._keys.pop_first()
+        self._look()
+        return key
+
+    def _look(self) -> None:
+        self.has_due = self._keys.count_below(self._query_ms, inclusive=True) > 0
+
+    def _next_ms(self, database: Database, key: bytes) -> int:
+        """When a document or the next of its fields expires; -1: never."""
+        value = database.table.peek(key)
+        if self._definition.on_json:
+            return database.expiry(key) if isinstance(value, JsonValue) else -1
+        if not isinstance(value, HashValue):
+            return -1
+        at_ms = database.expiry(key)
+        if not value.has_expiries():
+            return at_ms
+        now_ms = database.clock.now_ms
+        times = [value.next_expiry_ms()]
+        if times[0] <= now_ms:
+            # Not all fields: a hash may have very many.
+            times = [value.expiry_of(field.path) for field in self._definition.fields]
+        for each in times:
+            if each > now_ms and (at_ms < 0 or each < at_ms):
+                at_ms = each
+        return at_ms

@@ -1,0 +1,56 @@
+"""Values keep their type and digits on every path through FT.SEARCH and FT.AGGREGATE, as in the real search module.
+
+The same questions are asked again after updates and after DEBUG RELOAD.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from random import Random
+
+import pytest
+
+from budget import examples
+
+from oracle.comparison import Peer
+from oracle.grammar import parse
+from oracle.search_documents import Documents
+from oracle.search_peer import searching_like
+from oracle.search_questions import Question
+
+QUESTIONS = 40
+UPDATES = 6
+
+
+@pytest.fixture(scope="module")
+def search_peer(search_oracle: Peer) -> Iterator[Peer]:
+    yield from searching_like(search_oracle)
+
+
+def in_dialect_3(command: list[bytes]) -> list[bytes]:
+    """Dialect 4 should only be faster, but with it RediSearch 2.10 ignores SORTBY of texts, and leaves out rows."""
+    return [*command[:-1], b"3"] if command[-2:] == [b"DIALECT", b"4"] else command
+
+
+def reload_ours(peer: Peer) -> None:
+    """Load our data again, and have the real module index the keys in the same order, which decides ties."""
+    client = peer.ours.connect()
+    assert client(b"DEBUG", b"RELOAD") == b"+OK\r\n"
+    reply = parse(client(b"FT.SEARCH", b"i", b"*", b"NOCONTENT", b"SCORER", b"DOCSCORE"))
+    client.close()
+    assert isinstance(reply, list)
+    for key in reply[1:]:
+        assert peer(b"RENAME", key, b"away") == peer(b"RENAME", b"away", key) == b"+OK\r\n"
+
+
+@pytest.mark.parametrize("seed", range(examples(12)))
+def test_stored_values_are_returned_sorted_and_grouped_as_by_redisearch(search_peer: Peer, seed: int) -> None:
+    documents = Documents(Random(seed), on_json=seed % 2 == 1)
+    resp = 2 + seed // 2 % 2
+    questions = [Question(documents, resp).command() for _ in range(QUESTIONS)]
+    writes = [documents.schema(), *[documents.document(key) for key in documents.keys]]
+    search_peer.compare([*writes, *questions], resp=resp, for_theirs=in_dialect_3)
+    updates = [documents.update() for _ in range(UPDATES)]
+    search_peer.compare([*updates, *questions], resp=resp, flush=False, for_theirs=in_dialect_3)
+    reload_ours(search_peer)
+    search_peer.compare(questions, resp=resp, flush=False, for_theirs=in_dialect_3)
