@@ -36,9 +36,9 @@ TIMEOUT: Final = Directive(
 )
 ON_TIMEOUT: Final = Directive(
     "search-on-timeout",
-    Choice([b"return", b"fail"], {b"return-strict": b"return", b"return_strict": b"return"}),
+    Choice([b"return", b"fail", b"return-strict"], {b"return_strict": b"return-strict"}),
     "return",
-    "What a query that timed out replies: the results found so far (return) or an error (fail).",
+    "What a query that timed out replies: the results found so far (return, return-strict) or an error (fail).",
 )
 MAX_RESULTS: Final = Directive(
     "search-max-search-results", Integer(-1, MOST), "1000000", "Most results that FT.SEARCH returns; -1 for no limit."
@@ -63,6 +63,17 @@ MAX_AGGREGATE_RESULTS: Final = Directive(
 )
 CURSOR_IDLE: Final = Directive(
     "search-cursor-max-idle", Integer(1, MOST), "300000", "Most milliseconds for which an unread cursor is kept."
+)
+CURSOR_ROWS: Final = Directive(
+    "search-cursor-read-size", Integer(1, (1 << 32) - 1), "1000", "Results in each reply of a cursor without COUNT."
+)
+#: Redis refuses more groups by default.  Here that value means no limit: no query of an earlier release may fail.
+USUAL_MAX_GROUPS: Final = 1_000_000
+MAX_GROUPS: Final = Directive(
+    "search-max-aggregate-groups",
+    Integer(0, MOST),
+    str(USUAL_MAX_GROUPS),
+    "Most groups of a GROUPBY; the default and 0 mean no limit.",
 )
 MAX_CURSORS: Final = Directive("search-index-cursor-limit", Integer(0, MOST), "128", "Most cursors of one index.")
 MAX_TANH_FACTOR: Final = 10_000
@@ -103,6 +114,8 @@ DIRECTIVES: Final = [
     MIN_PREFIX,
     MAX_AGGREGATE_RESULTS,
     CURSOR_IDLE,
+    CURSOR_ROWS,
+    MAX_GROUPS,
     MAX_CURSORS,
     TANH_FACTOR,
     MIN_STEMMED,

@@ -18,7 +18,7 @@ DEFAULTS: Final = {
     "Threads of Redis's search; here long queries run in steps between other commands.": (
         "workers=0 min-operation-workers=4 workers-priority-bias-threshold=1 threads=20 io-threads=1"
         " tiered-hnsw-buffer-limit=1024 _free-resource-on-thread=yes _max-foreground-timeout-limit=60000"
-        " _fallback-to-main-thread-when-block-client-unavailable=yes"
+        " _fallback-to-main-thread-when-block-client-unavailable=yes concurrent-write-mode=no index-threads=8"
     ),
     "Pauses of Redis's background indexing; here it runs in steps of limited time.": (
         "bg-index-sleep-gap=100 bg-index-sleep-duration-us=1 indexer-yield-every-ops=1000 _bg-index-mem-pct-thr=100"
@@ -42,7 +42,6 @@ DEFAULTS: Final = {
         " _simulate-in-flex=no"
     ),
     "Files that extend Redis's search.": "ext-load= friso-ini=",
-    "Limits the memory of a query in Redis.": "max-aggregate-groups=1000000",
     "Experiments of Redis's search.": "enable-unstable-features=no",
 }
 

@@ -16,6 +16,7 @@ from mypy_extensions import mypyc_attr
 from miniredis.modules.search.aggregation.reducers import Reducer
 from miniredis.modules.search.aggregation.value_hashes import GroupOrder, ValueHash
 from miniredis.modules.search.base.columns import Columns, Row, value_at
+from miniredis.modules.search.base.errors import Code, search_error
 from miniredis.modules.search.base.long_work import Steps, advance
 from miniredis.modules.search.base.object_sizes import ROW_VALUE_BYTES, row_bytes
 from miniredis.modules.search.base.sort_keys import value_sort_key
@@ -166,8 +167,10 @@ class Limit(Step):
 class Group(Step):
     """GROUPBY with its REDUCEs.  A row whose property is a list belongs to the group of each value in it."""
 
-    def __init__(self, columns: Columns, places: list[int], reducers: list[Reducer]) -> None:
+    def __init__(self, columns: Columns, places: list[int], reducers: list[Reducer], max_groups: int = 0) -> None:
         super().__init__(columns)
+        #: 0: no limit.
+        self._max_groups = max_groups
         self.keeps_rows = True
         self._places = places
         self._reducers = reducers
@@ -287,6 +290,9 @@ class Group(Step):
         number: int | None = self._numbers.get(mark)
         if number is None:
             number = len(self._keys)
+            if 0 < self._max_groups <= number:
+                text = b"Aggregate GROUPBY exceeded MAX_AGGREGATE_GROUPS limit of %d groups" % self._max_groups
+                raise search_error(Code.LIMIT_OVER, text)
             self._numbers.put(mark, number)
             self._keys.append(values)
             key = ValueHash(0)

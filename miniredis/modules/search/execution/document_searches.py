@@ -130,7 +130,7 @@ class GeoShapeSearch(DocumentSearch):
         try:
             self._search = shapes.search(node.relation, node.text)
         except NoShape as problem:
-            raise search_error(Code.QUERY_BAD, b"Error querying geoshape index: " + problem.reason) from None
+            raise search_error(Code.VALUE_BAD, b"Error querying geoshape index: " + problem.reason) from None
 
     def run(self) -> Steps:
         while (numbers := self._search.next()) is not None:

@@ -336,8 +336,11 @@ class Matches:
         if not self.is_nearest:
             return describe(self._iterator)
         part = ProfileNode(b"VECTOR", len(self._nearest or []), 0)
+        part.vector_mode = b"STANDARD_KNN"
         if self._allowing is not None:
             part.child = describe(self._allowing)
+            searches_graph = self._search is not None and not self._search.scans
+            part.vector_mode = b"HYBRID_BATCHES" if searches_graph else b"HYBRID_ADHOC_BF"
         return part
 
     def distances(self) -> list[tuple[bytes, float]]:

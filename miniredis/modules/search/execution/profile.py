@@ -91,6 +91,7 @@ class ProfileNode:
     def __init__(self, kind: bytes, given: int, time_ns: int) -> None:
         self.kind = kind
         self.query_kind: bytes = b""
+        self.vector_mode: bytes = b""
         self.term: bytes | None = None
         self.given = given
         self.time_ns = time_ns
@@ -169,5 +170,7 @@ def _other(node: Node | None, given: int) -> ProfileNode:
     if isinstance(node, Keys):
         return ProfileNode(b"ID-LIST", given, 0)
     if isinstance(node, VectorQuery):
-        return ProfileNode(b"METRIC - VECTOR DISTANCE" if node.count < 0 else b"VECTOR", given, 0)
+        part = ProfileNode(b"METRIC - VECTOR DISTANCE" if node.count < 0 else b"VECTOR", given, 0)
+        part.vector_mode = b"RANGE_QUERY" if node.count < 0 else b"STANDARD_KNN"
+        return part
     return ProfileNode(b"EMPTY", 0, 0)

@@ -188,7 +188,7 @@ class Plan:
                 raise search_error(Code.FIELD_DUP, b"Property `" + each.name + b"` specified more than once")
             columns.place(each.name)
             reducers.append(reducer)
-        self.steps.append(Group(columns, places, reducers))
+        self.steps.append(Group(columns, places, reducers, self._request.max_groups))
         self.last_columns = columns
 
     def _property(self, name: bytes) -> int:

@@ -42,6 +42,8 @@ PLAIN: Final[dict[bytes, Callable[[], Reducer]]] = {
 
 #: Returns the column of a property, or raises an error reply.
 Find = Callable[[bytes], int]
+#: The highest third argument of QUANTILE; it has no effect here.
+MAX_RESOLUTION: Final = 1000
 
 
 def make_reducer(wanted: ReduceClause, find: Find, columns: Columns, random: Random) -> Reducer:
@@ -49,7 +51,7 @@ def make_reducer(wanted: ReduceClause, find: Find, columns: Columns, random: Ran
     name = wanted.function.upper()
     if name == b"COUNT":
         if wanted.arguments:
-            raise search_error(Code.PARSE_ARGS, b"Count accepts 0 values only")
+            raise search_error(Code.ATTR_BAD, b"Count accepts 0 values only")
         return Count()
     if name == b"COLLECT":
         return _collect(ArgumentReader(wanted.arguments, 0), find, columns)
@@ -84,6 +86,8 @@ def _quantile(words: ArgumentReader) -> Reducer:
         ) from None
     if not 0.0 <= share <= 1.0:
         raise search_error(Code.PARSE_ARGS, b"Percentage must be between 0.0 and 1.0")
+    if words.left() and not 1 <= words.count(b"<resolution>", 0) <= MAX_RESOLUTION:
+        raise search_error(Code.PARSE_ARGS, b"Invalid resolution")
     return Quantile(share)
 
 

@@ -9,7 +9,7 @@ from miniredis.config.config import Config
 from miniredis.modules.search.base.errors import Code, search_error
 from miniredis.modules.search.ft.request import ReturnField, SearchRequest, choose_dialect, parse_limit, parse_option
 from miniredis.modules.search.index.definition import ArgumentReader
-from miniredis.modules.search_directives import MAX_AGGREGATE_RESULTS, UNLIMITED
+from miniredis.modules.search_directives import MAX_AGGREGATE_RESULTS, MAX_GROUPS, UNLIMITED, USUAL_MAX_GROUPS
 
 #: The number of rows returned by a SORTBY without a LIMIT.
 SORTED_ROWS: Final = 10
@@ -72,6 +72,9 @@ class AggregateRequest(SearchRequest):
         self.steps: list[Clause] = []
         self.adds_scores = False
         self.max_rows = config.int(MAX_AGGREGATE_RESULTS.name)
+        groups = config.int(MAX_GROUPS.name)
+        #: 0: no limit.
+        self.max_groups = 0 if groups == USUAL_MAX_GROUPS else groups
 
     def order(self) -> OrderClause:
         """The step for SORTBY and LIMIT since the last GROUPBY; adds it if it is new."""

@@ -17,6 +17,7 @@ from miniredis.modules.search.index.definition import LANGUAGES, ArgumentReader
 from miniredis.modules.search.query.attributes import UNITS, checked_circle
 from miniredis.modules.search_directives import (
     CURSOR_IDLE,
+    CURSOR_ROWS,
     DIALECT,
     MAX_EXPANSIONS,
     MAX_RESULTS,
@@ -34,8 +35,6 @@ DIALECTS: Final = (1, 2, 3, 4)
 EXPANDING_DIALECT: Final = 3
 #: No limit for the number of results.
 ANY: Final = 1 << 60
-#: The results in each reply of a cursor without COUNT.
-CURSOR_ROWS: Final = 1000
 #: Longer times are shortened to this one, 30 years, so that they fit 64 bits as nanoseconds.
 MAX_IDLE_MS: Final = 10**12
 
@@ -79,7 +78,6 @@ class SearchRequest:
     #: WITHCOUNT: the total of FT.AGGREGATE counts all rows; that of FT.SEARCH always does.
     counts_all = False
     has_cursor = False
-    cursor_rows = CURSOR_ROWS
 
     def __init__(self, config: Config) -> None:
         self.dialect = config.int(DIALECT.name)
@@ -92,6 +90,7 @@ class SearchRequest:
         self.tanh_factor = config.int(TANH_FACTOR.name)
         self.max_idle_ms = min(config.int(CURSOR_IDLE.name), MAX_IDLE_MS)
         self.cursor_idle_ms = self.max_idle_ms
+        self.cursor_rows = config.int(CURSOR_ROWS.name)
         #: Conditions outside the query text: INKEYS, FILTER, GEOFILTER.
         self.conditions: list[Node] = []
         self.parameters: dict[bytes, bytes] = {}
@@ -211,6 +210,8 @@ def parse_option(request: SearchRequest, words: ArgumentReader) -> None:
         request.tanh_factor = _parse_tanh_factor(words)
     elif option == b"ADDSCORES":
         raise search_error(Code.PARSE_ARGS, b"ADDSCORES is not supported on FT.SEARCH")
+    elif option == b"GROUPBY":
+        raise search_error(Code.QUERY_BAD, b"option `GROUPBY` is mutually exclusive with simple (i.e. search) options")
     else:
         raise search_error(
             Code.ARG_UNRECOGNIZED, b"Unknown argument `" + written + b"` at position %d for <main>" % place
@@ -256,7 +257,7 @@ def parse_dialect(words: ArgumentReader) -> int:
 def _parse_format(words: ArgumentReader) -> bool:
     """Whether the format is EXPAND, not STRING."""
     if words.left() == 0:
-        raise search_error(Code.PARSE_ARGS, b"Need an argument for FORMAT")
+        raise search_error(Code.VALUE_BAD, b"Need an argument for FORMAT")
     name = words.next()
     if name.upper() not in (b"EXPAND", b"STRING"):
         raise search_error(Code.PARSE_ARGS, b"FORMAT " + name + b" is not supported")

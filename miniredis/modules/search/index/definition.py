@@ -157,7 +157,7 @@ def _parse_option(definition: Definition, words: ArgumentReader) -> None:
         choice = words.argument(b"INDEXALL").upper()
         definition.indexes_all = choice == b"ENABLE"
         if choice not in (b"ENABLE", b"DISABLE"):
-            raise search_error(Code.PARSE_ARGS, b"Invalid argument for `INDEXALL`, use ENABLE or DISABLE")
+            raise search_error(Code.ADD_ARGS, b"Invalid argument for `INDEXALL`, use ENABLE or DISABLE")
     elif option == b"MAXTEXTFIELDS":
         definition.max_text_fields = True
     elif option == b"NOOFFSETS":
@@ -262,7 +262,7 @@ def _parse_field_option(field: Field, words: ArgumentReader) -> bool:
         field.phonetic = words.next().lower() if words.left() else b""
         if field.phonetic not in PHONETICS:
             raise search_error(
-                Code.PARSE_ARGS,
+                Code.QUERY_BAD,
                 b"Matcher Format: <2 chars algorithm>:<2 chars language>. Support algorithms: double metaphone (dm). "
                 b"Supported languages: English (en), French (fr), Portuguese (pt) and Spanish (es)",
             )

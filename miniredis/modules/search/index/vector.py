@@ -231,7 +231,7 @@ class VectorSearch:
         self._radius = radius
         self._epsilon = epsilon
         self._allowed = allowed
-        self._scans = scans
+        self.scans = scans
         self._at_once = min(max(NUMBERS_AT_ONCE // field.options.dimension, 1), MAX_AT_ONCE)
         #: The nodes of the graph that are visited in one step: each compares the vectors of its neighbours.
         neighbours = 2 * min(field.options.m, MAX_M)
@@ -250,12 +250,12 @@ class VectorSearch:
         """Fill `found`.  Vectors may be added and removed between the steps."""
         if self._allowed is not None and self._field.has_several:
             yield from self._allow_labels(self._allowed)
-        if self._scans and not self._count:
+        if self.scans and not self._count:
             yield from self._scan_within_radius()
             return
         wanted = self._count
         while True:
-            if self._scans:
+            if self.scans:
                 yield from self._scan(wanted)
             elif wanted and self._ef <= 2 * self._nodes_at_once:
                 self._vectors = self._field.index.search(self._query, wanted, self._ef, self._allowed)

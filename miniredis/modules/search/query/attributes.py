@@ -36,6 +36,8 @@ def apply_attribute(node: Node, name: bytes, value: bytes) -> None:
             if node.weight < 0:
                 raise ValueError
         elif lowered == b"slop":
+            if int(value) < -1:
+                raise ValueError
             node.slop = int(value)
         elif lowered == b"inorder":
             node.in_order = _truth(value)

@@ -52,6 +52,8 @@ _BACKSLASH: Final = 92
 TOKENS_AT_ONCE: Final = 500
 #: The digits of the longest count, leading zeros included.
 MAX_COUNT_DIGITS: Final = 100
+#: The tokens of the longest range, `[(-$low (-$high]`, after its first one.
+MAX_BRACKET_TOKENS: Final = 7
 _escape: Final = re.compile(rb"\\([!-/:-@\[-`{-~\s])")
 
 
@@ -188,6 +190,10 @@ def _starred(query: bytes, at: int, dialect: int) -> Token:
     return _ended(token, match.end())
 
 
+def _not_a_number(name: bytes, text: bytes) -> ReplyError:
+    return search_error(Code.NUMERIC_VALUE_INVALID, b"Invalid numeric value (%s) for parameter `%s`" % (text, name))
+
+
 class TokenReader:
     """The tokens and parameters of one query.  `tokenize` must find the tokens first."""
 
@@ -238,7 +244,7 @@ class TokenReader:
         if not self.take(sign):
             raise self.syntax_error()
 
-    def syntax_error(self) -> ReplyError:
+    def syntax_error(self, reason: bytes = b"") -> ReplyError:
         """The error for the current token."""
         at = self.at
         offset = self.tokens[at].at
@@ -256,7 +262,7 @@ class TokenReader:
                 TokenKind.QUOTED,
             ):
                 near = token.text
-        return search_error(Code.SYNTAX, b"Syntax error at offset %d near " % offset + near)
+        return search_error(Code.SYNTAX, b"Syntax error%s at offset %d near %s" % (reason, offset, near))
 
     def parameter(self, name: bytes) -> bytes:
         value = self.parameters.get(name)
@@ -272,23 +278,36 @@ class TokenReader:
         if text.isdigit() and len(text) <= MAX_COUNT_DIGITS and int(text) <= INT64_MAX:
             return int(text)
         if token.kind is TokenKind.PARAMETER:
-            raise search_error(
-                Code.SYNTAX, b"Invalid numeric value (" + text + b") for parameter `" + token.text + b"`"
-            )
+            raise _not_a_number(token.text, text)
         self.at -= 1
         raise self.syntax_error()
 
-    def number(self, what: bytes) -> float:
-        """Read a number, or a parameter with a numeric value; either may follow a minus."""
+    def values_in_brackets(self) -> int:
+        """How many tokens other than signs come before the next `]`; only the first few are counted."""
+        count = 0
+        for token in self.tokens[self.at : self.at + MAX_BRACKET_TOKENS]:
+            if token.is_sign(b"]"):
+                break
+            if token.kind is not TokenKind.SIGN and token.kind is not TokenKind.END:
+                count += 1
+        return count
+
+    def number(self, bound: bytes = b"") -> float:
+        """Read a number, or a parameter with a numeric value; either may follow a minus.
+
+        `bound`: `lower` or `upper` for the ends of a range.  As in Redis, a `(` in their parameters has no effect.
+        """
         is_negative = self.take(b"-")
         token = self.peek()
         if token.kind is TokenKind.PARAMETER and self.dialect >= 2:
             self.at += 1
             text = self.parameter(token.text)
             try:
-                number = float(text)
+                number = float(text.removeprefix(b"(") if bound else text)
             except ValueError:
-                raise search_error(Code.SYNTAX, b"Bad " + what + b": " + text) from None
+                if bound:
+                    raise search_error(Code.PARSE_ARGS, b"Bad %s range: %s" % (bound, text)) from None
+                raise _not_a_number(token.text, text) from None
         elif token.kind is TokenKind.NUMBER:
             self.at += 1
             number = float(token.text)

@@ -306,7 +306,7 @@ class QueryParser(TokenReader):
             raise search_error(Code.SYNTAX, b"Syntax error: Field not found at offset %d near " % token.at + name)
         if not field.index_missing:
             raise search_error(
-                Code.FIELD_MISSING_REQ, b"'ismissing' requires field '" + name + b"' to be defined with 'INDEXMISSING'"
+                Code.SYNTAX, b"'ismissing' requires field '" + name + b"' to be defined with 'INDEXMISSING'"
             )
         return Missing(name)
 
@@ -377,7 +377,7 @@ class QueryParser(TokenReader):
 
     def _comparison(self, name: bytes) -> Node:
         sign = self.next().text
-        number = self.number(b"range")
+        number = self.number()
         if sign == b"!=":
             return Not(Range(name, number, number))
         if sign == b"==":
@@ -392,22 +392,23 @@ class QueryParser(TokenReader):
             if token.text.upper() != b"VECTOR_RANGE":
                 return self._shape(name)
             self.at += 1
-            radius = self.number(b"vector radius")
+            radius = self.number()
             node = self._vector(name)
             node.radius = radius
             self.demand(b"]")
             return node
+        is_range = self.values_in_brackets() == 2
         without_low = self.take(b"(")
-        low = self.number(b"lower range")
+        low = self.number(b"lower" if is_range else b"")
         if self.dialect >= 2 and not without_low and self.take(b"]"):
             return Range(name, low, low)
         without_high = self.take(b"(")
-        high = self.number(b"upper range")
+        high = self.number(b"upper" if is_range else b"")
         if self.take(b"]"):
             return Range(name, low, high, without_low, without_high)
         if without_low or without_high:
             raise self.syntax_error()
-        radius = self.number(b"radius")
+        radius = self.number()
         token = self.next()
         if token.kind not in (TokenKind.WORD, TokenKind.PARAMETER):
             self.at -= 1
@@ -420,6 +421,9 @@ class QueryParser(TokenReader):
         """`[WITHIN $shape]` or another relation."""
         token = self.next()
         relation = RELATIONS.get(token.text.upper())
+        if self.peek().kind is TokenKind.NUMBER and self.values_in_brackets() == 2:
+            self.at -= 1
+            raise self.syntax_error(b": expecting vector similarity range command")
         if self.peek().kind is not TokenKind.PARAMETER:
             raise self.syntax_error()
         if relation is None:
@@ -449,7 +453,7 @@ class QueryParser(TokenReader):
         token = self.next()
         if token.kind is not TokenKind.WORD or token.text.upper() != b"KNN":
             self.at -= 1
-            raise self.syntax_error()
+            raise self.syntax_error(b": Expecting Vector Similarity command" if token.kind is TokenKind.WORD else b"")
         count = self.count()
         token = self.next()
         if token.kind is not TokenKind.FIELD:

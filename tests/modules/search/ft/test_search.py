@@ -209,7 +209,7 @@ def test_writes_are_not_reported_without_an_index(served: tuple[MemoryServer, Me
         ("FT.ALIASDEL a", b"-SEARCH_INDEX_NOT_FOUND Alias does not exist\r\n"),
         ("FT.DROPINDEX nobody", b"-SEARCH_INDEX_NOT_FOUND Index not found: nobody: Unknown Index name\r\n"),
         ("FT._DROPINDEXIFX nobody", b"+OK\r\n"),
-        ("FT.TAGVALS i t", b"-Not a tag field\r\n"),
+        ("FT.TAGVALS i t", b"-SEARCH_ATTR_BAD Not a tag field\r\n"),
         ("FT.SEARCH i hello FOO", b"-SEARCH_ARG_UNRECOGNIZED Unknown argument `FOO` at position 1 for <main>\r\n"),
         ("FT.SEARCH i hello LIMIT 0 x", b"-SEARCH_PARSE_ARGS LIMIT needs two numeric arguments\r\n"),
         ("FT.SEARCH i hello SORTBY x", b"-SEARCH_PROP_NOT_FOUND Property `x` not loaded nor in schema\r\n"),

@@ -115,6 +115,18 @@ def test_search_commands_are_refused_in_a_cluster_transaction(searching: Searchi
     ]
 
 
+@pytest.mark.parametrize("command", [b"FT.SEARCH", b"FT.AGGREGATE"])
+def test_too_many_expansions_in_another_shard_are_a_warning(searching: SearchingCluster, command: bytes) -> None:
+    query = [command, b"i", b"w'*'", b"DIALECT", b"2"]
+    assert searching.ask(*query, node=0, resp=3).endswith(b"+warning\r\n*0\r\n")
+    searching.nodes[1].call("CONFIG", "SET", "search-max-prefix-expansions", "1")
+    try:
+        reply = searching.ask(*query, node=0, resp=3)
+    finally:
+        searching.nodes[1].call("CONFIG", "SET", "search-max-prefix-expansions", "200")
+    assert reply.endswith(b"*1\r\n+Max prefix expansions limit was reached\r\n")
+
+
 def test_results_of_other_shards_are_returned_if_one_is_down(searching: SearchingCluster) -> None:
     search = b"FT.SEARCH i * NOCONTENT LIMIT 0 100".split()
     down = searching.nodes[2]

@@ -108,6 +108,8 @@ def _add(ctx: Context, argv: list[bytes]) -> object:
     if len(fields) % 2:
         raise search_error(Code.ADD_ARGS, b"Fields must be specified in FIELD VALUE pairs")
     is_there = ctx.db.lookup(key) is not None
+    if is_there and _hash_at(ctx, key) is None:
+        raise search_error(Code.REDIS_KEY_TYPE_BAD, b"Invalid Redis key")
     if is_there and not options.replaces:
         raise search_error(Code.DOCUMENT_EXISTS, b"Document already exists")
     if not is_there and not options.creates:

@@ -10,7 +10,7 @@ from twisted.internet.defer import Deferred, DeferredList
 
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
-from miniredis.modules.search.base.errors import TIMED_OUT, TOO_MANY_EXPANSIONS
+from miniredis.modules.search.base.errors import TIMED_OUT, TOO_MANY_EXPANSIONS, Code, search_error
 from miniredis.modules.search.execution.matches import Matches
 from miniredis.modules.search.execution.profile import ProfileNode
 from miniredis.modules.search.ft.aggregate_request import parse_aggregation
@@ -125,6 +125,8 @@ class ProfiledQuery(SlicedQuery):
         if part.term is not None:
             found.append((b"Term", short_text(part.term)))
         found += [*self._times({b"Time": part.time_ns}), (b"Number of reading operations", part.given)]
+        if part.vector_mode:
+            found.append((b"Vector search mode", Status(part.vector_mode)))
         if part.child is not None:
             found.append((b"Child iterator", (yield from self._write(part.child))))
         reply = _pairs(found)
@@ -257,6 +259,8 @@ def ft_profile(ctx: Context, argv: list[bytes]) -> object:
     at = 4 if is_limited else 3
     if argv[at].upper() != b"QUERY":
         raise ReplyError(b"The QUERY keyword is expected")
+    if at + 1 == len(argv):
+        raise search_error(Code.PARSE_ARGS, b"No query string provided")
     command = [b"FT." + kind, argv[1], *argv[at + 1 :]]
     shards = shards_of(ctx, argv)
     if not shards:

@@ -6,14 +6,17 @@ from typing import Final
 
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandCode, CommandGroup
+from miniredis.config.config import Config
+from miniredis.modules.search.base.errors import Code, search_error
 from miniredis.modules.search.base.schema import FieldType
+from miniredis.modules.search.ft.aggregate_request import parse_aggregation
 from miniredis.modules.search.ft.coordinator.broadcast import of_all_shards
 from miniredis.modules.search.ft.coordinator.search_merging import merged_search
 from miniredis.modules.search.ft.coordinator.shards import demand_waiting, shards_of
 from miniredis.modules.search.ft.formatting import short_text
 from miniredis.modules.search.ft.index_access import catalog_of, readable_index
 from miniredis.modules.search.ft.query_parsing import after_changes, build_tree, parser_for
-from miniredis.modules.search.ft.request import parse_request
+from miniredis.modules.search.ft.request import SearchRequest, parse_request
 from miniredis.modules.search.ft.scheduler import QuerySteps, SlicedQuery, reply_in_slices
 from miniredis.modules.search.ft.searching import search_reply
 from miniredis.modules.search.index.terms import Terms
@@ -54,12 +57,23 @@ def ft_search(ctx: Context, argv: list[bytes]) -> object:
     return search_reply(catalog_of(ctx), readable_index(ctx, argv), ctx, argv)
 
 
+def _request_to_explain(argv: list[bytes], config: Config) -> SearchRequest:
+    """Parse the arguments of FT.SEARCH or of FT.AGGREGATE.  Raises the error of FT.SEARCH if both refuse them."""
+    try:
+        return parse_request(argv, config)
+    except ReplyError as refusal:
+        try:
+            return parse_aggregation(argv, config)
+        except ReplyError:
+            raise refusal from None
+
+
 class ExplainQuery(SlicedQuery):
     """Parses a query and writes its tree as text, or as a list of lines."""
 
     def __init__(self, ctx: Context, argv: list[bytes], in_lines: bool) -> None:
         entry = readable_index(ctx, argv)
-        self._request = parse_request(argv, ctx.server.config)
+        self._request = _request_to_explain(argv, ctx.server.config)
         self._parser = parser_for(argv[2], entry.definition, entry.current_index.stopwords, self._request)
         self._in_lines = in_lines
         self._parts: list[bytes] = []
@@ -140,9 +154,9 @@ def ft_tagvals(ctx: Context, argv: list[bytes]) -> object:
     entry = readable_index(ctx, argv, b"Unknown Index name")
     field = entry.definition.field(argv[2])
     if field is None:
-        raise ReplyError(b"No such field")
+        raise search_error(Code.ATTR_BAD, b"No such field")
     if field.kind is not FieldType.TAG:
-        raise ReplyError(b"Not a tag field")
+        raise search_error(Code.ATTR_BAD, b"Not a tag field")
     return after_changes(ctx, entry, lambda: _tags_of(entry.index.tags[field.number]))
 
 

@@ -12,7 +12,7 @@ from miniredis.modules.builtin import VERSION
 from miniredis.modules.search.base.schema import VAMANA, Field, FieldType
 from miniredis.modules.search.ft.catalog import Catalog
 from miniredis.modules.search.ft.commands.info import MEGABYTE
-from miniredis.modules.search.ft.request import CURSOR_ROWS, DIALECTS
+from miniredis.modules.search.ft.request import DIALECTS
 from miniredis.modules.search_directives import INFO_WITHOUT_INDEXES
 
 Fields = list[tuple[str, object]]
@@ -134,7 +134,7 @@ def _settings(catalog: Catalog) -> Fields:
     return [
         ("default_scorer", config.render("search-default-scorer").upper()),
         ("enableGC", "ON"),
-        ("cursor_read_size", CURSOR_ROWS),
+        ("cursor_read_size", config.render("search-cursor-read-size")),
         *[(name, config.render(f"search-{directive}")) for name, directive in SETTINGS.items()],
         ("info_on_zero_indexes", "ON" if config.text(INFO_WITHOUT_INDEXES.name) == b"yes" else "OFF"),
     ]

@@ -18,8 +18,10 @@ from miniredis.modules.search_directives import (
     MAX_AGGREGATE_RESULTS,
     MAX_EXPANSIONS,
     MAX_RESULTS,
+    MAX_TANH_FACTOR,
     MIN_STEMMED,
     SCORER,
+    TANH_FACTOR,
     UNLIMITED,
 )
 from miniredis.modules.search_tuning import SWITCH
@@ -120,6 +122,10 @@ def _refusal(directive: Directive, number: int | None) -> ReplyError:
         return search_error(Code.PARSE_ARGS, b"Could not convert argument to expected type")
     if directive is MIN_STEMMED and number == 1:
         return search_error(Code.SYNTAX, b"Minimum stem length cannot be lower than 2")
+    if directive is TANH_FACTOR and number > MAX_TANH_FACTOR:
+        return search_error(
+            Code.LIMIT_OVER, b"BM25STD_TANH_FACTOR must be between 1 and %d inclusive" % MAX_TANH_FACTOR
+        )
     if directive is DIALECT and number > DIALECTS[-1]:
         return search_error(Code.VALUE_BAD, b"Default dialect version cannot be higher than %d" % DIALECTS[-1])
     return search_error(Code.PARSE_ARGS, b"Value is outside acceptable bounds")

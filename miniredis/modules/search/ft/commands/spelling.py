@@ -18,7 +18,7 @@ from miniredis.modules.search.ft.formatting import format_score
 from miniredis.modules.search.ft.index_access import catalog_of, readable_index
 from miniredis.modules.search.ft.indexer import Entry
 from miniredis.modules.search.ft.query_parsing import wait_for_index
-from miniredis.modules.search.ft.request import parse_request
+from miniredis.modules.search.ft.request import SearchRequest, parse_request
 from miniredis.modules.search.ft.scheduler import QuerySteps, SlicedQuery, reply_in_slices
 from miniredis.modules.search.index.definition import ArgumentReader
 from miniredis.modules.search.index.fuzzy import FuzzySearch
@@ -71,6 +71,9 @@ def _parse_options(ctx: Context, argv: list[bytes]) -> tuple[SpellCheckOptions, 
             found.shows_counts = True
         elif reader.take(b"DIALECT"):
             left += [b"DIALECT", reader.next() if reader.left() else b""]
+        elif reader.take(b"PARAMS"):
+            given = reader.several(b"PARAMS")
+            left += [b"PARAMS", b"%d" % len(given), *given]
         else:
             reader.next()
     return found, left
@@ -79,10 +82,12 @@ def _parse_options(ctx: Context, argv: list[bytes]) -> tuple[SpellCheckOptions, 
 class SpellCheck(SlicedQuery):
     """One FT.SPELLCHECK.  Raises an error reply for an invalid query."""
 
-    def __init__(self, entry: Entry, options: SpellCheckOptions, text: bytes, dialect: int, resp: int) -> None:
+    def __init__(
+        self, entry: Entry, options: SpellCheckOptions, text: bytes, request: SearchRequest, resp: int
+    ) -> None:
         self._entry = entry
         self._options = options
-        self._parser = QueryParser(text, entry.definition, frozenset(), dialect, {})
+        self._parser = QueryParser(text, entry.definition, frozenset(), request.dialect, request.parameters)
         self._parser.segmenter = segmenter_for(entry.definition.language)
         self._report = _Report(resp, options.shows_counts)
         #: The terms of the excluded dictionaries, in lower case like the words of the index.
@@ -222,5 +227,5 @@ def _merged_corrections(ctx: Context, argv: list[bytes], own: object, replies: l
 def ft_spellcheck(ctx: Context, argv: list[bytes]) -> object:
     entry = readable_index(ctx, argv, b"Unknown Index name")
     options, rest = _parse_options(ctx, argv)
-    dialect = parse_request(rest, ctx.server.config).dialect
-    return reply_in_slices(catalog_of(ctx).engine, SpellCheck(entry, options, argv[2], dialect, ctx.resp), 0, ctx)
+    request = parse_request(rest, ctx.server.config)
+    return reply_in_slices(catalog_of(ctx).engine, SpellCheck(entry, options, argv[2], request, ctx.resp), 0, ctx)

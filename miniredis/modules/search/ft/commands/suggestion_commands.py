@@ -234,7 +234,7 @@ def ft_sugget(ctx: Context, argv: list[bytes]) -> object:
         elif option in (b"FUZZY", b"WITHSCORES", b"WITHPAYLOADS", b"TRIM"):
             options.add(option)
         else:
-            raise search_error(Code.ARG_UNRECOGNIZED, b"Unrecognized argument: " + argv[at])
+            raise search_error(Code.PARSE_ARGS, b"Unrecognized argument: " + argv[at])
         at += 1
     value = read_value(ctx, argv[1], SuggestionValue)
     if value is None:

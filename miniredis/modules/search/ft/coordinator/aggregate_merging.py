@@ -18,7 +18,7 @@ from miniredis.modules.search.base.columns import Columns, Row
 from miniredis.modules.search.ft.aggregate_plan import Plan
 from miniredis.modules.search.ft.aggregate_request import AggregateRequest, parse_aggregation
 from miniredis.modules.search.ft.aggregating import CursorRead, make_aggregation, open_plan
-from miniredis.modules.search.ft.coordinator.search_merging import Answers, patience_s, shared_options
+from miniredis.modules.search.ft.coordinator.search_merging import Answers, cut_mark, patience_s, shared_options
 from miniredis.modules.search.ft.coordinator.shard_rows import ROWS_A_REQUEST, ClusterReader, ShardReader, ShardRows
 from miniredis.modules.search.ft.coordinator.shards import Shard
 from miniredis.modules.search.ft.index_access import catalog_of, cursor_number, readable_cursor, readable_index
@@ -46,7 +46,8 @@ class ShardAggregation(CursorRead):
         pipeline = self._pipeline
         names = self._columns.names if self._columns.has_everything else None
         failure = None if pipeline.failure is None else pipeline.failure.message
-        return [names, self.rows, pipeline.total, failure, len(self.warnings) > 0, self._keep_or_free()]
+        cut = cut_mark(len(self.warnings) > 0, pipeline.has_more_expansions())
+        return [names, self.rows, pipeline.total, failure, cut, self._keep_or_free()]
 
 
 def shard_aggregation(ctx: Context, argv: list[bytes]) -> object:

@@ -13,7 +13,7 @@ from twisted.python.failure import Failure
 
 from miniredis.commands.context import Context
 from miniredis.modules.search.base.ast import VectorQuery
-from miniredis.modules.search.base.errors import TIMED_OUT, Code, search_error
+from miniredis.modules.search.base.errors import TIMED_OUT, TOO_MANY_EXPANSIONS, Code, search_error
 from miniredis.modules.search.base.sorted_runs import SortedRuns, skip_some
 from miniredis.modules.search.execution.scoring import Scorer
 from miniredis.modules.search.execution.top_k import place_of
@@ -38,6 +38,11 @@ MAX_WAIT_S: Final = 3600.0
 MISSING: Final = b"A shard does not answer"
 
 
+def cut_mark(is_late: bool, has_more_expansions: bool) -> bool | None:
+    """Why a shard lacks results.  None: too many expansions, since older nodes take all that is true as late."""
+    return None if has_more_expansions and not is_late else is_late
+
+
 class ShardSearch(Search):
     """The results of this shard, for the node that merges them."""
 
@@ -54,7 +59,7 @@ class ShardSearch(Search):
         return False  # the caller decides how to encode it
 
     def reply(self) -> object:
-        return [self._total, self._hits, len(self._warnings) > 0]
+        return [self._total, self._hits, cut_mark(len(self._warnings) > 0, self.matches.options.has_more_expansions)]
 
 
 def shard_search(ctx: Context, argv: list[bytes]) -> object:
@@ -89,6 +94,7 @@ class Answers:
         self.count = 0
         self.is_late = False
         self.is_missing = False
+        self._has_more_expansions = False
 
     def take(self, result: object) -> Any:
         """Check one reply; None if the shard did not answer.  Raises an error reply if the query fails for that."""
@@ -110,12 +116,20 @@ class Answers:
         self.is_late = self.is_late or is_late
         self.is_missing = self.is_missing or not is_late
 
+    def note(self, cut: bool | None) -> None:
+        """Record the `cut_mark` of a reply.  Raises an error reply as `miss` does."""
+        if cut is None:
+            self._has_more_expansions = True
+        elif cut:
+            self.miss(is_late=True)
+
     def demand_some(self) -> None:
         if not self.count:
             raise ReplyError(b"CLUSTERDOWN No shard has answered")
 
     def warnings(self) -> list[object]:
-        return [Status(text) for text, holds in ((TIMED_OUT, self.is_late), (MISSING, self.is_missing)) if holds]
+        facts = {TIMED_OUT: self.is_late, MISSING: self.is_missing, TOO_MANY_EXPANSIONS: self._has_more_expansions}
+        return [Status(text) for text, holds in facts.items() if holds]
 
 
 class MergedSearch(SlicedQuery):
@@ -170,11 +184,10 @@ class MergedSearch(SlicedQuery):
         replies = [reply for _, result in self._results if (reply := answers.take(result)) is not None]
         answers.demand_some()
         lists: list[list[Any]] = []
-        for total, parts, was_cut in replies:
+        for total, parts, cut in replies:
             self._total += total
             lists.append(parts)
-            if was_cut:
-                answers.miss(is_late=True)
+            answers.note(cut)
         request = self._request
         wanted = request.offset + request.count
         place = partial(_place, request)

@@ -124,9 +124,8 @@ class ClusterReader(RemoteRows):
         reply = self._answers.take(result)
         if reply is None:
             return False
-        names, rows, total, failure, was_cut, cursor = reply
-        if was_cut:
-            self._answers.miss(is_late=True)
+        names, rows, total, failure, cut, cursor = reply
+        self._answers.note(cut)
         self._source.waiting.extend(placed_rows(self._source.columns, names, rows_from_wire(rows, with_display)))
         if not self._source.counts_rows:
             self._source.counted += total

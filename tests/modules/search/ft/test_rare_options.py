@@ -1,0 +1,112 @@
+"""Rarely used options and settings of search, and the errors that Redis 8 has for them."""
+
+from __future__ import annotations
+
+import pytest
+
+from miniredis.testing.memory import MemoryClient
+from modules.search.ft.test_redis_8 import VECTOR, ask, keys
+from modules.servers import serving
+
+
+@pytest.fixture
+def client() -> MemoryClient:
+    client = serving()[1]
+    ask(client, f"FT.CREATE i SCHEMA t TEXT n NUMERIC g GEO v VECTOR HNSW 6 {VECTOR}")
+    for number in range(3):
+        ask(client, f"HSET d{number} t pony n {number} v aaa{number}")
+    return client
+
+
+NO_NUMBER = "NUMERIC_VALUE_INVALID Invalid numeric value (x) for parameter `a`"
+
+
+@pytest.mark.parametrize(
+    ("query", "error"),
+    [
+        ("@n:[$a 5]", "PARSE_ARGS Bad lower range: x"),
+        ("@n:[(-1 (-$a]", "PARSE_ARGS Bad upper range: x"),
+        ("@n:[$a]", NO_NUMBER),
+        ("@n>=$a", NO_NUMBER),
+        ("@g:[$a -1 1 km]", NO_NUMBER),
+        ("@g:[1 1 $a km]", NO_NUMBER),
+        ("@v:[VECTOR_RANGE $a $a]", NO_NUMBER),
+        ("@v:[FAR 1 $a]", "SYNTAX Syntax error: expecting vector similarity range command at offset 4 near FAR"),
+        ("*=>[FAR 1 @v $a]", "SYNTAX Syntax error: Expecting Vector Similarity command at offset 4 near FAR"),
+        ("(old pony)=>{$slop:-2}", "SYNTAX Invalid value (-2) for `slop`"),
+        ("ismissing(@n)", "SYNTAX 'ismissing' requires field 'n' to be defined with 'INDEXMISSING'"),
+    ],
+)
+def test_errors_of_queries(client: MemoryClient, query: str, error: str) -> None:
+    assert ask(client, f"FT.SEARCH i '{query}' PARAMS 2 a x DIALECT 2") == f"SEARCH_{error}"
+
+
+@pytest.mark.parametrize(
+    ("command", "error"),
+    [
+        ("FT.PROFILE i SEARCH LIMITED QUERY", "PARSE_ARGS No query string provided"),
+        ("FT.PROFILE i AGGREGATE LIMITED QUERY", "PARSE_ARGS No query string provided"),
+        ("FT.SEARCH i * GROUPBY 1 @t", "QUERY_BAD option `GROUPBY` is mutually exclusive"),
+        ("FT.SEARCH i * FORMAT", "VALUE_BAD Need an argument for FORMAT"),
+        ("FT.AGGREGATE i * GROUPBY 0 REDUCE QUANTILE 3 @n 0.5 1001", "PARSE_ARGS Invalid resolution"),
+        ("FT.AGGREGATE i * GROUPBY 0 REDUCE COUNT 1 @n", "ATTR_BAD Count accepts 0 values only"),
+        ("FT.EXPLAIN i * SORTBY n UP", "ARG_UNRECOGNIZED Unknown argument `UP`"),
+        ("FT.CONFIG SET BM25STD_TANH_FACTOR 10001", "LIMIT_OVER BM25STD_TANH_FACTOR must be between"),
+    ],
+)
+def test_errors_of_options(client: MemoryClient, command: str, error: str) -> None:
+    assert ask(client, command).startswith(f"SEARCH_{error}")
+
+
+def test_parenthesis_in_a_parameter_of_a_range_has_no_effect(client: MemoryClient) -> None:
+    assert keys(client, "'@n:[$a 5]' PARAMS 2 a (1 DIALECT 2") == ["d1", "d2"]
+
+
+def test_spellcheck_uses_parameters(client: MemoryClient) -> None:
+    assert ask(client, "FT.SPELLCHECK i $a PARAMS 2 a pomy DIALECT 2") == [["TERM", "pomy", [["1", "pony"]]]]
+
+
+def test_explain_accepts_the_arguments_of_both_queries(client: MemoryClient) -> None:
+    plain = ask(client, "FT.EXPLAIN i pony")
+    assert ask(client, "FT.EXPLAIN i pony LOAD 1 t GROUPBY 1 @t SORTBY 2 @t ASC") == plain
+    assert ask(client, "FT.EXPLAIN i pony NOCONTENT SORTBY n DESC") == plain
+
+
+@pytest.mark.parametrize("option", ["", "REPLACE", "REPLACE PARTIAL"])
+def test_add_keeps_keys_of_other_types(client: MemoryClient, option: str) -> None:
+    ask(client, "SET s kept")
+    assert ask(client, f"FT.ADD i s 1 {option} FIELDS t mule") == "SEARCH_REDIS_KEY_TYPE_BAD Invalid Redis key"
+    assert ask(client, "GET s") == "kept"
+
+
+@pytest.mark.parametrize(
+    ("query", "mode"),
+    [
+        ("*=>[KNN 2 @v $q]", "STANDARD_KNN"),
+        ("pony=>[KNN 2 @v $q HYBRID_POLICY ADHOC_BF]", "HYBRID_ADHOC_BF"),
+        ("@v:[VECTOR_RANGE 1 $q]", "RANGE_QUERY"),
+    ],
+)
+def test_profile_shows_the_mode_of_a_vector_search(client: MemoryClient, query: str, mode: str) -> None:
+    reply = ask(client, f"FT.PROFILE i SEARCH QUERY '{query}' NOCONTENT PARAMS 2 q aaa1 DIALECT 2")
+    assert f"'Vector search mode', '{mode}'" in str(reply)
+
+
+def test_size_of_cursor_replies_is_a_setting(client: MemoryClient) -> None:
+    assert ask(client, "CONFIG SET search-cursor-read-size 2") == "OK"
+    rows, cursor = ask(client, "FT.AGGREGATE i * LOAD 1 n WITHCURSOR")
+    assert len(rows[1:]) == 2
+    assert cursor
+
+
+def test_number_of_groups_can_be_limited(client: MemoryClient) -> None:
+    command = "FT.AGGREGATE i * GROUPBY 1 @n"
+    ask(client, "CONFIG SET search-max-aggregate-groups 3")
+    assert ask(client, command)[0] == 3
+    ask(client, "CONFIG SET search-max-aggregate-groups 2")
+    assert ask(client, command) == "SEARCH_LIMIT_OVER Aggregate GROUPBY exceeded MAX_AGGREGATE_GROUPS limit of 2 groups"
+
+
+def test_strict_timeout_policy_is_read_back(client: MemoryClient) -> None:
+    ask(client, "CONFIG SET search-on-timeout return-strict")
+    assert ask(client, "CONFIG GET search-on-timeout") == ["search-on-timeout", "return-strict"]
