@@ -262,7 +262,7 @@ class Delivery(ServerState):
 
     def _serve_waiting(self) -> None:
         """Retry the clients that are blocked on changed keys."""
-        raise AssertionError("clients/unblocking.py defines it")
+        raise NotImplementedError
 
     def wait_until_freed(self, ctx: Context, reply: object) -> object:
         session = self.sessions.get(ctx.client.id)

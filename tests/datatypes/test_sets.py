@@ -391,3 +391,9 @@ def test_hidden_members_are_not_chosen() -> None:
     value.hide_due(10)
     assert value.choose([b"a", b"b", b"x"], True) == [b"b"]
     assert value.choose([b"a", b"b", b"x"], False) == [b"a", b"x"]
+
+
+def test_a_large_set_encodes_its_members_for_a_reply() -> None:
+    members = numbers(300, b"m")
+    pieces = set_of(members).replies()
+    assert pieces is not None and sorted(b"".join(pieces).split()[1::2]) == sorted(members)

@@ -63,6 +63,27 @@ def test_a_script_changes_a_huge_bitmap_at_once() -> None:
     stepped.check()
 
 
+def test_a_write_without_a_connection_does_not_wait() -> None:
+    server = new_server()
+    client = server.connect()
+    run_all(client, [BITMAP, "MULTI", "SETBIT bits 0 1"])
+    stepped = Stepped(server)
+    client.session.context.may_block = False
+    assert client.call(b"EXEC") == b"*1\r\n:0\r\n"
+    stepped.check()
+
+
+def test_a_complete_snapshot_can_be_cancelled_before_its_bytes_are_taken() -> None:
+    server = new_server()
+    run_all(server.connect(), ["SET a 1"])
+    snapshot, other = Stepped(server).snapshot, Stepped(server)
+    while not snapshot.view.is_done:
+        snapshot.step()
+    snapshot.close()
+    assert snapshot.failure == "it was cancelled"
+    other.check()
+
+
 def test_a_slice_ends_when_its_time_is_over() -> None:
     server = new_server()
     run_all(server.connect(), [BITMAP])

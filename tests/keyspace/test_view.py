@@ -137,6 +137,25 @@ def test_writers_of_a_large_collection_neither_wait_nor_copy_it(kind: str) -> No
     stepped.check()
 
 
+@pytest.mark.parametrize("change", ["LPUSH k new", "RPUSH k new", "LPOP k", "RPOP k"])
+def test_the_ends_of_a_list_can_change_before_they_are_saved(change: str) -> None:
+    server = new_server()
+    client = server.connect()
+    run_all(client, ["CONFIG SET list-max-listpack-size 40", [b"RPUSH", b"k", *numbered(b"element-#")]])
+    run_all(client, ["LREM k 0 element-50"])
+    stepped = Stepped(server)
+    run_all(client, ["LPOP k 40", change])  # the first block is saved at the first change
+    stepped.check()
+
+
+def test_a_path_hash_is_saved_as_it_was() -> None:
+    server = new_server()
+    run_all(server.connect(), ["PHSET k a/b FIELDS 1 f old"])
+    stepped = Stepped(server)
+    run_all(server.connect(), ["PHSET k a/b FIELDS 1 f new"])
+    stepped.check()
+
+
 def test_fields_with_an_expiry_are_saved_in_the_format_of_valkey() -> None:
     server = new_server()
     run_all(server.connect(), LARGE["hash with expiry"][0])

@@ -112,3 +112,12 @@ def test_maps_are_alike_with_the_functions_for_plain_items(monkeypatch: pytest.M
     expected = [encode_reply(value, 3) for value in values]
     monkeypatch.setattr(encoder, "IS_NATIVE", True)
     assert [encode_reply(value, 3) for value in values] == expected
+
+
+@pytest.mark.interpreted
+@pytest.mark.parametrize("number", [-1, 5000, 1 << 62, 1 << 70])
+def test_integers_are_alike_with_the_function_for_plain_items(monkeypatch: pytest.MonkeyPatch, number: int) -> None:
+    monkeypatch.setattr(encoder, "IS_NATIVE", True)
+    out: list[bytes] = []
+    encoder.append_integer(out, number)
+    assert out == [b":%d\r\n" % number]

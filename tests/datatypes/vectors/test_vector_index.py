@@ -223,6 +223,15 @@ def test_search_returns_only_allowed_labels(kinds: tuple[Any, Any]) -> None:
     assert index.search(f32(0, 0), 5, 20, bytearray()) == []
 
 
+def test_labels_beyond_the_bits_of_a_filter_are_not_allowed(kinds: tuple[Any, Any]) -> None:
+    for kind in kinds:
+        index = kind(2, b"L2", b"f32")
+        for label in range(20):
+            index.add(label, f32(label, 0))
+        found = index.search(f32(19, 0), 2, 20, bytearray(1), bytearray(1), lambda label: True)
+        assert [label for _, label in found] == [7, 6]
+
+
 def test_a_filter_function_is_called_once_for_each_label(kinds: tuple[Any, Any]) -> None:
     index = kinds[0](2, b"L2", b"f32")
     for label in range(64):
@@ -491,6 +500,8 @@ def test_the_distance_between_two_stored_vectors(kinds: tuple[Any, Any]) -> None
     index.add(0, f32(1, 1))
     index.add(1, f32(4, 5))
     assert index.distance(0, 1) == 25.0
+    with pytest.raises(KeyError):
+        index.distance(0, 2)
 
 
 def test_the_memory_of_an_index_has_room_for_its_vectors(kinds: tuple[Any, Any]) -> None:

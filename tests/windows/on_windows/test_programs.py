@@ -87,7 +87,7 @@ def test_a_server_with_windows_paths_serves_everything_and_saves_at_ctrl_c(run: 
 
 
 def test_a_sentinel_promotes_the_replica_and_runs_its_script(run: Run, tmp_path: Path) -> None:
-    ports = [free_port() for _ in range(3)]
+    ports = [free_port() for _ in range(2)]
     words = ["--bind", "127.0.0.1", "--save", "", "--repl-diskless-sync-delay", 0]
     primary = run("server", "--port", ports[0], *words, "--repl-diskless-sync", "no")
     replica = run("server", "--port", ports[1], *words, "--dbfilename", "replica.rdb")
@@ -98,6 +98,7 @@ def test_a_sentinel_promotes_the_replica_and_runs_its_script(run: Run, tmp_path:
     first.set("after", 1)
     until(lambda: second.mget("before", "after") == [b"\r\n\x1a" * 100_000, b"1"])
 
+    ports.append(free_port())  # only now, so that no other program takes it first
     script = tmp_path / "tell them.bat"
     script.write_text('@echo %7> "%~dp0promoted"\n')
     (tmp_path / "sentinel.conf").write_text(
