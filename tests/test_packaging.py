@@ -54,6 +54,8 @@ def imported_from_elsewhere() -> set[str]:
                 found |= {alias.name.split(".")[0] for alias in node.names}
             elif isinstance(node, ast.ImportFrom) and node.module and not node.level:
                 found.add(node.module.split(".")[0])
+            elif isinstance(node, ast.Call) and getattr(node.func, "id", "") == "import_module":
+                found |= {str(name.value).split(".")[0] for name in node.args if isinstance(name, ast.Constant)}
     return found - set(sys.stdlib_module_names) - {"miniredis", "_typeshed"} - set(OPTIONAL)
 
 
