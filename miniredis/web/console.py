@@ -394,7 +394,15 @@ class _Conversations:
     def buildProtocol(self, request: Request) -> Conversation:
         console = self._console
         end = partial(console.logins.end, self._login)
-        return Conversation(self._login, console.factory, addresses(request), console.live, console.reactor, end)
+        return Conversation(
+            self._login,
+            console.factory,
+            addresses(request),
+            console.live,
+            console.reactor,
+            end,
+            is_at_this_machine=console.is_here(request),
+        )
 
 
 # -- responses

@@ -36,8 +36,8 @@ from miniredis.web.live import LiveFigures, Sample
 from miniredis.web.logins import Login
 from miniredis.web.node_lane import Endpoint, NodeLane
 from miniredis.web.replies import command_of, error_of
-from miniredis.web.router import HERE, LineRouter, Nodes, Router
-from miniredis.web.scans import Scans, measurable, parse_scan
+from miniredis.web.router import CHANGE_USER, HERE, LineRouter, Nodes, Router
+from miniredis.web.scans import Scanner, Scans, parse_scan
 from miniredis.web.similar import parse_example, similar_documents
 
 LANES: Final = ("page", "line", "feed")
@@ -50,6 +50,7 @@ MAX_WAITING: Final = 1000
 #: Our own status codes for closing a WebSocket.
 LOGGED_OUT: Final = 4401
 BAD_MESSAGE: Final = 4400
+KEEPS_USER: Final = {"error": "ERR other machines cannot change their user while the default user has no password"}
 
 Asked = TypeVar("Asked")
 #: Runs a request, and returns the message for the page without its "id".
@@ -68,7 +69,10 @@ class Conversation:
         live: LiveFigures,
         reactor: Any,
         end_login: Callable[[], None],
+        *,
+        is_at_this_machine: bool,
     ) -> None:
+        self._is_at_this_machine = is_at_this_machine
         self.login = login
         self._end_login = end_login
         self._factory = factory
@@ -173,7 +177,7 @@ class Conversation:
         if self._scans is None:
             router = self._new_router("page")
             self._own_routers.add(router)
-            self._scans = Scans(router, partial(measurable, self._factory.engine, self.login.user))
+            self._scans = Scans(Scanner(self._factory.engine, router, self.login.user))
         return self._scans
 
     def _new_router(self, name: str) -> Router:
@@ -192,7 +196,10 @@ class Conversation:
     def _checked(self, request: Any) -> Run:
         """Check a request; returns the function that runs it."""
         if "edit" in request:
-            return partial(_as_message, self._edit, parse_edit(request["edit"]))
+            edit = parse_edit(request["edit"])
+            if any(argv[0].lower() in CHANGE_USER for argv in (*edit.commands, *(each.argv for each in edit.checks))):
+                raise ValueError("an edit keeps its user")
+            return partial(_as_message, self._edit, edit)
         if "survey" in request:
             return partial(_as_message, self._page_scans().survey, parse_scan(request["survey"]))
         if "remove" in request:
@@ -206,6 +213,10 @@ class Conversation:
         return partial(self._command, self._router(request["lane"]), command_of(request["argv"]), db, node_id)
 
     async def _command(self, router: Router, argv: list[bytes], db: int | None, node_id: str) -> dict[str, object]:
+        if argv[0].lower() in CHANGE_USER and not (
+            self._is_at_this_machine or self._factory.engine.has_default_password()
+        ):
+            return {"reply": KEEPS_USER}
         place = self._nodes.named(node_id) if node_id else HERE
         if place is None:
             return {"reply": {"error": "ERR the cluster has no such node"}}

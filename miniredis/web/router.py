@@ -28,8 +28,8 @@ from miniredis.web.replies import error_of
 
 MAX_REDIRECTIONS: Final = 5
 REDIRECTION: Final = re.compile(r"(MOVED|ASK) (\d{1,5}) (.*):(\d{1,5})")
-#: These change the user of a connection, which on other nodes stays the one who logged in.
-ONLY_HERE: Final = (b"auth", b"hello", b"reset")
+#: These always run here: on other nodes, the user stays the one who logged in.
+CHANGE_USER: Final = (b"auth", b"hello", b"reset")
 #: A transaction with more commands before its first key stays where it began.
 MAX_REPLAYED: Final = 100
 OTHER_NODE: Final = {"error": "CROSSSLOT A transaction runs on one node, and this key is on another"}
@@ -162,7 +162,7 @@ class Router:
         """Run a command where its keys are, or at `default` if it has none."""
         if not self.nodes.is_cluster:
             return Routed(await self.call_at(HERE, argv, db), HERE)
-        place = HERE if argv[0].lower() in ONLY_HERE else self.nodes.of_command(argv) or default
+        place = HERE if argv[0].lower() in CHANGE_USER else self.nodes.of_command(argv) or default
         return await self._follow(place, lambda at: self.call_at(at, argv, db))
 
     async def edit(self, edit: Edit) -> object:
@@ -211,7 +211,7 @@ class LineRouter(Router):
                 self._close_others()
             if self._transaction is not None and (name == b"reset" or not self._lane(self._transaction).is_open()):
                 self._transaction = self._watching = None
-            if self._transaction is None or name in ONLY_HERE:
+            if self._transaction is None or name in CHANGE_USER:
                 return await self._outside_of_transaction(argv, db, default)
             return await self._in_transaction(self._transaction, argv, db)
 

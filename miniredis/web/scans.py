@@ -12,7 +12,6 @@ from __future__ import annotations
 import re
 from abc import ABC, abstractmethod
 from collections import deque
-from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any, Final
 
@@ -29,6 +28,8 @@ from miniredis.web.router import Place, Router
 #: A request is answered after this time or this number of rounds.
 STEP_S: Final = 0.25
 MAX_ROUNDS: Final = 400
+#: The pause after a batch while other clients are active: some times as long as a batch takes.
+REST_S: Final = 0.006
 #: The keys that are measured in one turn of the reactor.  SCAN visits more while few of them match.
 BATCH: Final = 200
 MAX_VISITED: Final = 3200
@@ -41,9 +42,6 @@ MAX_NAME_BYTES: Final = 256 * 1024
 #: The most scans of one page; a new one replaces the one that was unused for the longest time.
 MAX_SCANS: Final = 8
 GLOB_CHARACTER: Final = re.compile(rb"[*?\[\]\\]")
-
-#: Returns those of some keys of a database whose memory the user may ask for.
-Measurable = Callable[[list[bytes], int], list[bytes]]
 
 
 @dataclass(frozen=True)
@@ -80,14 +78,29 @@ def parse_scan(message: Any) -> ScanRequest:
     return ScanRequest(int(message["name"]), selection, int(message.get("within", -1)), most, not message.get("flat"))
 
 
-def measurable(engine: Engine, user_name: str, keys: list[bytes], db: int) -> list[bytes]:
-    """The keys for which this server's rules allow MEMORY USAGE.  Asking for others would fill the ACL log."""
-    user = engine.acl.users.get(user_name.encode())
-    command = engine.commands.find_original(b"memory|usage")
-    if user is None or command is None or user.is_unrestricted():
-        return keys
-    databases = len(engine.keyspace.databases)
-    return [key for key in keys if user.check(command, [b"MEMORY", b"USAGE", key], db, databases) == ALLOWED]
+@dataclass(frozen=True)
+class Scanner:
+    """What the scans of one page work with."""
+
+    engine: Engine
+    router: Router
+    user: str
+
+    def measurable(self, keys: list[bytes], db: int) -> list[bytes]:
+        """The keys for which this server's rules allow MEMORY USAGE.  Asking for others would fill the ACL log."""
+        user = self.engine.acl.users.get(self.user.encode())
+        command = self.engine.commands.find_original(b"memory|usage")
+        if user is None or command is None or user.is_unrestricted():
+            return keys
+        databases = len(self.engine.keyspace.databases)
+        return [key for key in keys if user.check(command, [b"MEMORY", b"USAGE", key], db, databases) == ALLOWED]
+
+    async def give_way(self) -> None:
+        """Let the reactor serve others.  If there are any, rest, or each of their requests would wait for a batch."""
+        replies = self.engine.counters.writes
+        await deferLater(self.router.reactor, 0)
+        if self.engine.counters.writes != replies:
+            await deferLater(self.router.reactor, REST_S)
 
 
 @dataclass
@@ -102,10 +115,11 @@ class _Cursor:
 class Scan(ABC):
     """Visits the primaries in turn, so that early results are a sample of all of them."""
 
-    def __init__(self, router: Router, selection: Selection) -> None:
+    def __init__(self, scanner: Scanner, selection: Selection) -> None:
         self.selection = selection
-        self._router = router
-        self._cursors = deque(_Cursor(place) for place in router.nodes.primaries())
+        self._scanner = scanner
+        self._router = scanner.router
+        self._cursors = deque(_Cursor(place) for place in scanner.router.nodes.primaries())
         #: The errors that ended the scan of a primary.
         self._problems: list[str] = []
 
@@ -122,7 +136,7 @@ class Scan(ABC):
             if await self._advance(cursor):
                 self._cursors.append(cursor)
             if self._cursors:
-                await deferLater(reactor, 0)
+                await self._scanner.give_way()
 
     @abstractmethod
     async def _advance(self, cursor: _Cursor) -> bool:
@@ -144,9 +158,8 @@ class Scan(ABC):
 class Survey(Scan):
     """Counts keys and their memory."""
 
-    def __init__(self, router: Router, request: ScanRequest, measurable: Measurable) -> None:
-        super().__init__(router, request.selection)
-        self._measurable = measurable
+    def __init__(self, scanner: Scanner, request: ScanRequest) -> None:
+        super().__init__(scanner, request.selection)
         self._folders = Folders(request.selection.prefix, is_nested=request.is_nested)
         self._few: list[tuple[bytes, int]] = []
         self._unmeasured = 0
@@ -183,12 +196,12 @@ class Survey(Scan):
         keys = [key for key in map(argument, names) if key.startswith(selection.prefix)]
         for start in range(0, len(keys), BATCH):
             if start:
-                await deferLater(self._router.reactor, 0)
+                await self._scanner.give_way()
             await self._measure(cursor.place, keys[start : start + BATCH])
         return cursor.position != b"0"
 
     async def _measure(self, place: Place, keys: list[bytes]) -> None:
-        allowed = self._measurable(keys, self.selection.db)
+        allowed = self._scanner.measurable(keys, self.selection.db)
         if len(allowed) < len(keys):
             for key in set(keys).difference(allowed):
                 self._add(key, 0)
@@ -246,8 +259,8 @@ def _fitting(names: list[bytes]) -> int:
 class Removal(Scan):
     """Deletes keys with RM, which skips those that the user may not write."""
 
-    def __init__(self, router: Router, selection: Selection) -> None:
-        super().__init__(router, selection)
+    def __init__(self, scanner: Scanner, selection: Selection) -> None:
+        super().__init__(scanner, selection)
         self._deleted = 0
 
     async def _advance(self, cursor: _Cursor) -> bool:
@@ -265,9 +278,8 @@ class Removal(Scan):
 class Scans:
     """The scans of one page.  They take turns, so that a page never has more than one batch of work in a turn."""
 
-    def __init__(self, router: Router, measurable: Measurable) -> None:
-        self._router = router
-        self._measurable = measurable
+    def __init__(self, scanner: Scanner) -> None:
+        self._scanner = scanner
         self._turn = DeferredLock()
         self._by_name: dict[int, Scan] = {}
 
@@ -275,7 +287,7 @@ class Scans:
         async with self._turn:
             survey = self._by_name.get(request.name)
             if not isinstance(survey, Survey) or survey.selection != request.selection:
-                survey = Survey(self._router, request, self._measurable)
+                survey = Survey(self._scanner, request)
                 outer = self._by_name.get(request.within)
                 if isinstance(outer, Survey):
                     self._remember(request.within, outer)
@@ -290,7 +302,7 @@ class Scans:
         async with self._turn:
             removal = self._by_name.get(request.name)
             if not isinstance(removal, Removal) or removal.selection != request.selection:
-                removal = Removal(self._router, request.selection)
+                removal = Removal(self._scanner, request.selection)
             self._remember(request.name, removal)
             await removal.step()
             return removal.state()

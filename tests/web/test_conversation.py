@@ -260,3 +260,14 @@ def test_a_reply_over_2_mb_is_replaced_by_an_error(page: WebSocket) -> None:
     page.call("SETRANGE", "k", 3_000_000, "x")
     assert "larger than 2 MB" in page.call("GET", "k")["error"]
     assert page.call("STRLEN", "k") == 3_000_001
+
+
+@pytest.mark.parametrize("words", ["RESET", "AUTH default any", "HELLO 3 AUTH default any"])
+def test_other_machines_cannot_become_a_default_user_without_a_password(words: str) -> None:
+    console = ConsoleUnderTest()
+    console.server.connect().call(*b"ACL SETUSER ann on >pw +get ~*".split())
+    page = console.open(console.cookie("pw", "ann"), Forwarded="for=192.0.2.1")
+    assert "cannot change their user" in page.call(*words.split(), lane="line")["error"]
+    assert page.call("SET", "k", "v", lane="line")["error"].startswith("NOPERM")
+    page.send({"id": 9, "edit": {"checks": [], "commands": [words.split(), ["SET", "k", "v"]]}})
+    assert (page.received(), page.closed) == ([], BAD_MESSAGE)

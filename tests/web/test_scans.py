@@ -97,6 +97,16 @@ def test_a_survey_works_in_batches_and_only_while_the_page_asks(
     assert page.scan(name=1)["keys"] == calls(page, "memory|usage") == 1000
 
 
+def test_a_scan_rests_while_other_clients_are_active(console: ConsoleUnderTest, page: WebSocket) -> None:
+    store(page, *numbered("k", 1000))
+    page.send({"id": 0, "survey": {"name": 1}})
+    measured = calls(page, "memory|usage")
+    console.server.clock.advance(0)
+    assert calls(page, "memory|usage") == measured
+    console.server.clock.advance(scans.REST_S)
+    assert page.received()[0]["reply"]["keys"] == 1000
+
+
 def test_a_scan_ends_with_its_page(console: ConsoleUnderTest, page: WebSocket) -> None:
     store(page, *numbered("k", 1000))
     page.send({"id": 0, "remove": {"name": 1, "pattern": "*"}})
