@@ -176,7 +176,7 @@ def test_documents_and_time_series_are_shown_and_changed(open_console: Open) -> 
     for second in range(500):
         client(b"TS.ADD", b"series", b"%d" % (second * 1000), b"%d" % (second % 7 - 3))
     browser.open("keys/0/series")
-    browser.wait_for("500 samples, averages", ".detail")
+    browser.wait_for("500 samples", ".detail")
     assert browser.driver.execute_script(PAINTED)
 
 

@@ -210,6 +210,10 @@ class LocalCluster(Service):
     def _formed(self, _: None) -> None:
         ports = self.ports()
         self.is_formed = True
+        if web_port := self.config.int("web-port"):
+            self.log_line(
+                f"Each node has a console with the keys of all: ports {web_port} to {web_port + len(ports) - 1}"
+            )
         self.log_line(f"The cluster is ready: {len(ports)} nodes, ports {ports[0]} to {ports[-1]}. "
                  f"Try: redis-cli -c -p {ports[0]}")  # fmt: skip
         self.on_ready.callback(None)

@@ -4,12 +4,14 @@ import { clock, moment } from "./dom.js";
 
 export const KEEP = 300;
 const FOOT = 16;
+const MIN_DRAG = 4;
 
 export class Chart {
   // format: converts a number to text for the axis and the tooltip. top: the end of the scale, if it is fixed.
   // base: 1024 for bytes, so that the axis shows round numbers. log: use a logarithmic scale.
-  // whole: the time axis covers all points, from the first to the last.
-  constructor(names, { format, top = null, label = "", base = 10, log = false, whole = false }) {
+  // whole: both axes cover just the points.  A point may then have `until` and `lowest`: it stands for the samples up
+  // to that time, whose highest value it has.  choose(from, to): called when a part of the time axis is dragged over.
+  constructor(names, { format, top = null, label = "", base = 10, log = false, whole = false, choose = null }) {
     this.whole = whole;
     this.names = names;
     this.format = format;
@@ -29,8 +31,25 @@ export class Chart {
     this.element.append(this.canvas, this.tip);
     this.canvas.addEventListener("pointermove", (event) => this.point(event.offsetX));
     this.canvas.addEventListener("pointerleave", () => this.point(null));
+    this.dragged = null;
+    if (choose) this.allowDragging(choose);
     this.observer = new ResizeObserver(() => this.draw());
     this.observer.observe(this.element);
+  }
+
+  allowDragging(choose) {
+    this.canvas.classList.add("zoomable");
+    this.canvas.addEventListener("pointerdown", (event) => {
+      this.dragged = event.offsetX;
+      this.canvas.setPointerCapture(event.pointerId);
+    });
+    this.canvas.addEventListener("pointercancel", () => { this.dragged = null; });
+    this.canvas.addEventListener("pointerup", (event) => {
+      const ends = [this.dragged ?? event.offsetX, event.offsetX].sort((one, other) => one - other);
+      this.dragged = null;
+      this.draw();
+      if (ends[1] - ends[0] >= MIN_DRAG) choose(...ends.map(this.timeAt));
+    });
   }
 
   push(time, values) {
@@ -66,9 +85,14 @@ export class Chart {
     return step * 12;
   }
 
-  // The start of the scale: 0, or less if there are negative values.
-  floor() {
-    return Math.min(0, ...this.points.flatMap(({ values }) => values.filter((value) => value !== null)));
+  // Round ends of a scale that covers all values.
+  fitted() {
+    const values = this.points.flatMap(({ values: [value], lowest }) => (value === null ? [] : [value, lowest ?? value]));
+    if (!values.length) return [0, 1];
+    const [least, most] = [Math.min(...values), Math.max(...values)];
+    const step = 2 * 10 ** Math.floor(Math.log10((most - least || Math.abs(most) || 1) / 4));
+    const [bottom, top] = [Math.floor(least / step) * step, Math.ceil(most / step) * step];
+    return top > bottom ? [bottom, top] : [bottom - step, top + step];
   }
 
   // The axis labels: values and their texts.
@@ -92,15 +116,15 @@ export class Chart {
     const colour = (name) => style.getPropertyValue(name).trim();
     pen.setTransform(ratio, 0, 0, ratio, 0, 0);
     pen.clearRect(0, 0, width, height);
-    const top = this.scale();
-    const bottom = this.log ? 0 : this.floor();
+    const [bottom, top] = this.whole ? this.fitted() : [0, this.scale()];
     const now = this.points.length ? this.points[this.points.length - 1].time : 0;
     const first = this.points.length ? this.points[0].time : 0;
-    const span = this.whole ? Math.max(now - first, 1) : Math.max(60, Math.min(KEEP, Math.ceil((this.points.length - 1) / 60) * 60));
+    const span = this.whole ? now - first || 1 : Math.max(60, Math.min(KEEP, Math.ceil((this.points.length - 1) / 60) * 60));
     pen.font = `11px ${style.getPropertyValue("--sans")}`;
     const levels = this.levels(bottom, top);
     const gutter = Math.ceil(Math.max(...levels.map(([, shown]) => pen.measureText(shown).width))) + 10;
     const x = (time) => width - 4 - ((now - time) / span) * (width - gutter - 4);
+    this.timeAt = (place) => now - ((width - 4 - place) / (width - gutter - 4)) * span;
     const share = this.log ? (value) => Math.log10(Math.max(value, 1)) / Math.log10(top) : (value) => (value - bottom) / (top - bottom);
     const y = (value) => height - FOOT - share(value) * (height - FOOT - 8);
     pen.fillStyle = colour("--muted");
@@ -123,17 +147,24 @@ export class Chart {
     pen.fillText(this.whole ? moment(now) : "now", width - 4, height - 2);
     // Draw the first series last, so that it is on top where lines cross.
     for (let at = this.names.length - 1; at >= 0; at--) this.line(pen, at, colour(`--series-${at + 1}`), x, y, gutter, bottom);
+    if (this.dragged !== null && this.pointer !== null) {
+      pen.globalAlpha = 0.2;
+      pen.fillStyle = colour("--muted");
+      pen.fillRect(this.dragged, 4, this.pointer - this.dragged, height - FOOT - 4);
+      pen.globalAlpha = 1;
+    }
     this.cross(pen, x, y, colour, width, height);
   }
 
   line(pen, at, ink, x, y, gutter, bottom) {
     let path = [];
     const runs = [];
-    for (const { time, values } of this.points) {
-      if (values[at] === null || values[at] === undefined || x(time) < gutter) {
+    for (const { time, values, lowest } of this.points) {
+      if (values[at] === null || values[at] === undefined || x(time) < gutter - 0.5) {
         if (path.length) runs.push(path);
         path = [];
       } else {
+        if (lowest !== undefined) path.push([x(time), y(lowest)]);
         path.push([x(time), y(values[at])]);
       }
     }
@@ -149,10 +180,10 @@ export class Chart {
       pen.beginPath();
       run.forEach(([px, py], place) => (place ? pen.lineTo(px, py) : pen.moveTo(px, py)));
       pen.strokeStyle = ink;
-      pen.lineWidth = 1.75;
+      pen.lineWidth = this.whole ? 1.25 : 1.75;
       pen.lineJoin = "round";
       pen.stroke();
-      if (at === 0) {
+      if (at === 0 && !this.whole) {
         pen.lineTo(run[run.length - 1][0], y(bottom));
         pen.lineTo(run[0][0], y(bottom));
         pen.closePath();
@@ -185,7 +216,8 @@ export class Chart {
     });
     const time = this.whole ? moment(nearest.time) : clock(nearest.time);
     const shown = nearest.values.slice(0, this.names.length).map((value, at) => `${this.names.length > 1 ? `${this.names[at]} ` : ""}${value === null ? "–" : this.format(value)}`);
-    this.tip.textContent = `${time}  ${shown.join("  ")}`;
+    const isRange = nearest.until !== undefined && nearest.values[0] !== null;
+    this.tip.textContent = isRange ? `${time} to ${clock(nearest.until)}: ${nearest.lowest} to ${nearest.values[0]}` : `${time}  ${this.whole ? nearest.values[0] ?? "–" : shown.join("  ")}`;
     const half = place > width / 2;
     this.tip.style.left = half ? "auto" : `${place + 8}px`;
     this.tip.style.right = half ? `${width - place + 8}px` : "auto";

@@ -1,7 +1,7 @@
 // The slots and nodes of a cluster, and the primaries of a sentinel; a message if the server is neither.
 
-import { command } from "./wire.js";
-import { h, fill, head, table, flushCard, card, badge, attempt, confirm, every, count, pairsList } from "./dom.js";
+import { command, clusterNodes } from "./wire.js";
+import { h, fill, head, table, flushCard, card, badge, attempt, confirm, every, amount, size, pairsList } from "./dom.js";
 import { text, fields, object } from "./values.js";
 
 const SLOTS = 16384;
@@ -32,7 +32,7 @@ export function show(view) {
 }
 
 async function draw(facts, map, nodes) {
-  const [info, slots, lines] = await Promise.all([command(["CLUSTER", "INFO"]).then(fields), command(["CLUSTER", "SLOTS"]), command(["CLUSTER", "NODES"])]);
+  const [info, slots, known] = await Promise.all([command(["CLUSTER", "INFO"]).then(fields), command(["CLUSTER", "SLOTS"]), clusterNodes()]);
   fill(facts, pairsList([
     ["State", badge(info.cluster_state, info.cluster_state === "ok" ? "good" : "bad")],
     ["Slots", `${info.cluster_slots_ok} of ${SLOTS} served`],
@@ -52,13 +52,29 @@ async function draw(facts, map, nodes) {
     return made;
   };
   fill(map, canvas, h("p", { className: "muted small" }, `Slot 0 is at the top left, ${COLUMNS} in a row.`));
-  fill(nodes, table(["Node", "Address", "Role", "Link", "Slots"], text(lines).split("\n").filter(Boolean).map((line) => {
-    const [id, address, flags, primary, , , , link, ...ranges] = line.trim().split(" ");
+  fill(nodes, table(["Node", "Address", "Role", "Link", ["Keys", "num"], ["Memory", "num"], "Slots"], known.map(({ id, address, flags, primary, link, ranges }) => {
     const role = flags.includes("master") ? "primary" : `replica of ${primary.slice(0, 8)}`;
-    return [[[swatch(id), id.slice(0, 8)], "mono tight"], [address.split("@")[0], "mono tight"],
-      [[role, flags.includes("myself") ? [" ", badge("this one", "good")] : "", flags.includes("fail") ? [" ", badge("failing", "bad")] : ""], ""],
-      badge(link, link === "connected" ? "good" : "bad"), [ranges.join(" "), "mono"]];
+    const isFailing = flags.includes("fail") || flags.includes("fail?");
+    return [[[swatch(id), id.slice(0, 8)], "mono tight"], [address, "mono tight"],
+      [[role, flags.includes("myself") ? [" ", badge("this one", "good")] : "", isFailing ? [" ", badge("failing", "bad")] : ""], ""],
+      badge(link, link === "connected" ? "good" : "bad"), ...loadCells(id, !isFailing && link === "connected"), [ranges.join(" "), "mono"]];
   })));
+}
+
+// The last known keys and memory of each node.  The table does not wait for them, because a node may hang.
+const loads = new Map();
+
+function loadCells(id, isUp) {
+  const cells = [h("span", {}), h("span", {})];
+  const write = () => cells.forEach((cell, at) => { cell.textContent = (isUp && loads.get(id)?.[at]) || "–"; });
+  write();
+  if (isUp) {
+    command(["INFO", "keyspace", "memory"], { node: id }).then(fields).then((info) => {
+      const keys = Object.values(info).reduce((sum, line) => sum + Number(/^keys=(\d+)/.exec(line)?.[1] ?? 0), 0);
+      loads.set(id, [amount(keys), size(info.used_memory)]);
+    }, () => loads.delete(id)).then(write);
+  }
+  return cells.map((cell) => [cell, "num"]);
 }
 
 export function sentinel(view) {

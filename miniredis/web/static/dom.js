@@ -19,12 +19,42 @@ export function fill(element, ...children) {
   return element;
 }
 
+// Like `fill`, but children that stay are not moved, so that they keep the focus.  Their order must not change.
+export function arrange(element, children) {
+  const wanted = new Set(children);
+  for (const child of [...element.children]) if (!wanted.has(child)) child.remove();
+  let next = element.firstElementChild;
+  for (const child of children) {
+    if (child === next) next = next.nextElementSibling;
+    else element.insertBefore(child, next);
+  }
+}
+
+// Show a result, and move the focus to it.
+export function reveal(element) {
+  element.hidden = false;
+  element.focus({ preventScroll: true });
+  element.scrollIntoView({ block: "nearest" });
+}
+
+export function loading() {
+  return h("p", { className: "empty loading", role: "status" }, "Loading…");
+}
+
 export function badge(label, kind = "") {
   return h("span", { className: `badge ${kind}` }, label);
 }
 
+// The types of modules, whose replies to TYPE say little.
+const TYPE_NAMES = new Map([["ReJSON-RL", "JSON"], ["TSDB-TYPE", "series"], ["vectorset", "vectors"], ["MBbloom--", "Bloom"],
+  ["MBbloomCF", "cuckoo"], ["CMSk-TYPE", "count-min"], ["TopK-TYPE", "top-k"], ["TDIS-TYPE", "t-digest"]]);
+
+export function typeName(type) {
+  return TYPE_NAMES.get(type) ?? type;
+}
+
 export function typeBadge(type) {
-  return h("span", { className: "badge", "data-type": type }, type);
+  return h("span", { className: "badge", "data-type": type, title: type }, typeName(type));
 }
 
 // rows: lists of cells; a cell is text, an element, or [content, class]. Columns: "Name" or ["Name", class].
@@ -77,8 +107,8 @@ export function pairsList(entries) {
   return h("dl", { className: "pairs" }, entries.filter(Boolean).map(([name, value]) => [h("dt", {}, name), h("dd", {}, value ?? "")]));
 }
 
-// A dialog with fields: [{name, label, stored, example, type, min, required, options, rows, hint, when}].  Returns their
-// values, or null if cancelled.
+// A dialog with fields: [{name, label, stored, example, type, min, required, options, nameOf, rows, hint, when}].
+// Returns their values, or null if cancelled.
 //   `stored` is what the server has now, and the only way to fill a field; an `example` is shown but never sent.
 //   `when(values)` says whether the field is shown.
 // `several`: fields that can have several values, which are returned as lists.
@@ -91,7 +121,7 @@ export function dialog(title, inputs, { action = "Save", danger = false, note = 
       const draft = draftOf(input.stored ?? "", { multiline: Boolean(input.rows) });
       const common = { name: input.name, value: draft.text, placeholder: input.example, spellcheck: false, required: Boolean(input.required) };
       let control;
-      if (input.options) control = h("select", { name: input.name }, input.options.map((option) => h("option", { value: option }, option)));
+      if (input.options) control = h("select", { name: input.name }, input.options.map((option) => h("option", { value: option }, input.nameOf?.(option) ?? option)));
       else if (input.rows) control = h("textarea", { ...common, rows: input.rows });
       else control = h("input", { ...common, type: input.type || "text", min: input.min, className: "mono", autocomplete: "off" });
       drafts.set(control, { input, draft });
@@ -164,27 +194,32 @@ const SIZES = ["B", "KB", "MB", "GB", "TB"];
 
 export function size(bytes) {
   let unit = 0;
-  let amount = Number(bytes);
-  while (amount >= 1024 && unit < SIZES.length - 1) {
-    amount /= 1024;
+  let value = Number(bytes);
+  while (value >= 1024 && unit < SIZES.length - 1) {
+    value /= 1024;
     unit++;
   }
-  return `${unit && amount < 100 ? Number(amount.toFixed(1)) : Math.round(amount)} ${SIZES[unit]}`;
+  return `${unit && value < 100 ? Number(value.toFixed(1)) : Math.round(value)} ${SIZES[unit]}`;
 }
 
-export function count(amount) {
-  const value = Number(amount);
+// A whole number with all its digits.
+export function amount(value) {
+  return Number(value).toLocaleString("en");
+}
+
+export function count(given) {
+  const value = Number(given);
   if (Math.abs(value) >= 1e9) return `${Number((value / 1e9).toFixed(2))}G`;
   if (Math.abs(value) >= 1e6) return `${Number((value / 1e6).toFixed(2))}M`;
   if (Math.abs(value) >= 1e4) return `${Number((value / 1e3).toFixed(1))}k`;
   return value >= 100 || Number.isInteger(value) ? Math.round(value).toLocaleString("en") : value.toFixed(1);
 }
 
-export function microseconds(amount) {
-  if (amount === null || amount === undefined) return "–";
-  if (amount >= 1e6) return `${Number((amount / 1e6).toPrecision(3))} s`;
-  if (amount >= 1e3) return `${Number((amount / 1e3).toPrecision(3))} ms`;
-  return `${Number(amount.toPrecision(3))} µs`;
+export function microseconds(value) {
+  if (value === null || value === undefined) return "–";
+  if (value >= 1e6) return `${Number((value / 1e6).toPrecision(3))} s`;
+  if (value >= 1e3) return `${Number((value / 1e3).toPrecision(3))} ms`;
+  return `${Number(value.toPrecision(3))} µs`;
 }
 
 export function duration(seconds) {

@@ -3,15 +3,18 @@
 // A view reads by `run` and writes only by `change(done, checks, ...commands)`.  The checks name what the edit relies on,
 // and the server refuses the edit if another client has changed that since it was shown.
 
-import { command, ask, edit, expect, StaleError } from "./wire.js";
-import { h, fill, typeBadge, badge, attempt, dialog, confirm, size, count, duration, toast } from "./dom.js";
+import { command, ask, route, edit, expect, StaleError } from "./wire.js";
+import { h, fill, typeBadge, badge, attempt, dialog, confirm, size, count, duration, toast, loading } from "./dom.js";
 import { text, isBinary, pairs, items, number, object } from "./values.js";
 import { draftOf, indented } from "./drafts.js";
 import { PAGE, MOST_TEXT, editable, ttlField, clipped, removal, pager } from "./rows.js";
 import { infoPage, showJson, showSeries, showArray } from "./newer.js";
+import { showVectorSet, similarButtonsOfKey } from "./vectors.js";
 
 // A view's first reads have the size of the value and its first page.
 const FIRST_READS = 2;
+// The types of keys that can be indexed, by their names in FT.INFO.
+const DOCUMENTS = { hash: "HASH", "ReJSON-RL": "JSON" };
 
 export async function showKey(place, key, db, { gone, renamed, back }) {
   const asShown = [];
@@ -20,18 +23,17 @@ export async function showKey(place, key, db, { gone, renamed, back }) {
     if (asShown.length < FIRST_READS) asShown.push(expect(argv, reply));
     return reply;
   };
-  const body = h("div", {});
+  // For reads whose replies differ although the value has not changed.
+  run.unchecked = (...argv) => command(argv, { db });
+  const body = h("div", {}, loading());
   const facts = h("div", { className: "row" });
   const reload = () => showKey(place, key, db, { gone, renamed, back });
 
-  const answer = await ask(["TYPE", key], { db });
-  if (answer.error !== undefined) {
-    fill(place, h("div", { className: "card empty" }, answer.error));
-    return;
-  }
+  const backButton = h("button", { className: "small back", onclick: back, "aria-label": "Back to the list" }, "‹");
+  const { reply: answer, node } = await route(["TYPE", key], { db });
   const type = text(answer);
-  if (type === "none") {
-    fill(place, h("div", { className: "card empty" }, "This key no longer exists."));
+  if (answer.error !== undefined || type === "none") {
+    fill(place, h("div", { className: "card empty" }, backButton, " ", answer.error ?? "This key no longer exists."));
     return;
   }
   const optional = (...argv) => ask(argv, { db }).then((reply) => (reply && reply.error !== undefined ? null : reply));
@@ -49,7 +51,10 @@ export async function showKey(place, key, db, { gone, renamed, back }) {
   const rename = () => dialog("Rename", [{ name: "name", label: "New name", stored: key, required: true }], {
     action: "Rename",
     submit: async ({ name }) => {
-      if (!(await edit([expect(["TYPE", key], answer)], [["RENAMENX", key, name]], { db, key }))) throw new Error("This key exists already.");
+      const isRenamed = await edit([expect(["TYPE", key], answer)], [["RENAMENX", key, name]], { db, key }).catch((problem) => {
+        throw problem.message.startsWith("CROSSSLOT") ? new Error("In a cluster both names must be in the same slot: give them the same {hash tag}.") : problem;
+      });
+      if (!isRenamed) throw new Error("This key exists already.");
       toast("Renamed");
       renamed(name);
     },
@@ -64,29 +69,34 @@ export async function showKey(place, key, db, { gone, renamed, back }) {
     }));
   };
 
+  const similar = h("div", { className: "stack similar", tabIndex: -1, hidden: true });
+  const ttlButton = h("button", { className: "small", onclick: setTtl }, "TTL");
+  // Only database 0 has indexes.
+  if (db === 0 && type in DOCUMENTS) attempt(async () => ttlButton.before(...await similarButtonsOfKey(similar, key, DOCUMENTS[type])));
   fill(facts,
-    typeBadge(type), encoding ? badge(text(encoding)) : null,
+    typeBadge(type), encoding && text(encoding) !== "raw" ? badge(text(encoding)) : null,
     badge(ttl > 0 ? `expires in ${duration(ttl / 1000)}` : "no expiry", ttl > 0 ? "warn" : ""),
     memory ? badge(size(memory)) : null,
-    h("div", { className: "spacer" }),
-    h("button", { className: "small", onclick: setTtl }, "TTL"),
-    h("button", { className: "small", onclick: rename }, "Rename"),
-    h("button", { className: "small", onclick: reload }, "Refresh"),
-    h("button", { className: "small danger", onclick: remove }, "Delete"));
+    node ? badge(`on ${node}`) : null,
+    h("div", { className: "row actions" },
+      ttlButton,
+      h("button", { className: "small", onclick: rename }, "Rename"),
+      h("button", { className: "small", onclick: reload }, "Refresh"),
+      h("button", { className: "small danger", onclick: remove }, "Delete")));
   fill(place, h("section", { className: "card" },
     h("div", { className: "stack" },
-      h("div", { className: "row" }, h("button", { className: "small back", onclick: back, "aria-label": "Back to the list" }, "‹"), h("span", { className: "keyname" }, text(key) || "(empty name)")),
-      facts, body)));
+      h("div", { className: "row" }, backButton, h("span", { className: "keyname" }, text(key) || "(empty name)")),
+      facts, similar, body)));
   const show = VIEWS[type];
   if (!show) fill(body, h("p", { className: "muted" }, `A value of the type ${type} can be looked at from the command line only.`));
-  else await attempt(() => show(body, key, run, change, db));
+  else await show(body, key, run, change, db).catch((problem) => fill(body, h("p", { className: "problem", role: "alert" }, problem.message)));
 }
 
 const VIEWS = {
   string: showString, list: showList, hash: showHash, set: showSet, zset: showSortedSet, stream: showStream, array: showArray,
   "ReJSON-RL": showJson, "TSDB-TYPE": showSeries,
   "MBbloom--": infoPage("BF.INFO"), "MBbloomCF": infoPage("CF.INFO"), "CMSk-TYPE": infoPage("CMS.INFO"), "TopK-TYPE": infoPage("TOPK.INFO"),
-  "TDIS-TYPE": infoPage("TDIGEST.INFO"), vectorset: infoPage("VINFO"),
+  "TDIS-TYPE": infoPage("TDIGEST.INFO"), vectorset: showVectorSet,
 };
 
 async function showString(body, key, run, change) {
@@ -178,7 +188,7 @@ async function showHash(body, key, run, change) {
     });
     const time = h("button", { className: "editable", title: "Change when the field expires", onclick: setTime },
       left > 0 ? `in ${duration(left / 1000)}` : h("span", { className: "muted" }, "never"));
-    return [[text(field), "mono"], editable(value, save), [left === null ? "–" : time, "tight"],
+    return [[text(field), "mono field"], editable(value, save), [left === null ? "–" : time, "tight"],
       [removal(text(field), () => change("Removed", [asShown], ["HDEL", key, field])), "tight"]];
   };
   await pager(body, {

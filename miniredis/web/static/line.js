@@ -1,6 +1,6 @@
 // The command line: like redis-cli, with completion and a description of the command from COMMAND DOCS.
 
-import { ask, command, onEvents } from "./wire.js";
+import { route, command, clusterNodes, onEvents } from "./wire.js";
 import { h, fill } from "./dom.js";
 import { words, shown, object, pairs, text, items } from "./values.js";
 
@@ -13,6 +13,8 @@ let names = null;
 // What the prompt shows.  `queuedDb` is the database that the open transaction selects, and null outside of one.
 let db = 0;
 let queuedDb = null;
+// The ID of the node that runs commands without keys; empty for this one.
+let chosenNode = "";
 const docs = new Map();
 
 function prompt() {
@@ -24,12 +26,13 @@ export function show(view) {
   const input = h("input", { "aria-label": "Command", "data-search": true, autocomplete: "off", autocapitalize: "none", spellcheck: false, placeholder: "GET key, or MONITOR, or INFO memory …" });
   const where = h("span", { className: "prompt" });
   const hint = h("div", { className: "hint" });
+  const nodes = h("select", { "aria-label": "Node", title: "The node for commands without keys", hidden: true, onchange: () => { chosenNode = nodes.value; } });
   let place = history.length;
   let choices = [];
   let advice = 0;
   let chosen = -1;
   fill(view,
-    h("div", { className: "head" }, h("h1", {}, "Command line"), h("div", { className: "spacer" }),
+    h("div", { className: "head" }, h("h1", {}, "Command line"), nodes, h("div", { className: "spacer" }),
       h("button", { onclick: () => { output.length = 0; fill(out); input.focus(); } }, "Clear")),
     h("section", { className: "card terminal" }, out, h("div", { className: "hint" }, hint), h("form", { className: "ask", onsubmit: submit }, where, input)));
   hint.parentElement.replaceWith(hint);
@@ -45,6 +48,7 @@ export function show(view) {
   const watch = new ResizeObserver(scroll);
   watch.observe(out);
   load();
+  offerNodes();
   advise();
 
   function setPrompt() {
@@ -89,7 +93,8 @@ export function show(view) {
     }
     try {
       // The database is named each time, because a new connection begins in database 0.
-      const reply = await ask(argv, { lane: "line", db });
+      const { reply, node } = await route(argv, { lane: "line", db, node: chosenNode });
+      if (node) print(`→ ${node}`, "event", entry);
       print(shown(reply), reply && reply.error !== undefined ? "error" : "", entry);
       follow(argv, reply);
     } catch (problem) {
@@ -110,6 +115,16 @@ export function show(view) {
     // Any other command that ran at once shows that the transaction is over, be it by a lost connection.
     else if (!isQueued) queuedDb = null;
     setPrompt();
+  }
+
+  async function offerNodes() {
+    const known = await clusterNodes().catch(() => []);
+    if (!known.some(({ id }) => id === chosenNode)) chosenNode = "";
+    nodes.hidden = known.length < 2;
+    fill(nodes, known.map(({ id, address, flags }) => {
+      const value = flags.includes("myself") ? "" : id;
+      return h("option", { value, selected: value === chosenNode }, `${address} · ${flags.includes("master") ? "primary" : "replica"}${value ? "" : " · this one"}`);
+    }));
   }
 
   async function load() {

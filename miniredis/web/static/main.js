@@ -1,7 +1,7 @@
 // The frame of the page: the current view, the top bar and the keyboard shortcuts.
 
-import { connect, onState, command } from "./wire.js";
-import { h, fill, badge, duration, dialog } from "./dom.js";
+import { connect, onState, onBusy, awaited, command } from "./wire.js";
+import { h, fill, badge, duration, dialog, loading } from "./dom.js";
 import { fields } from "./values.js";
 
 // View and module name -> shortcut key and title.
@@ -22,6 +22,7 @@ const VIEWS = {
 const MODULES = { sentinel: "cluster" };
 
 const view = document.getElementById("view");
+// The function that ends the current view.  With a method `stayFor`, the view can follow a link by itself.
 let leave = null;
 let shownView = "";
 let turn = 0;
@@ -29,11 +30,14 @@ let turn = 0;
 async function show() {
   const [, name = "overview", ...rest] = location.hash.split("/");
   const chosen = VIEWS[name] ? name : "overview";
+  if (chosen === shownView && leave?.stayFor?.(rest.map(decodeURIComponent))) return;
   const mine = ++turn;
-  const module = await import(`./${MODULES[chosen] || chosen}.js`);
-  if (mine !== turn) return;
   if (leave) leave();
   leave = null;
+  fill(view, loading());
+  const module = await awaited(import(`./${MODULES[chosen] || chosen}.js`).catch(() => null));
+  if (mine !== turn) return;
+  if (!module) return fill(view, h("p", { className: "problem", role: "alert" }, "This view could not be loaded. Reload the page when the server is back."));
   shownView = chosen;
   document.body.dataset.view = chosen;
   document.title = `${VIEWS[chosen][1]} · miniredis`;
@@ -45,7 +49,6 @@ async function show() {
       link.removeAttribute("aria-current");
     }
   }
-  fill(view);
   leave = module[chosen === "sentinel" ? "sentinel" : "show"](view, rest.map(decodeURIComponent)) || null;
 }
 
@@ -76,6 +79,7 @@ theme.addEventListener("click", () => {
 applyTheme(localStorage.getItem("theme") in THEMES ? localStorage.getItem("theme") : "auto");
 
 // The top bar.
+onBusy((isBusy) => document.body.classList.toggle("busy", isBusy));
 onState((state) => {
   const element = document.getElementById("state");
   element.dataset.state = state;

@@ -3,7 +3,8 @@
 import { command, edit, expect, has, ReplyError } from "./wire.js";
 import { h, fill, head, table, flushCard, card, badge, attempt, confirm, count, size, pairsList, every } from "./dom.js";
 import { text, object, pairs, items, number, isBinary, bytesOf, words } from "./values.js";
-import { clipped } from "./rows.js";
+import { clipped, keyLink } from "./rows.js";
+import { vectorFields, similarButtons } from "./vectors.js";
 
 const PAGE = 20;
 const MEGABYTE = 1048576;
@@ -158,9 +159,12 @@ export function show(view, [givenIndex, givenQuery]) {
         const tail = ["DIALECT", dialect.value];
         const search = (offset) => command([kind.value, name, asked, ...more, ...(hasLimit(more) ? [] : ["LIMIT", String(offset), String(PAGE)]), ...tail]);
         const explained = command(["FT.EXPLAIN", name, asked, ...parametersOf(more), ...tail]).catch((problem) => problem.message);
-        const [plan, first] = await Promise.all([explained, search(0)]);
+        const vectors = command(["FT.INFO", name]).then(vectorFields, () => []);
+        const [plan, first, fields] = await Promise.all([explained, search(0), vectors]);
         if (mine !== turn) return;
-        fill(found, results(first, hasLimit(more) ? null : search), understood(plan));
+        const similar = h("section", { className: "card stack similar", tabIndex: -1, hidden: true });
+        const actions = fields.length ? (key) => similarButtons(similar, name, fields, key) : null;
+        fill(found, similar, results(first, hasLimit(more) ? null : search, actions), understood(plan));
         folding.open = false;
       } catch (problem) {
         if (mine === turn) fill(found, h("p", { className: "problem", role: "alert" }, problem.message));
@@ -191,8 +195,9 @@ function understood(plan) {
   return card("Explanation of the query", h("pre", { className: "plan" }, text(plan)));
 }
 
-// A row for each document or group, and a column for each field that occurs; `search` loads the next page.
-function results(first, search) {
+// A row for each document or group, and a column for each field that occurs; `search` loads the next page, and
+// `actions`, if given, makes the buttons of a document.
+function results(first, search, actions) {
   const rows = [];
   const place = h("div", {});
   const seen = h("span", { className: "muted small" });
@@ -208,10 +213,11 @@ function results(first, search) {
     rows.push(...fresh);
     const hasKeys = rows.some((row) => row.id !== undefined);
     const names = [...new Set(rows.flatMap((row) => [...row.values.keys()]))];
-    const columns = [...(hasKeys ? ["Key"] : []), ...names];
+    const columns = [...(hasKeys ? ["Key"] : []), ...names, ...(hasKeys && actions ? [""] : [])];
     fill(place, table(columns, rows.map((row) => [
       ...(hasKeys ? [[keyLink(row.id), "mono"]] : []),
       ...names.map((name) => (row.values.has(name) ? shownValue(row.values.get(name)) : "")),
+      ...(hasKeys && actions ? [[actions(row.id), "tight"]] : []),
     ]), "Nothing matches."));
     for (const line of place.querySelectorAll("tbody tr")) [...line.cells].forEach((cell, at) => { cell.dataset.label = columns[at]; });
     place.querySelector("table")?.classList.add("stacked", "labelled");
@@ -224,8 +230,4 @@ function results(first, search) {
   const made = flushCard(h("div", { className: "row" }, h("h2", {}, "Results"), seen), place, h("div", { className: "row after" }, more));
   made.classList.add("results");
   return made;
-}
-
-function keyLink(key) {
-  return isBinary(key) ? text(key) : h("a", { href: `#/keys/0/${encodeURIComponent(key)}` }, text(key));
 }

@@ -1,15 +1,15 @@
 // Streams and their consumer groups: the position of each group, and the pending entries of each consumer.
 
-import { command, edit, expect, has } from "./wire.js";
-import { h, fill, head, table, flushCard, badge, attempt, dialog, confirm, count, duration, toast } from "./dom.js";
-import { text, object, number, isBinary, fields } from "./values.js";
+import { command, perform, awaited, keysByDatabase, edit, expect, has } from "./wire.js";
+import { h, fill, head, table, flushCard, badge, attempt, dialog, confirm, count, duration, toast, loading } from "./dom.js";
+import { text, object, number, isBinary } from "./values.js";
+import { scanName } from "./summary.js";
 
 const MOST = 500;
 
 // The databases that have keys; database 0 if the user may not run INFO.
 async function databases() {
-  const info = await command(["INFO", "keyspace"]).then(fields, () => ({}));
-  const found = Object.keys(info).map((name) => Number(/^db(\d+)$/.exec(name)?.[1])).filter(Number.isInteger);
+  const found = [...(await keysByDatabase()).keys()];
   return found.length ? found : [0];
 }
 
@@ -19,29 +19,40 @@ export function show(view, [givenDb, givenKey]) {
   const split = h("div", { className: "split" }, h("section", { className: "card flush list" }, list), detail);
   fill(view, head("Streams", h("button", { onclick: () => attempt(load) }, "Refresh")), split);
   fill(detail, h("div", { className: "card empty" }, "Choose a stream to see its consumer groups."));
+  let turn = 0;
+  let shown = "";
 
   async function load() {
+    const mine = ++turn;
     const found = [];
+    const notes = new Set();
+    fill(list, h("li", {}, loading()));
     for (const db of await databases()) {
-      let cursor = "0";
+      const survey = { name: scanName(), db, type: "stream", flat: true, most: MOST };
+      let state;
       do {
-        const [next, keys] = await command(["SCAN", cursor, "COUNT", "1000", "TYPE", "stream"], { db });
-        cursor = text(next);
-        found.push(...keys.map((key) => ({ db, key })));
-      } while (cursor !== "0" && found.length < MOST);
+        state = await awaited(perform({ survey }));
+        if (mine !== turn) return;
+      } while (!state.done);
+      found.push(...state.entries.map(({ key }) => ({ db, key })));
+      if (state.others) notes.add(`${count(state.others)} more in db${db}: find them under Keys.`);
+      for (const problem of state.problems) notes.add(problem);
     }
     const row = ({ db, key }) => {
       const button = h("button", { onclick: () => open(key, db) }, h("span", { className: "name" }, text(key)), badge(`db${db}`));
       button.dataset.stream = `${db} ${text(key)}`;
+      if (button.dataset.stream === shown) button.setAttribute("aria-current", "true");
       return h("li", {}, button);
     };
-    fill(list, found.length ? found.map(row) : h("li", { className: "empty" }, "There is no stream."));
+    if (!found.length && !notes.size) notes.add("There is no stream.");
+    fill(list, found.map(row), [...notes].map((note) => h("li", { className: "empty" }, note)));
   }
 
   async function open(key, db) {
     if (!isBinary(key)) history.replaceState(null, "", `#/streams/${db}/${encodeURIComponent(key)}`);
+    shown = `${db} ${text(key)}`;
     for (const button of list.querySelectorAll("button")) {
-      if (button.dataset.stream === `${db} ${text(key)}`) button.setAttribute("aria-current", "true");
+      if (button.dataset.stream === shown) button.setAttribute("aria-current", "true");
       else button.removeAttribute("aria-current");
     }
     split.classList.add("open");
@@ -115,5 +126,9 @@ export function show(view, [givenDb, givenKey]) {
       h("button", { className: "small", onclick: move }, "Move"), h("button", { className: "small danger", onclick: destroy }, "Delete")), consumers, pending);
   }
 
-  attempt(load).then(() => givenKey !== undefined && open(givenKey, Number(givenDb) || 0));
+  attempt(load);
+  if (givenKey !== undefined) open(givenKey, Number(givenDb) || 0);
+  return () => {
+    turn++;
+  };
 }

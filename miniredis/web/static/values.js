@@ -46,6 +46,26 @@ export function unescaped(shown) {
   }
 }
 
+export function isSame(one, other) {
+  return isBinary(one) && isBinary(other) ? one.b64 === other.b64 : one === other;
+}
+
+// Some plain text, followed by a value.
+export function joined(start, value) {
+  return isBinary(value) ? unescaped(start + text(value)) : start + value;
+}
+
+// A typed glob pattern as the server needs it; \xNN stands for a byte, which is never a wildcard.
+export function patternOf(typed) {
+  return unescaped(typed.replace(/\\(x[0-9a-fA-F]{2}|.)/gsu, (all, rest) => `\\x5c${rest.length === 3 ? all : rest === "\\" ? "\\x5c" : rest}`));
+}
+
+// What to type for a pattern that matches just this value.
+export function literalPattern(value) {
+  if (isBinary(value)) return text(value).replace(/[*?[\]]/g, "\\$&");
+  return value.replace(/[*?[\]\\]/g, "\\$&").replace(/[\x00-\x1f\x7f]/g, (c) => `\\x${c.charCodeAt(0).toString(16).padStart(2, "0")}`);
+}
+
 // The pairs of a map, which RESP2 sends as a flat list.
 export function pairs(reply) {
   if (reply && !Array.isArray(reply) && reply.map) return reply.map;

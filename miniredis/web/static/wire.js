@@ -1,9 +1,13 @@
 // The WebSocket: requests and replies by number, events by lane, samples for the charts.
 
+import { text } from "./values.js";
+
 const waiting = new Map();
 const eventListeners = new Map();
 const sampleListeners = new Set();
 const stateListeners = new Set();
+const busyListeners = new Set();
+let awaitedCount = 0;
 let socket = null;
 let number = 0;
 let pause = 500;
@@ -56,7 +60,7 @@ function receive(message) {
   if (message.id !== undefined) {
     const request = waiting.get(message.id);
     waiting.delete(message.id);
-    if (request) request.resolve(message.reply);
+    if (request) request.resolve(message);
   } else if (message.events) {
     for (const listener of eventListeners.get(message.lane) || []) listener(message.events, message.skipped);
   } else if (message.sample || message.refused) {
@@ -81,9 +85,30 @@ function ready() {
   });
 }
 
+// Tell `listener` whether the page waits for something that it will show.
+export function onBusy(listener) {
+  busyListeners.add(listener);
+}
+
+export async function awaited(promise) {
+  if (++awaitedCount === 1) for (const listener of busyListeners) listener(true);
+  try {
+    return await promise;
+  } finally {
+    if (--awaitedCount === 0) for (const listener of busyListeners) listener(false);
+  }
+}
+
+// Run a command.  Returns {reply, node}: the reply may be an error, and `node` is set if another node of the cluster
+// sent it.  The option `node` is the ID of the node for a command without keys.
+export function route(argv, { lane = "page", db, node } = {}) {
+  const answered = request({ lane, db, node, argv });
+  return lane === "page" ? awaited(answered) : answered;
+}
+
 // Run a command and return its reply, which may be an error.
-export function ask(argv, { lane = "page", db } = {}) {
-  return request({ lane, db, argv });
+export async function ask(argv, options) {
+  return (await route(argv, options)).reply;
 }
 
 async function request(message) {
@@ -95,11 +120,38 @@ async function request(message) {
   });
 }
 
-// Run a command and return its reply; throws a ReplyError for an error.
-export async function command(argv, options) {
-  const reply = await ask(argv, options);
+function checked(reply) {
   if (reply && reply.error !== undefined) throw new ReplyError(reply.error);
   return reply;
+}
+
+// Run a command and return its reply; throws a ReplyError for an error.
+export async function command(argv, options) {
+  return checked(await ask(argv, options));
+}
+
+// Like `command`, for the other requests of conversation.py.  Scans show their own progress, and are not `awaited`.
+export async function perform(message, { isAwaited = false } = {}) {
+  return checked((await (isAwaited ? awaited(request(message)) : request(message))).reply);
+}
+
+// The nodes of the cluster; none outside of one, or if this user may not ask.
+export async function clusterNodes() {
+  if (!text(await ask(["INFO", "cluster"])).includes("cluster_enabled:1")) return [];
+  const lines = await command(["CLUSTER", "NODES"]).then(text, () => "");
+  return lines.split("\n").filter(Boolean).map((line) => {
+    const [id, address, flags, primary, , , , link, ...ranges] = line.trim().split(" ");
+    return { id, address: address.split("@")[0], flags: flags.split(","), primary, link, ranges };
+  }).sort((one, other) => one.address.localeCompare(other.address, "en", { numeric: true }));
+}
+
+// The number of keys in each database that has some, on all primaries; empty if this user may not run INFO.
+export async function keysByDatabase() {
+  const primaries = (await clusterNodes()).filter(({ flags }) => flags.includes("master") && !flags.includes("fail"));
+  const infos = await Promise.all((primaries.length ? primaries : [{}]).map(({ id }) => ask(["INFO", "keyspace"], { node: id })));
+  const found = new Map();
+  for (const [, db, keys] of infos.map(text).join("\n").matchAll(/^db(\d+):keys=(\d+)/gm)) found.set(Number(db), (found.get(Number(db)) ?? 0) + Number(keys));
+  return found;
 }
 
 // A condition of an edit: the command `argv` must still have this reply.  `refusal` is the error text otherwise.
@@ -114,10 +166,9 @@ export function has(...items) {
 
 // Run commands only if all checks hold, with no other client's write to `key` in between (see edits.py).
 export async function edit(checks, commands, { db, key } = {}) {
-  const reply = await request({ edit: { db, key, checks, commands } });
+  const { reply } = await awaited(request({ edit: { db, key, checks, commands } }));
   if (reply?.stale) throw new StaleError(`${reply.error} Refresh to see what it has now.`);
-  if (reply && reply.error !== undefined) throw new ReplyError(reply.error);
-  return reply;
+  return checked(reply);
 }
 
 export function onEvents(lane, listener) {

@@ -1,0 +1,161 @@
+"""The console on many keys, vectors, long series and a cluster, in a real browser."""
+
+from __future__ import annotations
+
+import signal
+import struct
+import subprocess
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+from selenium.webdriver.common.by import By
+from selenium.webdriver.common.keys import Keys
+
+from oracle.servers import ServerProcess, die_with_parent, free_port
+from oracle.wire import SocketConnection
+from system.browsers import Browser
+from system.conftest import WORDS, program
+from system.nodes import free_node_ports
+
+#: Makes the page hold back its requests for surveys until `release()`.
+HOLD_SURVEYS = """
+    const send = WebSocket.prototype.send;
+    const held = [];
+    WebSocket.prototype.send = function (text) {
+      if (text.includes('"survey"')) held.push(() => send.call(this, text));
+      else send.call(this, text);
+    };
+    window.release = () => { WebSocket.prototype.send = send; held.forEach((each) => each()); };
+"""
+
+
+@pytest.fixture(scope="module")
+def console(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[Browser, ServerProcess]]:
+    web_port = free_port()
+    server = ServerProcess([program("miniredis-server"), *WORDS, "--web-port", str(web_port)])
+    try:
+        server.wait_ready()
+        browser = Browser(tmp_path_factory.mktemp("profile"), web_port)
+        yield browser, server
+        browser.driver.quit()
+    finally:
+        server.remove()
+
+
+@pytest.fixture
+def browser(console: tuple[Browser, ServerProcess]) -> Iterator[Browser]:
+    yield console[0]
+    assert console[0].complaints() == []
+
+
+@pytest.fixture
+def client(console: tuple[Browser, ServerProcess]) -> Iterator[SocketConnection]:
+    connection = console[1].connect()
+    connection(b"FLUSHALL")
+    yield connection
+    connection.close()
+
+
+def texts(browser: Browser, selector: str) -> list[str]:
+    script = "return [...document.querySelectorAll(arguments[0])].map((each) => each.textContent)"
+    return list(browser.driver.execute_script(script, selector))
+
+
+def test_a_whole_name_is_found_without_a_scan_which_can_be_stopped(browser: Browser, client: SocketConnection) -> None:
+    client(b"DEBUG", b"POPULATE", b"20000", b"user")
+    client(b"SET", b"a[1]*\xff", b"<b>found</b>")
+    browser.open()
+    browser.driver.execute_script(HOLD_SURVEYS + "location.hash = '#/keys'")
+    browser.find("[data-search]").send_keys("a[1]*\\xff", Keys.ENTER)
+    assert browser.find(".detail textarea").get_property("value") == "<b>found</b>"
+    browser.find("[data-search]").send_keys(Keys.CONTROL, "a", Keys.NULL, "*:1999?", Keys.ENTER)
+    browser.button("Stop").click()
+    browser.wait_for("stopped", ".scanning")
+    browser.button("Continue").click()
+    browser.driver.execute_script("release()")
+    browser.wait(lambda: texts(browser, ".keylist .name") == ["user:", *(f"1999{digit}" for digit in range(10))])
+
+
+def test_a_folder_is_counted_and_deleted_after_a_preview(browser: Browser, client: SocketConnection) -> None:
+    for prefix, count in ((b"<i>*", b"3000"), (b"<i>kept", b"5"), (b"b", b"5"), (b"c", b"5")):
+        client(b"DEBUG", b"POPULATE", count, prefix)
+    client(b"SET", b"b:large", b"x" * 100_000)
+    browser.open("keys")
+    browser.wait_for("3,000", ".keylist")
+    browser.wait(lambda: texts(browser, ".summary .link")[:1] == ["b:large"])
+    browser.press("//button[.//*[@title='<i>*:']]")
+    browser.wait_for("2,800 more", ".keylist")
+    browser.button("Delete these keys").click()
+    browser.wait_for("<i>*:0\n<i>*:1\n", "dialog")
+    browser.field("pattern").send_keys(Keys.ENTER)
+    assert client(b"DBSIZE") == b":3016\r\n"
+    browser.press("//button[text()='Delete 3,000 keys']")
+    browser.wait_for("Deleted 3,000 keys", "#toasts")
+    assert client(b"DBSIZE") == b":16\r\n"
+
+
+def test_similar_documents_and_elements_are_found(browser: Browser, client: SocketConnection) -> None:
+    client(*b"FT.CREATE docs PREFIX 1 doc: SCHEMA v VECTOR FLAT 6 TYPE FLOAT32 DIM 2 DISTANCE_METRIC L2".split())
+    for name, vector in ((b"a", (1, 0)), (b"far", (0, 9)), (b"near", (2, 1))):
+        client(b"HSET", b"doc:" + name, b"v", struct.pack("<2f", *vector))
+        client(b"VADD", b"set", b"FP32", struct.pack("<2f", *vector), name)
+    for view, prefix in (("keys/0/doc:a", "doc:"), ("search/docs/*", "doc:"), ("keys/0/set", "")):
+        browser.open(view)
+        browser.press("//button[text()='Similar']")
+        browser.wait_for(f"Similar to {prefix}a")
+        assert texts(browser, ".similar td:first-child") == [f"{prefix}near", f"{prefix}far"]
+
+
+def test_a_long_series_keeps_its_peak_and_lists_its_samples(browser: Browser, client: SocketConnection) -> None:
+    samples = {second * 1000: 800 if second == 1234 else second % 7 for second in range(5000)}
+    client(b"TS.CREATE", b"s")
+    client(b"TS.MADD", *[word for time, value in samples.items() for word in (b"s", b"%d" % time, b"%d" % value)])
+    browser.open()
+    browser.driver.execute_async_script("""
+        import('/static/chart.js').then(({ Chart }) => {
+          const fill = Chart.prototype.fill;
+          Chart.prototype.fill = function (points) { window.points = points; fill.call(this, points); };
+          location.hash = '#/keys/0/s';
+        }).then(arguments[0]);
+    """)
+    browser.wait_for("100 of 5,000, newest first", ".detail")
+    assert browser.driver.execute_script("return Math.max(...points.map((each) => each.values[0]))") == 800
+    assert texts(browser, ".detail td.num")[:4] == ["4999000", "1", "4998000", "0"]
+
+
+def test_the_console_of_a_local_cluster_has_the_keys_of_all_nodes(browser: Browser, tmp_path: Path) -> None:
+    subprocess.run([program("miniredis-gencert"), str(tmp_path)], check=True, capture_output=True)
+    port, tls_port, web_port = (free_node_ports(3) for _ in range(3))
+    words = f"3 --bind 127.0.0.1 --port {port} --tls-port {tls_port} --web-port {web_port} --requirepass secret".split()
+    for name, file in (("cert", "redis.crt"), ("key", "redis.key"), ("ca-cert", "ca.crt")):
+        words += [f"--tls-{name}-file", str(tmp_path / file)]
+    parent = subprocess.Popen(
+        [program("miniredis-cluster"), *words, "--tls-cluster", "yes"],
+        stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, preexec_fn=die_with_parent,
+    )  # fmt: skip
+    try:
+        assert parent.stdout is not None
+        assert any("The cluster is ready" in line for line in parent.stdout)
+        browser.driver.get(f"http://127.0.0.1:{web_port + 1}/")
+        browser.find("[name=password]").send_keys("secret", Keys.ENTER)
+        browser.press("//nav/a[text()='Command line']")
+        for key in "abc":
+            browser.find(".ask input").send_keys(f"SET {key} old", Keys.ENTER)
+        browser.wait(lambda: browser.text(".out").count("OK") == 3)
+        assert f"→ 127.0.0.1:{tls_port + 2}" in browser.text(".out")
+        browser.press("//nav/a[text()='Keys']")
+        browser.wait(lambda: texts(browser, ".keylist .name") == ["a", "b", "c"])
+        browser.press("//button[.//*[@title='a']]")
+        browser.find(".detail textarea").send_keys("er")
+        browser.button("Save").click()
+        browser.wait_for("5 B", ".detail")
+        browser.button("Delete keys").click()
+        browser.field("pattern").send_keys("*")
+        browser.press("//button[text()='Delete 3 keys']")
+        browser.wait_for("There is no key.", ".keylist")
+        assert browser.shown(By.CSS_SELECTOR, ".problem") == []
+        browser.driver.get("about:blank")
+    finally:
+        parent.send_signal(signal.SIGTERM)
+        parent.wait(30)
