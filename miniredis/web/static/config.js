@@ -2,8 +2,7 @@
 
 import { command, edit, expect, has } from "./wire.js";
 import { h, fill, head, table, flushCard, attempt, count } from "./dom.js";
-import { text, pairs } from "./values.js";
-import { draftOf } from "./drafts.js";
+import { text, pairs, draftOf } from "./values.js";
 
 const SECRET = /pass|masterauth/;
 

@@ -1,6 +1,6 @@
 // Functions that create elements, used by all views.
 
-import { draftOf } from "./drafts.js";
+import { draftOf } from "./values.js";
 
 export function h(tag, properties, ...children) {
   const element = document.createElement(tag);

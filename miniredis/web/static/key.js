@@ -5,8 +5,7 @@
 
 import { command, ask, route, edit, expect, StaleError } from "./wire.js";
 import { h, fill, typeBadge, badge, attempt, dialog, confirm, size, count, duration, toast, loading } from "./dom.js";
-import { text, isBinary, pairs, items, number, object } from "./values.js";
-import { draftOf, indented } from "./drafts.js";
+import { text, isBinary, pairs, items, number, object, draftOf, indented } from "./values.js";
 import { PAGE, MOST_TEXT, editable, ttlField, clipped, removal, pager } from "./rows.js";
 import { infoPage, showJson, showSeries, showArray } from "./newer.js";
 import { showVectorSet, similarButtonsOfKey } from "./vectors.js";
