@@ -30,6 +30,7 @@ NEVER_IMPORTED = {
 }
 #: Libraries that are used only if they are installed.
 OPTIONAL = {
+    "celery": "it is taught the URLs of databases, in applications that have it",
     "pytest": "it loads our plugin, never the other way round",
     "valkey": "for FakeValkey: whoever asks for it has the library",
 }
