@@ -55,7 +55,8 @@ def loads() -> Iterator[tuple[list[str], list[str], list[str]]]:
         lines = paragraph.splitlines()
         once = [line.removeprefix("once ") for line in lines if line.startswith("once ")]
         repeated = [line for line in lines if not line.startswith(("once ", "settings"))]
-        yield from ((line.split()[1:], once, repeated) for line in lines if line.startswith("settings"))
+        settings = [line.split()[1:] for line in lines if line.startswith("settings")]
+        yield from ((each, once, repeated) for each in settings or [[]])
 
 
 def send_loads(port: int) -> None:
