@@ -4,7 +4,50 @@
 
 #include <string.h>
 
+#include "digits.h"
+
 /* -- integers */
+
+/* Most integers that become objects are lengths, offsets and counts; Python keeps only those up to 256. */
+#define KEPT_INTEGERS 2048
+static PyObject *kept_integers[KEPT_INTEGERS];
+
+/* All are created at once, so that they lie side by side and keep no arena of deleted data. */
+static CPy_NOINLINE PyObject *
+box_first(long long number)
+{
+    for (int each = 0; each < KEPT_INTEGERS; each++)
+        if (kept_integers[each] == NULL && (kept_integers[each] = PyLong_FromLong(each)) == NULL)
+            CPyError_OutOfMemory();
+    return Py_NewRef(kept_integers[number]);
+}
+
+PyObject *
+box_int64(long long number)
+{
+    if ((unsigned long long)number >= KEPT_INTEGERS)
+        return PyLong_FromLongLong(number);
+    return likely(kept_integers[number] != NULL) ? Py_NewRef(kept_integers[number]) : box_first(number);
+}
+
+/* It takes the reference of a long integer. */
+PyObject *
+box_tagged(CPyTagged number)
+{
+    if (CPyTagged_CheckShort(number) && number >> 1 < KEPT_INTEGERS)
+        return box_int64((long long)(number >> 1));
+    return CPyTagged_StealAsObject(number);
+}
+
+/* b"%d" % number */
+PyObject *
+tagged_text(CPyTagged number)
+{
+    char digits[INTEGER_TEXT];
+    if (CPyTagged_CheckLong(number))
+        return CPyTagged_AsciiBytes(number);
+    return PyBytes_FromStringAndSize(digits, put_signed(digits, CPyTagged_ShortAsSsize_t(number)) - digits);
+}
 
 static inline int
 is_negative_long(CPyTagged number)
@@ -34,21 +77,99 @@ is_less_if_long(CPyTagged left, CPyTagged right)
 static inline Py_ssize_t
 index_below(PyObject *key, Py_ssize_t size)
 {
-    int overflow;
-    const long index = PyLong_CheckExact(key) ? PyLong_AsLongAndOverflow(key, &overflow) : -1;
-    return index >= 0 && index < size ? index : -1;
+    int overflow = 0;
+    const Py_ssize_t index = PyLong_CheckExact(key) ? CPyLong_AsSsize_tAndOverflow(key, &overflow) : -1;
+    return index >= 0 && index < size && !overflow ? index : -1;
 }
 
 PyObject *
 get_item(PyObject *container, PyObject *key)
 {
+    /* An array, for instance; not a class of Python, which may give its indexes any meaning. */
+    const unsigned long built_in_sequence = Py_TPFLAGS_SEQUENCE | Py_TPFLAGS_IMMUTABLETYPE;
+    const PySequenceMethods *const methods = Py_TYPE(container)->tp_as_sequence;
+    const Py_ssize_t index = index_below(key, PY_SSIZE_T_MAX);
+    if (index >= 0 && PyByteArray_CheckExact(container) && index < Py_SIZE(container))
+        return box_int64((unsigned char)PyByteArray_AS_STRING(container)[index]);
+    if (index >= 0 && (Py_TYPE(container)->tp_flags & built_in_sequence) == built_in_sequence && methods != NULL
+        && methods->sq_item != NULL)
+        return methods->sq_item(container, index);
+    return PyObject_GetItem(container, key);
+}
+
+int
+set_item(PyObject *container, PyObject *key, PyObject *value)
+{
     const Py_ssize_t index = PyByteArray_CheckExact(container) ? index_below(key, Py_SIZE(container)) : -1;
-    if (index < 0)
-        return PyObject_GetItem(container, key);
-    return PyLong_FromLong((unsigned char)PyByteArray_AS_STRING(container)[index]);
+    const Py_ssize_t byte = index < 0 ? -1 : index_below(value, 256);
+    if (byte < 0)
+        return PyObject_SetItem(container, key, value);
+    PyByteArray_AS_STRING(container)[index] = (char)byte;
+    return 0;
+}
+
+/* -- byte strings */
+
+/* For a larger result, Python lets other threads run while it copies. */
+#define JOINED_BYTES (1 << 20)
+
+/* The total size of a list of bytes; -1 if it has another item, or if it is too large. */
+static inline Py_ssize_t
+joined_size(PyObject *items)
+{
+    Py_ssize_t size = 0;
+    for (Py_ssize_t at = 0; at < PyList_GET_SIZE(items); at++) {
+        PyObject *item = PyList_GET_ITEM(items, at);
+        if (!PyBytes_CheckExact(item) || PyBytes_GET_SIZE(item) >= JOINED_BYTES - size)
+            return -1;
+        size += PyBytes_GET_SIZE(item);
+    }
+    return size;
+}
+
+/* b"".join(list), for which Python fills and releases a buffer view of each item. */
+PyObject *
+join_bytes(PyObject *separator, PyObject *items)
+{
+    const int is_usual = PyBytes_CheckExact(separator) && PyBytes_GET_SIZE(separator) == 0 && PyList_CheckExact(items)
+        && PyList_GET_SIZE(items) > 1;
+    const Py_ssize_t size = is_usual ? joined_size(items) : -1;
+    PyObject *joined;
+    if (size < 0)
+        return CPyBytes_Join(separator, items);
+    joined = PyBytes_FromStringAndSize(NULL, size);
+    for (Py_ssize_t at = 0, filled = 0; joined != NULL && filled < size; at++) {
+        PyObject *item = PyList_GET_ITEM(items, at);
+        memcpy(PyBytes_AS_STRING(joined) + filled, PyBytes_AS_STRING(item), (size_t)PyBytes_GET_SIZE(item));
+        filled += PyBytes_GET_SIZE(item);
+    }
+    return joined;
+}
+
+/* Whether a text has no byte from `first` to `last`. */
+static inline int
+lacks_letters(PyObject *text, char first, char last)
+{
+    for (Py_ssize_t at = 0; at < PyBytes_GET_SIZE(text); at++)
+        if (PyBytes_AS_STRING(text)[at] >= first && PyBytes_AS_STRING(text)[at] <= last)
+            return 0;
+    return 1;
 }
 
 /* -- calls */
+
+/* Reads the arguments of a compiled function that has two, such as that of a command, without a `va_list`. */
+int
+take_two(PyObject *const *args, size_t count, PyObject *names, CPyArg_Parser *parser, PyObject **first,
+         PyObject **second)
+{
+    /* The parser knows its maximum after its first use. */
+    if (names != NULL || count != 2 || parser->max != 2)
+        return CPyArg_ParseStackAndKeywordsSimple(args, (Py_ssize_t)count, names, parser, first, second);
+    *first = args[0];
+    *second = args[1];
+    return 1;
+}
 
 /* Whether `call_definition` can call a function in C with so many arguments. */
 static inline int
@@ -88,26 +209,44 @@ plain_number(PyObject *text)
     return number;
 }
 
-/* Calls a function in C without the interpreter's checks, and computes int(bytes) and bytes(bytearray) itself. */
-PyObject *
-call_object(PyObject *callable, PyObject *const *args, size_t flagged_count, PyObject *names)
+/* Computes int(bytes) and bytes(bytearray) itself.  It is not inlined, so that `call_object` saves no registers. */
+static CPy_NOINLINE PyObject *
+call_other(PyObject *callable, PyObject *const *args, size_t flagged_count, PyObject *names)
 {
-    const Py_ssize_t count = PyVectorcall_NARGS(flagged_count);
-    if (names == NULL && PyCFunction_CheckExact(callable)) {
-        const PyCFunctionObject *function = (PyCFunctionObject *)callable;
-        if (takes_directly(function->m_ml, count))
-            return call_definition(function->m_ml, function->m_self, args, count);
-    }
-    else if (names == NULL && count == 1) {
+    if (names == NULL && PyVectorcall_NARGS(flagged_count) == 1) {
         if (callable == (PyObject *)&PyBytes_Type && PyByteArray_CheckExact(args[0]))
             return PyBytes_FromStringAndSize(PyByteArray_AS_STRING(args[0]), PyByteArray_GET_SIZE(args[0]));
         if (callable == (PyObject *)&PyLong_Type && PyBytes_CheckExact(args[0])) {
             const long long number = plain_number(args[0]);
             if (number >= 0)
-                return PyLong_FromLongLong(number);
+                return box_int64(number);
         }
     }
     return PyObject_Vectorcall(callable, args, flagged_count, names);
+}
+
+/* Calls a function in C without the interpreter's checks. */
+PyObject *
+call_object(PyObject *callable, PyObject *const *args, size_t flagged_count, PyObject *names)
+{
+    const Py_ssize_t count = PyVectorcall_NARGS(flagged_count);
+    const PyCFunctionObject *function = (PyCFunctionObject *)callable;
+    if (names == NULL && PyCFunction_CheckExact(callable) && takes_directly(function->m_ml, count))
+        return call_definition(function->m_ml, function->m_self, args, count);
+    return call_other(callable, args, flagged_count, names);
+}
+
+/* The methods of bytes whose usual case `call_method` computes itself. */
+typedef enum { OTHER_METHOD, BYTES_FIND, BYTES_UPPER, BYTES_LOWER } OwnMethod;
+
+static OwnMethod
+own_method(PyTypeObject *type, PyObject *name)
+{
+    static const char *const names[] = {[BYTES_FIND] = "find", [BYTES_UPPER] = "upper", [BYTES_LOWER] = "lower"};
+    for (int own = BYTES_FIND; type == &PyBytes_Type && own <= BYTES_LOWER; own++)
+        if (PyUnicode_CompareWithASCIIString(name, names[own]) == 0)
+            return (OwnMethod)own;
+    return OTHER_METHOD;
 }
 
 /* A method of a type that cannot change; `definition` is NULL if Python must call it.  The references are owned. */
@@ -115,7 +254,7 @@ typedef struct {
     PyObject *name;
     PyTypeObject *type;
     const PyMethodDef *definition;
-    int is_bytes_find;
+    OwnMethod own;
 } KnownMethod;
 
 #define KNOWN_METHODS 128
@@ -129,7 +268,7 @@ learn_method(KnownMethod *known, PyTypeObject *type, PyObject *name)
     known->name = Py_NewRef(name);
     known->type = (PyTypeObject *)Py_NewRef((PyObject *)type);
     known->definition = NULL;
-    known->is_bytes_find = type == &PyBytes_Type && PyUnicode_CompareWithASCIIString(name, "find") == 0;
+    known->own = own_method(type, name);
     if (type->tp_dictoffset == 0 && type->tp_getattro == PyObject_GenericGetAttr) {
         found = PyObject_GetAttr((PyObject *)type, name);
         if (found == NULL)
@@ -184,10 +323,15 @@ call_method(PyObject *name, PyObject *const *args, size_t flagged_count, PyObjec
         KnownMethod *const known = &methods[mixed / (UINT32_MAX / KNOWN_METHODS + 1)];
         if (known->name != name || known->type != type)
             learn_method(known, type, name);
-        if (known->is_bytes_find) {
+        /* Options mostly arrive in the case that the command asks for. */
+        if (count == 1
+            && ((known->own == BYTES_UPPER && lacks_letters(args[0], 'a', 'z'))
+                || (known->own == BYTES_LOWER && lacks_letters(args[0], 'A', 'Z'))))
+            return Py_NewRef(args[0]);
+        if (known->own == BYTES_FIND) {
             const Py_ssize_t place = find_bytes(args, count);
             if (place >= -1)
-                return PyLong_FromSsize_t(place);
+                return box_int64(place);
         }
         else if (known->definition != NULL && takes_directly(known->definition, count - 1))
             return call_definition(known->definition, args[0], args + 1, count - 1);

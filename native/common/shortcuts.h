@@ -9,12 +9,24 @@
 
 /* These are in shortcut_calls.h. */
 bool is_less_if_long(CPyTagged left, CPyTagged right);
+PyObject *box_int64(long long number);
+PyObject *box_tagged(CPyTagged number);
+PyObject *tagged_text(CPyTagged number);
 PyObject *get_item(PyObject *container, PyObject *key);
+int set_item(PyObject *container, PyObject *key, PyObject *value);
+PyObject *join_bytes(PyObject *separator, PyObject *items);
+int take_two(PyObject *const *args, size_t count, PyObject *names, CPyArg_Parser *parser, PyObject **first,
+             PyObject **second);
 PyObject *call_object(PyObject *callable, PyObject *const *args, size_t flagged_count, PyObject *names);
 PyObject *call_method(PyObject *name, PyObject *const *args, size_t flagged_count, PyObject *names);
 
 #define CPyTagged_IsLt_ is_less_if_long
+#define PyLong_FromLongLong box_int64
+#define CPyTagged_StealAsObject box_tagged
+#define CPyTagged_AsciiBytes tagged_text
 #define PyObject_GetItem get_item
+#define PyObject_SetItem set_item
+#define CPyBytes_Join join_bytes
 #define PyObject_Vectorcall call_object
 #define PyObject_VectorcallMethod call_method
 
@@ -101,4 +113,6 @@ is_true(PyObject *object)
 #define PyObject_IsTrue is_true
 
 #endif
+#else
+#define take_two CPyArg_ParseStackAndKeywordsSimple
 #endif

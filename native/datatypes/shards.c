@@ -390,6 +390,15 @@ joins_values(PyObject *directory)
     return PyList_GET_SIZE(directory) >= JOINED_PLACES;
 }
 
+/* As PyLong_AsLong, without a call for a number of one digit. */
+static inline long
+small_integer(PyObject *number)
+{
+    Py_ssize_t count = 0;
+    const digit *digits = PyLong_CheckExact(number) ? digits_of(number, &count) : NULL;
+    return count == 1 ? (long)digits[0] : PyLong_AsLong(number);
+}
+
 /* The shard of a key, as a borrowed reference; NULL with an exception. */
 static inline Shard *
 shard_of(PyObject *directory, PyObject *shift, PyObject *key, Py_hash_t *hash)
@@ -401,7 +410,7 @@ shard_of(PyObject *directory, PyObject *shift, PyObject *key, Py_hash_t *hash)
         PyErr_SetString(PyExc_TypeError, "a directory must be a list");
         return NULL;
     }
-    bits = PyLong_AsLong(shift);
+    bits = small_integer(shift);
     if (bits == -1 && PyErr_Occurred())
         return NULL;
     if (!is_key(key, hash))

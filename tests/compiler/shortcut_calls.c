@@ -38,6 +38,36 @@ item(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
 }
 
 static PyObject *
+put(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
+{
+    return PyObject_SetItem(args[0], args[1], args[2]) < 0 ? NULL : Py_NewRef(Py_None);
+}
+
+static PyObject *
+join(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
+{
+    return CPyBytes_Join(args[0], args[1]);
+}
+
+/* An integer after each of the ways to an object, and as text. */
+static PyObject *
+box(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
+{
+    return Py_BuildValue("NNN", PyLong_FromLongLong(PyLong_AsLongLong(args[0])),
+                         CPyTagged_StealAsObject(CPyTagged_FromObject(args[0])),
+                         CPyTagged_AsciiBytes(CPyTagged_BorrowFromObject(args[0])));
+}
+
+static PyObject *
+pair(PyObject *module, PyObject *const *args, size_t nargs, PyObject *names)
+{
+    static const char *const keywords[] = {"ctx", "argv", 0};
+    static CPyArg_Parser parser = {"OO:pair", keywords, 0};
+    PyObject *first, *second;
+    return take_two(args, nargs, names, &parser, &first, &second) ? PyTuple_Pack(2, first, second) : NULL;
+}
+
+static PyObject *
 append(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
 {
     return PyList_Append(args[0], args[1]) < 0 ? NULL : Py_NewRef(Py_None);
@@ -58,7 +88,9 @@ compare(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
 #define ENTRY(name) {#name, (PyCFunction)(void (*)(void))name, METH_FASTCALL, NULL}
 
 static PyMethodDef methods[] = {
-    ENTRY(call), ENTRY(method), ENTRY(items), ENTRY(item), ENTRY(append), ENTRY(is_less), ENTRY(compare), {0},
+    ENTRY(call), ENTRY(method), ENTRY(items), ENTRY(item), ENTRY(append), ENTRY(is_less), ENTRY(compare),
+    ENTRY(put), ENTRY(join), ENTRY(box),
+    {"pair", (PyCFunction)(void (*)(void))pair, METH_FASTCALL | METH_KEYWORDS, NULL}, {0},
 };
 static struct PyModuleDef module = {PyModuleDef_HEAD_INIT, "shortcut_calls", NULL, -1, methods};
 

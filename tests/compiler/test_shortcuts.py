@@ -51,6 +51,11 @@ class Shouting(bytes):
         return self.upper()
 
 
+class Shifted(list[int]):
+    def __getitem__(self, key):
+        return key
+
+
 def test_functions_and_conversions(calls: ModuleType) -> None:
     functions = [int, bytes, len, abs, divmod, bisect_left, max, sys.getdefaultencoding, lambda *words: words]
     texts = [b"", b"007", b"-1", b" 1", b"1_0", b"9" * 18, b"9" * 19, b"1x", bytearray(b"12"), bytearray(), 3]
@@ -95,9 +100,41 @@ def test_items_of_lists(calls: ModuleType) -> None:
 
 
 def test_items_of_other_containers(calls: ModuleType) -> None:
-    containers = [bytearray(b"a\xff"), bytearray(), b"ab", {1: 2}]
+    containers = [bytearray(b"a\xff"), bytearray(), b"ab", {1: 2}, array("d", [1, 2]), (1,), range(2), Shifted([5])]
     for container, key in product(containers, [-3, -1, 0, 1, 2, 1 << 70, True, slice(1), "x"]):
         assert outcome(calls.item, container, key) == outcome(operator.getitem, container, key)
+
+
+def test_stored_items(calls: ModuleType) -> None:
+    keys, values = [-1, 0, 1, 2, 1 << 70, slice(1)], [-1, 0, 255, 256, 1 << 70, True, b"xy"]
+    for make, key, value in product([bytearray, list, bytes], keys, values):
+        ours, theirs = make(b"ab"), make(b"ab")
+        assert outcome(calls.put, ours, key, value) == outcome(operator.setitem, theirs, key, value)
+        assert ours == theirs
+
+
+def test_integers_become_objects_and_text(calls: ModuleType) -> None:
+    edges = [*(10**power for power in range(19)), 1 << 11, 1 << 62, (1 << 63) - 2]
+    for number in [*range(3000), *(sign * edge + step for edge in edges for sign in (1, -1) for step in (-1, 0, 1))]:
+        assert calls.box(number) == (number, number, b"%d" % number)
+
+
+def test_joined_bytes(calls: ModuleType) -> None:
+    items = [b"", b"ab", bytes(600_000), bytearray(b"c"), "text"]
+    for separator, count, kind in product([b"", b", "], range(4), [list, tuple]):
+        for chosen in product(items, repeat=count):
+            assert outcome(calls.join, separator, kind(chosen)) == outcome(separator.join, chosen)
+
+
+def test_the_case_of_letters(calls: ModuleType) -> None:
+    for name, byte, start in product(["upper", "lower"], range(256), [b"", b"EX", b"ex"]):
+        text = start + bytes([byte])
+        assert calls.method(name, text) == getattr(text, name)()
+
+
+def test_the_arguments_of_a_command(calls: ModuleType) -> None:
+    assert calls.pair(1, 2) == calls.pair(1, 2) == calls.pair(1, argv=2) == calls.pair(argv=2, ctx=1) == (1, 2)
+    assert outcome(calls.pair, 1) is outcome(calls.pair, 1, 2, 3) is TypeError
 
 
 def test_comparisons(calls: ModuleType) -> None:

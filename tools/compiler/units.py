@@ -42,6 +42,8 @@ _TRACEBACK = re.compile(r'CPy_AddTraceback\(("[^"]*", "[^"]*"), (\d+), (\w+)\);'
 _REPLY_ERROR = re.compile(r"CPyType_(?:resp___)?errors___ReplyError")
 #: Faster versions of mypyc's most frequent calls, from native/common.
 _SHORTCUTS = '#include "shortcuts.h"\n'
+#: How the function of a command reads its arguments; shortcuts.h has a faster way for two.
+_COMMAND_ARGUMENTS = "(args, nargs, kwnames, &parser, &obj_ctx, &obj_argv)"
 
 
 @dataclass(frozen=True)
@@ -165,6 +167,7 @@ def arrange(
         code, literals = _renumber(_LITERAL, table + "[%d]", unit.text)
         code, _ = _renumber(_LABEL, "__LL%d", code)
         code = shorten_tracebacks(code, untraced)
+        code = code.replace(f"CPyArg_ParseStackAndKeywordsSimple{_COMMAND_ARGUMENTS}", f"take_two{_COMMAND_ARGUMENTS}")
         definition = f"PyObject *{table}[{len(literals) or 1}];\n"
         shortcuts = ("#define HOT_UNIT\n" if unit.is_hot else "") + _SHORTCUTS
         units.append(Unit(unit.name, declarations.needed_by(code) + shortcuts + definition + code, unit.is_hot))
