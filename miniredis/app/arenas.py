@@ -14,6 +14,7 @@ from typing import Any, Final
 from miniredis.datatypes.discarded import DISCARDED
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.stats.command_log import LoggedCommand
+from miniredis.resp.bytework import free_spare_requests
 
 #: The interval between two checks.
 EVERY_NS: Final = 2_000_000_000
@@ -36,6 +37,7 @@ def release_arenas(engine: Engine) -> None:
                 (each.number, each.time_s, each.amount, each.argv, each.peer, each.client_name) for each in entries
             ]
             entries[:] = [LoggedCommand(*each) for each in _copy(fields)]
+    free_spare_requests()
     # Only a full collection empties the free lists.  It takes no time while all objects are frozen.
     gc.collect(1)
     gc.freeze()

@@ -28,6 +28,15 @@ def share_name_in_python(name: bytes) -> bytes:
     return name
 
 
+def release_requests_in_python(requests: list[list[bytes]]) -> None:
+    """Empty the list.  In C, `split_requests` reuses the lists of those requests that nothing else refers to."""
+    requests.clear()
+
+
+def free_spare_requests_in_python() -> None:
+    """In C, free the lists that `release_requests` has kept."""
+
+
 def make_room_in_python(size: int) -> bytes | bytearray:
     """Allocate the buffer for an argument: in C, bytes that nothing else sees until they are filled."""
     return bytearray(size)
@@ -154,6 +163,12 @@ def mark_of_key_in_python(marks: bytearray, key: bytes) -> int:
 IS_NATIVE: Final = native_module("bytework") is not None
 split_requests: Final[SplitRequests | None] = from_native("bytework", "split_requests", None)
 share_name: Final[Callable[[bytes], bytes]] = from_native("bytework", "share_name", share_name_in_python)
+release_requests: Final[Callable[[list[list[bytes]]], object]] = from_native(
+    "bytework", "release_requests", release_requests_in_python
+)
+free_spare_requests: Final[Callable[[], object]] = from_native(
+    "bytework", "free_spare_requests", free_spare_requests_in_python
+)
 make_room: Final[Callable[[int], bytes | bytearray]] = from_native("bytework", "make_room", make_room_in_python)
 fill: Final[Callable[[bytes | bytearray, int, bytes, int, int], None]] = from_native("bytework", "fill", fill_in_python)
 encode_plain: Final[Callable[[object, int], bytes | None]] = from_native(

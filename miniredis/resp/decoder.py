@@ -13,7 +13,7 @@ from typing import Final
 
 from mypy_extensions import i64
 
-from miniredis.resp.bytework import fill, make_room, split_requests
+from miniredis.resp.bytework import fill, make_room, release_requests, split_requests
 from miniredis.resp.encoder import command_size
 from miniredis.resp.errors import ProtocolError
 from miniredis.resp.numbers import parse_int64
@@ -295,7 +295,7 @@ class RequestDecoder:
         request = ready[taken]
         taken += 1
         if taken == len(ready):
-            ready.clear()
+            release_requests(ready)
             taken = 0
         self._taken = taken
         return request

@@ -2,7 +2,7 @@
  * miniredis/resp/bytework.py (receive_into: miniredis/server/receiving.py), which document them and are used if this
  * file was not compiled.  The tests compare both.
  *
- * These functions have no state but a cache of names, do not call Python code, and know no commands.
+ * These functions have no state but caches of names and lists, do not call Python code, and know no commands.
  */
 
 #define PY_SSIZE_T_CLEAN
@@ -34,7 +34,7 @@ put_bulk(char *to, const void *text, Py_ssize_t length)
 /* -- requests */
 
 /* Parse a length in canonical form and its CRLF; return the position after them, or NULL if Python must parse it. */
-static const char *
+static inline const char *
 read_length(const char *at, const char *end, Py_ssize_t *length)
 {
     Py_ssize_t value;
@@ -125,6 +125,75 @@ read_argument(const char *text, Py_ssize_t length, Py_ssize_t index, PyObject *k
     return PyBytes_FromStringAndSize(text, length);
 }
 
+/* Empty lists that earlier requests had, with room for SPARE_ARGUMENTS. */
+#define SPARE_LISTS 32
+#define SPARE_ARGUMENTS 8
+static PyObject *spare_lists[SPARE_LISTS];
+static int spare_count;
+
+/* An empty list with room for `count` items. */
+static inline PyObject *
+new_request(Py_ssize_t count)
+{
+    PyObject *argv;
+    if (count <= SPARE_ARGUMENTS && spare_count > 0)
+        return spare_lists[--spare_count];
+    argv = PyList_New(count < SPARE_ARGUMENTS ? SPARE_ARGUMENTS : count);
+    if (argv != NULL)
+        Py_SET_SIZE(argv, 0);
+    return argv;
+}
+
+/* Whether only its caller has this request, and its list can serve another one. */
+static inline int
+is_spare(PyObject *argv)
+{
+    return Py_REFCNT(argv) == 1 && PyList_CheckExact(argv) && ((PyListObject *)argv)->allocated == SPARE_ARGUMENTS;
+}
+
+static inline PyObject *
+pop_last(PyObject *list)
+{
+    PyObject *last = PyList_GET_ITEM(list, PyList_GET_SIZE(list) - 1);
+    Py_SET_SIZE(list, PyList_GET_SIZE(list) - 1);
+    return last;
+}
+
+/* release_requests(requests: list) -> None */
+static PyObject *
+release_requests(PyObject *module, PyObject *requests)
+{
+    if (!PyList_CheckExact(requests)) {
+        PyErr_SetString(PyExc_TypeError, "release_requests(list)");
+        return NULL;
+    }
+    while (PyList_GET_SIZE(requests) > 0) {
+        PyObject *argv = pop_last(requests);
+        const int is_reusable = is_spare(argv);
+        while (is_reusable && PyList_GET_SIZE(argv) > 0) {
+            PyObject *argument = pop_last(argv);
+            Py_DECREF(argument);
+        }
+        if (is_reusable && spare_count < SPARE_LISTS)
+            spare_lists[spare_count++] = argv;
+        else
+            Py_DECREF(argv);
+    }
+    /* This frees the room of the list, which an idle client should not keep. */
+    return PyList_SetSlice(requests, 0, PY_SSIZE_T_MAX, NULL) < 0 ? NULL : Py_NewRef(Py_None);
+}
+
+/* free_spare_requests() -> None */
+static PyObject *
+free_spare_requests(PyObject *module, PyObject *unused)
+{
+    while (spare_count > 0) {
+        PyObject *argv = spare_lists[--spare_count];
+        Py_DECREF(argv);
+    }
+    Py_RETURN_NONE;
+}
+
 /* Parse the request at `at`; NULL without an exception if it is incomplete or Python must parse it. */
 static PyObject *
 read_request(const char *at, const char *end, Py_ssize_t max_bulk, const char **after, PyObject *key)
@@ -137,7 +206,7 @@ read_request(const char *at, const char *end, Py_ssize_t max_bulk, const char **
     /* Each argument needs at least six bytes. */
     if (at == NULL || count == 0 || count > (end - at) / 6)
         return NULL;
-    argv = PyList_New(count);
+    argv = new_request(count);
     if (argv == NULL)
         return NULL;
     for (index = 0; index < count; index++) {
@@ -150,6 +219,7 @@ read_request(const char *at, const char *end, Py_ssize_t max_bulk, const char **
         argument = read_argument(at, length, index, key);
         if (argument == NULL)
             break;
+        Py_SET_SIZE(argv, index + 1);
         PyList_SET_ITEM(argv, index, argument);
         at += length + 2;
     }
@@ -784,6 +854,8 @@ mark_of_key(PyObject *self, PyObject *const *args, Py_ssize_t count)
 
 static PyMethodDef methods[] = {
     {"split_requests", (PyCFunction)(void (*)(void))split_requests, METH_FASTCALL, NULL},
+    {"release_requests", release_requests, METH_O, NULL},
+    {"free_spare_requests", free_spare_requests, METH_NOARGS, NULL},
     {"share_name", share_name, METH_O, NULL},
     {"make_room", make_room, METH_O, NULL},
     {"fill", (PyCFunction)(void (*)(void))fill, METH_FASTCALL, NULL},

@@ -194,6 +194,7 @@ def test_deeply_nested_replies_are_left_to_the_general_encoder(native: ModuleTyp
         ("encode_entries", (b"x", "0", 1)),
         ("unpack_entries", ([], "x", 0, 1)),
         ("unpack_entries", ([], b"x", "0", 1)),
+        ("release_requests", ((),)),
         ("split_requests", (b"", 0, 1, 1)),
         ("split_requests", (b"", "0", 1, 1, [])),
         ("split_requests", (b"", 1, 1, 1, [])),
@@ -311,3 +312,22 @@ def test_a_log_is_read_equally_with_the_parser_in_c(native: ModuleType, monkeypa
         found.append([(reader.next_event(), reader.argv, reader.offset(), reader.valid_offset) for _ in range(4)])
     assert found[0] == found[1]
     assert found[1][0][1] == [b"SET", b"k", b"v" * 300]
+
+
+def test_the_lists_of_released_requests_are_reused_unless_they_are_held(native: ModuleType) -> None:
+    sent = [[b"SET", *[b"%d" % number] * (number % 12)] for number in range(60)]
+    data = b"".join(map(encode_command, sent))
+    held = []
+    for _ in range(3):
+        found: list[list[bytes]] = []
+        native.split_requests(data + b"*2\r\n$3\r\nGET\r\n$9\r\nkey", 0, 100, 100, found)
+        assert found == sent
+        held.append(found[::7])
+        released = set(map(id, found))
+        native.release_requests(found)
+        assert found == []
+    others = [[number] for number in range(100)]  # they take what Python itself has kept
+    native.split_requests(data, 0, 1, 100, found)
+    assert id(found[0]) in released - set(map(id, others))
+    native.free_spare_requests()
+    assert held == [sent[::7]] * 3
