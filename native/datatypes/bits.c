@@ -391,6 +391,28 @@ greatest_registers(PyObject *module, PyObject *all)
     return greatest;
 }
 
+#define EACH_BYTE(byte) (0x0101010101010101ULL * (byte))
+
+/* The number of registers in eight runs of one byte each; -1 if a run of two bytes begins among them. */
+static inline Py_ssize_t
+length_of_eight(const unsigned char *runs)
+{
+    uint64_t word, lengths;
+    memcpy(&word, runs, 8);
+    if (~word & word << 1 & EACH_BYTE(0x80))
+        return -1;
+    lengths = word & ~((word >> 7 & EACH_BYTE(1)) * 0xFC);
+    lengths = (lengths + (lengths >> 8)) & 0x00FF00FF00FF00FFULL; /* four sums of 16 bits, which the product adds */
+    return (Py_ssize_t)(lengths * 0x0001000100010001ULL >> 48) + 8;
+}
+
+/* The length of the run at the start of a text that ends with a zero byte. */
+static inline Py_ssize_t
+length_of_run(const unsigned char *run)
+{
+    return 1 + ((run[0] & 0xC0) == 0x40 ? (run[0] & 63) << 8 | run[1] : run[0] & 0x80 ? run[0] & 3 : run[0]);
+}
+
 /* find_run(blob: bytearray, index: int) -> (offset of the run, of the one before it, its first register, its length) */
 static PyObject *
 find_run(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
@@ -406,18 +428,56 @@ find_run(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
         return NULL;
     runs = (const unsigned char *)PyByteArray_AS_STRING(args[0]); /* a zero byte follows the last */
     for (size = PyByteArray_GET_SIZE(args[0]); at < size; first += run) {
-        const int opcode = runs[at], is_long = (opcode & 0xC0) == 0x40;
-        run = 1 + (is_long ? (opcode & 63) << 8 | runs[at + 1] : opcode & 0x80 ? opcode & 3 : opcode);
+        for (; size - at > 8 && (run = length_of_eight(runs + at)) > 0 && first + run <= index; at += 8) {
+            first += run;
+            before = at + 7;
+        }
+        run = length_of_run(runs + at);
         if (index < first + run)
             break;
         before = at;
-        at += 1 + is_long;
+        at += (runs[at] & 0xC0) == 0x40 ? 2 : 1;
     }
     return Py_BuildValue("nnnn", at, before, first, run);
 }
 
+/* unpack_runs(blob: bytes | bytearray) -> bytes | None */
+static PyObject *
+unpack_runs(PyObject *module, PyObject *blob)
+{
+    Py_ssize_t size, at, total = 0;
+    const unsigned char *runs = bytes_of(blob, &size);
+    char registers[REGISTERS] = {0};
+    if (runs == NULL)
+        return NULL;
+    for (at = 16; at < size; at += (runs[at] & 0xC0) == 0x40 ? 2 : 1) {
+        const Py_ssize_t run = length_of_run(runs + at);
+        if (run > REGISTERS - total)
+            Py_RETURN_NONE;
+        if (runs[at] & 0x80)
+            memset(registers + total, (runs[at] >> 2 & 31) + 1, (size_t)run);
+        total += run;
+    }
+    return total == REGISTERS ? PyBytes_FromStringAndSize(registers, REGISTERS) : Py_NewRef(Py_None);
+}
+
+/* register_of(element: bytes) -> int */
+static PyObject *
+register_of(PyObject *module, PyObject *element)
+{
+    Py_ssize_t size;
+    const unsigned char *data = bytes_of(element, &size);
+    uint64_t hash;
+    if (data == NULL)
+        return NULL;
+    hash = murmur64(data, size, 0xADC83B19);
+    return PyLong_FromLong((__builtin_ctzll(hash >> 14 | 1ULL << 50) + 1) << 14 | (int)(hash % REGISTERS));
+}
+
 static PyMethodDef methods[] = {
     {"find_run", (PyCFunction)(void (*)(void))find_run, METH_FASTCALL, NULL},
+    {"unpack_runs", unpack_runs, METH_O, NULL},
+    {"register_of", register_of, METH_O, NULL},
     {"raise_registers", (PyCFunction)(void (*)(void))raise_registers, METH_FASTCALL, NULL},
     {"hash64", (PyCFunction)(void (*)(void))hash64, METH_FASTCALL, NULL},
     {"hash32", (PyCFunction)(void (*)(void))hash32, METH_FASTCALL, NULL},

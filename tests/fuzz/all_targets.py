@@ -13,6 +13,6 @@ TARGETS: Final[dict[str, Target]] = {
         streams.REQUESTS, streams.REPLIES, values.RESTORE, streams.RDB, streams.AOF, texts.MANIFEST, texts.CONFIG,
         texts.ACL, texts.FRAMES, texts.BINARY_FRAMES, texts.NODES, texts.SENTINEL, texts.GLOB, texts.LUA, calls.CALLS,
         documents.JSON, documents.LIBRARIES, sketches.SKETCHES,
-        shortcuts.DECIMALS, shortcuts.PACKED, shortcuts.INFO_LINES,
+        shortcuts.DECIMALS, shortcuts.PACKED, shortcuts.SPARSE_RUNS, shortcuts.INFO_LINES,
     )
 }  # fmt: skip

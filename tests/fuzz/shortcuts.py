@@ -7,6 +7,16 @@ import contextlib
 from fuzz.loop import Target
 from miniredis.datatypes.packed import packed_items, packed_reply, packed_splice
 from miniredis.datatypes.streams.stream_ids import format_id, parse_id
+from miniredis.datatypes.strings.hyperloglog import (
+    HEADER_SIZE,
+    REGISTERS,
+    SPARSE,
+    CorruptHyperLogLog,
+    find_run,
+    find_run_in_python,
+    registers,
+    unpack_runs_in_python,
+)
 from miniredis.resp.encoder import encode_command, encode_reply
 from miniredis.resp.numbers import add_long_double, add_plain_decimals, format_double, parse_double, round_double
 from miniredis.server_commands.info_lines import info_line, info_lines
@@ -42,6 +52,23 @@ def run_packed(data: bytes) -> None:
 
 
 PACKED = Target("packed", run_packed, [b"name Ada age 36", b"\x01a\x02bc\x00"], [b" ", b"\xff", b"x" * 250])
+
+
+def run_sparse(data: bytes) -> None:
+    blob = bytearray(HEADER_SIZE) + data
+    blob[4] = SPARSE
+    for index in (0, len(data), sum(data) % REGISTERS, REGISTERS - 1):
+        assert find_run(blob, index) == find_run_in_python(blob, index)
+    try:
+        unpacked = registers(blob)
+    except CorruptHyperLogLog:
+        unpacked = None
+    assert unpacked == unpack_runs_in_python(blob)
+
+
+SPARSE_RUNS = Target(
+    "sparse_runs", run_sparse, [b"\x7f\xff", b"\x80\x00" * 20 + b"\x7f\xd7"], [b"\x40", b"\x3f", b"\x83" * 8]
+)
 
 
 def run_info_lines(data: bytes) -> None:

@@ -41,6 +41,7 @@ _SPARSE_VALUE_MAX: Final = 32
 # Number of runs near a changed register that are checked for merging, as in Redis.
 _MERGE_SCAN: Final = 5
 
+_BYTES: Final[list[bytes]] = [bytes([byte]) for byte in range(256)]
 _LANE_ONES: Final = int.from_bytes(b"\x01" * REGISTERS, "little")
 _LANE_TOPS: Final = _LANE_ONES << 7
 
@@ -52,6 +53,16 @@ class CorruptHyperLogLog(ValueError):
 def hash_element(element: bytes) -> int:
     """MurmurHash64A of the element, with the seed of Redis."""
     return hash64(element, _SEED)
+
+
+def register_of_in_python(element: bytes) -> int:
+    """The count that an element gives its register, times REGISTERS, plus the index of that register."""
+    hashed = hash_element(element)
+    rest = (hashed >> _INDEX_BITS) | (1 << _HASH_BITS)
+    return (rest & -rest).bit_length() << _INDEX_BITS | hashed & (REGISTERS - 1)
+
+
+_register_of: Final[Callable[[bytes], int]] = from_native("bits", "register_of", register_of_in_python)
 
 
 def is_hyperloglog(value: bytes | bytearray) -> bool:
@@ -92,9 +103,8 @@ def add(blob: bytearray, element: bytes, sparse_max_bytes: int) -> bool:
 
     A sparse value that would exceed `sparse_max_bytes` becomes dense.  Raises CorruptHyperLogLog.
     """
-    hashed = hash_element(element)
-    rest = (hashed >> _INDEX_BITS) | (1 << _HASH_BITS)
-    return set_register(blob, hashed & (REGISTERS - 1), (rest & -rest).bit_length(), sparse_max_bytes)
+    found = _register_of(element)
+    return set_register(blob, found & (REGISTERS - 1), found >> _INDEX_BITS, sparse_max_bytes)
 
 
 def set_register(blob: bytearray, index: int, count: int, sparse_max_bytes: int) -> bool:
@@ -117,8 +127,8 @@ def set_register(blob: bytearray, index: int, count: int, sparse_max_bytes: int)
 
 def _zero_run(length: int) -> bytes:
     if length <= _ZERO_RUN_MAX:
-        return bytes([length - 1])
-    return bytes([0x40 | ((length - 1) >> 8), (length - 1) & 255])
+        return _BYTES[length - 1]
+    return _BYTES[0x40 | ((length - 1) >> 8)] + _BYTES[(length - 1) & 255]
 
 
 def _value_run(count: int, length: int) -> int:
@@ -175,19 +185,19 @@ def _set_sparse(blob: bytearray, index: int, count: int, sparse_max_bytes: int) 
         # Split the run into up to three: registers before the changed one, that register, and registers after it.
         left = index - first
         right = first + run - 1 - index
-        split = bytearray()
+        split = _BYTES[_value_run(count, 1)]
         if left:
-            split += bytes([(opcode & 0xFC) | (left - 1)]) if is_value else _zero_run(left)
-        split.append(_value_run(count, 1))
+            split = (_BYTES[(opcode & 0xFC) | (left - 1)] if is_value else _zero_run(left)) + split
         if right:
-            split += bytes([(opcode & 0xFC) | (right - 1)]) if is_value else _zero_run(right)
+            split += _BYTES[(opcode & 0xFC) | (right - 1)] if is_value else _zero_run(right)
         old_size = 2 if opcode & 0xC0 == 0x40 else 1
         growth = len(split) - old_size
         if growth > 0 and length + growth > sparse_max_bytes:
             return _promote_and_set(blob, index, count, sparse_max_bytes)
         blob[at : at + old_size] = split
         # Only a corrupt value with an incomplete last run is now longer than it would be in Redis.
-        del blob[length + growth :]
+        if len(blob) > length + growth:
+            del blob[length + growth :]
     _merge_value_runs(blob, before if before >= 0 else HEADER_SIZE)
     mark_stale(blob)
     return True
@@ -231,6 +241,14 @@ def registers(blob: bytes | bytearray) -> bytes:
     """Unpack all registers to one byte each.  Raises CorruptHyperLogLog."""
     if blob[4] == DENSE:
         return _unpacked(blob[HEADER_SIZE:])
+    unpacked = _unpack_runs(blob)
+    if unpacked is None:
+        raise CorruptHyperLogLog
+    return unpacked
+
+
+def unpack_runs_in_python(blob: bytes | bytearray) -> bytes | None:
+    """The registers of a sparse value, one byte each; None if its runs do not add up to REGISTERS."""
     encoded = bytes(blob)
     runs: list[bytes] = []
     total = 0
@@ -240,12 +258,15 @@ def registers(blob: bytes | bytearray) -> bytes:
         run = _run_length(encoded, at)
         total += run
         if total > REGISTERS:
-            raise CorruptHyperLogLog
+            return None
         runs.append(bytes([((opcode >> 2) & 31) + 1]) * run if opcode & 0x80 else bytes(run))
         at += 2 if opcode & 0xC0 == 0x40 else 1
-    if total != REGISTERS:
-        raise CorruptHyperLogLog
-    return b"".join(runs)
+    return b"".join(runs) if total == REGISTERS else None
+
+
+_unpack_runs: Final[Callable[[bytes | bytearray], bytes | None]] = from_native(
+    "bits", "unpack_runs", unpack_runs_in_python
+)
 
 
 def _spread_masks() -> list[int]:

@@ -17,9 +17,13 @@ from miniredis.datatypes.strings.hyperloglog import (
     count_registers_in_python,
     find_run_in_python,
     greatest_registers_in_python,
+    new_sparse,
     pack_registers_in_python,
     raise_registers_in_python,
+    register_of_in_python,
+    set_register,
     unpack_registers_in_python,
+    unpack_runs_in_python,
 )
 from native_build import build_native
 
@@ -97,3 +101,21 @@ def test_bit_functions_refuse_ranges_outside_the_value(native: ModuleType) -> No
 def test_the_run_of_a_register_is_found_equally(native: ModuleType, runs: bytes, index: int) -> None:
     blob = bytearray(16) + runs
     assert native.find_run(blob, index) == find_run_in_python(blob, index)
+
+
+def test_long_rows_of_runs_are_read_equally(native: ModuleType) -> None:
+    random = Random(1)
+    for _ in range(40):
+        blob = new_sparse()
+        for _ in range(random.choice([0, 30, 150])):
+            set_register(blob, random.randrange(random.choice([400, REGISTERS])), random.randint(1, 32), 3000)
+        assert native.unpack_runs(blob) == unpack_runs_in_python(blob) is not None
+        for damaged in (blob[:-1], blob + b"\0", blob + b"\x7f"):
+            assert native.unpack_runs(damaged) == unpack_runs_in_python(damaged)
+        for index in [*random.sample(range(400), 20), *random.sample(range(REGISTERS), 20), REGISTERS]:
+            assert native.find_run(blob, index) == find_run_in_python(blob, index)
+
+
+@given(st.binary(max_size=40))
+def test_an_element_has_the_same_register_in_c_and_python(native: ModuleType, element: bytes) -> None:
+    assert native.register_of(element) == register_of_in_python(element)
