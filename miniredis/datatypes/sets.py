@@ -11,7 +11,6 @@ random_member: O(1), uniform.
 from __future__ import annotations
 
 from array import array
-from bisect import bisect_left
 from random import Random
 from typing import Final, cast
 
@@ -30,6 +29,7 @@ from miniredis.datatypes.packed import (
     packed_items,
     packed_reply,
 )
+from miniredis.datatypes.sorted_sets.sorting import count_below
 from miniredis.datatypes.table import Table
 from miniredis.datatypes.value import Collection
 from miniredis.resp.bytework import IS_NATIVE
@@ -42,6 +42,11 @@ HASHTABLE: Final = 2
 _ENCODINGS: Final[list[bytes]] = [b"intset", b"listpack", b"hashtable"]
 _OBJECT_BYTES: Final = 96
 _BYTES_HEADER: Final = 48
+
+
+def _place_in(integers: array[int], number: int) -> int:
+    """The index that a number has, or would have, in a sorted array."""
+    return count_below(integers, number, False)  # noqa: FBT003
 
 
 def width_code(value: int) -> str:
@@ -130,7 +135,7 @@ class SetValue(Collection):
             number = parse_int64(member)
             if number is None:
                 return False
-            at = bisect_left(integers, number)
+            at = _place_in(integers, number)
             return at < len(integers) and integers[at] == number
         return packed_find(self._blob, member, 1) >= 0
 
@@ -187,7 +192,7 @@ class SetValue(Collection):
             number = parse_int64(member)
             if number is None:
                 return False
-            at = bisect_left(integers, number)
+            at = _place_in(integers, number)
             if at == len(integers) or integers[at] != number:
                 return False
             del integers[at]
@@ -267,7 +272,7 @@ class SetValue(Collection):
     # Changes of encoding.
 
     def _add_integer(self, integers: array[int], number: int) -> bool:
-        at = bisect_left(integers, number)
+        at = _place_in(integers, number)
         if at < len(integers) and integers[at] == number:
             return False
         if width_code(number) > integers.typecode:  # compares the type codes: "h" < "i" < "q"

@@ -342,6 +342,7 @@ done:
 static PyMethodDef methods[] = {
     {"encode_range", (PyCFunction)(void (*)(void))encode_range, METH_FASTCALL, NULL},
     {"encode_packed_range", (PyCFunction)(void (*)(void))encode_packed_range, METH_FASTCALL, NULL},
+    {"count_below", (PyCFunction)(void (*)(void))count_below, METH_FASTCALL, NULL},
     {"find_pair", (PyCFunction)(void (*)(void))find_pair, METH_FASTCALL, NULL},
     {"insert_pair", (PyCFunction)(void (*)(void))insert_pair, METH_FASTCALL, NULL},
     {"sort_pairs", (PyCFunction)(void (*)(void))sort_pairs, METH_FASTCALL, NULL},

@@ -309,7 +309,7 @@ def _spread(number: int) -> int:
     bits = (bits | bits << 8) & 0x00FF00FF00FF00FF
     bits = (bits | bits << 4) & 0x0F0F0F0F0F0F0F0F
     bits = (bits | bits << 2) & 0x3333333333333333
-    return int((bits | bits << 1) & 0x5555555555555555)
+    return int(bits & 0x1111111111111111 | (bits & 0x2222222222222222) << 1)  # a larger mask would be an object
 
 
 def _gather(number: int) -> int:

@@ -10,15 +10,14 @@ The caller enforces the limits: at most `PACKED_ENTRIES` members of at most `PAC
 from __future__ import annotations
 
 from array import array
-from bisect import bisect_left, bisect_right
 from collections.abc import Callable
 from typing import Final
 
-from mypy_extensions import mypyc_attr
+from mypy_extensions import i64, mypyc_attr
 
 from miniredis.datatypes.collector import untrack
 from miniredis.datatypes.packed import packed_splice
-from miniredis.datatypes.sorted_sets.sorting import encode_range_in_python
+from miniredis.datatypes.sorted_sets.sorting import count_below, encode_range_in_python
 from miniredis.native import from_native
 
 PACKED_ENTRIES: Final = 256
@@ -80,7 +79,7 @@ class PackedScores:
     def insert(self, member: bytes, score: float) -> None:
         """Add a new member, which must not be too long."""
         scores = self.scores
-        rank = bisect_left(scores, score)
+        rank = self.count_below(score, inclusive=False)
         size = len(scores)
         place = self._place_of(rank)
         names = self.names
@@ -96,18 +95,12 @@ class PackedScores:
     def delete(self, start: int, stop: int) -> None:
         """Remove the ranks from `start` up to but not including `stop`; both from 0 to the size."""
         first = self._place_of(start)
-        names = self.names
-        last = first
-        for _ in range(stop - start):
-            last += names[last] + 1
-        self.names = packed_splice(names, first, last)
+        self.names = packed_splice(self.names, first, self._skip(first, stop - start))
         del self.scores[start:stop]
 
     def count_below(self, score: float, inclusive: bool) -> int:
         """Count the scores below `score`; if `inclusive`, also those equal to it."""
-        if inclusive:
-            return bisect_right(self.scores, score)
-        return bisect_left(self.scores, score)
+        return count_below(self.scores, score, inclusive)
 
     def count_before(self, member: bytes, inclusive: bool) -> int:
         """Count the members before `member`; if `inclusive`, also itself.  All scores must be equal."""
@@ -147,10 +140,15 @@ class PackedScores:
 
     def _place_of(self, rank: int) -> int:
         """The offset in `names` of the entry at `rank`; the end if `rank` is the size."""
+        return self._skip(0, rank)
+
+    def _skip(self, place: i64, count: i64) -> int:
+        """The offset in `names` that is `count` entries after the entry at `place`."""
         names = self.names
-        place = 0
-        for _ in range(rank):
-            place += names[place] + 1
+        while count > 0:
+            length: i64 = names[place]
+            place += length + 1
+            count -= 1
         return place
 
     def _check(self) -> None:

@@ -5,6 +5,7 @@ The C versions (native/datatypes/sorting.c) are used if they were built.  The te
 
 from __future__ import annotations
 
+from array import array
 from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Iterable
 from operator import itemgetter
@@ -59,6 +60,11 @@ def sort_integers_in_python(texts: list[bytes], descending: bool) -> list[bytes]
     return [text for text, _ in in_order(zip(texts, numbers, strict=True), descending)]
 
 
+def count_below_in_python(numbers: array[float] | array[int], number: int | float, inclusive: bool) -> int:
+    """Count the items of a sorted array below `number`; if `inclusive`, also equal ones."""
+    return bisect_right(numbers, number) if inclusive else bisect_left(numbers, number)
+
+
 def encode_range_in_python(
     members: list[bytes], scores: list[object] | None, start: int, stop: int, backwards: bool, resp: int
 ) -> bytes:
@@ -80,6 +86,10 @@ sort_integers: Final[Callable[[list[bytes], bool], list[bytes] | None]] = from_n
 )
 sort_pairs: Final[Callable[[list[bytes], list[object]], tuple[list[bytes], list[object]]]] = from_native(
     "sorting", "sort_pairs", sort_pairs_in_python
+)
+#: Unlike `bisect`, the version in C creates no object for each item that it reads.
+count_below: Final[Callable[[array[float] | array[int], int | float, bool], int]] = from_native(
+    "sorting", "count_below", count_below_in_python
 )
 find_pair: Final[Callable[[list[bytes], list[object], bytes, object], int]] = from_native(
     "sorting", "find_pair", find_pair_in_python
