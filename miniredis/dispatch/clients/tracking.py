@@ -152,7 +152,7 @@ class Tracking(EventSink):
             count -= 1
 
     def _forget_one(self, client_id: int) -> None:
-        victim = self.readers.random_key(self.state.random)
+        victim = self.readers.random_key(self.state.keyspace.random)
         assert victim is not None
         self._invalidate(victim, client_id, by_change=False)
 

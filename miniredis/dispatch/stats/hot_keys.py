@@ -133,7 +133,7 @@ class HotKeys:
         if self.slots is not None and key_slot(argv[found[0]]) not in self.slots:
             return
         self.chosen_slots.add(spent_ns, size)
-        if self.ratio > 1 and self.engine.random.random() * self.ratio >= 1:
+        if self.ratio > 1 and self.engine.keyspace.random.random() * self.ratio >= 1:
             return
         self.sampled.add(spent_ns, size)
         for place in found:

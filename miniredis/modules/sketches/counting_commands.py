@@ -150,7 +150,7 @@ def _valid_pairs(words: list[bytes]) -> tuple[list[bytes], list[int]]:
     acl="only topk write",
 )
 def topk_add(ctx: Context, argv: list[bytes]) -> object:
-    return count_in_top_k(ctx, argv[1], argv[2:], int(ctx.server.random.random() * SEEDS), has_counts=False)
+    return count_in_top_k(ctx, argv[1], argv[2:], int(ctx.keyspace.random.random() * SEEDS), has_counts=False)
 
 
 @counting_commands.command(
@@ -166,7 +166,7 @@ def topk_add(ctx: Context, argv: list[bytes]) -> object:
 def topk_incrby(ctx: Context, argv: list[bytes]) -> object:
     if len(argv) % 2:
         raise wrong_number_of_arguments(b"topk.incrby")
-    return count_in_top_k(ctx, argv[1], argv[2:], int(ctx.server.random.random() * SEEDS), has_counts=True)
+    return count_in_top_k(ctx, argv[1], argv[2:], int(ctx.keyspace.random.random() * SEEDS), has_counts=True)
 
 
 @counting_commands.command(
