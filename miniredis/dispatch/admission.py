@@ -93,6 +93,9 @@ def admit(state: ServerState, session: Session, command: Command, argv: list[byt
         # The usual state of a cluster node: only the slot has to be checked.
         return state.slot_rule.apply(session, command, argv)
     flags: i64 = command.flags
+    if gates == GATE_MEMORY and not flags & PROTECTED and not session.is_replica:
+        # The usual state of a cache.
+        return state.memory_rule.apply(session, command, argv)
     if gates & GATE_INTERCEPTED:
         instead = state.rules[GATE_INTERCEPTED].apply(session, command, argv)
         if instead is not None:

@@ -42,6 +42,10 @@ class MemoryCount:
         self.used: int = 0
         #: The size of the tables beside the keys: expiry times, access records and others.
         self.tables: int = 0
+        #: The size of cached scripts and of function libraries.  Lua's own memory does not count, as in Redis: the
+        #: garbage of one script could evict all keys.
+        self.scripts: int = 0
+        self.functions: int = 0
         #: The first key whose value may have changed since it was counted, with its database; then (database, key) of
         #: the others.  Most commands change one key.
         self.resized_key: bytes | None = None
@@ -61,8 +65,8 @@ class MemoryCount:
             self.unsettled[(db_index, key)] = None
 
     def reported(self) -> int:
-        """The bytes that all reporters hold."""
-        total = 0
+        """The bytes that scripts, functions and all reporters hold."""
+        total = self.scripts + self.functions
         for reporter in self.reporters:
             total += reporter()
         return total

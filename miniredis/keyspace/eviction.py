@@ -47,6 +47,7 @@ class Eviction:
         self._policy = b"noeviction"
         self._takes_all_keys = False
         self._is_random = False
+        self._is_by_expiry = False
         self.samples: int = 5
         self._pool: list[Candidate] = []
         self._served: int = 0  # evictions that the last sample still serves
@@ -64,6 +65,7 @@ class Eviction:
         self._policy = policy
         self._takes_all_keys = policy.startswith(b"allkeys-")
         self._is_random = policy.endswith(b"-random")
+        self._is_by_expiry = policy == b"volatile-ttl"
 
     def _candidates(self, database: Database) -> Table:
         return database.table if self._takes_all_keys else database.expires
@@ -129,6 +131,8 @@ class Eviction:
                 self._sample(database, count)
             elif size > 0:
                 self._offer_all(database)
+        if len(self._pool) > POOL:
+            del self._pool[:-POOL]
 
     def _offer_all(self, database: Database) -> None:
         scored = self._scored(database)
@@ -157,18 +161,21 @@ class Eviction:
     def _scored(self, database: Database) -> Table:
         """The table whose values decide which key goes first."""
         access = database.access
-        return database.expires if access is None or self._policy == b"volatile-ttl" else access.records
+        return database.expires if access is None or self._is_by_expiry else access.records
 
     def _score(self, database: Database, record: object) -> int:
         """The score of a key that has this value, or None, in the table of `_scored`."""
-        if self._policy == b"volatile-ttl":
+        if self._is_by_expiry:
             return -cast(int, record)
         return 0 if database.access is None else database.access.coldness_of(record)
 
     def _offer(self, score: int, db_index: int, key: bytes) -> None:
-        """Insert into the pool, which is sorted with the best last, unless it has the key with this score."""
+        """Insert into the pool, which is sorted with the best last, unless it has the key with this score.
+
+        Only its last POOL candidates count; `_fill_pool` removes the others at once.
+        """
         pool = self._pool
-        if len(pool) >= POOL and score <= pool[0].score:
+        if len(pool) >= POOL and score <= pool[len(pool) - POOL].score:
             return
         place: i64 = 0
         end: i64 = len(pool)
@@ -184,5 +191,3 @@ class Eviction:
                 return
             tied -= 1
         pool.insert(place, Candidate(score, db_index, key))
-        if len(pool) > POOL:
-            del pool[0]

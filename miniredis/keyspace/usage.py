@@ -10,6 +10,8 @@ from collections.abc import Callable
 from random import Random
 from typing import Final
 
+from mypy_extensions import i64
+
 from miniredis.datatypes.shards import UseOfKeys
 from miniredis.datatypes.table import Table
 from miniredis.keyspace.clock import KeyspaceClock
@@ -52,7 +54,7 @@ class KeyUsage:
         above = counter - LFU_START
         if counter < LFU_LIMIT and (above <= 0 or self._draw() * (above * self.log_factor + 1) < 1):
             counter += 1
-        record = self.clock.now_ms // 60000 * 256 + counter
+        record = self._minute() * 256 + counter
         if not isinstance(before, int) or before != record:
             self.records.set(key, record)
 
@@ -96,10 +98,15 @@ class KeyUsage:
     def _counter_of(self, record: object) -> int:
         if not isinstance(record, int):
             return LFU_START
-        counter = record % 256
-        if self.decay_minutes > 0:
-            counter -= (self.clock.now_ms // 60000 - record // 256) // self.decay_minutes
+        counter = record & 255
+        idle_minutes = self._minute() - (record >> 8)
+        if idle_minutes != 0 and self.decay_minutes > 0:
+            counter -= idle_minutes // self.decay_minutes
         return max(counter, 0)
+
+    def _minute(self) -> int:
+        now_ms: i64 = self.clock.now_ms  # only for this type does compiled code multiply instead of dividing
+        return now_ms // 60000
 
     def for_records(self) -> UseOfKeys:
         """The arguments with which `Table.records` writes `idle_ms` and `frequency` of each key."""
@@ -111,4 +118,4 @@ class KeyUsage:
         self.records.set(key, max(self.clock.now_ms - idle_ms, 0))
 
     def set_frequency(self, key: bytes, counter: int) -> None:
-        self.records.set(key, self.clock.now_ms // 60000 * 256 + counter)
+        self.records.set(key, self._minute() * 256 + counter)

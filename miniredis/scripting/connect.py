@@ -50,8 +50,8 @@ def provide_scripting(engine: Engine) -> None:
 
     def memory_fields() -> list[tuple[str, object]]:
         lua = runner.memory_used()
-        scripts = runner.cache.bytes
-        functions = libraries.size()
+        scripts = engine.keyspace.memory.scripts
+        functions = engine.keyspace.memory.functions
         return [
             ("used_memory_lua", lua),
             ("used_memory_vm_eval", lua),
@@ -77,8 +77,6 @@ def provide_scripting(engine: Engine) -> None:
             ("engine_0", f"name=LUA,used_memory={used}"),
         ]
 
-    # Lua's own memory does not count, as in Redis: the garbage of one script could evict all keys.
-    engine.keyspace.memory.reporters.append(lambda: runner.cache.bytes + libraries.size())
     engine.info_sources.setdefault(b"memory", []).append(memory_fields)
     engine.info_sources.setdefault(b"scriptingengines", []).append(engine_fields)
     engine.info_sources.setdefault(b"stats", []).append(lambda: [("evicted_scripts", runner.cache.evicted)])

@@ -60,7 +60,7 @@ class Libraries(FunctionLibraries):
         self._loading: Library | None = None
         #: True during `restore`: removed functions stay in the sandbox, so that they can be restored if it fails.
         self._keeps_removed = False
-        self._size: int = 0
+        self._memory = runner.engine.keyspace.memory
         runner.register_function = self.register
 
     def dump_libraries(self) -> list[bytes]:
@@ -72,10 +72,6 @@ class Libraries(FunctionLibraries):
     def flush_libraries(self) -> None:
         for library in list(self.libraries.values()):
             self._remove(library)
-
-    def size(self) -> int:
-        """The approximate size of all libraries in bytes."""
-        return self._size
 
     def load(self, code: bytes, replace: bool) -> bytes:
         """Load a library and return its name.  Raises `ReplyError`."""
@@ -93,7 +89,7 @@ class Libraries(FunctionLibraries):
         if old is not None:
             self._remove(old)
         self.libraries[name] = library
-        self._size += library.size()
+        self._memory.functions += library.size()
         for function in library.functions.values():
             self.functions[function.name.lower()] = function
         return name
@@ -166,14 +162,14 @@ class Libraries(FunctionLibraries):
             raise
         finally:
             self._keeps_removed = False
-            self._size = sum([library.size() for library in self.libraries.values()])
+            self._memory.functions = sum([library.size() for library in self.libraries.values()])
         for library in before.values():
             if self.libraries.get(library.name) is not library:
                 self._forget(library)
 
     def _remove(self, library: Library) -> None:
         del self.libraries[library.name]
-        self._size -= library.size()
+        self._memory.functions -= library.size()
         for function in library.functions.values():
             self.functions.pop(function.name.lower(), None)
         if not self._keeps_removed:

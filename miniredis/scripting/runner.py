@@ -67,7 +67,7 @@ class ScriptRunner(ScriptHost):
 
     def __init__(self, engine: Engine) -> None:
         self.engine = engine
-        self.cache = ScriptCache()
+        self.cache = ScriptCache(engine.keyspace.memory)
         self.session = engine.own_session(Port())
         self.session.context.may_block = False
         self.threshold_ns = 5_000_000_000

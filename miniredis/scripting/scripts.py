@@ -8,6 +8,8 @@ from __future__ import annotations
 
 from typing import Final
 
+from miniredis.keyspace.clock import MemoryCount
+
 #: The limit for scripts from EVAL, as in Valkey.
 MAX_EVALUATED: Final = 500
 
@@ -36,12 +38,12 @@ class Script:
 class ScriptCache:
     """Maps SHA1 to scripts."""
 
-    def __init__(self) -> None:
+    def __init__(self, memory: MemoryCount) -> None:
+        self._memory = memory
         self.scripts: dict[bytes, Script] = {}
         #: By source code, because that look-up is faster than computing the SHA1.
         self._by_source: dict[bytes, Script] = {}
         self.evicted = 0
-        self.bytes = 0
         #: The scripts that came by EVAL and may be evicted, by SHA1.
         self._evaluated: dict[bytes, Script] = {}
         self._tick = 0
@@ -78,14 +80,14 @@ class ScriptCache:
         self._last = None
         self.scripts[script.sha] = script
         self._by_source[script.source] = script
-        self.bytes += script.size()
+        self._memory.scripts += script.size()
         self._evaluated[script.sha] = script
         gone: list[Script] = []
         while len(self._evaluated) > MAX_EVALUATED:
             oldest = min(self._evaluated.values(), key=_last_use)
             del self.scripts[oldest.sha]
             del self._by_source[oldest.source]
-            self.bytes -= oldest.size()
+            self._memory.scripts -= oldest.size()
             del self._evaluated[oldest.sha]
             self.evicted += 1
             gone.append(oldest)
@@ -102,7 +104,7 @@ class ScriptCache:
         self.scripts = {}
         self._by_source = {}
         self._last = None
-        self.bytes = 0
+        self._memory.scripts = 0
         self._evaluated = {}
         return gone
 

@@ -68,7 +68,7 @@ def test_eval_scripts_are_evicted_and_loaded_scripts_are_kept(client: CommandCli
     assert b"evicted_scripts:3\r\n" in info
     assert client(b"EVALSHA", loaded, b"0") == bulk(b"loaded")
     cache = runner_of(server).cache
-    assert cache.bytes == sum(script.size() for script in cache.scripts.values())
+    assert server.engine.keyspace.memory.scripts == sum(script.size() for script in cache.scripts.values())
     client(b"SCRIPT", b"FLUSH")
     info = client(b"INFO", b"memory")
     assert b"number_of_cached_scripts:0\r\n" in info and b"used_memory_scripts_eval:0\r\n" in info
