@@ -39,7 +39,7 @@ class Delivery(ServerState):
         self, keyspace: Keyspace, config: Config, commands: CommandTable, random: Random, time: TimeSource, log: Log
     ) -> None:
         super().__init__(keyspace, config, commands, random, time, log)
-        self.timer = CallTimer(time.monotonic_ns, self._note_slow, self._note_blocked)
+        self.timer = CallTimer(self.calls, time.monotonic_ns, self._note_slow, self._note_blocked)
         self.command_log = CommandLog()
         self.latency = LatencyMonitor()
         self.freeing = Freeing(time)

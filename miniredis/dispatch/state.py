@@ -25,6 +25,7 @@ from miniredis.dispatch.registry import CommandTable
 from miniredis.dispatch.roles import Replication
 from miniredis.dispatch.rules import Rule
 from miniredis.dispatch.sinks import EventSink, LogSink
+from miniredis.dispatch.stats.call_timer import CallCount
 from miniredis.keyspace.effects import NOTIFY_KEY_MISS, NOTIFY_NEW
 from miniredis.keyspace.expiry import ActiveExpiry
 from miniredis.keyspace.key_prefixes import KeyPrefixes
@@ -41,7 +42,6 @@ class ServerCounters:
     def __init__(self) -> None:
         self.connections: int = 0
         self.rejected_connections: int = 0
-        self.commands: int = 0
         self.errors: int = 0
         self.output_limit_disconnections: int = 0
         self.query_limit_disconnections: int = 0
@@ -112,6 +112,7 @@ class Rate:
     def __init__(self) -> None:
         # Not a list: its floats, made at different times, would each keep an arena of deleted data in memory.
         self._samples = array("d")
+        self._mean = 0.0
         self._last_total = 0
         self._last_ms = 0
 
@@ -122,11 +123,12 @@ class Rate:
             if self._last_ms > 0:
                 self._samples.append(max(total - self._last_total, 0) * 1000 / spent_ms)
                 del self._samples[:-RATE_SAMPLES]
+                self._mean = sum(self._samples) / len(self._samples)
             self._last_total = total
             self._last_ms = now_ms
 
     def per_second(self) -> float:
-        return sum(self._samples) / len(self._samples) if self._samples else 0.0
+        return self._mean
 
 
 class Rates:
@@ -161,6 +163,7 @@ class ServerState(Server):
         self.acl_rule = Rule()
         self.memory_rule = Rule()
         self.counters = ServerCounters()
+        self.calls = CallCount()
         self.error_counts: dict[bytes, int] = {}
         self.sessions: dict[int, Session] = {}
         self.client_memory = ClientMemory()
@@ -284,13 +287,7 @@ class ServerState(Server):
 
     def total_commands(self) -> int:
         """Commands run since the start or CONFIG RESETSTAT."""
-        total = self.counters.commands
-        for command in list(self.commands.commands.values()):  # compiled code reads a list several times as fast
-            total += command.calls
-            if command.subcommands is not None:
-                for subcommand in list(command.subcommands.values()):
-                    total += subcommand.calls
-        return total
+        return self.calls.total
 
     def total_bytes_in(self) -> int:
         """Bytes received from clients and from our primary."""
@@ -359,6 +356,7 @@ class ServerState(Server):
     def reset_statistics(self) -> None:
         """Reset the statistics, for CONFIG RESETSTAT."""
         self.counters = ServerCounters()
+        self.calls.total = 0
         self.error_counts = {}
         self.keyspace.statistics.reset()
         # Open connections keep their totals, so subtract what they have transferred so far.
@@ -374,6 +372,7 @@ class ServerState(Server):
     def renew(self, now_ms: int) -> None:
         """Reset counters and client ids, for a server that restarts without data and connections."""
         self.counters = ServerCounters()
+        self.calls.total = 0
         self.error_counts = {}
         for command in self.commands.by_name.values():
             command.reset_statistics()

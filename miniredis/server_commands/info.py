@@ -118,21 +118,28 @@ def _outside_cluster(engine: Engine, fields: Fields) -> Fields:
 
 
 def clients_section(engine: Engine) -> Fields:
-    sessions = list(engine.sessions.values())
     is_paused = engine.pause.is_on()
     now_ms = engine.keyspace.clock.now_ms
+    connected = blocked = watching = active = most_input = most_output = 0
+    for session in engine.sessions.values():
+        connected += not session.is_replica
+        blocked += session.waiting is not None
+        watching += len(session.watched) > 0
+        active += now_ms - session.active_ms < ACTIVE_MS
+        most_input = max(most_input, session.decoder.pending_bytes())
+        most_output = max(most_output, session.port.unsent_bytes())
     return [
-        ("connected_clients", sum(1 for session in sessions if not session.is_replica)),
+        ("connected_clients", connected),
         *_outside_cluster(engine, CLUSTER_CLIENTS),
         ("maxclients", engine.config.int("maxclients")),
-        ("client_recent_max_input_buffer", max([each.decoder.pending_bytes() for each in sessions], default=0)),
-        ("client_recent_max_output_buffer", max([each.port.unsent_bytes() for each in sessions], default=0)),
-        ("blocked_clients", sum([each.waiting is not None for each in sessions])),
+        ("client_recent_max_input_buffer", most_input),
+        ("client_recent_max_output_buffer", most_output),
+        ("blocked_clients", blocked),
         ("tracking_clients", len(engine.tracking.clients)),
         ("pubsub_clients", engine.pubsub.clients()),
-        ("watching_clients", sum(1 for session in sessions if session.watched)),
+        ("watching_clients", watching),
         ("clients_in_timeout_table", sum(1 for each in engine.waiting.waiters.values() if each.timeout is not None)),
-        ("active_clients", sum([now_ms - session.active_ms < ACTIVE_MS for session in sessions])),
+        ("active_clients", active),
         ("total_watched_keys", engine.watching.count()),
         ("total_blocking_keys", engine.waiting.keys_waited_for()),
         ("total_blocking_keys_on_nokey", engine.waiting.removal_keys_waited_for()),
@@ -190,6 +197,7 @@ def memory_section(engine: Engine) -> Fields:
         ("active_defrag_running", 0),
         ("lazyfree_pending_objects", engine.keyspace.discarded.pending),
         ("lazyfreed_objects", engine.keyspace.discarded.freed),
+        *report.added_fields,
     ]
 
 
@@ -464,10 +472,14 @@ def render_info(engine: Engine, words: list[bytes]) -> bytes:
         if name not in chosen:
             continue
         fields = section(engine)
-        for source in engine.info_sources.get(name, []):
-            fields += source()
+        sources = engine.info_sources.get(name)
+        if sources is not None and name != b"memory":  # that section has read its sources for its own figures
+            for source in sources:
+                fields += source()
         blocks.append(b"# %b\r\n%b" % (title.encode(), info_lines(fields, info_line)))
-    return b"\r\n".join(blocks + _module_sections(engine, {word.lower() for word in words}))
+    if words:
+        blocks += _module_sections(engine, {word.lower() for word in words})
+    return b"\r\n".join(blocks)
 
 
 def _module_sections(engine: Engine, wanted: set[bytes]) -> list[bytes]:

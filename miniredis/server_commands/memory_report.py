@@ -27,12 +27,10 @@ class MemoryReport:
         self.used: int = state.used_memory()
         self.peak: int = state.counters.peak_memory
         self.rss: int = state.platform.rss_bytes()
-        #: Sizes of buffers, by their names in INFO.
-        self.buffers: dict[str, int] = {}
+        #: The fields that subsystems add to INFO memory, among them the sizes of their buffers.
+        self.added_fields: list[tuple[str, object]] = []
         for source in state.info_sources.get(b"memory", []):
-            for name, value in source():
-                if isinstance(value, int):
-                    self.buffers[name] = value
+            self.added_fields += source()
         self.keys: int = state.keyspace.total_keys()
         self.tables: int = self.keys * KEY_OVERHEAD + memory.tables
         self.startup: int = EMPTY_BYTES
@@ -45,7 +43,10 @@ class MemoryReport:
 
     def buffer(self, name: str) -> int:
         """The size of a buffer that a subsystem reports; 0 if there is none."""
-        return self.buffers.get(name, 0)
+        for field, value in self.added_fields:
+            if field == name and isinstance(value, int):
+                return value
+        return 0
 
     def dataset_percent(self) -> float:
         """The data's percentage of the memory allocated since the start."""

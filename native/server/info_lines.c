@@ -7,6 +7,7 @@
 #define PY_SSIZE_T_CLEAN
 #include <Python.h>
 #include <math.h>
+#include <stdint.h>
 #include <string.h>
 
 #include "../common/digits.h"
@@ -26,7 +27,7 @@ static inline char *
 extend(Lines *lines, Py_ssize_t size)
 {
     if (lines->room - lines->size <= size) {
-        const Py_ssize_t room = 2 * (lines->room + size) + 256;
+        const Py_ssize_t room = 2 * (lines->room + size) + 4096;
         char *data = PyMem_Realloc(lines->data, (size_t)room);
         if (data == NULL) {
             PyErr_NoMemory();
@@ -55,14 +56,35 @@ read_text(PyObject *object, Text *found)
     return 1;
 }
 
-static int
+#define EACH_BYTE(byte) (0x0101010101010101ULL * (byte))
+
+/* Not 0 if a byte of the word is below `limit`, of up to 128 (Sean Anderson's Bit Twiddling Hacks, "hasless"). */
+static inline uint64_t
+has_below(uint64_t word, unsigned char limit)
+{
+    return (word - EACH_BYTE(limit)) & ~word & EACH_BYTE(0x80);
+}
+
+static inline int
+is_plain_word(const char *text)
+{
+    uint64_t word;
+    memcpy(&word, text, 8);
+    return !(has_below(word, '#' + 1) | has_below(word ^ EACH_BYTE(':'), 1));
+}
+
+/* Whether a name has no colon and no byte up to `#`.  It reads eight bytes at once; the last eight may overlap. */
+static inline int
 is_plain_name(Text name)
 {
+    char padded[] = "________";
     Py_ssize_t at;
-    int is_unsafe = 0;
-    for (at = 0; at < name.size; at++) /* without a branch, so that the compiler checks many bytes at once */
-        is_unsafe |= ((unsigned char)name.text[at] <= '#') | (name.text[at] == ':');
-    return !is_unsafe;
+    if (name.size < 8)
+        return is_plain_word(memcpy(padded, name.text, (size_t)name.size));
+    for (at = 0; at < name.size - 8; at += 8)
+        if (!is_plain_word(name.text + at))
+            return 0;
+    return is_plain_word(name.text + name.size - 8);
 }
 
 /* Whether a value is printable, and either has no comma or a `=` in each part between commas. */

@@ -26,6 +26,13 @@ RUNS_FROM_NS: Final = 10_000_000
 NOTHING: Final[list[bytes]] = []
 
 
+class CallCount:
+    """The calls of all commands together."""
+
+    def __init__(self) -> None:
+        self.total: i64 = 0
+
+
 class CallTimer:
     """Calls `note_slow` for each command or series that took at least `slow_ns`; for a series, the reply is None.
 
@@ -34,10 +41,12 @@ class CallTimer:
 
     def __init__(
         self,
+        calls: CallCount,
         monotonic_ns: Callable[[], int],
         note_slow: Callable[[Session, Command, list[bytes], int, object], None],
         note_blocked: Callable[[Session, Command, list[bytes], int, object], None],
     ) -> None:
+        self._calls = calls
         self._monotonic_ns = monotonic_ns
         self._note_slow = note_slow
         self._note_blocked = note_blocked
@@ -111,6 +120,7 @@ class CallTimer:
 
     def account(self, command: Command, calls: i64, spent_ns: i64) -> None:
         """Add calls and their time to the statistics of a command."""
+        self._calls.total += calls
         command.calls += calls
         command.nanoseconds += spent_ns
         latencies = command.latencies
