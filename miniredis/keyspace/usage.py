@@ -98,8 +98,9 @@ class KeyUsage:
     def _counter_of(self, record: object) -> int:
         if not isinstance(record, int):
             return LFU_START
-        counter = record & 255
-        idle_minutes = self._minute() - (record >> 8)
+        both: int = record  # compiled code would convert the object at each use
+        counter = both & 255
+        idle_minutes = self._minute() - (both >> 8)
         if idle_minutes != 0 and self.decay_minutes > 0:
             counter -= idle_minutes // self.decay_minutes
         return max(counter, 0)

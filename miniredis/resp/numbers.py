@@ -58,10 +58,10 @@ def parse_int64(text: bytes) -> int | None:
         short: i64 = first - 48
         at: i64 = 1
         while at < length:
-            digit: i64 = text[at] - 48
-            if digit < 0 or digit > 9:
+            byte: i64 = text[at]
+            if byte < 48 or byte > 57:
                 return None
-            short = short * 10 + digit
+            short = short * 10 + byte - 48
             at += 1
         return short
     if first == 48:
@@ -105,10 +105,10 @@ def parse_double(text: bytes) -> float | None:
         whole: i64 = 0
         at: i64 = 0
         while at < length:
-            digit: i64 = text[at] - 48
-            if digit < 0 or digit > 9:
+            byte: i64 = text[at]
+            if byte < 48 or byte > 57:
                 break
-            whole = whole * 10 + digit
+            whole = whole * 10 + byte - 48
             at += 1
         if at == length:
             return float(whole)

@@ -97,15 +97,65 @@ get_item(PyObject *container, PyObject *key)
     return PyObject_GetItem(container, key);
 }
 
+/* Find the bounds of a slice of a bytearray; 0 unless they are in order and within it, without a step. */
+static inline int
+find_bounds(PyObject *container, PyObject *key, Py_ssize_t *start, Py_ssize_t *stop)
+{
+    const PySliceObject *const slice = (PySliceObject *)key;
+    if (!PyByteArray_CheckExact(container) || !PySlice_Check(key) || slice->step != Py_None)
+        return 0;
+    *start = slice->start == Py_None ? 0 : index_below(slice->start, Py_SIZE(container) + 1);
+    *stop = slice->stop == Py_None ? Py_SIZE(container) : index_below(slice->stop, Py_SIZE(container) + 1);
+    return 0 <= *start && *start <= *stop;
+}
+
+/* Replace a part of a bytearray by bytes that are not shorter; -1 with an exception. */
+static int
+splice(PyObject *container, Py_ssize_t start, Py_ssize_t stop, PyObject *text)
+{
+    const Py_ssize_t size = Py_SIZE(container), length = PyBytes_GET_SIZE(text);
+    char *data;
+    if (PyByteArray_Resize(container, size - (stop - start) + length) < 0)
+        return -1;
+    data = PyByteArray_AS_STRING(container);
+    memmove(data + start + length, data + stop, (size_t)(size - stop));
+    memcpy(data + start, PyBytes_AS_STRING(text), (size_t)length);
+    return 0;
+}
+
+/* For a slice, Python would first copy the bytes to another bytearray. */
 int
 set_item(PyObject *container, PyObject *key, PyObject *value)
 {
     const Py_ssize_t index = PyByteArray_CheckExact(container) ? index_below(key, Py_SIZE(container)) : -1;
     const Py_ssize_t byte = index < 0 ? -1 : index_below(value, 256);
-    if (byte < 0)
-        return PyObject_SetItem(container, key, value);
-    PyByteArray_AS_STRING(container)[index] = (char)byte;
-    return 0;
+    Py_ssize_t start, stop;
+    if (byte >= 0) {
+        PyByteArray_AS_STRING(container)[index] = (char)byte;
+        return 0;
+    }
+    if (PyBytes_CheckExact(value) && find_bounds(container, key, &start, &stop) && stop - start <= Py_SIZE(value))
+        return splice(container, start, stop, value);
+    return PyObject_SetItem(container, key, value);
+}
+
+int
+delete_item(PyObject *container, PyObject *key)
+{
+    Py_ssize_t start, stop;
+    if (find_bounds(container, key, &start, &stop) && 0 < start && start < stop && stop == Py_SIZE(container))
+        return PyByteArray_Resize(container, start);
+    return PyObject_DelItem(container, key);
+}
+
+PyObject *
+add_in_place(PyObject *left, PyObject *right)
+{
+    if (PyByteArray_CheckExact(left) && PyBytes_CheckExact(right))
+        return splice(left, Py_SIZE(left), Py_SIZE(left), right) < 0 ? NULL : Py_NewRef(left);
+    if (PyBytes_CheckExact(left) && PyBytes_CheckExact(right) && Py_SIZE(left) > 0 && Py_SIZE(right) > 0)
+        return CPyBytes_Concat(left, right);
+    return PyNumber_InPlaceAdd(left, right);
 }
 
 /* -- byte strings */
@@ -209,10 +259,12 @@ plain_number(PyObject *text)
     return number;
 }
 
-/* Computes int(bytes) and bytes(bytearray) itself.  It is not inlined, so that `call_object` saves no registers. */
+/* Computes int(bytes), bytes(bytearray) and bytearray() itself.  Inlined, it would slow down `call_object`. */
 static CPy_NOINLINE PyObject *
 call_other(PyObject *callable, PyObject *const *args, size_t flagged_count, PyObject *names)
 {
+    if (callable == (PyObject *)&PyByteArray_Type && names == NULL && PyVectorcall_NARGS(flagged_count) == 0)
+        return PyByteArray_FromStringAndSize(NULL, 0);
     if (names == NULL && PyVectorcall_NARGS(flagged_count) == 1) {
         if (callable == (PyObject *)&PyBytes_Type && PyByteArray_CheckExact(args[0]))
             return PyBytes_FromStringAndSize(PyByteArray_AS_STRING(args[0]), PyByteArray_GET_SIZE(args[0]));

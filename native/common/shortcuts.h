@@ -14,6 +14,8 @@ PyObject *box_tagged(CPyTagged number);
 PyObject *tagged_text(CPyTagged number);
 PyObject *get_item(PyObject *container, PyObject *key);
 int set_item(PyObject *container, PyObject *key, PyObject *value);
+int delete_item(PyObject *container, PyObject *key);
+PyObject *add_in_place(PyObject *left, PyObject *right);
 PyObject *join_bytes(PyObject *separator, PyObject *items);
 int take_two(PyObject *const *args, size_t count, PyObject *names, CPyArg_Parser *parser, PyObject **first,
              PyObject **second);
@@ -26,6 +28,8 @@ PyObject *call_method(PyObject *name, PyObject *const *args, size_t flagged_coun
 #define CPyTagged_AsciiBytes tagged_text
 #define PyObject_GetItem get_item
 #define PyObject_SetItem set_item
+#define PyObject_DelItem delete_item
+#define PyNumber_InPlaceAdd add_in_place
 #define CPyBytes_Join join_bytes
 #define PyObject_Vectorcall call_object
 #define PyObject_VectorcallMethod call_method

@@ -44,6 +44,18 @@ put(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
 }
 
 static PyObject *
+delete(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
+{
+    return PyObject_DelItem(args[0], args[1]) < 0 ? NULL : Py_NewRef(Py_None);
+}
+
+static PyObject *
+add(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
+{
+    return PyNumber_InPlaceAdd(args[0], args[1]);
+}
+
+static PyObject *
 join(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
 {
     return CPyBytes_Join(args[0], args[1]);
@@ -89,7 +101,7 @@ compare(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
 
 static PyMethodDef methods[] = {
     ENTRY(call), ENTRY(method), ENTRY(items), ENTRY(item), ENTRY(append), ENTRY(is_less), ENTRY(compare),
-    ENTRY(put), ENTRY(join), ENTRY(box),
+    ENTRY(put), ENTRY(delete), ENTRY(add), ENTRY(join), ENTRY(box),
     {"pair", (PyCFunction)(void (*)(void))pair, METH_FASTCALL | METH_KEYWORDS, NULL}, {0},
 };
 static struct PyModuleDef module = {PyModuleDef_HEAD_INIT, "shortcut_calls", NULL, -1, methods};

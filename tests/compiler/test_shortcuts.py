@@ -57,7 +57,18 @@ class Shifted(list[int]):
 
 
 def test_functions_and_conversions(calls: ModuleType) -> None:
-    functions = [int, bytes, len, abs, divmod, bisect_left, max, sys.getdefaultencoding, lambda *words: words]
+    functions = [
+        int,
+        bytes,
+        bytearray,
+        len,
+        abs,
+        divmod,
+        bisect_left,
+        max,
+        sys.getdefaultencoding,
+        lambda *words: words,
+    ]
     texts = [b"", b"007", b"-1", b" 1", b"1_0", b"9" * 18, b"9" * 19, b"1x", bytearray(b"12"), bytearray(), 3]
     for function, arguments in product(functions, [(), *zip(texts), (7, 2), ([1, 5], 2), (b"11", 2)]):
         assert outcome(calls.call, function, *arguments) == outcome(function, *arguments)
@@ -105,12 +116,21 @@ def test_items_of_other_containers(calls: ModuleType) -> None:
         assert outcome(calls.item, container, key) == outcome(operator.getitem, container, key)
 
 
-def test_stored_items(calls: ModuleType) -> None:
-    keys, values = [-1, 0, 1, 2, 1 << 70, slice(1)], [-1, 0, 255, 256, 1 << 70, True, b"xy"]
-    for make, key, value in product([bytearray, list, bytes], keys, values):
-        ours, theirs = make(b"ab"), make(b"ab")
-        assert outcome(calls.put, ours, key, value) == outcome(operator.setitem, theirs, key, value)
-        assert ours == theirs
+def test_changes_of_containers(calls: ModuleType) -> None:
+    bounds = [None, -1, 0, 1, 2, 3, 4, 1 << 70]
+    keys = [*bounds, slice(0, 2, 2), *(slice(*pair) for pair in product(bounds, repeat=2))]
+    values = [-1, 0, 255, 256, 1 << 70, True, b"", b"x", b"xyzw" * 9, bytearray(b"x")]
+    changes = [
+        *((calls.put, operator.setitem, arguments) for arguments in product(keys, values)),
+        *((calls.delete, operator.delitem, (key,)) for key in keys),
+        *((calls.add, operator.iadd, (value,)) for value in values),
+    ]
+    for make, text, (shortcut, general, arguments) in product([bytearray, list, bytes], [b"", b"abc"], changes):
+        for is_viewed in {False, make is bytearray}:  # a bytearray with a view must keep its size
+            ours, theirs = make(text), make(text)
+            views = [memoryview(ours), memoryview(theirs)] if is_viewed else []
+            assert outcome(shortcut, ours, *arguments) == outcome(general, theirs, *arguments), (views, arguments)
+            assert ours == theirs
 
 
 def test_integers_become_objects_and_text(calls: ModuleType) -> None:
