@@ -31,6 +31,7 @@ NEVER_IMPORTED = {
 #: Libraries that are used only if they are installed.
 OPTIONAL = {
     "celery": "it is taught the URLs of databases, in applications that have it",
+    "kombu": "the part of Celery that reads the URL of a broker",
     "pytest": "it loads our plugin, never the other way round",
     "valkey": "for FakeValkey: whoever asks for it has the library",
 }
