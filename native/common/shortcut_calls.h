@@ -206,6 +206,15 @@ lacks_letters(PyObject *text, char first, char last)
     return 1;
 }
 
+/* For bytes in bytes, Python first tries to read the item as an integer, and creates an error that it throws away. */
+int
+contains(PyObject *container, PyObject *item)
+{
+    if (!PyBytes_CheckExact(container) || !PyBytes_CheckExact(item) || PyBytes_GET_SIZE(item) != 1)
+        return PySequence_Contains(container, item);
+    return memchr(PyBytes_AS_STRING(container), PyBytes_AS_STRING(item)[0], (size_t)PyBytes_GET_SIZE(container)) != NULL;
+}
+
 /* -- calls */
 
 /* Reads the arguments of a compiled function that has two, such as that of a command, without a `va_list`. */

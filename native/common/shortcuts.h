@@ -19,6 +19,7 @@ PyObject *add_in_place(PyObject *left, PyObject *right);
 PyObject *join_bytes(PyObject *separator, PyObject *items);
 int take_two(PyObject *const *args, size_t count, PyObject *names, CPyArg_Parser *parser, PyObject **first,
              PyObject **second);
+int contains(PyObject *container, PyObject *item);
 PyObject *call_object(PyObject *callable, PyObject *const *args, size_t flagged_count, PyObject *names);
 PyObject *call_method(PyObject *name, PyObject *const *args, size_t flagged_count, PyObject *names);
 
@@ -31,6 +32,7 @@ PyObject *call_method(PyObject *name, PyObject *const *args, size_t flagged_coun
 #define PyObject_DelItem delete_item
 #define PyNumber_InPlaceAdd add_in_place
 #define CPyBytes_Join join_bytes
+#define PySequence_Contains contains
 #define PyObject_Vectorcall call_object
 #define PyObject_VectorcallMethod call_method
 

@@ -1,10 +1,11 @@
-/* Marks documents in a bitmap, in C.  mark_in_python in miniredis/modules/search/base/doc_sets.py does the same,
- * documents it, and is used if this file was not compiled.  The tests compare both.
+/* Sets of document numbers, in C.  The functions in miniredis/modules/search/base/doc_sets.py do the same, document
+ * them, and are used if this file was not compiled.  The tests compare both.
  */
 
 #define PY_SSIZE_T_CLEAN
 #include <Python.h>
 #include <stdint.h>
+#include <string.h>
 
 static void
 store(const Py_buffer *marks, size_t number, uint32_t value)
@@ -29,19 +30,26 @@ mark_list(const Py_buffer *marks, PyObject *numbers, uint32_t value)
 }
 
 static int
+open_numbers(PyObject *numbers, Py_buffer *items)
+{
+    if (PyObject_GetBuffer(numbers, items, PyBUF_FORMAT) < 0)
+        return -1;
+    if (items->itemsize == 4)
+        return 0;
+    PyBuffer_Release(items);
+    PyErr_SetString(PyExc_TypeError, "numbers must be a list or an array of 32-bit integers");
+    return -1;
+}
+
+static int
 mark_array(const Py_buffer *marks, PyObject *numbers, uint32_t value)
 {
     /* Local copies: otherwise the compiler reads them again after each byte that is stored. */
     const Py_buffer target = *marks;
     const uint32_t *number, *end;
     Py_buffer items;
-    if (PyObject_GetBuffer(numbers, &items, PyBUF_FORMAT) < 0)
+    if (open_numbers(numbers, &items) < 0)
         return -1;
-    if (items.itemsize != 4) {
-        PyBuffer_Release(&items);
-        PyErr_SetString(PyExc_TypeError, "numbers must be a list or an array of 32-bit integers");
-        return -1;
-    }
     for (number = items.buf, end = number + items.len / 4; number < end; number++)
         store(&target, *number, value);
     PyBuffer_Release(&items);
@@ -70,13 +78,111 @@ mark(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
     Py_RETURN_NONE;
 }
 
+/* set_bits(bits, numbers) */
+static PyObject *
+set_bits(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
+{
+    Py_ssize_t at;
+    if (nargs != 2 || !PyByteArray_Check(args[0]) || !PyList_Check(args[1])) {
+        PyErr_SetString(PyExc_TypeError, "set_bits(bits, numbers)");
+        return NULL;
+    }
+    for (at = 0; at < PyList_GET_SIZE(args[1]); at++) {
+        const size_t number = PyLong_AsSize_t(PyList_GET_ITEM(args[1], at));
+        if (number == (size_t)-1 && PyErr_Occurred())
+            return NULL;
+        if (number >> 3 < (size_t)PyByteArray_GET_SIZE(args[0]))
+            ((uint8_t *)PyByteArray_AS_STRING(args[0]))[number >> 3] |= (uint8_t)(1 << (number & 7));
+    }
+    Py_RETURN_NONE;
+}
+
+/* Appends the numbers of a list or an array to a bytearray, in 32 bits each. */
+static int
+gather(PyObject *all, PyObject *numbers)
+{
+    const Py_ssize_t size = PyByteArray_GET_SIZE(all);
+    Py_buffer items;
+    int result;
+    if (PyList_CheckExact(numbers)) {
+        const Py_ssize_t count = PyList_GET_SIZE(numbers);
+        if (PyByteArray_Resize(all, size + 4 * count) < 0)
+            return -1;
+        for (Py_ssize_t at = 0; at < count; at++)
+            ((uint32_t *)(PyByteArray_AS_STRING(all) + size))[at] = (uint32_t)PyLong_AsSize_t(PyList_GET_ITEM(numbers, at));
+        return PyErr_Occurred() ? -1 : 0;
+    }
+    if (open_numbers(numbers, &items) < 0)
+        return -1;
+    if ((result = PyByteArray_Resize(all, size + items.len)) == 0 && items.len > 0)
+        memcpy(PyByteArray_AS_STRING(all) + size, items.buf, (size_t)items.len);
+    PyBuffer_Release(&items);
+    return result;
+}
+
+/* Sorts by one byte after the other (Knuth, "The Art of Computer Programming", 5.2.5).  `spare` is as large. */
+static void
+sort_numbers(uint32_t *numbers, uint32_t *spare, size_t count)
+{
+    for (int shift = 0; shift < 32; shift += 8) {
+        uint32_t *const sorted = spare;
+        size_t starts[257] = {0}, at;
+        for (at = 0; at < count; at++)
+            starts[(numbers[at] >> shift & 255) + 1]++;
+        for (at = 1; at < 256; at++)
+            starts[at] += starts[at - 1];
+        for (at = 0; at < count; at++)
+            sorted[starts[numbers[at] >> shift & 255]++] = numbers[at];
+        spare = numbers;
+        numbers = sorted;
+    }
+}
+
+static PyObject *
+distinct(PyObject *module, PyObject *lists)
+{
+    PyObject *all, *found = NULL;
+    Py_ssize_t at, count, kept = 0;
+    uint32_t *numbers;
+    if (!PyList_Check(lists)) {
+        PyErr_SetString(PyExc_TypeError, "distinct(lists)");
+        return NULL;
+    }
+    if ((all = PyByteArray_FromStringAndSize(NULL, 0)) == NULL)
+        return NULL;
+    for (at = 0; at < PyList_GET_SIZE(lists); at++)
+        if (gather(all, PyList_GET_ITEM(lists, at)) < 0)
+            goto done;
+    count = PyByteArray_GET_SIZE(all) / 4;
+    if (PyByteArray_Resize(all, 8 * count + 4) < 0)
+        goto done;
+    numbers = (uint32_t *)PyByteArray_AS_STRING(all);
+    sort_numbers(numbers, numbers + count, (size_t)count);
+    for (at = 0; at < count; at++)
+        if (kept == 0 || numbers[at] != numbers[kept - 1])
+            numbers[kept++] = numbers[at];
+    found = PyList_New(kept);
+    for (at = 0; found != NULL && at < kept; at++) {
+        PyObject *number = PyLong_FromSize_t(numbers[at]);
+        if (number == NULL)
+            Py_CLEAR(found);
+        else
+            PyList_SET_ITEM(found, at, number);
+    }
+done:
+    Py_DECREF(all);
+    return found;
+}
+
 static PyMethodDef methods[] = {
     {"mark", (PyCFunction)(void (*)(void))mark, METH_FASTCALL, NULL},
+    {"set_bits", (PyCFunction)(void (*)(void))set_bits, METH_FASTCALL, NULL},
+    {"distinct", distinct, METH_O, NULL},
     {NULL, NULL, 0, NULL},
 };
 
 static struct PyModuleDef module = {
-    PyModuleDef_HEAD_INIT, "_doc_sets", "Marks documents in C; see miniredis/modules/search/base/doc_sets.py.",
+    PyModuleDef_HEAD_INIT, "_doc_sets", "Sets of documents in C; see miniredis/modules/search/base/doc_sets.py.",
     -1, methods, NULL, NULL, NULL, NULL,
 };
 

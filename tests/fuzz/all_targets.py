@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from fuzz import calls, documents, shortcuts, sketches, streams, texts, values
+from fuzz import calls, documents, searches, shortcuts, sketches, streams, texts, values
 from fuzz.loop import Target
 
 TARGETS: Final[dict[str, Target]] = {
@@ -12,7 +12,7 @@ TARGETS: Final[dict[str, Target]] = {
     for target in (
         streams.REQUESTS, streams.REPLIES, values.RESTORE, streams.RDB, streams.AOF, texts.MANIFEST, texts.CONFIG,
         texts.ACL, texts.FRAMES, texts.BINARY_FRAMES, texts.NODES, texts.SENTINEL, texts.GLOB, texts.LUA, calls.CALLS,
-        documents.JSON, documents.LIBRARIES, sketches.SKETCHES,
         shortcuts.DECIMALS, shortcuts.PACKED, shortcuts.SPARSE_RUNS, shortcuts.INFO_LINES,
+        documents.JSON, documents.LIBRARIES, sketches.SKETCHES, searches.INDEXED_TEXTS,
     )
 }  # fmt: skip

@@ -34,6 +34,7 @@ COMPILED = """
     modules.search.ft.query_parsing modules.search.ft.request modules.search.ft.row_loading
     modules.search.ft.indexer modules.search.ft.row_writing modules.search.ft.scheduler
     modules.search.ft.search_replies modules.search.ft.searching modules.search.ft.sources
+    modules.search.ft.commands.info
 """.split()  # noqa: SIM905
 #: Exceptions from COMPILED: they run at the start, for an administrator, for rare commands or for the files of other
 #: servers, or they leave their work to a library or a twin in C.

@@ -93,6 +93,8 @@ class Stemmer:
     def __init__(self, language: bytes) -> None:
         self._known: dict[bytes, bytes] = {}
         self._library: Any = _library_for(language)
+        #: Tells the stems of different languages apart.
+        self.number: int = len(_stemmers)
         #: Splits the words of `split_words` further.
         self.segmenter: Segmenter | None = segmenter_for(language)
 
@@ -109,12 +111,16 @@ class Stemmer:
         known = self._known.get(word)
         if known is not None:
             return known
-        stem = self.query_stem(word)
-        marked = b"" if stem == word else STEM_MARK + stem
+        marked = self.new_marked_stem(word)
         if len(self._known) >= MAX_STEMS:
             self._known = {}
         self._known[word] = marked
         return marked
+
+    def new_marked_stem(self, word: bytes) -> bytes:
+        """Like `marked_stem`, without the cache."""
+        stem = self.query_stem(word)
+        return b"" if stem == word else STEM_MARK + stem
 
     def forget(self, limit: int) -> None:
         """Empty the cache if it has more than `limit` words."""

@@ -21,3 +21,21 @@ def mark_in_python(marks: bytearray | array[int], numbers: Numbers, value: int) 
 
 #: `mark_in_python`, or the same in C, which is 30 times as fast.
 mark: Final[Callable[[bytearray | array[int], Numbers, int], None]] = from_native("doc_sets", "mark", mark_in_python)
+
+
+def set_bits_in_python(bits: bytearray, numbers: list[int]) -> None:
+    """Set the bit of each number, the lowest of a byte first; numbers beyond the end are ignored."""
+    for number in numbers:
+        if number >> 3 < len(bits):
+            bits[number >> 3] |= 1 << (number & 7)
+
+
+set_bits: Final[Callable[[bytearray, list[int]], None]] = from_native("doc_sets", "set_bits", set_bits_in_python)
+
+
+def distinct_in_python(lists: list[Numbers]) -> list[int]:
+    """The different numbers of some lists, in ascending order."""
+    return sorted({number for numbers in lists for number in numbers})
+
+
+distinct: Final[Callable[[list[Numbers]], list[int]]] = from_native("doc_sets", "distinct", distinct_in_python)

@@ -1,4 +1,4 @@
-"""The bytes that the parts of an index take, as measured by the growth of a compiled server on 64-bit Linux.
+"""The bytes that the parts of an index take, as measured by the growth of a server on 64-bit Linux.
 
 Indexes add them up while they change: measuring would mean visiting every object.
 """
@@ -8,20 +8,25 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Final
 
+from miniredis.native import native_module
+
+_IS_COMPILED: Final = native_module("postings") is not None
+
 #: An index without documents, and each of its fields.
 INDEX_BYTES: Final = 3000
 FIELD_BYTES: Final = 800
-#: A document without its key and values, and its entry in the table of keys.
-DOCUMENT_BYTES: Final = 240
-KEY_BYTES: Final = 70
-#: A term without its text: its empty posting list, and its entries in the table and the vocabulary.
-TERM_BYTES: Final = 470
-#: A document number, a pointer to the details, and the document's pointer to the posting list.
-POSTING_BYTES: Final = 23
+#: A document without its key and values; its key, and its entry in the table of keys; its payload.
+DOCUMENT_BYTES: Final = 64 if _IS_COMPILED else 130
+KEY_BYTES: Final = 75
+PAYLOAD_BYTES: Final = 110
+#: A term without its text, which is stored twice: its empty posting list, and its places in lexicon and vocabulary.
+TERM_BYTES: Final = 190 if _IS_COMPILED else 700
+#: A document number, its details, and the term's ID in the document.
+POSTING_BYTES: Final = 7 if _IS_COMPILED else 14
 #: A byte string without its content.
 STRING_BYTES: Final = 40
 #: A number or position in a numeric index.
-NUMBER_BYTES: Final = 48
+NUMBER_BYTES: Final = 14
 SORT_VALUE_BYTES: Final = 32
 #: A shape in GEOS and its search tree, and each of its corners.
 SHAPE_BYTES: Final = 400

@@ -6,7 +6,7 @@ import heapq
 import math
 from array import array
 from bisect import bisect_left
-from typing import Final
+from typing import Final, cast
 
 from miniredis.modules.search.base.doc_sets import mark
 from miniredis.modules.search.base.long_work import Steps
@@ -20,9 +20,8 @@ from miniredis.modules.search.execution.iterators import (
     TermIterator,
 )
 from miniredis.modules.search.execution.scoring import Similarity
+from miniredis.modules.search.index.postings import matching_numbers
 
-#: The lists of document numbers that are marked in one step.
-LISTS_AT_ONCE: Final = 16
 #: A union of more children than this keeps them in a heap.
 FEW_CHILDREN: Final = 16
 #: A union of words in fewer documents than this needs no arrays with a place for each document of the index.
@@ -223,43 +222,60 @@ class TermSetIterator(ListIterator):
         for word in words:
             self._most += word.estimate()
         self._is_small: bool = self._most < FEW_DOCUMENTS
-        size = 0 if self._is_small else last + 1
+        self._last = last
         #: By document number: which word it has, counted from 1.
         self._few_owners: dict[int, int] = {}
         #: The same if there are many; 0: none of them.
-        self._owners = array("B" if len(words) < 256 else "I", [0]) * size
-        self._found = bytearray(size)
-        super().__init__([], weight, None if self._is_small else self._found)
+        self._owners: array[int] | None = None
+        self._union: UnionIterator | None = None
+        super().__init__([], weight)
+
+    def skip_collecting(self) -> None:
+        """Move an iterator for each word after all: that is faster if `seek` is called for few documents."""
+        self._union = UnionIterator([*self.words], 1.0, first_only=True)
 
     def collect(self) -> Steps:
         """Find the documents of all words, before the first `seek`."""
+        if self._union is not None:
+            return
         if self._is_small:
             self._collect_few()
             return
+        found = bytearray(self._last + 1)
+        owners = array("B" if len(self.words) < 256 else "I", [0]) * len(found)
+        self.marks, self._owners = found, owners
         # Go through the words backwards: the first ones overwrite the others.
         for place in range(len(self.words), 0, -1):
-            lists = self.words[place - 1].lists()
-            for first in range(0, len(lists), LISTS_AT_ONCE):
-                for each in lists[first : first + LISTS_AT_ONCE]:
-                    numbers = each.matching()
-                    mark(self._found, numbers, 1)
-                    mark(self._owners, numbers, place)
+            word = self.words[place - 1]
+            for numbers in matching_numbers(word.postings, word.mask):
+                mark(found, numbers, 1)
+                mark(owners, numbers, place)
                 yield
 
     def _collect_few(self) -> None:
         owners = self._few_owners
         for place in range(len(self.words), 0, -1):
-            for each in self.words[place - 1].lists():
-                for number in each.matching():
+            word = self.words[place - 1]
+            for numbers in matching_numbers(word.postings, word.mask):
+                for number in numbers:
                     owners[number] = place
         self.set_numbers(sorted(owners))
 
+    def seek(self, target: int) -> int:
+        if self._union is None:
+            return super().seek(target)
+        found = self._union.seek(target)
+        self.current = self._union.current
+        return found
+
     def estimate(self) -> int:
-        return self._most if self._is_small else min(self._most, len(self._found))
+        return self._most if self._is_small else min(self._most, self._last + 1)
 
     def word(self) -> TermIterator:
         """The word that scores for the current document."""
-        place = self._few_owners[self.current] if self._is_small else self._owners[self.current]
+        if self._union is not None:
+            return cast(TermIterator, self._union.matching()[0])
+        place = self._few_owners[self.current] if self._owners is None else self._owners[self.current]
         word = self.words[place - 1]
         if word.current != self.current:
             word.seek(self.current)

@@ -5,12 +5,13 @@ Words need none: their postings are read while the iterator moves.
 
 from __future__ import annotations
 
+from array import array
 from bisect import bisect_left
 from typing import Final
 
 from miniredis.datatypes.sorted_sets.geo import Circle
 from miniredis.modules.search.base.ast import GeoRadius, Keys, Node, Shape, VectorQuery
-from miniredis.modules.search.base.doc_sets import Numbers, mark
+from miniredis.modules.search.base.doc_sets import Numbers, distinct, mark
 from miniredis.modules.search.base.errors import Code, search_error
 from miniredis.modules.search.base.long_work import Steps
 from miniredis.modules.search.base.schema import FieldType
@@ -51,7 +52,7 @@ class FoundDocuments:
 
     def numbers(self) -> list[int]:
         """The numbers in ascending order; empty if there are marks."""
-        return sorted(set(self._numbers))
+        return distinct([self._numbers])
 
 
 class DocumentSearch:
@@ -100,7 +101,7 @@ class CircleSearch(DocumentSearch):
         #: The number of the circle's score ranges that can contain positions.
         self.areas: int = 0
         #: Scores and document numbers with the limits of the range.
-        self._blocks: list[tuple[float, float, list[float], Numbers]] = []
+        self._blocks: list[tuple[float, float, array[float], Numbers]] = []
         for low, high in self._circle.score_ranges():
             self.areas += positions.reaches(low, high)
             for scores, numbers in positions.blocks(low, high):
@@ -115,7 +116,7 @@ class CircleSearch(DocumentSearch):
         low, high, scores, numbers = self._blocks.pop()
         begin, end = bisect_left(scores, low), bisect_left(scores, high)
         near: list[object] = []
-        near += scores[begin:end]
+        near += scores[begin:end].tolist()
         names = [b""] * len(near)
         within = {score for _, _, score in self._circle.members_within(names, near, self._circle.reach_m)}
         found = [numbers[at] for at in range(begin, end) if scores[at] in within]

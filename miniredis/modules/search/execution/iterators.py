@@ -19,14 +19,7 @@ from miniredis.modules.search.base.ast import ALL_FIELDS
 from miniredis.modules.search.base.split_dict import SplitDict
 from miniredis.modules.search.execution.document_searches import FoundDocuments
 from miniredis.modules.search.execution.scoring import Scorable, Similarity, rounded_idf
-from miniredis.modules.search.index.postings import (
-    PostingList,
-    PostingReader,
-    Postings,
-    frequency_of,
-    mask_of,
-    positions_of,
-)
+from miniredis.modules.search.index.postings import PostingReader, Postings, positions_of
 
 #: `current` after the last match.
 PAST_END: Final = 1 << 60
@@ -86,7 +79,7 @@ class TermIterator(DocIterator):
     ) -> None:
         super().__init__(weight)
         self.term = term
-        self._postings = postings
+        self.postings = postings
         self._budget = budget
         self._reader = PostingReader(postings)
         self.mask = mask
@@ -99,7 +92,7 @@ class TermIterator(DocIterator):
         found = self._reader.seek(target)
         if self.mask != ALL_FIELDS:
             budget = self._budget
-            while found >= 0 and not mask_of(self._reader.detail()) & self.mask:
+            while found >= 0 and not self._reader.mask() & self.mask:
                 budget.left -= 1
                 if budget.left < 0:
                     return found
@@ -114,24 +107,20 @@ class TermIterator(DocIterator):
 
     def frequency(self) -> int:
         """How often the document has the word, weighted by field."""
-        return frequency_of(self._reader.detail())
+        return self._reader.frequency()
 
     def idf(self, similarity: Similarity) -> float:
         """The word's inverse document frequency; a query has only one similarity."""
         if self._idf < 0.0:
-            self._idf = similarity.idf(self._documents, max(self._count, 1))
+            self._idf = similarity.known_idf(self._documents, max(self._count, 1))
         return self._idf
 
     def snippet_weight(self) -> float:
         """What the word counts when SUMMARIZE chooses fragments: the IDF of TF-IDF, whatever the scorer."""
         return rounded_idf(self._documents, max(self._count, 1))
 
-    def lists(self) -> list[PostingList]:
-        """All matches in lists; does not move the iterator."""
-        return self._postings.lists(self.mask)
-
     def score(self, similarity: Similarity) -> float:
-        return similarity.word(self.weight, self.idf(similarity), float(frequency_of(self._reader.detail())))
+        return similarity.word(self.weight, self.idf(similarity), float(self._reader.frequency()))
 
     def is_placed(self) -> bool:
         return len(self._reader.detail()) > 2

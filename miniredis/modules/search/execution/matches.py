@@ -11,24 +11,26 @@ tells whether there are more.  A document holds its key but no field values: tho
 
 from __future__ import annotations
 
+from array import array
 from operator import itemgetter
-from typing import Final
+from typing import Final, cast
 
 from miniredis.modules.search.base.ast import Node, VectorQuery, special_nodes
+from miniredis.modules.search.base.doc_sets import set_bits
 from miniredis.modules.search.base.errors import Code, search_error
 from miniredis.modules.search.base.long_work import Steps, run_to_end
 from miniredis.modules.search.base.schema import FieldType
 from miniredis.modules.search.base.sorted_runs import SortedRuns
 from miniredis.modules.search.base.split_dict import SplitDict
-from miniredis.modules.search.execution.block_scoring import BlockMatches, block_matches_of, prefetch_matches
-from miniredis.modules.search.execution.combined_iterators import IntersectionIterator, all_matched_terms
+from miniredis.modules.search.execution.combined_iterators import all_matched_terms
 from miniredis.modules.search.execution.document_searches import searches_of
 from miniredis.modules.search.execution.iterators import WORK_AT_ONCE, DocIterator, MatchAllIterator
+from miniredis.modules.search.execution.matcher import Matcher, matcher_of
 from miniredis.modules.search.execution.options import Options
 from miniredis.modules.search.execution.planner import Planner, Subquery
 from miniredis.modules.search.execution.profile import CountedPlanner, ProfileNode, describe
 from miniredis.modules.search.execution.score_explanation import ScoreTexts
-from miniredis.modules.search.execution.scoring import ScaledBm25, Scorer, Similarity, similarity_for
+from miniredis.modules.search.execution.scoring import ScaledBm25, Scorer, similarity_for
 from miniredis.modules.search.execution.term_scans import scans_of
 from miniredis.modules.search.index.doc_table import Document
 from miniredis.modules.search.index.search_index import SearchIndex
@@ -38,15 +40,11 @@ from miniredis.modules.search.index.vector import VectorField, VectorSearch
 NUMBERS_AT_ONCE: Final = 1000
 #: Results of a KNN query to score in one step.
 SCORED_AT_ONCE: Final = 128
-#: Block scoring pays off from this many possible matches on, if at least one in RAREST_FOR_BLOCKS documents is one.
-MIN_FOR_BLOCKS: Final = 500
-RAREST_FOR_BLOCKS: Final = 128
-#: The same for intersections, whose iterators skip most postings of frequent words.
-RAREST_INTERSECTION: Final = 32
-#: Queries with more nodes than this take too long for a whole page of documents.
-MAX_NODES: Final = 100
-#: Pages that are searched in one step, divided by the number of nodes.
-PAGES_AT_ONCE: Final = 200
+#: Queries with more nodes than this have no matcher: its plan is made in one step.
+MAX_NODES: Final = 150
+#: The matches that `next_in_step` takes from the matcher at once, and those that pass the filter of a KNN query.
+TAKEN_AT_ONCE: Final = 128
+ALLOWED_AT_ONCE: Final = 4000
 
 
 class Matches:
@@ -97,8 +95,13 @@ class Matches:
             _demand_distinct(self._distance_names)
         #: The distances of the ranges in the filter of a KNN query, by document number.
         self._filter_distances = SplitDict() if self.is_nearest and len(self._distance_names) > 1 else None
-        self._blocks: BlockMatches | None = None
-        self._tried_blocks = False
+        #: Finds the matches of the iterator, or of the filter of a KNN query, in C.
+        self._matcher: Matcher | None = None
+        #: The numbers and scores that it has found and `next_in_step` has not passed yet, the next one last.
+        self._taken: list[int] = []
+        self._taken_scores: list[float] = []
+        #: The score that it found for the current document.
+        self._score: float = 0.0
         #: Whether the query returns distances.
         self.has_distances = len(self._distance_names) > 0
 
@@ -123,6 +126,8 @@ class Matches:
             self._iterator = planner.find(tree) or self._iterator
         elif tree.children:
             self._allowing = planner.find(tree.children[0]) or DocIterator(0.0)
+        if self.nodes <= MAX_NODES and (self._allowing is not None or not self.is_nearest):
+            self._matcher = matcher_of(self._allowing or self._iterator, self._similarity, self._documents, self._last)
         if planner.to_collect:
             yield from planner.collect()
         if self.is_nearest:
@@ -181,6 +186,8 @@ class Matches:
             run_to_end(self.prepare())
         if self._nearest is not None:
             return self._next_nearest(self._nearest)
+        if self._matcher is not None:
+            return self._next_taken(self._matcher)
         documents = self._documents
         iterator = self._iterator
         number = self._next_number
@@ -208,6 +215,19 @@ class Matches:
         self._document = None
         return None
 
+    def _next_taken(self, matcher: Matcher) -> Document | None:
+        if not self._taken and not matcher.is_over():
+            matcher.take_scored(TAKEN_AT_ONCE)
+            self._taken = matcher.numbers[::-1]
+            self._taken_scores = matcher.scores[::-1]
+        while self._taken:
+            document = self.go_to(self._taken.pop(), self._taken_scores.pop())
+            if document is not None:
+                return document
+        self._document = None
+        self.is_over = matcher.is_over()
+        return None
+
     def _next_nearest(self, nearest: list[tuple[float, int]]) -> Document | None:
         while self._nearest_at < len(nearest):
             number = nearest[self._nearest_at][1]
@@ -222,84 +242,48 @@ class Matches:
 
     # -- many matches at once
 
-    def _open_blocks(self, similarity: Similarity | None) -> BlockMatches | None:
-        """The block scoring of this query; None if it has few matches, or a part that only iterators can match."""
-        if not self._tried_blocks:
-            self._tried_blocks = True
-            is_fit = self._nearest is None and self._next_number == 1 and self._last > 0 and self.nodes <= MAX_NODES
-            rarest = RAREST_INTERSECTION if isinstance(self._iterator, IntersectionIterator) else RAREST_FOR_BLOCKS
-            least = max(MIN_FOR_BLOCKS, self._last // rarest)
-            if is_fit and self._iterator.estimate() >= least:
-                self._blocks = block_matches_of(self._iterator, similarity, self._documents)
-            elif is_fit:
-                prefetch_matches(self._iterator, self._documents)
-        return self._blocks
-
-    def scores_by_page(self) -> bool:
-        """Whether `best_of_page` can be used."""
+    def matcher(self) -> Matcher | None:
+        """The matcher, for callers that take matches from it themselves and then call `note_end`."""
         if not self.is_ready:
             run_to_end(self.prepare())
-        return self._open_blocks(self._similarity) is not None
+        return None if self.is_nearest or self._taken else self._matcher
 
-    def pages_at_once(self) -> int:
-        """How often to call `best_of_page` in one step."""
-        return PAGES_AT_ONCE // self.nodes + 1
+    def note_end(self, matcher: Matcher) -> None:
+        self.is_over = matcher.is_over()
 
-    def best_of_page(self, too_low: float, limit: int, most: int) -> tuple[int, list[int]]:
-        """The count of the next matches, up to `limit`, and the numbers of up to `most` that score above `too_low`."""
-        blocks = self._blocks
-        assert blocks is not None
-        numbers = blocks.best(self._next_number, too_low, limit, most)
-        self._next_number = blocks.next_number
-        self.is_over = self._next_number > self._last
-        return blocks.count, numbers
+    def sort_column(self, sort_number: int) -> list[array[float] | None] | None:
+        """The numbers of a SORTABLE field, for the matcher; None if it has none."""
+        return self._documents.sort_columns.get(sort_number)
 
-    def sorts_by_page(self, sort_number: int) -> bool:
-        """Whether `first_of_page` can be used for a SORTABLE field."""
-        if not self.is_ready:
-            run_to_end(self.prepare())
-        return sort_number in self._documents.numeric and self._open_blocks(None) is not None
-
-    def first_of_page(
-        self, sort_number: int, descends: bool, too_low: float | None, limit: int, most: int
-    ) -> tuple[int, list[Document]]:
-        """Like `best_of_page`, but compare the values of a SORTABLE field; see `BlockMatches.first`."""
-        blocks = self._blocks
-        assert blocks is not None
-        numbers = blocks.first(self._next_number, sort_number, descends, too_low, limit, most)
-        self._next_number = blocks.next_number
-        self.is_over = self._next_number > self._last
-        found = [self._documents.get(number) for number in numbers]
-        return blocks.count, [document for document in found if document is not None]
-
-    def go_to(self, number: int) -> Document | None:
-        """Return a document that `best_of_page` found as `next` does; numbers must ascend."""
+    def go_to(self, number: int, score: float) -> Document | None:
+        """Return a match that the matcher found as `next` does, unless it was deleted; numbers must ascend."""
         self._document = self._documents.get(number)
-        return self._document if self._is_at(self._iterator, number) else None
+        self._score = score
+        return self._document
+
+    def documents_of(self, numbers: list[int]) -> list[Document]:
+        """The documents of matches that the matcher has just found."""
+        return [cast(Document, self._documents.get(number)) for number in numbers]
 
     def several(self, most: int) -> list[Document]:
         """Up to `most` next documents, as `next_in_step` returns them.  They have no scores."""
-        if not self.is_ready:
-            run_to_end(self.prepare())
-        if isinstance(self._iterator, MatchAllIterator) and self._nearest is None:
-            every = self._documents.following(self._next_number, self._last, most)
+        matcher = self.matcher()
+        if isinstance(self._iterator, MatchAllIterator) and self._nearest is None and not self._taken:
+            first = self._next_number if matcher is None else matcher.next_number
+            every = self._documents.following(first, self._last, most)
             if every:
                 self._document = every[-1]
                 self._next_number = every[-1].number + 1
+                if matcher is not None:
+                    matcher.next_number = self._next_number
             else:
                 self.is_over = True
             return every
+        if matcher is not None:
+            matcher.take(most)
+            self.note_end(matcher)
+            return self.documents_of(matcher.numbers)
         found: list[Document] = []
-        if self._open_blocks(None) is not None:
-            for _ in range(self.pages_at_once()):
-                if len(found) >= most or self.is_over:
-                    break
-                left = most - len(found)
-                for number in self.best_of_page(0.0, left, left)[1]:
-                    document = self._documents.get(number)
-                    if document is not None:
-                        found.append(document)
-            return found
         while len(found) < most:
             document = self.next_in_step()
             if document is None:
@@ -317,6 +301,8 @@ class Matches:
 
     def iterator(self) -> DocIterator:
         """The query's iterator, at the document that `next` returned."""
+        if self._matcher is not None and self._document is not None and not self.is_nearest:
+            self._is_at(self._iterator, self._document.number)
         return self._iterator
 
     def terms_of(self, numbers: list[int]) -> dict[int, dict[bytes, float]]:
@@ -352,7 +338,7 @@ class Matches:
         assert document is not None
         found: list[tuple[bytes, float]] = []
         if self._nearest is None:
-            self._iterator.add_distances(found)
+            self.iterator().add_distances(found)
             return found
         found.append((self._nearest_name, self._nearest[self._nearest_at - 1][0]))
         if self._filter_distances is not None:
@@ -375,7 +361,10 @@ class Matches:
             if isinstance(similarity, ScaledBm25) and similarity.scorer is Scorer.BM25_NORM:
                 return similarity.scaled(score)
             return score
-        return self._similarity.document(document, self._iterator, too_low)
+        matcher = self._matcher
+        if matcher is not None and (matcher.is_exact or (matcher.has_scores and self._score <= too_low)):
+            return self._score
+        return self._similarity.document(document, self.iterator(), too_low)
 
     def explanation(self, score: float) -> object:
         """The explanation of the score of the document that `next` returned: texts, each with its parts."""
@@ -383,7 +372,7 @@ class Matches:
         assert document is not None
         if self._nearest is not None:
             return b"The score is that of the text that the nearest documents had to match"
-        return ScoreTexts(self._similarity).whole(self._iterator, document, score)
+        return ScoreTexts(self._similarity).whole(self.iterator(), document, score)
 
     # -- nearest vectors
 
@@ -413,6 +402,12 @@ class Matches:
 
     def _allow_some(self, iterator: DocIterator, vectors: VectorField, allowed: bytearray) -> bool:
         """Mark some of the documents that pass the KNN query's filter; returns whether there are more."""
+        matcher = self._matcher
+        if matcher is not None:
+            matcher.take(ALLOWED_AT_ONCE)
+            set_bits(allowed, vectors.filter_bits(matcher.numbers))
+            self._allowed_count += matcher.count
+            return not matcher.is_over()
         alive = self._documents.alive
         number = self._next_number
         for _ in range(NUMBERS_AT_ONCE):
@@ -432,6 +427,14 @@ class Matches:
 
     def _score_nearest(self, condition: Node, nearest: list[tuple[float, int]]) -> Steps:
         """Score the results of a KNN query by its filter, in the order of their numbers: iterators only go forward."""
+        matcher = self._matcher
+        is_small = len(nearest) <= SCORED_AT_ONCE and self._filter_distances is None
+        if matcher is not None and matcher.is_exact and is_small:
+            for number in sorted([result[1] for result in nearest]):
+                score = matcher.score_of(number)
+                if score is not None:
+                    self._scores.put(number, score)
+            return
         by_number = SortedRuns(len(nearest), itemgetter(1))
         for at, result in enumerate(nearest, 1):
             by_number.add(result)

@@ -24,12 +24,11 @@ from miniredis.modules.search.base.ast import (
     VectorQuery,
     Word,
 )
-from miniredis.modules.search.base.doc_sets import Numbers, mark
+from miniredis.modules.search.base.doc_sets import Numbers, distinct, mark
 from miniredis.modules.search.base.errors import Code, search_error
 from miniredis.modules.search.base.long_work import Steps, run_to_end
 from miniredis.modules.search.base.schema import Field, FieldType
 from miniredis.modules.search.execution.combined_iterators import (
-    LISTS_AT_ONCE,
     IntersectionIterator,
     TermSetIterator,
     UnionIterator,
@@ -62,6 +61,8 @@ from miniredis.resp.errors import ReplyError
 
 #: A union of more words than this collects its documents first (TermSetIterator).
 FEW_WORDS: Final = 4
+#: The lists of document numbers that are marked in one step.
+LISTS_AT_ONCE: Final = 64
 #: The slop of a phrase without a limit.
 ANYWHERE: Final = 1 << 40
 #: Nodes whose iterators are found in one step.
@@ -197,15 +198,16 @@ class Planner:
         if isinstance(node, Missing):
             field = index.definition.field(node.field)
             if field is not None and field.number in index.missing:
-                lists = [each.matching() for each in index.missing[field.number].lists(ALL_FIELDS)]
-                return self._listed(lists, 0.0)
+                return self._listed(
+                    index.missing[field.number].find(0.0, 0.0, without_low=False, without_high=False), 0.0
+                )
         return None
 
     def _listed(self, lists: list[Numbers], weight: float) -> DocIterator:
         """An iterator over the documents in some lists."""
         count = sum([len(each) for each in lists])
         if count < MANY_NUMBERS:
-            return ListIterator(sorted({number for each in lists for number in each}), weight)
+            return ListIterator(distinct(lists), weight)
         marks = bytearray(self.index.documents.last_number + 1)
         self.to_collect.append(_mark_lists(lists, marks))
         return ListIterator([], weight, marks, count)

@@ -7,8 +7,8 @@ scores of its matching children and multiplies the sum by its weight; NOT, vecto
 Frequencies are weighted by field when a document is indexed (`Field.gain`), and a document's length is their sum.  The
 formulas and their order of operations are those of RediSearch, so that scores agree with it to the last digit.
 
-`word_score` and `select_best` in native/search/block_scoring.c repeat TFIDF, TFIDF.DOCNORM and BM25STD for a page of
-documents at once; tests compare both.  score_explanation.py writes the formulas as text, for EXPLAINSCORE.
+`word_score` and `score_document` in native/search repeat TFIDF, TFIDF.DOCNORM and BM25STD in C; tests compare
+both.  score_explanation.py writes the formulas as text, for EXPLAINSCORE.
 """
 
 from __future__ import annotations
@@ -82,6 +82,15 @@ class Similarity:
         self.length: int = 0
         #: Whether a union scores its best child instead of the sum.
         self.union_takes_max = False
+        self._idfs: dict[int, float] = {}
+
+    def known_idf(self, documents: int, with_word: int) -> float:
+        """`idf` with a cache, since many words of a prefix are equally rare; `documents` must always be the same."""
+        idf = self._idfs.get(with_word)
+        if idf is None:
+            idf = self.idf(documents, with_word)
+            self._idfs[with_word] = idf
+        return idf
 
     def idf(self, documents: int, with_word: int) -> float:
         """The inverse document frequency of a word that `with_word` of all documents have."""

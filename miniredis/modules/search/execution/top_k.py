@@ -9,6 +9,7 @@ from typing import Any, Final
 
 from miniredis.modules.search.base.sorted_runs import RUN, SortedRuns
 from miniredis.modules.search.base.values import NULL
+from miniredis.modules.search.execution.matcher import Matcher
 from miniredis.modules.search.execution.matches import Matches
 from miniredis.modules.search.index.doc_table import Document, SortValue
 
@@ -80,9 +81,13 @@ class TopK:
         self._last_key: object = None
 
     def take(self, matches: Matches, most: int) -> int:
-        """Rank up to `most` matches by score; returns how many there were.  `matches.is_over` is true at the end."""
-        if matches.scores_by_page():
-            return self._take_pages(matches, most)
+        """Rank up to `most` matches by score, and pass others that are too low; returns how many there were.
+
+        `matches.is_over` is true at the end.
+        """
+        matcher = matches.matcher()
+        if matcher is not None:
+            return self._take_best(matches, matcher, most)
         for count in range(most):
             document = matches.next_in_step()
             if document is None:
@@ -91,21 +96,16 @@ class TopK:
                 self._take_one(matches, document)
         return most
 
-    def _take_pages(self, matches: Matches, most: int) -> int:
-        """Like `take`, but find the matches of whole pages, until there were `most`."""
-        taken = 0
-        candidates = min(2 * self._wanted + SPARE, most)
-        for _ in range(matches.pages_at_once()):
-            if taken >= most or matches.is_over:
-                break
-            too_low = self._too_low if self._wanted else math.inf
-            count, numbers = matches.best_of_page(too_low, most - taken, candidates)
-            taken += count
-            for number in numbers:
-                document = matches.go_to(number)
-                if document is not None:
-                    self._take_one(matches, document)
-        return taken
+    def _take_best(self, matches: Matches, matcher: Matcher, most: int) -> int:
+        if matcher.has_scores and not matcher.is_exact:
+            most = min(2 * self._wanted + SPARE, most)  # only the hits tell which scores are too low
+        matcher.take_best(most, self._wanted, self._too_low, self._by_name)
+        for at, number in enumerate(matcher.numbers):
+            document = matches.go_to(number, matcher.scores[at])
+            if document is not None:
+                self._take_one(matches, document)
+        matches.note_end(matcher)
+        return matcher.count
 
     def _take_one(self, matches: Matches, document: Document) -> None:
         score = matches.score(self._too_low)
@@ -120,29 +120,18 @@ class TopK:
 
     def take_sorted(self, matches: Matches, most: int, number: int) -> int:
         """Like `take`, but rank by a SORTABLE field; `number` is that of its value."""
-        if not matches.sorts_by_page(number):
+        matcher = matches.matcher()
+        column = matches.sort_column(number)
+        if matcher is None or column is None:
             documents = matches.several(most)
             self._take_documents(documents, number)
             return len(documents)
-        taken = 0
-        candidates = min(2 * self._wanted + SPARE, most)
-        for _ in range(matches.pages_at_once()):
-            if taken >= most or matches.is_over:
-                break
-            too_low = self._lowest_sign()
-            count, documents = matches.first_of_page(number, self._descends, too_low, most - taken, candidates)
-            taken += count
-            self._take_documents(documents, number)
-        return taken
-
-    def _lowest_sign(self) -> float | None:
-        """Sort values up to this one (their negatives, if they ascend) cannot enter the top k; None: not known yet."""
-        if not self._wanted:
-            return math.inf
-        if not isinstance(self._last_key, float):
-            return None
-        sign = self._last_key if self._descends else -self._last_key
-        return sign if self._ties_are_behind else math.nextafter(sign, -math.inf)
+        sign = 1.0 if self._descends else -1.0
+        too_low = sign * self._last_key if isinstance(self._last_key, float) else math.nan
+        matcher.take_first(most, self._wanted, too_low, column, sign, not self._ties_are_behind)
+        self._take_documents(matches.documents_of(matcher.numbers), number)
+        matches.note_end(matcher)
+        return matcher.count
 
     def _take_documents(self, documents: list[Document], number: int) -> None:
         if not self._wanted:
@@ -179,7 +168,8 @@ class TopK:
             self._cut(hits)
 
     def _cut(self, hits: list[Hit]) -> None:
-        hits.sort(key=_name if self._by_name else _number, reverse=self._ties_descend)
+        if self._by_name or self._ties_descend or not _ascend(hits):
+            hits.sort(key=_name if self._by_name else _number, reverse=self._ties_descend)
         if hits is self._hits:
             # Sorting is stable, also with `reverse`.
             hits.sort(key=_key, reverse=self._descends)
@@ -211,6 +201,16 @@ def place_of(key: object, descends: bool, tie: bytes | int) -> Any:
         return (1 if descends else 0, 0, tie)
     # One shard may have numbers where another has the JSON of arrays; these come behind.
     return (3 if descends else 1, key, tie) if isinstance(key, float) else (2, key, tie)
+
+
+def _ascend(hits: list[Hit]) -> bool:
+    """Whether hits are in the order of their documents' numbers, as they usually arrive."""
+    last = 0
+    for hit in hits:
+        if hit.document.number < last:
+            return False
+        last = hit.document.number
+    return True
 
 
 def _number(hit: Hit) -> Any:

@@ -37,10 +37,12 @@ def _clean(index: SearchIndex) -> Iterator[int]:
     """Clean all fields; yields the cost of each piece of work, in postings."""
     alive = index.documents.alive
     for postings in _all_postings(index):
-        for _ in postings.clean(alive):
+        following = postings.clean(alive, 1)
+        while following:
             yield BLOCK
+            following = postings.clean(alive, following)
         yield TERM_COST
-    for numbers in list(index.numbers.values()):
+    for numbers in [*index.numbers.values(), *index.missing.values()]:
         at = 0
         while at >= 0:
             at = numbers.clean_block(alive, at)
@@ -50,7 +52,7 @@ def _clean(index: SearchIndex) -> Iterator[int]:
 
 
 def _all_postings(index: SearchIndex) -> Iterator[Postings]:
-    """The postings of all terms, tags and missing fields.  Deletes a term afterwards if no document has it."""
+    """The postings of all terms and tags.  Deletes a term afterwards if no document has it."""
     for terms in [index.terms, *index.tags.values()]:
         some = terms.vocabulary.after(None, TERMS_AT_ONCE)
         while some:
@@ -60,4 +62,3 @@ def _all_postings(index: SearchIndex) -> Iterator[Postings]:
                     yield postings
                     terms.drop_if_empty(term)
             some = terms.vocabulary.after(some[-1], TERMS_AT_ONCE)
-    yield from list(index.missing.values())

@@ -6,55 +6,92 @@ import math
 from array import array
 from typing import Final, cast
 
+from mypy_extensions import mypyc_attr
+
 from miniredis.datatypes.table import Table
 from miniredis.modules.search.base.doc_sets import Numbers
 from miniredis.modules.search.base.values import Null
-from miniredis.modules.search.index.postings import Postings
 
 #: The value of a SORTABLE field; None if it is missing, `NULL` for a JSON array that begins with null.
 SortValue = float | bytes | Null | None
 
 PAGE: Final = 1024
 _NO_VALUES: Final[tuple[SortValue, ...]] = ()
-#: The stats of a page before its documents are indexed.
-_ZEROS: Final = bytes(8 * PAGE)
+#: A document counts with at most so many bytes.
+MAX_SIZE: Final = (1 << 32) - 1
+# The columns of a page in which no document has another value; they never change.
+_ZEROS: Final = array("d", [0.0]) * PAGE
+_ONES: Final = array("d", [1.0]) * PAGE
 
 
+class Page:
+    """The values of PAGE documents with consecutive numbers, in columns, which are small and which C can read."""
+
+    def __init__(self) -> None:
+        self.scores = _ONES
+        self.lengths = _ZEROS
+        self.max_frequencies = _ZEROS
+        self.sizes = array("I", [0]) * PAGE
+        self.records = array("I", [0]) * PAGE
+        #: By the number of the document.
+        self.payloads: dict[int, bytes] = {}
+
+
+#: A page without documents.
+EMPTY: Final = Page()
+
+
+@mypyc_attr(acyclic=True)
 class Document:
     """An indexed document.  It gets a new `number` when it changes; numbers are never used again."""
 
-    def __init__(self, key: bytes, number: int, score: float) -> None:
+    def __init__(self, key: bytes, number: int, page: Page = EMPTY) -> None:
         self.key = key
         self.number = number
-        self.score = score
-        #: The highest frequency of a term in the document.
-        self.max_frequency: int = 0
-        #: The number of words, each counted with the weight of its field.
-        self.length: int = 0
-        self.payload: bytes | None = None
+        self.page = page
         #: One value for each field that was SORTABLE when the document was indexed.
         self.sort_values: tuple[SortValue, ...] = _NO_VALUES
-        #: The posting lists that contain the document (a forward index), to update their counts when it is deleted.
-        self.postings: list[Postings] = []
-        #: The number of its entries in numeric indexes.
-        self.numbers: int = 0
-        #: The bytes that the index needs for it, without terms and vectors.
-        self.size: int = 0
+        #: The IDs of its terms in the lexicon.
+        self.term_ids = b""
+
+    @property
+    def score(self) -> float:
+        return self.page.scores[self.number % PAGE]
+
+    @property
+    def length(self) -> int:
+        """The number of words, each counted with the weight of its field."""
+        return int(self.page.lengths[self.number % PAGE])
+
+    @property
+    def max_frequency(self) -> int:
+        """The highest frequency of a term in the document."""
+        return int(self.page.max_frequencies[self.number % PAGE])
+
+    @property
+    def payload(self) -> bytes | None:
+        payloads = self.page.payloads
+        return payloads.get(self.number) if payloads else None
 
     def sort_value(self, number: int) -> SortValue:
         """The value of a SORTABLE field, by its number among them."""
         return self.sort_values[number] if number < len(self.sort_values) else None
 
 
-class PageStats:
-    """What scorers need of the documents of one page, in arrays for block scoring."""
+class Draft:
+    """A document that is being indexed, and what is known of it so far."""
 
-    def __init__(self) -> None:
-        self.scores = array("d", _ZEROS)
-        self.lengths = array("d", _ZEROS)
-        self.max_frequencies = array("d", _ZEROS)
-        #: By the number of a SORTABLE field: its values, if they are numbers; not a number where there is none.
-        self.sort_values: dict[int, array[float]] = {}
+    def __init__(self, document: Document, score: float, payload: bytes | None) -> None:
+        self.document = document
+        self.score = score
+        self.payload = payload
+        self.length: int = 0
+        self.max_frequency: int = 0
+        #: The bytes that the index needs for it, without terms and vectors.
+        self.size: int = 0
+        #: The number of its postings and of its entries in numeric indexes.
+        self.records: int = 0
+        self.term_ids: list[bytes] = []
 
 
 class DocTable:
@@ -63,27 +100,34 @@ class DocTable:
     def __init__(self) -> None:
         #: Not a dict, which would pause a write whenever it is full.
         self._by_key = Table()
-        #: Those of each page.
-        self.stats: list[PageStats] = []
-        #: The numbers of the SORTABLE fields that have had numbers as values.
-        self.numeric: set[int] = set()
+        #: The page that gets new documents.
+        self._newest = EMPTY
+        #: The columns of each page, for C.
+        self.scores: list[array[float]] = []
+        self.lengths: list[array[float]] = []
+        self.max_frequencies: list[array[float]] = []
+        #: The same by the number of a SORTABLE field that has had numbers; None or not a number where there is none.
+        self.sort_columns: dict[int, list[array[float] | None]] = {}
         self._pages: list[list[Document | None]] = []
         #: How many documents each page still has.
         self._living: list[int] = []
-        #: The number of pages that have their own lists and stats.
+        #: The number of pages that have their own lists and columns.
         self._open_pages: int = 0
         #: By document number: 1 if the document exists.
         self.alive = bytearray(PAGE)
         self.last_number: int = 0
         #: The sum of all document lengths.
         self.total_length: int = 0
+        #: The sums of their sizes and records.
+        self.total_size: int = 0
+        self.total_records: int = 0
 
     def size(self) -> int:
         return self._by_key.size()
 
     def page_bytes(self) -> int:
-        """The memory of the pages: a list and three or more arrays each, however few documents are left in it."""
-        return self._open_pages * (4 + len(self.numeric)) * 8 * PAGE
+        """The memory of the pages: a list and some columns each, however few documents are left in it."""
+        return self._open_pages * (4 + len(self.sort_columns)) * 8 * PAGE
 
     def find(self, key: bytes) -> Document | None:
         """The document of a key; None if it is not indexed."""
@@ -98,52 +142,75 @@ class DocTable:
         """Lists that together contain all documents, by number; do not change them."""
         return self._pages
 
-    def new(self, key: bytes, score: float) -> Document:
-        """Add a document under the next number; `key` must not be indexed already."""
-        document = self.reserve(key, score)
-        self.show(document)
-        return document
-
-    def reserve(self, key: bytes, score: float) -> Document:
+    def reserve(self, key: bytes) -> Document:
         """Create a document with the next number; queries do not find it before `show`."""
         self.last_number += 1
         number = self.last_number
-        page = number // PAGE
-        while len(self._pages) <= page:
-            if self._pages and not self._living[-1]:
-                self._close_page(len(self._pages) - 1)
-            self._open_pages += 1
-            self._pages.append([None] * PAGE)
-            self._living.append(0)
-            self.stats.append(PageStats())
+        if len(self._pages) <= number // PAGE:
+            self._open_page()
         if number >= len(self.alive):
             self.alive.extend(bytes(len(self.alive)))
-        return Document(key, number, score)
+        return Document(key, number, self._newest)
 
-    def show(self, document: Document) -> None:
-        """Add a reserved document; its key must not be indexed already."""
+    def _open_page(self) -> None:
+        if self._pages and not self._living[-1]:
+            self._close_page(len(self._pages) - 1)
+        self._open_pages += 1
+        self._pages.append([None] * PAGE)
+        self._living.append(0)
+        self._newest = Page()
+        self.scores.append(_ONES)
+        self.lengths.append(_ZEROS)
+        self.max_frequencies.append(_ZEROS)
+        for columns in self.sort_columns.values():
+            columns.append(None)
+
+    def show(self, draft: Draft) -> None:
+        """Add the document that was reserved last; its key must not be indexed already."""
+        document = draft.document
         number = document.number
         self._by_key.set(document.key, document)
-        self._pages[number // PAGE][number % PAGE] = document
-        self._living[number // PAGE] += 1
+        self._pages[-1][number % PAGE] = document
+        self._living[-1] += 1
         self.alive[number] = 1
-        self.total_length += document.length
-
-    def note_stats(self, document: Document) -> None:
-        """Copy the stats of a document, once it is indexed."""
-        stats = self.stats[document.number // PAGE]
-        place = document.number % PAGE
-        stats.scores[place] = document.score
-        stats.lengths[place] = float(document.length)
-        stats.max_frequencies[place] = float(document.max_frequency)
-        for number, value in enumerate(document.sort_values):
+        self._fill_columns(draft, document.page, number % PAGE)
+        if draft.payload is not None:
+            document.page.payloads[number] = draft.payload
+        for sort_number, value in enumerate(document.sort_values):
             if isinstance(value, float):
-                values = stats.sort_values.get(number)
-                if values is None:
-                    values = array("d", [math.nan]) * PAGE
-                    stats.sort_values[number] = values
-                    self.numeric.add(number)
-                values[place] = value
+                self._sort_column(sort_number)[number % PAGE] = value
+
+    def _fill_columns(self, draft: Draft, page: Page, place: int) -> None:
+        if draft.score != 1.0:
+            if page.scores is _ONES:
+                page.scores = self.scores[-1] = _ONES[:]
+            page.scores[place] = draft.score
+        if draft.length:
+            if page.lengths is _ZEROS:
+                page.lengths = self.lengths[-1] = _ZEROS[:]
+            page.lengths[place] = float(draft.length)
+        if draft.max_frequency:
+            if page.max_frequencies is _ZEROS:
+                page.max_frequencies = self.max_frequencies[-1] = _ZEROS[:]
+            page.max_frequencies[place] = float(draft.max_frequency)
+        size = min(draft.size, MAX_SIZE)
+        page.sizes[place] = size
+        page.records[place] = draft.records
+        self.total_size += size
+        self.total_records += draft.records
+        self.total_length += int(float(draft.length))  # as `remove` will read it
+
+    def _sort_column(self, sort_number: int) -> array[float]:
+        """The values of a SORTABLE field in the last page."""
+        columns = self.sort_columns.get(sort_number)
+        if columns is None:
+            columns = [None] * len(self._pages)
+            self.sort_columns[sort_number] = columns
+        column = columns[-1]
+        if column is None:
+            column = array("d", [math.nan]) * PAGE
+            columns[-1] = column
+        return column
 
     def get(self, number: int) -> Document | None:
         """The document with this number, or None if it was deleted."""
@@ -187,11 +254,18 @@ class DocTable:
             self._close_page(page)
         self.alive[number] = 0
         self.total_length -= document.length
+        self.total_size -= document.page.sizes[number % PAGE]
+        self.total_records -= document.page.records[number % PAGE]
+        if document.page.payloads:
+            document.page.payloads.pop(number, None)
         return document
 
     def _close_page(self, page: int) -> None:
         self._pages[page] = _EMPTY_PAGE
-        self.stats[page] = EMPTY
+        self.scores[page] = _ONES
+        self.lengths[page] = self.max_frequencies[page] = _ZEROS
+        for columns in self.sort_columns.values():
+            columns[page] = None
         self._open_pages -= 1
 
     def rename(self, old: bytes, new: bytes) -> None:
@@ -202,5 +276,3 @@ class DocTable:
 
 
 _EMPTY_PAGE: Final[list[Document | None]] = [None] * PAGE
-#: The stats of a page without documents.
-EMPTY: Final = PageStats()

@@ -11,7 +11,7 @@ from miniredis.modules.search.analysis.document_terms import DocumentTerms
 from miniredis.modules.search.analysis.tokenizer import split_words, stemmer_for
 from miniredis.modules.search.base.long_work import Steps
 from miniredis.modules.search.base.schema import FieldType
-from miniredis.modules.search.index.doc_table import Document
+from miniredis.modules.search.index.doc_table import Draft
 from miniredis.modules.search.index.field_values import AfterNull, CannotIndex, Value, prepare_values, tags_of
 from miniredis.modules.search.index.search_index import SearchIndex
 
@@ -65,24 +65,22 @@ def put_in_steps(
     terms = DocumentTerms(index.stopwords, index.definition, stemmer_for(language))
     for _ in _read_texts(index, prepared, terms, language):
         yield
-    document = index.documents.reserve(key, score)
-    index.describe(document, values, prepared, payload)
-    document.length = terms.length
+    draft = index.begin(key, values, prepared, score, payload)
+    draft.length = terms.length
     while terms.once:
         part = dict([terms.once.popitem() for _ in range(min(len(terms.once), VALUES_AT_ONCE))])
-        index.add_terms(document, part, terms.several)
+        index.add_terms(draft, part, terms.several)
         for term in part:
             terms.several.pop(term, None)  # free it now: freeing all at the end takes long
         yield
-    for _ in _add_lists(index, prepared, document):
+    for _ in _add_lists(index, prepared, draft):
         yield
     index.remove(key)
-    index.documents.show(document)
     for field in index.definition.fields:
         value = prepared[field.number]
         if value is None or field.kind in (FieldType.VECTOR, FieldType.GEOSHAPE):
-            index.add_value(field, value, document)
-    index.documents.note_stats(document)
+            index.add_value(field, value, draft)
+    index.show(draft)
 
 
 def _read_texts(index: SearchIndex, prepared: list[Value], terms: DocumentTerms, language: bytes) -> Steps:
@@ -106,7 +104,7 @@ def _read_texts(index: SearchIndex, prepared: list[Value], terms: DocumentTerms,
                 terms.add([b""], field)
 
 
-def _add_lists(index: SearchIndex, prepared: list[Value], document: Document) -> Steps:
+def _add_lists(index: SearchIndex, prepared: list[Value], draft: Draft) -> Steps:
     """Add the tags, numbers and positions."""
     for field in index.definition.fields:
         value = prepared[field.number]
@@ -115,13 +113,13 @@ def _add_lists(index: SearchIndex, prepared: list[Value], document: Document) ->
         if field.kind is FieldType.TAG:
             tags = tags_of(field, value, index.definition.on_json)
             for at in range(0, len(tags), VALUES_AT_ONCE):
-                index.add_tags(field, tags[at : at + VALUES_AT_ONCE], document)
+                index.add_tags(field, tags[at : at + VALUES_AT_ONCE], draft)
                 yield
         elif isinstance(value, float):
-            index.add_value(field, value, document)
+            index.add_value(field, value, draft)
         elif isinstance(value, list) and field.number in index.numbers:
             for at in range(0, len(value), VALUES_AT_ONCE):
-                index.add_value(field, value[at : at + VALUES_AT_ONCE], document)
+                index.add_value(field, value[at : at + VALUES_AT_ONCE], draft)
                 yield
 
 

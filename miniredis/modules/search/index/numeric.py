@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from array import array
 from bisect import bisect_left, bisect_right
-from typing import Final
+from typing import Any, Final
 
 from miniredis.modules.search.base.doc_sets import Numbers
 
@@ -19,7 +19,7 @@ MAX_PAIRS: Final = 1024
 class NumericBlock:
     """Values in ascending order, and the document number of each."""
 
-    def __init__(self, values: list[float], numbers: array[int]) -> None:
+    def __init__(self, values: array[float], numbers: array[int]) -> None:
         self.values = values
         self.numbers = numbers
 
@@ -28,12 +28,13 @@ class NumericIndex:
     """The values of one field."""
 
     def __init__(self) -> None:
-        self._blocks: list[NumericBlock] = [NumericBlock([], array("I"))]
+        self._blocks: list[NumericBlock] = [NumericBlock(array("d"), array("I"))]
         #: The lowest value of each block; minus infinity for the first one.
         self._lowest: list[float] = [float("-inf")]
         self.count: int = 0
 
-    def add(self, value: float, number: int) -> None:
+    def add(self, value: Any, number: Any) -> None:
+        """Add a float and an int; with these types, compiled code would make a new object for each use."""
         at = bisect_right(self._lowest, value) - 1
         block = self._blocks[at]
         values = block.values
@@ -83,9 +84,9 @@ class NumericIndex:
         last = self._blocks[-1].values
         return len(first) > 0 and len(last) > 0 and first[0] < high and last[-1] >= low
 
-    def blocks(self, low: float, high: float) -> list[tuple[list[float], array[int]]]:
+    def blocks(self, low: float, high: float) -> list[tuple[array[float], array[int]]]:
         """The values and document numbers of all blocks that overlap the range; `high` is excluded."""
-        found: list[tuple[list[float], array[int]]] = []
+        found: list[tuple[array[float], array[int]]] = []
         for at in range(max(bisect_left(self._lowest, low) - 1, 0), len(self._blocks)):
             if self._lowest[at] >= high:
                 break
@@ -105,6 +106,6 @@ class NumericIndex:
             self._lowest[0] = float("-inf")
             return at
         if len(kept) < len(block.numbers):
-            block.values = [block.values[index] for index in kept]
+            block.values = array("d", [block.values[index] for index in kept])
             block.numbers = array("I", [block.numbers[index] for index in kept])
         return at + 1

@@ -4,120 +4,112 @@ Documents are numbered in the order of indexing, so a list grows at its end and 
 new number; the old one stays in the lists until `Postings.clean` removes it, and readers must check until then whether
 the document still exists.
 
-The details of a posting are one byte string: frequency, field mask and positions.  Most words occur once in a document,
-so most of these strings are equal, and equal ones share one object.
+The details of a posting are one byte string: frequency, field mask and positions.
 """
 
 from __future__ import annotations
 
 import sys
 from array import array
-from typing import Any, Final
+from bisect import bisect_left
+from collections.abc import Iterator
+from typing import Any, Final, Protocol
 
 from mypy_extensions import i64
 
 from miniredis.modules.search.base.ast import ALL_FIELDS
 from miniredis.modules.search.base.doc_sets import Numbers
-from miniredis.modules.search.base.long_work import Steps
 
-#: The number of postings in a full block.
+#: The number of postings in a full block of `PostingsInPython`, and in one piece of `matching_numbers`.
 BLOCK: Final = 1024
+#: The memory of a posting includes details of up to this size.
+MAX_SHORT_DETAIL: Final = 4
 _IS_BIG_ENDIAN: Final = sys.byteorder == "big"
-_NO_NUMBERS: Final = array("I")
+
+
+class Postings(Protocol):
+    """The documents that contain one term, by ascending number.  In C (native/search) they are compressed."""
+
+    @property
+    def living(self) -> int:
+        """The number of present documents with the term: the document frequency that scores use."""
+
+    def read(self, target: int, least: int, /) -> tuple[bytes, bytes, bytes]:
+        """A copy of whole blocks, from the one that reaches the number `target` on; `least` postings are enough.
+
+        It consists of the numbers, the ends of their details (both little-endian, in 4 bytes each), and the details.
+        """
+
+    def clean(self, alive: bytearray, first: int, /) -> int:
+        """Remove some postings of deleted documents from the number `first` on; returns the next one, 0 at the end."""
 
 
 class Block:
-    """Postings that no longer change."""
+    """Some postings of `PostingsInPython`."""
 
-    def __init__(self, numbers: Numbers, details: list[bytes]) -> None:
-        self.numbers = array("I", numbers)
-        self.details = details
-        self.last: int = numbers[-1]
-
-
-class Postings:
-    """The documents that contain one term, by ascending number."""
-
-    def __init__(self, term: bytes = b"", field: int = -1) -> None:
-        self.term = term
-        #: The number of a tag's field; -1 for the terms of texts.
-        self.field = field
-        self.blocks: list[Block] = []
+    def __init__(self) -> None:
         self.numbers = array("I")
-        self.details: list[bytes] = []
-        #: The number of postings, those of deleted documents included.
-        self.count: int = 0
-        #: The number of present documents with the term: the document frequency that scores use.
-        self.living: int = 0
+        self.ends = array("I")
+        self.details = bytearray()
 
-    def add(self, number: Any, detail: bytes) -> None:
-        """Add a posting for the newest document.  For a number typed `int`, compiled code would make a new object."""
+    def add(self, number: int, detail: bytes | bytearray) -> None:
         self.numbers.append(number)
-        self.details.append(detail)
-        self.count += 1
+        self.details += detail
+        self.ends.append(len(self.details))
+
+    def add_from(self, other: Block, alive: bytearray) -> None:
+        """Add the postings of present documents."""
+        start = 0
+        for number, end in zip(other.numbers, other.ends, strict=True):
+            if alive[number]:
+                self.add(number, other.details[start:end])
+            start = end
+
+
+def _last_of(block: Block) -> Any:
+    return block.numbers[-1]
+
+
+class PostingsInPython:
+    """`Postings` in blocks of arrays; no block is empty."""
+
+    def __init__(self, field: int, term: bytes, id_: int) -> None:
+        self.field = field
+        self.term = term
+        self.id = id_
+        self.living: int = 0
+        self.blocks: list[Block] = []
+
+    def add(self, number: int, detail: bytes) -> None:
+        """Add a posting for the newest document."""
+        if not self.blocks or len(self.blocks[-1].numbers) >= BLOCK:
+            self.blocks.append(Block())
+        self.blocks[-1].add(number, detail)
         self.living += 1
-        if len(self.details) >= BLOCK:
-            self.blocks.append(Block(self.numbers, self.details))
-            self.numbers = array("I")
-            self.details = []
 
-    def lists(self, mask: int) -> list[PostingList]:
-        """All postings, to be read later: the lists stay as they are, but the last one may grow."""
-        found = [PostingList(block.numbers, block.details, mask) for block in self.blocks]
-        found.append(PostingList(self.numbers, self.details, mask))
-        return found
+    def read(self, target: int, least: int, /) -> tuple[bytes, bytes, bytes]:
+        at = bisect_left(self.blocks, target, key=_last_of)
+        if at == len(self.blocks):
+            return b"", b"", b""
+        block = self.blocks[at]
+        return _little_endian(block.numbers), _little_endian(block.ends), bytes(block.details)
 
-    def clean(self, alive: bytearray) -> Steps:
-        """Remove the postings of deleted documents, a block in each step; new ones may be added in between."""
-        kept: list[Block] = []  # running queries go on reading the old blocks
-        at = 0
-        while at < len(self.blocks):
-            block = self.blocks[at]
-            at += 1
-            numbers, details = _living(block.numbers.tolist(), block.details, alive)
-            self.count -= len(block.numbers) - len(numbers)
-            if kept and numbers and len(kept[-1].numbers) + len(numbers) <= BLOCK:
-                kept[-1] = Block(kept[-1].numbers.tolist() + numbers, kept[-1].details + details)
-            elif len(numbers) == len(block.numbers):
-                kept.append(block)
-            elif numbers:
-                kept.append(Block(numbers, details))
-            yield
-        numbers, details = _living(self.numbers.tolist(), self.details, alive)
-        if len(numbers) < len(self.numbers):
-            self.count -= len(self.numbers) - len(numbers)
-            self.numbers = array("I", numbers)
-            self.details = details
-        self.blocks = kept
-
-
-class PostingList:
-    """Some postings of a term; those without a field of `mask` do not match."""
-
-    def __init__(self, numbers: Numbers, details: list[bytes], mask: int) -> None:
-        self.numbers = numbers
-        self.details = details
-        self._mask = mask
-
-    def matching(self) -> Numbers:
-        """The numbers of the matching documents."""
-        if self._mask == ALL_FIELDS:
-            return self.numbers
-        mask = self._mask
-        found: list[int] = []
-        details = self.details
-        for index, number in enumerate(self.numbers):
-            if mask_of(details[index]) & mask:
-                found.append(number)
-        return found
-
-
-def _living(numbers: list[int], details: list[bytes], alive: bytearray) -> tuple[list[int], list[bytes]]:
-    """The postings of documents that exist."""
-    kept = [at for at, number in enumerate(numbers) if alive[number]]
-    if len(kept) == len(numbers):
-        return numbers, details
-    return [numbers[at] for at in kept], [details[at] for at in kept]
+    def clean(self, alive: bytearray, first: int, /) -> int:
+        blocks = self.blocks
+        at = bisect_left(blocks, first, key=_last_of)
+        if at == len(blocks):
+            return 0
+        block = blocks[at]
+        following = block.numbers[-1] + 1 if at + 1 < len(blocks) else 0
+        living = len([number for number in block.numbers if alive[number]])
+        if at and len(blocks[at - 1].numbers) + living <= BLOCK:
+            blocks[at - 1].add_from(blocks.pop(at), alive)
+        elif not living:
+            del blocks[at]
+        elif living < len(block.numbers):
+            blocks[at] = Block()
+            blocks[at].add_from(block, alive)
+        return following
 
 
 def _little_endian(numbers: array[int]) -> bytes:
@@ -127,22 +119,44 @@ def _little_endian(numbers: array[int]) -> bytes:
     return numbers.tobytes()
 
 
-def _document_at(numbers: bytes, place: i64) -> i64:
+def _item_at(items: bytes, place: i64) -> i64:
     at: i64 = 4 * place
-    return numbers[at] | numbers[at + 1] << 8 | numbers[at + 2] << 16 | numbers[at + 3] << 24
+    return items[at] | items[at + 1] << 8 | items[at + 2] << 16 | items[at + 3] << 24
+
+
+def matching_numbers(postings: Postings, mask: int) -> Iterator[Numbers]:
+    """The documents that have the term in a field of `mask`, in pieces; the postings may change in between."""
+    target = 1
+    while True:
+        items, ends, details = postings.read(target, BLOCK)
+        if not items:
+            return
+        numbers = array("I", items)
+        if _IS_BIG_ENDIAN:
+            numbers.byteswap()
+        first = bisect_left(numbers, target)
+        target = numbers[-1] + 1
+        if mask == ALL_FIELDS:
+            yield numbers[first:] if first else numbers
+        else:
+            yield [numbers[at] for at in range(first, len(numbers)) if mask_of(details, _start(ends, at)) & mask]
+
+
+def _start(ends: bytes, place: i64) -> i64:
+    """Where the details of a posting begin."""
+    return _item_at(ends, place - 1) if place else 0
 
 
 class PostingReader:
     """Iterates over postings by ascending document number."""
 
     def __init__(self, postings: Postings) -> None:
-        self._blocks = postings.blocks
-        self._next_block: int = 0
-        self._tail_numbers = postings.numbers
-        self._tail_details = postings.details
-        #: The numbers of the open block.  Compiled code reads bytes directly, but makes objects of an array's items.
+        #: None at the end.
+        self._postings: Postings | None = postings
+        #: The open block.  Compiled code reads bytes directly, but makes objects of an array's items.
         self._numbers = b""
-        self._details: list[bytes] = []
+        self._ends = b""
+        self._details = b""
         self._at: i64 = 0
         #: The number at `_at`, and the last one of the open block.
         self._current: i64 = -1
@@ -150,23 +164,15 @@ class PostingReader:
 
     def _open_block(self, target: int) -> bool:
         """Open the first block that reaches `target`; returns whether there is one."""
-        blocks = self._blocks
-        while self._next_block < len(blocks) and blocks[self._next_block].last < target:
-            self._next_block += 1
-        numbers = self._tail_numbers
-        if self._next_block < len(blocks):
-            numbers = blocks[self._next_block].numbers
-            self._details = blocks[self._next_block].details
-        elif numbers and numbers[-1] >= target:
-            self._details = self._tail_details
-        else:
-            self._current = self._last = -1
-            self._blocks = []
-            self._tail_numbers = _NO_NUMBERS
+        if self._postings is None:
             return False
-        self._numbers = _little_endian(numbers)
-        self._last = numbers[-1]
+        self._numbers, self._ends, self._details = self._postings.read(target, 1)
         self._at = -1
+        if not self._numbers:
+            self._current = self._last = -1
+            self._postings = None
+            return False
+        self._last = _item_at(self._numbers, (len(self._numbers) >> 2) - 1)
         return True
 
     def seek(self, target: int) -> int:
@@ -180,14 +186,14 @@ class PostingReader:
         numbers = self._numbers
         low: i64 = self._at + 1
         high: i64 = low
-        found = _document_at(numbers, high)
+        found = _item_at(numbers, high)
         while found < wanted:
             low = high + 1
             high = min(2 * high - self._at, (len(numbers) >> 2) - 1)
-            found = _document_at(numbers, high)
+            found = _item_at(numbers, high)
         while low < high:
             middle: i64 = (low + high) >> 1
-            number = _document_at(numbers, middle)
+            number = _item_at(numbers, middle)
             if number < wanted:
                 low = middle + 1
             else:
@@ -199,7 +205,13 @@ class PostingReader:
 
     def detail(self) -> bytes:
         """The details of the posting that `seek` found."""
-        return self._details[self._at]
+        return self._details[_start(self._ends, self._at) : _item_at(self._ends, self._at)]
+
+    def frequency(self) -> int:
+        return _number_at(self._details, _start(self._ends, self._at))
+
+    def mask(self) -> int:
+        return mask_of(self._details, _start(self._ends, self._at))
 
 
 # -- details: frequency, field mask, and differences of positions; all as numbers with seven bits in a byte
@@ -212,12 +224,6 @@ def append_number(data: bytearray, number: int) -> None:
     data.append(number)
 
 
-_known: Final[dict[bytes, bytes]] = {}
-#: Share only short strings: longer ones are seldom equal.
-MAX_SHARED_DETAIL: Final = 4
-_MAX_SHARED: Final = 200_000
-
-
 def make_detail(frequency: int, mask: int, positions: list[int]) -> bytes:
     data = bytearray()
     append_number(data, frequency)
@@ -226,42 +232,21 @@ def make_detail(frequency: int, mask: int, positions: list[int]) -> bytes:
     for position in positions:
         append_number(data, position - last)
         last = position
-    detail = bytes(data)
-    if len(detail) <= MAX_SHARED_DETAIL:
-        shared = _known.get(detail)
-        if shared is not None:
-            return shared
-        if len(_known) < _MAX_SHARED:
-            _known[detail] = detail
-    return detail
+    return bytes(data)
 
 
-def forget_details(limit: int) -> None:
-    """Empty the cache of details if it has more than `limit`."""
-    if len(_known) > limit:
-        _known.clear()
-
-
-def frequency_of(detail: bytes) -> int:
-    first = detail[0]
-    return first if first < 128 else _number_at(detail, 0)
-
-
-def mask_of(detail: bytes) -> int:
+def mask_of(details: bytes, start: i64 = 0) -> int:
     """A bit for each text field that contains the term."""
-    if detail[0] < 128 and detail[1] < 128:
-        return detail[1]
-    at = 0
-    while detail[at] >= 128:
-        at += 1
-    return _number_at(detail, at + 1)
+    while details[start] >= 128:
+        start += 1
+    return _number_at(details, start + 1)
 
 
-def _number_at(detail: bytes, at: int) -> int:
+def _number_at(detail: bytes, at: i64) -> int:
     number = 0
     shift = 0
     while True:
-        code = detail[at]
+        code: int = detail[at]
         number |= (code & 127) << shift
         if code < 128:
             return number

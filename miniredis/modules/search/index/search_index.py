@@ -10,6 +10,7 @@ from miniredis.modules.search.analysis.tokenizer import (
     STOPWORDS,
     Stemmer,
     folded,
+    lower_case,
     split_words,
     stemmer_for,
 )
@@ -20,6 +21,7 @@ from miniredis.modules.search.base.object_sizes import (
     INDEX_BYTES,
     KEY_BYTES,
     NUMBER_BYTES,
+    PAYLOAD_BYTES,
     POSTING_BYTES,
     SHAPE_BYTES,
     SORT_VALUE_BYTES,
@@ -28,12 +30,13 @@ from miniredis.modules.search.base.object_sizes import (
 )
 from miniredis.modules.search.base.schema import Definition, Field, FieldType
 from miniredis.modules.search.base.values import NULL
-from miniredis.modules.search.index.doc_table import DocTable, Document, SortValue
+from miniredis.modules.search.index.doc_table import DocTable, Document, Draft, SortValue
 from miniredis.modules.search.index.field_values import AfterNull, CannotIndex, Value, prepare_values, tags_of
 from miniredis.modules.search.index.geoshape import NoShape, Shapes
+from miniredis.modules.search.index.lexicon import MAX_TEXT_BYTES, TEXTS, Text, discard, native
 from miniredis.modules.search.index.numeric import NumericIndex
-from miniredis.modules.search.index.postings import MAX_SHARED_DETAIL, Postings, make_detail
-from miniredis.modules.search.index.shared_values import shared, shared_number, single_detail
+from miniredis.modules.search.index.postings import MAX_SHORT_DETAIL, make_detail
+from miniredis.modules.search.index.shared_values import shared, shared_number, shared_tuple
 from miniredis.modules.search.index.terms import Terms
 from miniredis.modules.search.index.vector import VectorField
 
@@ -45,6 +48,8 @@ MIN_GARBAGE: Final = 1000
 MIN_GARBAGE_BYTES: Final = 1 << 20
 #: The terms that one deletion removes at most; cleaning removes any others.
 MAX_DROPPED_TERMS: Final = 2000
+#: Documents with only a few tags share their IDs, if those have at most so many bytes.
+MAX_SHARED_IDS: Final = 4
 
 
 class SearchIndex:
@@ -53,18 +58,16 @@ class SearchIndex:
     def __init__(self, definition: Definition) -> None:
         self.definition = definition
         self.documents = DocTable()
-        self.terms = Terms()
+        self._lexicon = native.new_lexicon()
+        self.terms = Terms(self._lexicon, TEXTS)
         self.tags: dict[int, Terms] = {}
         self.numbers: dict[int, NumericIndex] = {}
         self.vectors: dict[int, VectorField] = {}
         self.shapes: dict[int, Shapes] = {}
-        #: The documents that lack a field, for INDEXMISSING.
-        self.missing: dict[int, Postings] = {}
+        #: The documents that lack a field, for INDEXMISSING; each has the value 0.
+        self.missing: dict[int, NumericIndex] = {}
         self.stopwords: frozenset[bytes] = STOPWORDS if definition.stopwords is None else definition.stopwords
-        #: The postings, numbers and positions of the present documents.
-        self.records: int = 0
-        #: The memory of the present documents, of their terms and of their vectors.
-        self._document_bytes: int = 0
+        #: The memory of the terms and vectors of the present documents.
         self._term_bytes: int = 0
         self.vector_bytes: int = 0
         #: The memory for the times at which documents expire.
@@ -80,25 +83,29 @@ class SearchIndex:
         self.open_fields()
 
     def __del__(self) -> None:
-        if self.documents.size() >= LARGE:
-            # Freeing a large index takes long: it is done in steps.
-            parts: list[Any] = list(self.documents.pages())
-            for terms in [self.terms, *self.tags.values()]:
-                parts += terms.parts()
+        """Freeing a large index takes long: it is done in steps."""
+        discard(self._lexicon)
+        parts: list[Any] = list(self.documents.pages())
+        count = self.documents.size()
+        for terms in [self.terms, *self.tags.values()]:
+            parts += terms.vocabulary.blocks()
+            count += terms.size()
+        if count >= LARGE:
             DISCARDED.add(parts, len(parts))
-        elif self.records >= 64 * LARGE:
-            # Few long documents: their lists of terms take long to free.
-            parts = [each.postings for page in self.documents.pages() for each in page if each is not None]
-            DISCARDED.add(parts, len(parts))
+
+    @property
+    def records(self) -> int:
+        """The postings, numbers and positions of the present documents."""
+        return self.documents.total_records
 
     def open_fields(self) -> None:
         """Create the data structures that fields need; call again after adding a field."""
         for field in self.definition.fields:
             number = field.number
             if field.index_missing and number not in self.missing:
-                self.missing[number] = Postings()
+                self.missing[number] = NumericIndex()
             if field.kind is FieldType.TAG and number not in self.tags:
-                self.tags[number] = Terms(number)
+                self.tags[number] = Terms(self._lexicon, number)
             elif field.kind in (FieldType.NUMERIC, FieldType.GEO) and number not in self.numbers:
                 self.numbers[number] = NumericIndex()
             elif field.kind is FieldType.GEOSHAPE and number not in self.shapes:
@@ -114,7 +121,7 @@ class SearchIndex:
         """
         definition = self.definition
         size = INDEX_BYTES + FIELD_BYTES * len(definition.fields) + definition.synonym_bytes + self.deadline_bytes
-        return size + self._document_bytes + self._term_bytes + self.vector_bytes + self.documents.page_bytes()
+        return size + self.documents.total_size + self._term_bytes + self.vector_bytes + self.documents.page_bytes()
 
     # -- writing
 
@@ -134,69 +141,74 @@ class SearchIndex:
             return None
         old = self._take_out(key)
         try:
-            document = self.documents.new(key, score)
-            self.describe(document, values, prepared, payload)
+            draft = self.begin(key, values, prepared, score, payload)
             if definition.text_fields:
-                self._add_text(document, prepared, stemmer_for(language))
+                self._add_text(draft, prepared, stemmer_for(language))
             for field in definition.fields:
                 if field.kind is not FieldType.TEXT or field.index_missing:
-                    self.add_value(field, prepared[field.number], document)
-            self.documents.note_stats(document)
+                    self.add_value(field, prepared[field.number], draft)
+            self.show(draft)
         finally:
             # Only now, so that terms of both versions are not removed and added again.
             if old is not None:
                 self._release_terms(old)
-        return document
+        return draft.document
 
-    def describe(self, document: Document, values: list[Value], prepared: list[Value], payload: bytes | None) -> None:
-        """Give a new document its payload and sort values."""
-        size = DOCUMENT_BYTES + KEY_BYTES + len(document.key)
+    def begin(
+        self, key: bytes, values: list[Value], prepared: list[Value], score: float, payload: bytes | None
+    ) -> Draft:
+        """Begin a new document with its payload and sort values."""
+        document = self.documents.reserve(key)
+        draft = Draft(document, score, payload)
+        draft.size = DOCUMENT_BYTES + KEY_BYTES + len(key)
         if payload is not None:
-            document.payload = payload
-            size += STRING_BYTES + len(payload)
+            draft.size += PAYLOAD_BYTES + len(payload)
         if self.definition.sort_fields:
             document.sort_values = self._sort_values(values, prepared)
-            size += STRING_BYTES
+            draft.size += STRING_BYTES
             for value in document.sort_values:
-                size += SORT_VALUE_BYTES + (len(value) if isinstance(value, bytes) else 0)
-        self._grow(document, size)
+                draft.size += SORT_VALUE_BYTES + (len(value) if isinstance(value, bytes) else 0)
+        return draft
 
-    def _grow(self, document: Document, size: int) -> None:
-        document.size += size
-        self._document_bytes += size
+    def show(self, draft: Draft) -> None:
+        """Let queries find a document that has all its values; its key must not be indexed already."""
+        if draft.term_ids:
+            ids = draft.term_ids[0] if len(draft.term_ids) == 1 else b"".join(draft.term_ids)
+            draft.document.term_ids = shared(ids) if len(ids) <= MAX_SHARED_IDS else ids
+            draft.size += STRING_BYTES
+            self._count_terms()
+        self.documents.show(draft)
 
-    def add_value(self, field: Field, value: Value, document: Document) -> None:
+    def _count_terms(self) -> None:
+        self._term_bytes = TERM_BYTES * self._lexicon.living + 2 * self._lexicon.living_bytes
+
+    def add_value(self, field: Field, value: Value, draft: Draft) -> None:
         """Index a value of a document, unless it is a text."""
-        number = document.number
+        number = draft.document.number
         if value is None:
             if field.index_missing:
-                self.missing[field.number].add(number, TAG_DETAIL)
-                self._grow(document, POSTING_BYTES)
+                self.missing[field.number].add(0.0, number)
+                draft.size += NUMBER_BYTES
         elif field.no_index or field.kind is FieldType.TEXT:
             pass
         elif field.kind is FieldType.TAG:
-            self.add_tags(field, tags_of(field, value, self.definition.on_json), document)
+            self.add_tags(field, tags_of(field, value, self.definition.on_json), draft)
         elif field.kind is FieldType.VECTOR:
             blobs: list[bytes] = value if isinstance(value, list) else [value]  # type: ignore[assignment, list-item]
             vectors = self.vectors[field.number]
             self.vector_bytes += vectors.add(number, blobs) * vectors.bytes_per_vector
-            document.max_frequency += 1  # as RediSearch counts
+            draft.max_frequency += 1  # as RediSearch counts
         elif field.kind is FieldType.GEOSHAPE:
-            self._add_shapes(field, value, document)
+            self._add_shapes(field, value, draft)
         elif isinstance(value, float):
             self.numbers[field.number].add(value, number)
-            self._count_numbers(document, 1)
+            _count_numbers(draft, 1)
         elif isinstance(value, list):
             index = self.numbers[field.number]
             for each in value:
                 assert isinstance(each, float)
                 index.add(each, number)
-            self._count_numbers(document, len(value))
-
-    def _count_numbers(self, document: Document, count: int) -> None:
-        document.numbers += count
-        self.records += count
-        self._grow(document, count * NUMBER_BYTES)
+            _count_numbers(draft, len(value))
 
     def remove(self, key: bytes) -> bool:
         """Remove a document; returns whether it was indexed."""
@@ -207,30 +219,28 @@ class SearchIndex:
 
     def _take_out(self, key: bytes) -> Document | None:
         """Remove a document, except from the counts of its terms."""
+        size = self.documents.total_size
         document = self.documents.remove(key)
         if document is None:
             return None
         for vectors in self.vectors.values():
             self.vector_bytes -= vectors.remove(document.number) * vectors.bytes_per_vector
-        self.records -= len(document.postings) + document.numbers
-        self._document_bytes -= document.size
         self.garbage += 1
-        self.garbage_bytes += document.size
+        self.garbage_bytes += size - self.documents.total_size
         return document
 
     def _release_terms(self, document: Document) -> None:
         """Count a deleted document out of its terms, and remove those that no other document has."""
-        left = MAX_DROPPED_TERMS
-        for postings in document.postings:
-            postings.living -= 1
-            if postings.living == 0:
-                self._term_bytes -= TERM_BYTES + len(postings.term)
-                if left > 0:
-                    left -= 1
-                    (self.terms if postings.field < 0 else self.tags[postings.field]).drop_if_empty(postings.term)
-                else:
-                    self.garbage_bytes += TERM_BYTES
-        document.postings.clear()  # a running query may keep the document
+        if not document.term_ids:
+            return
+        living = self._lexicon.living
+        emptied = self._lexicon.release(document.term_ids, MAX_DROPPED_TERMS)
+        document.term_ids = b""  # a running query may keep the document
+        if emptied:
+            for field, term in emptied:
+                (self.terms if field == TEXTS else self.tags[field]).drop_if_empty(term)
+            self.garbage_bytes += TERM_BYTES * (living - self._lexicon.living - len(emptied))
+            self._count_terms()
 
     def note_failure(self, problem: CannotIndex, key: bytes) -> None:
         self.count_failure(problem.reason, key)
@@ -257,9 +267,30 @@ class SearchIndex:
                 found.append(shared(value if field.keeps_case else folded(value)))
             else:
                 found.append(None)
-        return tuple(found)
+        return shared_tuple(found[0]) if len(found) == 1 else tuple(found)
 
-    def _add_text(self, document: Document, values: list[Value], stemmer: Stemmer) -> None:
+    def _add_text(self, draft: Draft, values: list[Value], stemmer: Stemmer) -> None:
+        definition = self.definition
+        add_texts = native.add_texts
+        texts = None if add_texts is None or stemmer.segmenter is not None else _plain_texts(definition, values)
+        if add_texts is None or texts is None:
+            self._add_any_text(draft, values, stemmer)
+            return
+        ids, count, draft.length, draft.max_frequency, long_details = add_texts(
+            self._lexicon,
+            draft.document.number,
+            texts,
+            self.stopwords,
+            stemmer.number,
+            stemmer.new_marked_stem,
+            definition.analysis.min_stemmed,
+            not definition.no_frequencies,
+            self.terms.on_new,
+        )
+        _count_postings(draft, ids, count)
+        draft.size += long_details
+
+    def _add_any_text(self, draft: Draft, values: list[Value], stemmer: Stemmer) -> None:
         terms = DocumentTerms(self.stopwords, self.definition, stemmer)
         for field in self.definition.text_fields:
             value = values[field.number]
@@ -270,71 +301,49 @@ class SearchIndex:
                 if number:
                     terms.begin_next_text()
                 terms.add([b""] if not text and field.index_empty else split_words(text), field)
-        self.add_terms(document, terms.once, terms.several)
-        document.length = terms.length
-        self.documents.total_length += terms.length
+        self.add_terms(draft, terms.once, terms.several)
+        draft.length = terms.length
 
-    def add_terms(self, document: Document, once: dict[bytes, int], several: dict[bytes, list[int]]) -> None:
+    def add_terms(self, draft: Draft, once: dict[bytes, int], several: dict[bytes, list[int]]) -> None:
         """Add terms with their first occurrences; `several` has all of those that occur more than once."""
         fields = self.definition.text_fields
         gains = [field.gain(is_stem=False) for field in fields]
         stem_gains = [field.gain(is_stem=True) for field in fields]
-        terms = self.terms
-        number: Any = document.number  # one object for all postings
-        opened = document.postings
-        size = len(once) * POSTING_BYTES
         counts = not self.definition.no_frequencies
-        most = document.max_frequency
-        for term, occurrence in once.items():
+        details: list[bytes] = []
+        for term, first in once.items():
             own = stem_gains if term.startswith(b"+") else gains
-            if several and term in several:
-                frequency = 0
-                mask = 0
-                positions: list[int] = []
-                for each in several[term]:
-                    place = each % FIELD_PLACES
-                    frequency += own[place]
-                    mask |= 1 << place
-                    positions.append(each // FIELD_PLACES)
-                detail = make_detail(frequency if counts else 1, mask, positions)
-                size += STRING_BYTES + len(detail) if len(detail) > MAX_SHARED_DETAIL else 0
-            else:
+            frequency = 0
+            mask = 0
+            positions: list[int] = []
+            for occurrence in several.get(term) or [first]:
                 place = occurrence % FIELD_PLACES
-                frequency = own[place]
-                detail = single_detail(frequency if counts else 1, occurrence)
-            if frequency > most:
-                most = frequency
-            postings = terms.open(term)
-            postings.add(number, detail)
-            opened.append(postings)
-            if postings.living == 1:
-                self._term_bytes += TERM_BYTES + len(term)
-        self.records += len(once)
-        self._grow(document, size)
-        document.max_frequency = most
+                frequency += own[place]
+                mask |= 1 << place
+                positions.append(occurrence // FIELD_PLACES)
+            detail = make_detail(frequency if counts else 1, mask, positions)
+            details.append(detail)
+            if len(detail) > MAX_SHORT_DETAIL:
+                draft.size += len(detail)
+            if frequency > draft.max_frequency:
+                draft.max_frequency = frequency
+        _count_postings(draft, self.terms.add(draft.document.number, list(once), details), len(once))
 
-    def add_tags(self, field: Field, found: list[bytes], document: Document) -> None:
+    def add_tags(self, field: Field, found: list[bytes], draft: Draft) -> None:
         """Add different tags of a document."""
-        tags = self.tags[field.number]
-        self.records += len(found)
-        self._grow(document, len(found) * POSTING_BYTES)
-        for tag in found:
-            postings = tags.open(tag)
-            postings.add(document.number, TAG_DETAIL)
-            document.postings.append(postings)
-            if postings.living == 1:
-                self._term_bytes += TERM_BYTES + len(tag)
+        ids = self.tags[field.number].add(draft.document.number, found, [TAG_DETAIL] * len(found))
+        _count_postings(draft, ids, len(found))
 
-    def _add_shapes(self, field: Field, value: Value, document: Document) -> None:
+    def _add_shapes(self, field: Field, value: Value, draft: Draft) -> None:
         """Index the shapes of a value.  An invalid one is counted as a failure; the document stays in the index."""
         texts: list[bytes] = value if isinstance(value, list) else [value]  # type: ignore[assignment, list-item]
         for text in texts:
             try:
-                self.shapes[field.number].add(document.number, text)
-                self._grow(document, SHAPE_BYTES + CORNER_BYTES * text.count(b","))
+                self.shapes[field.number].add(draft.document.number, text)
+                draft.size += SHAPE_BYTES + CORNER_BYTES * text.count(b",")
             except NoShape as problem:
                 reason = b"Error indexing geoshape: " + problem.reason
-                self.note_failure(CannotIndex(field, reason), document.key)
+                self.note_failure(CannotIndex(field, reason), draft.document.key)
 
     # -- cleaning
 
@@ -343,3 +352,39 @@ class SearchIndex:
         if self.garbage >= MIN_GARBAGE and self.garbage * 2 >= self.documents.size():
             return True
         return self.garbage_bytes >= MIN_GARBAGE_BYTES and self.garbage_bytes * 2 >= self.memory()
+
+
+def _count_postings(draft: Draft, ids: bytes, count: int) -> None:
+    draft.term_ids.append(ids)
+    draft.records += count
+    draft.size += count * POSTING_BYTES
+
+
+def _count_numbers(draft: Draft, count: int) -> None:
+    draft.records += count
+    draft.size += count * NUMBER_BYTES
+
+
+def _plain_texts(definition: Definition, values: list[Value]) -> list[Text] | None:
+    """The texts of a document for `add_texts`; None if they have synonyms or sounds, or are too long for it."""
+    if definition.synonyms:
+        return None
+    found: list[Text] = []
+    gap = size = 0
+    for field in definition.text_fields:
+        value = values[field.number]
+        if value is None or field.no_index:
+            continue
+        if field.phonetic:
+            return None
+        gain, stem_gain = field.gain(is_stem=False), field.gain(is_stem=True)
+        texts: list[bytes] = value if isinstance(value, list) else [value]  # type: ignore[assignment, list-item]
+        for number, text in enumerate(texts):
+            if number:
+                gap += definition.analysis.between_texts
+            if text or field.index_empty:
+                lower = text if text.isascii() else lower_case(text)
+                found.append((lower, field.text_number, gain, stem_gain, not field.no_stem, gap))
+                size += len(lower) + 1
+                gap = 0
+    return found if size < MAX_TEXT_BYTES else None

@@ -4,11 +4,9 @@ from __future__ import annotations
 
 from typing import Final
 
-from miniredis.modules.search.analysis.document_terms import FIELD_PLACES
 from miniredis.modules.search.analysis.tokenizer import forget_stems
 from miniredis.modules.search.base.object_sizes import TERM_BYTES
 from miniredis.modules.search.index.doc_table import SortValue
-from miniredis.modules.search.index.postings import forget_details, make_detail
 
 _shared: Final[dict[bytes, bytes]] = {}
 _MAX_SHARED: Final = 100_000
@@ -40,23 +38,19 @@ def shared_number(number: SortValue) -> SortValue:
     return _shared_numbers.setdefault(number, number) if number else number
 
 
-_singles: Final[dict[int, bytes]] = {}
-_MAX_SINGLES: Final = 100_000
-#: The details of terms with a lower frequency than this are shared.
-FREQUENCIES: Final = 1024
+_shared_tuples: Final[dict[SortValue, tuple[SortValue, ...]]] = {}
 
 
-def single_detail(frequency: int, occurrence: int) -> bytes:
-    """The posting details of a term that occurs once in a document."""
-    mark = occurrence * FREQUENCIES + frequency
-    # Higher frequencies would have the marks of other occurrences.
-    is_shared = frequency < FREQUENCIES
-    detail = _singles.get(mark) if is_shared else None
-    if detail is None:
-        detail = make_detail(frequency, 1 << occurrence % FIELD_PLACES, [occurrence // FIELD_PLACES])
-        if is_shared and len(_singles) < _MAX_SINGLES:
-            _singles[mark] = detail
-    return detail
+def shared_tuple(value: SortValue) -> tuple[SortValue, ...]:
+    """Like `shared_number`, for the sort values of a document that has only one."""
+    found = _shared_tuples.get(value)
+    if found is None:
+        if len(_shared_tuples) >= _MAX_SHARED_NUMBERS:
+            _shared_tuples.clear()
+        found = tuple([value])  # noqa: C409  # compiled code would make a new object of `(value,)` for each use
+        if value and not (isinstance(value, bytes) and len(value) > _LONGEST_SHARED):
+            _shared_tuples[value] = found
+    return found
 
 
 def trim_caches(index_bytes: int) -> None:
@@ -69,7 +63,6 @@ def trim_caches(index_bytes: int) -> None:
         _shared.clear()
     if len(_shared_numbers) > limit:
         _shared_numbers.clear()
-    if len(_singles) > limit:
-        _singles.clear()
-    forget_details(limit)
+    if len(_shared_tuples) > limit:
+        _shared_tuples.clear()
     forget_stems(limit)

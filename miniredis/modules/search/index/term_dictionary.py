@@ -23,6 +23,7 @@ class TermDictionary:
         self._blocks: list[list[bytes]] = []
         #: The last term of each block.
         self._lasts: list[bytes] = []
+        self.size: int = 0
 
     def add(self, term: bytes) -> None:
         """Add a term, unless it exists."""
@@ -30,6 +31,7 @@ class TermDictionary:
         if not blocks:
             blocks.append([term])
             self._lasts.append(term)
+            self.size = 1
             return
         at = min(bisect_left(self._lasts, term), len(blocks) - 1)
         block = blocks[at]
@@ -37,6 +39,7 @@ class TermDictionary:
         if place < len(block) and block[place] == term:
             return
         block.insert(place, term)
+        self.size += 1
         if len(block) > MOST:
             half = len(block) // 2
             blocks.insert(at + 1, block[half:])
@@ -55,6 +58,7 @@ class TermDictionary:
         if place == len(block) or block[place] != term:
             return
         del block[place]
+        self.size -= 1
         if block:
             self._lasts[at] = block[-1]
         else:

@@ -146,6 +146,9 @@ class VectorField:
         label = 0 if page is None else page.get(number, 0)
         return number if not label and number < len(self._owners) and self._owners[number] == number else label
 
+    def filter_bits(self, numbers: list[int]) -> list[int]:
+        return numbers if self._is_plain or self.has_several else [self.filter_bit(number) for number in numbers]
+
     def search(self, query: bytes, count: int, ef: int, allowed: bytearray | None, allowed_count: int) -> VectorSearch:
         """Search for the `count` nearest documents; `allowed` has the `filter_bit` of each that may be returned."""
         ef = max(ef or self.options.ef_runtime, count, MIN_EF)

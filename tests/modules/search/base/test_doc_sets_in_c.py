@@ -1,4 +1,4 @@
-"""Marking documents in C gives the marks of Python."""
+"""The functions for sets of documents give the same results in C as in Python."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from random import Random
 
 import pytest
 
-from miniredis.modules.search.base.doc_sets import mark_in_python
+from miniredis.modules.search.base.doc_sets import distinct_in_python, mark_in_python, set_bits_in_python
 from native_build import build_native
 
 
@@ -24,6 +24,26 @@ def test_c_and_python_mark_the_same_places(native, new_marks, as_numbers):
     native.mark(in_c, numbers, 7)
     mark_in_python(in_python, numbers, 7)
     assert in_c == in_python != new_marks()
+
+
+def test_c_and_python_set_the_same_bits(native):
+    numbers = [0, 799, 800, 2**32 - 1, *Random(1).sample(range(900), 80)]
+    in_c, in_python = bytearray(100), bytearray(100)
+    native.set_bits(in_c, numbers)
+    set_bits_in_python(in_python, numbers)
+    assert in_c == in_python != bytes(100)
+
+
+@pytest.mark.parametrize("highest", [50, 70_000, 2**32])
+def test_c_and_python_find_the_same_distinct_numbers(native, highest):
+    random = Random(highest)
+    lists = [kind(random.choices(range(highest), k=count)) for count in (0, 1, 300) for kind in (list, as_array)]
+    for count in range(len(lists) + 1):
+        assert native.distinct(lists[:count]) == distinct_in_python(lists[:count])
+
+
+def as_array(numbers):
+    return array("I", numbers)
 
 
 @pytest.mark.parametrize("arguments", [(bytes(4), [1], 1), (bytearray(4), [-1], 1), (bytearray(4), array("q", [1]), 1)])

@@ -22,7 +22,7 @@ def made_up(count: int, keys: int, random: Random) -> list[Hit]:
     found = []
     for number in range(1, count + 1):
         score = float(random.randrange(keys))
-        document = Document(b"%d" % random.randrange(1 << 40), number, 1.0)
+        document = Document(b"%d" % random.randrange(1 << 40), number)
         chance = random.random()
         found.append(Hit(document, None if chance < 0.1 else NULL if chance < 0.2 else score, score))
     return found
@@ -59,5 +59,5 @@ def test_equal_scores_are_sorted_by_ascending_document(by_name: bool) -> None:
 
 
 def test_hits_without_a_key_fill_up_the_result() -> None:
-    hits = [Hit(Document(b"%05d" % number, number, 1.0), None, 0.0) for number in range(1, 8 * RUN)]
+    hits = [Hit(Document(b"%05d" % number, number), None, 0.0) for number in range(1, 8 * RUN)]
     assert ranked(TopK(2 * RUN, Order.ASCENDING), hits) == [b"%05d" % number for number in range(1, 2 * RUN + 1)]

@@ -13,7 +13,7 @@ from miniredis.modules.search.index.definition import parse_definition
 from miniredis.modules.search.index.field_values import Value
 from miniredis.modules.search.index.long_documents import end_of_chunk, is_long, put_in_steps
 from miniredis.modules.search.index.search_index import SearchIndex
-from miniredis.modules.search.index.terms import Terms
+from modules.inverted_index import content
 
 SCHEMA = (
     b"SCHEMA t TEXT SORTABLE u TEXT WEIGHT 2 INDEXEMPTY INDEXMISSING tag TAG INDEXMISSING n NUMERIC g GEO "
@@ -50,31 +50,6 @@ def any_text(random: Random) -> bytes:
     return "".join(random.choices(PIECES, k=random.randrange(400))).encode()
 
 
-def postings_of(terms: Terms) -> list[tuple[bytes, list[int], list[bytes]]]:
-    assert terms.size() == len(terms.vocabulary.terms())
-    return [(term, terms.get(term).numbers, terms.get(term).details) for term in terms.vocabulary.terms()]
-
-
-def content(index: SearchIndex) -> list[object]:
-    """All that queries use."""
-    documents = [
-        (each.key, each.number, each.score, each.length, each.max_frequency, each.payload, each.sort_values)
-        for each in map(index.documents.find, index.documents.keys())
-    ]
-    stats = [
-        (each.scores, each.lengths, each.max_frequencies, sorted(each.sort_values)) for each in index.documents.stats
-    ]
-    return [
-        stats,
-        documents,
-        postings_of(index.terms),
-        {number: postings_of(tags) for number, tags in index.tags.items()},
-        {number: (missing.numbers, missing.details) for number, missing in index.missing.items()},
-        {number: sorted(index.vectors[number].search(b"abcd", 9, 0, None, 0).found) for number in index.vectors},
-        (index.records, index.failures, index.documents.total_length),
-    ]
-
-
 @pytest.mark.interpreted
 @pytest.mark.parametrize("seed", range(20))
 def test_steps_give_the_same_index(seed: int) -> None:
@@ -96,6 +71,7 @@ def test_steps_give_the_same_index(seed: int) -> None:
         at_once.put(key, values, 0.5, b"english", b"%d" % number)
         run_to_end(put_in_steps(in_steps, key, values, 0.5, b"english", b"%d" % number))
         assert content(in_steps) == content(at_once)
+        assert len(in_steps.vectors[5].index) == len(at_once.vectors[5].index)
 
 
 @pytest.mark.interpreted

@@ -6,7 +6,7 @@ from random import Random
 
 import pytest
 
-from miniredis.modules.search.index.doc_table import DocTable
+from miniredis.modules.search.index.doc_table import DocTable, Draft
 from miniredis.modules.search.index.numeric import NumericIndex
 
 ENDS = [float("-inf"), -1.0, 0.0, 3.0, 3.5, 50.0, 99.0, float("inf")]
@@ -23,7 +23,7 @@ def test_a_range_returns_the_same_documents_as_a_list(order: str) -> None:
     }[order]
     index, documents = NumericIndex(), DocTable()
     for number, value in enumerate(values, 1):
-        documents.new(b"%d" % number, 1.0)
+        documents.show(Draft(documents.reserve(b"%d" % number), 1.0, None))
         index.add(value, number)
     for turn in range(2):
         pairs = [(value, number) for number, value in enumerate(values, 1) if documents.alive[number]]

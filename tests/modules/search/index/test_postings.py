@@ -1,95 +1,159 @@
-"""Postings give the same results as a plain list: seeking, fields, cleaning."""
+"""Postings in Python and in C give the same results as a plain list: seeking, fields, cleaning."""
 
 from __future__ import annotations
 
-from array import array
+from bisect import bisect_left
 from random import Random
-from typing import Any
 
 import pytest
 
+from miniredis.datatypes.discarded import DISCARDED
 from miniredis.modules.search.base.ast import ALL_FIELDS
-from miniredis.modules.search.base.doc_sets import mark, mark_in_python
+from miniredis.modules.search.index.lexicon import FREED_AT_ONCE, Lexicon, LexiconInPython, discard
 from miniredis.modules.search.index.postings import (
     BLOCK,
     PostingReader,
     Postings,
-    frequency_of,
     make_detail,
     mask_of,
+    matching_numbers,
     positions_of,
 )
+from native_build import build_native
+
+
+@pytest.fixture(scope="module")
+def native(tmp_path_factory):
+    return build_native("postings", tmp_path_factory.mktemp("native"))
+
+
+class Cases:
+    """The tests for both kinds of lexicon."""
+
+    @pytest.mark.parametrize("frequency", [1, 127, 128, 70000])
+    @pytest.mark.parametrize("mask", [1, 128, 1 << 127])
+    def test_details_keep_frequency_fields_and_positions(self, lexicon: Lexicon, frequency: int, mask: int) -> None:
+        all_positions = [[], [5], [500], [1, 127, 128, 500, 100000], list(range(1, 999)), [7]]
+        for number, positions in enumerate(all_positions, 1):
+            lexicon.add(0, number, [b"a"], [make_detail(frequency, mask, positions)], len)
+        reader = PostingReader(lexicon.get(0, b"a"))
+        for number, positions in enumerate(all_positions, 1):
+            assert reader.seek(number) == number
+            assert (reader.frequency(), reader.mask(), mask_of(reader.detail())) == (frequency, mask, mask)
+            assert positions_of(reader.detail()) == positions
+
+    @pytest.mark.parametrize("count", [1, 5, BLOCK - 1, BLOCK, 3 * BLOCK + 7])
+    @pytest.mark.parametrize("highest", [4 * BLOCK, 1 << 32])
+    def test_seek_finds_the_first_number_from_the_target_on(self, lexicon: Lexicon, count: int, highest: int) -> None:
+        random = Random(count)
+        numbers = sorted(random.sample(range(1, highest), count))
+        postings = filled(lexicon, numbers)
+        assert numbers_of(postings) == numbers
+        assert numbers_of(postings, 2) == [number for number in numbers if number % 2]
+        for seeks in (3, 100, 1000):
+            reader = PostingReader(postings)
+            for target in sorted(random.choices(range(1, highest), k=seeks)):
+                expected = [*numbers[bisect_left(numbers, target) :][:1], -1][0]
+                assert reader.seek(target) == reader.seek(1) == expected
+                assert expected < 0 or positions_of(reader.detail()) == [expected]
+            assert reader.seek(highest) == -1
+
+    def test_readers_go_on_while_postings_are_added(self, lexicon: Lexicon) -> None:
+        postings = filled(lexicon, range(1, 11))
+        reader, pieces = PostingReader(postings), matching_numbers(postings, ALL_FIELDS)
+        assert reader.seek(3) == 3 and len(next(pieces)) == 10
+        filled(lexicon, range(11, BLOCK + 20))
+        assert [(reader.seek(target), positions_of(reader.detail())) for target in (10, 11)] == [(10, [10]), (11, [11])]
+        assert [number for piece in pieces for number in piece] == list(range(11, BLOCK + 20))
+
+    @pytest.mark.parametrize("share", [0.0, 0.002, 0.1, 0.7, 1.0])
+    def test_cleaning_removes_deleted_documents_in_steps(self, lexicon: Lexicon, share: float) -> None:
+        random = Random(1)
+        last = 5 * BLOCK
+        postings = filled(lexicon, range(1, last))
+        alive = bytearray([random.random() < share for _ in range(last)] + [1] * 50)
+        reader = PostingReader(postings)
+        reader.seek(1)
+        following = postings.clean(alive, 1)
+        while following:
+            filled(lexicon, [last])
+            last += 1
+            following = postings.clean(alive, following)
+        kept = [number for number in range(1, last) if alive[number]]
+        assert numbers_of(postings) == kept and last > 5 * BLOCK + 1
+        assert [reader.seek(number) for number in kept] == kept
+        assert postings.clean(alive, last) == 0
+
+    def test_cleaning_joins_blocks_that_have_become_small(self, lexicon: Lexicon) -> None:
+        postings = filled(lexicon, range(1, 1500))
+        alive = bytearray(number % 50 == 0 for number in range(1500))
+        following = 1
+        while following:
+            following = postings.clean(alive, following)
+        assert len(postings.read(1, 1)[0]) == 4 * 29
+
+    def test_terms_are_counted_and_dropped_with_their_documents(self, lexicon: Lexicon) -> None:
+        random = Random(2)
+        documents: dict[int, tuple[bytes, set[tuple[int, bytes]]]] = {}
+        new: list[bytes] = []
+        for number in range(1, 600):
+            present = set().union(*[terms for _, terms in documents.values()])
+            assert (lexicon.living, lexicon.living_bytes) == (len(present), sum(len(term) for _, term in present))
+            if number < 500 and random.random() < 0.6:
+                field, terms = random.choice([-1, 3]), [b"%d" % each for each in random.sample(range(900), 9)]
+                ids = lexicon.add(field, number, terms, [b"\1\1"] * len(terms), new.append)
+                assert new == [term for term in terms if (field, term) not in present]
+                assert not lexicon.drop_if_empty(field, terms[0])
+                new.clear()
+                documents[number] = ids, {(field, term) for term in terms}
+            elif documents:
+                ids, own = documents.pop(random.choice(list(documents)))
+                emptied = lexicon.release(ids, 100)
+                assert set(emptied) == own.difference(*[terms for _, terms in documents.values()])
+                assert all(lexicon.drop_if_empty(*each) and lexicon.get(*each) is None for each in emptied)
+
+    def test_a_large_lexicon_is_freed_in_steps(self, lexicon: Lexicon) -> None:
+        filled(lexicon, range(1, 500))
+        terms = [b"%d" % number for number in range(10 * FREED_AT_ONCE)]
+        assert len(lexicon.release(lexicon.add(0, 500, terms, terms, len), 3)) == 3
+        DISCARDED.free(1 << 30)
+        discard(lexicon)
+        steps = 0
+        while DISCARDED.free(1):
+            steps += 1
+        assert steps >= 8 and not lexicon.free_some(1)
+
+
+def filled(lexicon: Lexicon, numbers) -> Postings:
+    for number in numbers:
+        lexicon.add(0, number, [b"a"], [make_detail(1, 1 + number % 2, [number])], len)
+    return lexicon.get(0, b"a")
 
 
 def numbers_of(postings: Postings, mask: int = ALL_FIELDS) -> list[int]:
-    return [number for each in postings.lists(mask) for number in each.matching()]
+    return [number for numbers in matching_numbers(postings, mask) for number in numbers]
 
 
-@pytest.mark.parametrize("frequency", [1, 127, 128, 70000])
-@pytest.mark.parametrize("mask", [1, 128, 1 << 127])
-@pytest.mark.parametrize("positions", [[], [5], [1, 127, 128, 500, 100000]])
-def test_details_keep_frequency_fields_and_positions(frequency: int, mask: int, positions: list[int]) -> None:
-    detail = make_detail(frequency, mask, positions)
-    assert (frequency_of(detail), mask_of(detail), positions_of(detail)) == (frequency, mask, positions)
+class TestInPython(Cases):
+    @pytest.fixture
+    def lexicon(self) -> Lexicon:
+        return LexiconInPython()
 
 
-def filled(random: Random, count: int) -> tuple[Postings, list[int]]:
-    postings = Postings()
-    numbers = sorted(random.sample(range(1, 4 * count + 2), count))
-    for number in numbers:
-        postings.add(number, make_detail(1, 1 + number % 2, [number]))
-    return postings, numbers
+class TestInC(Cases):
+    @pytest.fixture
+    def lexicon(self, native) -> Lexicon:
+        return native.new_lexicon()
 
-
-@pytest.mark.parametrize("count", [0, 1, 5, BLOCK - 1, BLOCK, BLOCK + 1, 3 * BLOCK + 7])
-def test_seeking_finds_the_same_documents_as_a_list(count: int) -> None:
-    random = Random(count)
-    postings, numbers = filled(random, count)
-    assert numbers_of(postings) == numbers
-    assert numbers_of(postings, 2) == [number for number in numbers if number % 2]
-    for _ in range(20):
-        reader = PostingReader(postings)
-        target = 1
-        while True:
-            found = reader.seek(target)
-            assert found == next((number for number in numbers if number >= target), -1)
-            if found < 0:
-                break
-            assert positions_of(reader.detail()) == [found]
-            target = found + random.choice([1, 1, 2, 50, 3000])
-        assert reader.seek(target) == -1
-
-
-def test_cleaning_removes_deleted_documents() -> None:
-    postings, numbers = filled(Random(1), 2 * BLOCK + 50)
-    alive = bytearray(number % 3 > 0 for number in range(numbers[-1] + 1))
-    kept = [number for number in numbers if alive[number]]
-    reader = PostingReader(postings)
-    assert clean(postings, alive) == 3
-    assert numbers_of(postings) == kept
-    assert postings.count == len(kept)
-    assert clean(postings, alive) == len(postings.blocks) + 1
-    assert numbers_of(postings) == kept
-    assert [reader.seek(number) for number in numbers] == numbers, "a running query reads the old lists"
-
-
-def clean(postings: Postings, alive: bytearray) -> int:
-    """Clean all postings; returns the number of steps."""
-    return len(list(postings.clean(alive))) + 1
-
-
-def test_cleaning_joins_blocks_that_have_become_small() -> None:
-    postings, numbers = filled(Random(2), 8 * BLOCK)
-    alive = bytearray(number % 10 == 0 for number in range(numbers[-1] + 1))
-    clean(postings, alive)
-    assert numbers_of(postings) == [number for number in numbers if number % 10 == 0]
-    assert len(postings.blocks) <= 2
-
-
-@pytest.mark.parametrize("marks", [bytearray(9), array("I", bytes(36))])
-def test_marking_in_c_and_in_python_agree(marks: Any) -> None:
-    for code in (mark, mark_in_python):
-        found = marks[:]
-        code(found, [1, 3, 8, 9, 5000], 7)
-        code(found, array("I", [0, 3, 1 << 31]), 2)
-        assert list(found) == [2, 7, 0, 2, 0, 0, 0, 0, 7]
+    def test_wrong_arguments_are_refused(self, lexicon: Lexicon) -> None:
+        filled(lexicon, [5])
+        for error, call in (
+            (ValueError, lambda: filled(lexicon, [5])),
+            (OverflowError, lambda: filled(lexicon, [1 << 32])),
+            (TypeError, lambda: lexicon.add(0, 6, [b"a"], [], len)),
+            (TypeError, lambda: lexicon.get(0, "a")),
+            (LookupError, lambda: lexicon.release(b"\7", 1)),
+        ):
+            with pytest.raises(error):
+                call()
+        assert numbers_of(lexicon.get(0, b"a")) == [5]

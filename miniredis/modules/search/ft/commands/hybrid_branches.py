@@ -236,7 +236,7 @@ class ClusterBranches(Branches):
         document = None
         for number, (key, is_text, score, explanation, _) in enumerate(parts, 1):
             if document is None or document.key != key:
-                document = Document(key, number, 1.0)
+                document = Document(key, number)
             (self.texts if is_text else self.vectors).append(BranchHit(score, document, explanation))
             if number % MATCHES_AT_ONCE == 0:
                 yield

@@ -22,6 +22,7 @@ from miniredis.modules.search.ft.request import SearchRequest, parse_request
 from miniredis.modules.search.ft.scheduler import QuerySteps, SlicedQuery, reply_in_slices
 from miniredis.modules.search.index.definition import ArgumentReader
 from miniredis.modules.search.index.fuzzy import FuzzySearch
+from miniredis.modules.search.index.postings import matching_numbers
 from miniredis.modules.search.query.parser import QueryParser
 from miniredis.resp.encoder import encode_reply
 from miniredis.resp.errors import ReplyError
@@ -134,9 +135,9 @@ class SpellCheck(SlicedQuery):
             if postings is None or term[:1] in b"+~<" or term in self._excluded:
                 continue
             if mask != ALL_FIELDS:
-                for some in postings.lists(mask):
+                for numbers in matching_numbers(postings, mask):
                     yield
-                    if self._index.documents.has_any([some.matching()]):
+                    if self._index.documents.has_any([numbers]):
                         break
                 else:
                     continue

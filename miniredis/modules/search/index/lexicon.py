@@ -1,0 +1,169 @@
+"""The terms of an index, each with its postings.
+
+A term belongs to the texts or to one tag field.  It has an ID while it exists, and each document keeps the IDs of its
+terms (a forward index), so that the document frequencies are right as soon as it is deleted.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Final, Protocol, TypeAlias, cast
+
+from miniredis.datatypes.discarded import DISCARDED
+from miniredis.datatypes.table import Table
+from miniredis.modules.search.index.postings import Postings, PostingsInPython, append_number
+from miniredis.native import from_native
+
+#: The field of the terms of all texts.
+TEXTS: Final = -1
+#: The texts of one call of `add_texts` have fewer bytes.
+MAX_TEXT_BYTES: Final = 1 << 24
+#: The terms and blocks of a deleted index that are freed at once.
+FREED_AT_ONCE: Final = 128
+
+#: For `add_texts`: a text, the `text_number` of its field, the gain of a word and of a stem, whether its words have
+#: stems, and the positions that are left out before it.  Letters beyond ASCII must be in lower case.
+Text: TypeAlias = tuple[bytes, int, int, int, bool, int]
+
+
+class Lexicon(Protocol):
+    """Maps a field and a term to postings."""
+
+    @property
+    def living(self) -> int:
+        """The number of terms that present documents have."""
+
+    @property
+    def living_bytes(self) -> int:
+        """The sum of their lengths."""
+
+    def get(self, field: int, term: bytes, /) -> Postings | None:
+        """The postings of a term; None if it is unknown."""
+
+    def add(
+        self, field: int, number: int, terms: list[bytes], details: list[bytes], on_new: Callable[[bytes], None], /
+    ) -> bytes:
+        """Add postings of the newest document, and call `on_new` with each new term; returns the IDs of the terms."""
+
+    def release(self, ids: bytes, most: int, /) -> list[tuple[int, bytes]]:
+        """Count a deleted document out of its terms; returns up to `most` that no other has, each with its field."""
+
+    def drop_if_empty(self, field: int, term: bytes, /) -> bool:
+        """Delete a term if no present document has it; returns whether it did."""
+
+    def free_some(self, most: int, /) -> bool:
+        """Free up to `most` parts of a lexicon that is no longer used; returns whether more are left."""
+
+
+class LexiconInPython:
+    """A `Table` holds the terms of each field: a dict would pause a write whenever it is full."""
+
+    def __init__(self) -> None:
+        self._tables: dict[int, Table] = {}
+        self._by_id: list[PostingsInPython | None] = []
+        self._free_ids: list[int] = []
+        self.living: int = 0
+        self.living_bytes: int = 0
+
+    def get(self, field: int, term: bytes, /) -> PostingsInPython | None:
+        table = self._tables.get(field)
+        return None if table is None else cast("PostingsInPython | None", table.get(term))
+
+    def add(
+        self, field: int, number: int, terms: list[bytes], details: list[bytes], on_new: Callable[[bytes], None], /
+    ) -> bytes:
+        ids = bytearray()
+        for term, detail in zip(terms, details, strict=True):
+            postings = self.get(field, term)
+            if postings is None:
+                on_new(term)
+                postings = self._new_term(field, term)
+            if not postings.living:
+                self.living += 1
+                self.living_bytes += len(term)
+            postings.add(number, detail)
+            append_number(ids, postings.id)
+        return bytes(ids)
+
+    def _new_term(self, field: int, term: bytes) -> PostingsInPython:
+        if not self._free_ids:
+            self._free_ids.append(len(self._by_id))
+            self._by_id.append(None)
+        if field not in self._tables:
+            self._tables[field] = Table()
+        postings = PostingsInPython(field, term, self._free_ids.pop())
+        self._by_id[postings.id] = postings
+        self._tables[field].set(term, postings)
+        return postings
+
+    def release(self, ids: bytes, most: int, /) -> list[tuple[int, bytes]]:
+        emptied: list[tuple[int, bytes]] = []
+        id_ = shift = 0
+        for code in ids:
+            id_ |= (code & 127) << shift
+            shift += 7
+            if code >= 128:
+                continue
+            postings = self._by_id[id_]
+            id_ = shift = 0
+            assert postings is not None
+            postings.living -= 1
+            if not postings.living:
+                self.living -= 1
+                self.living_bytes -= len(postings.term)
+                if len(emptied) < most:
+                    emptied.append((postings.field, postings.term))
+        return emptied
+
+    def drop_if_empty(self, field: int, term: bytes, /) -> bool:
+        postings = self.get(field, term)
+        if postings is None or postings.living:
+            return False
+        self._tables[field].pop(term)
+        self._by_id[postings.id] = None
+        self._free_ids.append(postings.id)
+        if len(self._free_ids) == len(self._by_id):
+            self._by_id = []
+            self._free_ids = []
+        return True
+
+    def free_some(self, most: int, /) -> bool:
+        self._tables.clear()  # large tables free themselves in steps
+        del self._by_id[-most:]
+        del self._free_ids[-most:]
+        return len(self._by_id) > 0
+
+
+def new_lexicon_in_python() -> Lexicon:
+    return LexiconInPython()
+
+
+class NativeIndex:
+    """The functions of native/search/postings.c that make and fill a lexicon."""
+
+    def __init__(self) -> None:
+        self.new_lexicon: Callable[[], Lexicon] = from_native("postings", "new_lexicon", new_lexicon_in_python)
+        #: Does the work of `DocumentTerms` and `SearchIndex.add_terms` for texts without synonyms, sounds or Chinese.
+        #: Returns the IDs, the number of terms, the length, the highest frequency, and the bytes of long details.
+        self.add_texts: Callable[..., tuple[bytes, int, int, int, int]] | None = from_native(
+            "postings", "add_texts", None
+        )
+
+
+native: Final = NativeIndex()
+
+
+class _Remains:
+    """Frees a part of a lexicon when it is freed itself, and queues the rest."""
+
+    def __init__(self, lexicon: Lexicon) -> None:
+        self._lexicon = lexicon
+
+    def __del__(self) -> None:
+        discard(self._lexicon)
+
+
+def discard(lexicon: Lexicon) -> None:
+    """Free a lexicon in steps."""
+    if lexicon.free_some(FREED_AT_ONCE):
+        DISCARDED.add([_Remains(lexicon)], 1)

@@ -1,0 +1,327 @@
+/* The type that runs a query for Python: `Matcher` in miniredis/modules/search/execution/matcher.py. */
+
+#ifndef MINIREDIS_MATCHER_H
+#define MINIREDIS_MATCHER_H
+
+#include "matching.h"
+
+/* PAGE in doc_table.py. */
+#define PAGE 1024
+#define MAX_DEPTH 200
+
+typedef struct {
+    PyObject_HEAD
+    Part root;
+    Matching matching;
+    /* A bytearray with a byte for each document, and three lists with an array of doubles for each page. */
+    PyObject *alive, *scores, *lengths, *norms;
+    /* The parts are before or at this document, if no list of postings has changed. */
+    uint64_t next, list_changes;
+} Matcher;
+
+/* The values of one page of a column. */
+typedef struct {
+    PyObject *pages;
+    Py_buffer values;
+    uint64_t page;
+} Column;
+
+typedef struct {
+    uint32_t number;
+    double value;
+} Candidate;
+
+/* The matches that may be in the top k.  `best` is a heap of the highest values so far, with the lowest first. */
+typedef struct {
+    Candidate *candidates;
+    double *best;
+    uint32_t count, room, best_count, best_room;
+    Py_ssize_t wanted;
+    double too_low;
+    int keeps_ties;
+} Selection;
+
+static void
+free_part(Part *part)
+{
+    size_t at;
+    for (at = 0; part->children != NULL && at < part->count; at++)
+        free_part(&part->children[at]);
+    PyMem_Free(part->children);
+    PyMem_Free(part->heap);
+    PyMem_Free(part->numbers);
+    PyBuffer_Release(&part->marks);
+    Py_XDECREF(part->postings);
+}
+
+static int
+bad_plan(void)
+{
+    if (!PyErr_Occurred())
+        PyErr_SetString(PyExc_ValueError, "not the plan of a query");
+    return -1;
+}
+
+static int
+read_numbers(Part *part, PyObject *numbers)
+{
+    if ((part->numbers = PyMem_New(uint32_t, part->count + 1)) == NULL)
+        return PyErr_NoMemory(), -1;
+    for (size_t at = 0; at < part->count; at++)
+        part->numbers[at] = (uint32_t)PyLong_AsSize_t(PyList_GET_ITEM(numbers, at));
+    return PyErr_Occurred() ? -1 : 0;
+}
+
+/* Reads a tuple (kind, weight, content, detail, idf) into a cleared part. */
+static int
+read_plan(Part *part, PyObject *plan, int depth)
+{
+    PyObject *content;
+    if (!PyTuple_CheckExact(plan) || PyTuple_GET_SIZE(plan) != 5 || depth > MAX_DEPTH)
+        return bad_plan();
+    part->kind = (int)PyLong_AsSsize_t(PyTuple_GET_ITEM(plan, 0));
+    part->weight = PyFloat_AsDouble(PyTuple_GET_ITEM(plan, 1));
+    content = PyTuple_GET_ITEM(plan, 2);
+    part->detail = PyLong_AsUnsignedLongLong(PyTuple_GET_ITEM(plan, 3));
+    part->idf = PyFloat_AsDouble(PyTuple_GET_ITEM(plan, 4));
+    if (PyErr_Occurred() || part->kind < WORD || part->kind > PHRASE)
+        return bad_plan();
+    if (part->kind == WORD) {
+        if (!Py_IS_TYPE(content, &PostingsType))
+            return bad_plan();
+        part->postings = (Postings *)Py_NewRef(content);
+        __builtin_prefetch(block_at(&part->postings->list, 0)->data);
+        return 0;
+    }
+    if (part->kind == MARKED) {
+        if (PyObject_GetBuffer(content, &part->marks, PyBUF_SIMPLE) < 0)
+            return -1;
+        part->count = (size_t)Py_MIN((uint64_t)part->marks.len, PAST_END);
+        return 0;
+    }
+    if (part->kind == EVERY)
+        return 0;
+    if (!PyList_CheckExact(content) || (part->kind != LISTED && PyList_GET_SIZE(content) == 0))
+        return bad_plan();
+    part->count = (size_t)PyList_GET_SIZE(content);
+    if (part->kind == LISTED)
+        return read_numbers(part, content);
+    part->children = PyMem_Calloc(part->count, sizeof(Part));
+    part->heap = PyMem_New(Part *, part->count);
+    if (part->children == NULL || part->heap == NULL)
+        return PyErr_NoMemory(), -1;
+    for (size_t at = 0; at < part->count; at++) {
+        part->heap[at] = &part->children[at];
+        if (at >= (size_t)PyList_GET_SIZE(content) ||
+            read_plan(part->heap[at], PyList_GET_ITEM(content, at), depth + 1) < 0 ||
+            (part->kind == PHRASE && part->heap[at]->kind != WORD))
+            return bad_plan();
+    }
+    return 0;
+}
+
+static void
+matcher_dealloc(Matcher *self)
+{
+    free_part(&self->root);
+    Py_XDECREF(self->alive);
+    Py_XDECREF(self->scores);
+    Py_XDECREF(self->lengths);
+    Py_XDECREF(self->norms);
+    Py_TYPE(self)->tp_free(self);
+}
+
+/* Reads the value of a document; a page that is None, or is missing, has no numbers. */
+static inline int
+read_column(Column *column, uint64_t number, double *value)
+{
+    if (column->page != number / PAGE + 1) {
+        const int has_page = number / PAGE < (uint64_t)PyList_GET_SIZE(column->pages);
+        PyObject *page = has_page ? PyList_GET_ITEM(column->pages, number / PAGE) : Py_None;
+        column->page = number / PAGE + 1;
+        if (page != column->values.obj) {
+            PyBuffer_Release(&column->values);
+            if (page != Py_None && PyObject_GetBuffer(page, &column->values, PyBUF_SIMPLE) < 0)
+                return -1;
+            if (page != Py_None && column->values.len != PAGE * sizeof(double)) {
+                PyErr_SetString(PyExc_ValueError, "a page must have a number for each of its documents");
+                return -1;
+            }
+        }
+    }
+    *value = column->values.obj == NULL ? Py_NAN : ((const double *)column->values.buf)[number % PAGE];
+    return 0;
+}
+
+/* Similarity.document in scoring.py, without the distance between words.  `columns`: scores, lengths and norms. */
+static inline int
+score_document(Matcher *self, Column *columns, uint64_t number, double *score)
+{
+    double own, norm;
+    if (read_column(&columns[0], number, &own) < 0)
+        return -1;
+    if (self->matching.formula == BM25) {
+        if (read_column(&columns[1], number, &self->matching.length) < 0)
+            return -1;
+        *score = own * score_of(&self->root, number, &self->matching);
+        return 0;
+    }
+    if (read_column(&columns[2], number, &norm) < 0)
+        return -1;
+    *score = own == 0.0 || norm == 0.0 ? 0.0 : own * score_of(&self->root, number, &self->matching) / norm;
+    return 0;
+}
+
+/* Adds a value to the best ones; once there are enough, it takes the place of the lowest. */
+static int
+add_best(Selection *selection, double value)
+{
+    double *best;
+    size_t at, lower;
+    if (selection->best_count < selection->wanted) {
+        if (make_room(&selection->best, &selection->best_room, (size_t)selection->best_count + 1, sizeof(double)) < 0)
+            return -1;
+        best = selection->best;
+        for (at = selection->best_count++; at > 0 && best[(at - 1) / 2] > value; at = (at - 1) / 2)
+            best[at] = best[(at - 1) / 2];
+    } else {
+        best = selection->best;
+        for (at = 0; (lower = 2 * at + 1) < selection->best_count; at = lower) {
+            lower += lower + 1 < selection->best_count && best[lower + 1] < best[lower];
+            if (value <= best[lower])
+                break;
+            best[at] = best[lower];
+        }
+    }
+    best[at] = value;
+    if (selection->best_count == selection->wanted)
+        selection->too_low = best[0];
+    return 0;
+}
+
+static inline int
+select_match(Selection *selection, uint64_t number, double value)
+{
+    if (value < selection->too_low || (value == selection->too_low && !selection->keeps_ties))
+        return 0;
+    if (make_room(&selection->candidates, &selection->room, (size_t)selection->count + 1, sizeof(Candidate)) < 0)
+        return -1;
+    selection->candidates[selection->count++] = (Candidate){(uint32_t)number, value};
+    return selection->wanted > 0 && value == value ? add_best(selection, value) : 0;
+}
+
+/* Appends the candidates that no later ones have displaced to two lists; `values` may be None. */
+static int
+append_selected(const Selection *selection, PyObject *numbers, PyObject *values)
+{
+    for (uint32_t at = 0; at < selection->count; at++) {
+        const Candidate *each = &selection->candidates[at];
+        if (each->value < selection->too_low)
+            continue;
+        if (append_new(numbers, PyLong_FromSize_t(each->number)) < 0 ||
+            (values != Py_None && append_new(values, PyFloat_FromDouble(each->value)) < 0))
+            return -1;
+    }
+    return 0;
+}
+
+/* run(first, last, work, most, wanted, too_low, keeps_ties, column, sign, numbers, values) */
+static PyObject *
+matcher_run(Matcher *self, PyObject *const *args, Py_ssize_t nargs)
+{
+    Selection selection = {0};
+    Column columns[4] = {{self->scores}, {self->lengths}, {self->norms}};
+    Part *root = &self->root;
+    Matching *matching = &self->matching;
+    uint64_t number, last;
+    Py_ssize_t work, most, count = 0;
+    double sign;
+    int failed = 0, scores;
+    if (nargs != 11 || (args[7] != Py_None && !PyList_CheckExact(args[7])) || !PyList_CheckExact(args[9]) ||
+        (args[10] != Py_None && !PyList_CheckExact(args[10]))) {
+        PyErr_SetString(PyExc_TypeError, "run() takes 11 arguments; column, numbers and values are lists");
+        return NULL;
+    }
+    number = PyLong_AsUnsignedLongLong(args[0]);
+    last = PyLong_AsUnsignedLongLong(args[1]);
+    work = PyLong_AsSsize_t(args[2]);
+    most = PyLong_AsSsize_t(args[3]);
+    selection.wanted = PyLong_AsSsize_t(args[4]);
+    selection.too_low = PyFloat_AsDouble(args[5]);
+    selection.keeps_ties = args[6] == Py_True;
+    columns[3].pages = args[7];
+    sign = PyFloat_AsDouble(args[8]);
+    if (PyErr_Occurred())
+        return NULL;
+    if (number == 0 || last >= PAST_END || last >= (uint64_t)PyByteArray_GET_SIZE(self->alive)) {
+        PyErr_SetString(PyExc_ValueError, "no such documents");
+        return NULL;
+    }
+    if (number < self->next || self->list_changes != list_changes)
+        rewind_part(root);
+    self->list_changes = list_changes;
+    scores = args[10] != Py_None && matching->formula != NO_SCORES;
+    for (matching->work = 0; !failed && number <= last && matching->work < work && selection.count < most;) {
+        double value = Py_NAN;
+        advance(root, number, matching);
+        number = NEXT(root);
+        if (!(root->state & 1) || number > last)
+            continue;
+        if (PyByteArray_AS_STRING(self->alive)[number]) {
+            count++;
+            matching->work += MOVE_WORK;
+            if (args[7] != Py_None) {
+                failed = read_column(&columns[3], number, &value) < 0;
+                value *= sign;
+            } else if (scores) {
+                failed = score_document(self, columns, number, &value) < 0;
+            }
+            failed = failed || (selection.wanted >= 0 && select_match(&selection, number, value) < 0);
+        }
+        number++;
+    }
+    self->next = Py_MIN(number, last + 1);
+    failed = failed || append_selected(&selection, args[9], args[10]) < 0;
+    for (int at = 0; at < 4; at++)
+        PyBuffer_Release(&columns[at].values);
+    PyMem_Free(selection.candidates);
+    PyMem_Free(selection.best);
+    return failed ? NULL : Py_BuildValue("(Kn)", (unsigned long long)self->next, count);
+}
+
+static PyMethodDef matcher_methods[] = {FAST("run", matcher_run), {NULL, NULL, 0, NULL}};
+
+static PyTypeObject MatcherType = {
+    PyVarObject_HEAD_INIT(NULL, 0)
+    .tp_name = "miniredis.native._postings.Matcher",
+    .tp_basicsize = sizeof(Matcher),
+    .tp_dealloc = (destructor)matcher_dealloc,
+    .tp_flags = Py_TPFLAGS_DEFAULT,
+    .tp_methods = matcher_methods,
+};
+
+/* new_matcher(plan, formula, average_length, alive, scores, lengths, norms) */
+static PyObject *
+new_matcher(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
+{
+    Matcher *self;
+    if (nargs != 7 || !PyByteArray_CheckExact(args[3]) || !PyList_CheckExact(args[4]) || !PyList_CheckExact(args[5]) ||
+        !PyList_CheckExact(args[6])) {
+        PyErr_SetString(PyExc_TypeError, "new_matcher() takes 7 arguments, the last ones a bytearray and three lists");
+        return NULL;
+    }
+    if ((self = (Matcher *)PyType_GenericAlloc(&MatcherType, 0)) == NULL)
+        return NULL;
+    self->matching.formula = (int)PyLong_AsSsize_t(args[1]);
+    self->matching.average_length = PyFloat_AsDouble(args[2]);
+    self->alive = Py_NewRef(args[3]);
+    self->scores = Py_NewRef(args[4]);
+    self->lengths = Py_NewRef(args[5]);
+    self->norms = Py_NewRef(args[6]);
+    self->list_changes = list_changes;
+    if (PyErr_Occurred() || read_plan(&self->root, args[0], 0) < 0)
+        Py_CLEAR(self);
+    return (PyObject *)self;
+}
+
+#endif

@@ -1,0 +1,311 @@
+/* The postings of one term, compressed: `Postings` in miniredis/modules/search/index/postings.py.
+ *
+ * Each posting is the difference from the document number before it, and its details; all numbers have seven bits in a
+ * byte (Williams and Zobel, "Compressing integers for fast file access", 1999).  The two lowest bits of the difference
+ * give the size of the details.  A list is divided into small blocks, whose last numbers are the skip pointers of Moffat
+ * and Zobel, "Self-indexing inverted files for fast text retrieval" (1996).  The first posting of a block has its whole
+ * number, so that blocks can be read and replaced one by one.
+ */
+
+#ifndef MINIREDIS_POSTING_LISTS_H
+#define MINIREDIS_POSTING_LISTS_H
+
+#define BLOCK_BYTES 256
+#define MAX_NUMBER_BYTES 10
+/* The blocks that one step of cleaning reads. */
+#define CLEANED_AT_ONCE 32
+
+/* The sizes of details: those of a tag are not stored, and other sizes precede the details. */
+enum { OF_TAG, THREE_BYTES, FOUR_BYTES, ANY_SIZE };
+static const uint8_t TAG_DETAIL[] = {1, 1};
+
+typedef struct {
+    uint8_t *data;
+    uint32_t size;
+    uint32_t last;
+} Block;
+
+typedef struct {
+    Block *blocks;
+    /* The block that grows; it may be empty. */
+    Block tail;
+    uint32_t block_count, block_room, tail_room;
+} PostingList;
+
+typedef struct {
+    const uint8_t *at, *end;
+    const uint8_t *detail;
+    uint32_t detail_size;
+    uint32_t number;
+    /* The block that is being read, and its last number; 0 before the first one. */
+    uint32_t block, last;
+} Cursor;
+
+/* Counts the changes of all lists: a cursor is valid only until the next one. */
+static uint64_t list_changes;
+
+static inline uint8_t *
+write_number(uint8_t *at, uint64_t number)
+{
+    for (; number >= 128; number >>= 7)
+        *at++ = (uint8_t)(number | 128);
+    *at++ = (uint8_t)number;
+    return at;
+}
+
+/* Reads the lowest 64 bits of a number, which ends at `end` at the latest. */
+static inline uint64_t
+read_number(const uint8_t **at, const uint8_t *end)
+{
+    uint64_t number = 0;
+    unsigned shift = 0;
+    while (*at < end) {
+        const uint8_t code = *(*at)++;
+        if (shift < 64) {
+            number |= (uint64_t)(code & 127) << shift;
+            shift += 7;
+        }
+        if (code < 128)
+            break;
+    }
+    return number;
+}
+
+/* Makes room for `wanted` items in an array that grows by half.  This and similar functions return -1 with an error. */
+static int
+make_room(void *array, uint32_t *room, size_t wanted, size_t item_size)
+{
+    const size_t larger = Py_MIN(wanted + wanted / 2, UINT32_MAX);
+    void *items;
+    if (wanted <= *room)
+        return 0;
+    memcpy(&items, array, sizeof items);
+    if (wanted > larger || larger > PY_SSIZE_T_MAX / item_size || !(items = PyMem_Realloc(items, larger * item_size))) {
+        PyErr_NoMemory();
+        return -1;
+    }
+    memcpy(array, &items, sizeof items);
+    *room = (uint32_t)larger;
+    return 0;
+}
+
+/* The tail counts as the last block. */
+static inline Block *
+block_at(PostingList *list, uint32_t place)
+{
+    return place < list->block_count ? &list->blocks[place] : &list->tail;
+}
+
+static inline uint32_t
+last_number(const PostingList *list)
+{
+    return list->tail.size ? list->tail.last : list->block_count ? list->blocks[list->block_count - 1].last : 0;
+}
+
+static void
+clear_list(PostingList *list)
+{
+    while (list->block_count)
+        PyMem_Free(list->blocks[--list->block_count].data);
+    PyMem_Free(list->blocks);
+    PyMem_Free(list->tail.data);
+    memset(list, 0, sizeof *list);
+}
+
+static int
+close_tail(PostingList *list)
+{
+    uint8_t *smaller;
+    if (make_room(&list->blocks, &list->block_room, (size_t)list->block_count + 1, sizeof(Block)) < 0)
+        return -1;
+    if ((smaller = PyMem_Realloc(list->tail.data, list->tail.size)) != NULL)
+        list->tail.data = smaller;
+    list->blocks[list->block_count++] = list->tail;
+    memset(&list->tail, 0, sizeof list->tail);
+    list->tail_room = 0;
+    return 0;
+}
+
+static int
+grow_tail(PostingList *list, size_t wanted)
+{
+    /* A term that has filled a block will probably fill the next one. */
+    const size_t ample = list->block_count ? BLOCK_BYTES : Py_MIN((wanted + wanted / 4 + 15) & ~(size_t)15, BLOCK_BYTES);
+    const size_t room = Py_MAX(wanted, ample);
+    uint8_t *data = room <= UINT32_MAX ? PyMem_Realloc(list->tail.data, room) : NULL;
+    if (data == NULL) {
+        PyErr_NoMemory();
+        return -1;
+    }
+    list->tail.data = data;
+    list->tail_room = (uint32_t)room;
+    return 0;
+}
+
+/* Writes what precedes the details of a posting; returns its size. */
+static inline size_t
+write_head(uint8_t *head, uint32_t difference, int kind, size_t size)
+{
+    uint8_t *end = write_number(head, (uint64_t)difference << 2 | (uint64_t)kind);
+    return (size_t)((kind == ANY_SIZE ? write_number(end, size) : end) - head);
+}
+
+static int
+append_posting(PostingList *list, uint32_t number, const uint8_t *detail, size_t size)
+{
+    const int is_tag = size == sizeof TAG_DETAIL && memcmp(detail, TAG_DETAIL, sizeof TAG_DETAIL) == 0;
+    const int kind = is_tag ? OF_TAG : size == 3 ? THREE_BYTES : size == 4 ? FOUR_BYTES : ANY_SIZE;
+    const size_t stored = is_tag ? 0 : size;
+    Block *tail = &list->tail;
+    uint8_t head[2 * MAX_NUMBER_BYTES];
+    size_t head_size = write_head(head, number - tail->last, kind, size);
+    if (number <= last_number(list)) {
+        PyErr_SetString(PyExc_ValueError, "the numbers of documents must ascend");
+        return -1;
+    }
+    list_changes++;
+    if (tail->size && tail->size + head_size + stored > BLOCK_BYTES) {
+        if (close_tail(list) < 0)
+            return -1;
+        head_size = write_head(head, number, kind, size);
+    }
+    if (tail->size + head_size + stored > list->tail_room && grow_tail(list, tail->size + head_size + stored) < 0)
+        return -1;
+    memcpy(tail->data + tail->size, head, head_size);
+    memcpy(tail->data + tail->size + head_size, detail, stored);
+    tail->size += (uint32_t)(head_size + stored);
+    tail->last = number;
+    return 0;
+}
+
+/* Puts a cursor before the first posting of a block, which must not be empty. */
+static inline void
+open_block(Cursor *cursor, PostingList *list, uint32_t place)
+{
+    const Block *block = block_at(list, place);
+    cursor->at = block->data;
+    cursor->end = block->data + block->size;
+    cursor->number = 0;
+    cursor->block = place;
+    cursor->last = block->last;
+}
+
+/* Reads the next posting of the cursor's block. */
+static inline void
+read_posting(Cursor *cursor)
+{
+    const uint8_t *at = cursor->at;
+    uint64_t head = *at;
+    if (head < 128)
+        at++;
+    else
+        head = read_number(&at, cursor->end);
+    cursor->number += (uint32_t)(head >> 2);
+    if ((head & 3) == OF_TAG) {
+        cursor->detail = TAG_DETAIL;
+        cursor->detail_size = sizeof TAG_DETAIL;
+        cursor->at = at;
+        return;
+    }
+    cursor->detail_size = (uint32_t)((head & 3) == ANY_SIZE ? read_number(&at, cursor->end) : (head & 3) + 2);
+    cursor->detail = at;
+    cursor->at = at + cursor->detail_size;
+}
+
+/* The first block from `low` on that reaches `target`, which must be at most the last number of the list. */
+static uint32_t
+block_reaching(const PostingList *list, uint32_t low, uint32_t target)
+{
+    uint32_t high = list->block_count;
+    if (low < high && list->blocks[low].last >= target)
+        return low;
+    while (low < high) {
+        const uint32_t middle = low + (high - low) / 2;
+        if (list->blocks[middle].last < target)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
+/* Moves to the first posting from `target` on, which is at least 1; returns whether there is one.  Adds the bytes that
+ * it has read to `work`.
+ */
+static inline int
+seek_posting(Cursor *cursor, PostingList *list, uint32_t target, int64_t *work)
+{
+    const uint8_t *start;
+    if (target > cursor->last) {
+        if (target > last_number(list))
+            return 0;
+        open_block(cursor, list, block_reaching(list, cursor->last ? cursor->block + 1 : 0, target));
+        if (cursor->block < list->block_count)
+            __builtin_prefetch(block_at(list, cursor->block + 1)->data);
+    }
+    for (start = cursor->at; cursor->number < target;)
+        read_posting(cursor);
+    *work += Py_MIN(cursor->at - start, BLOCK_BYTES);
+    return 1;
+}
+
+/* Puts the blocks of `kept` in the place of those from `first` to before `end`, and takes over its memory. */
+static int
+replace_blocks(PostingList *list, uint32_t first, uint32_t end, PostingList *kept)
+{
+    const int has_tail = end > list->block_count;
+    uint32_t place, after;
+    end = Py_MIN(end, list->block_count);
+    after = list->block_count - end;
+    if (!has_tail && kept->tail.size && close_tail(kept) < 0)
+        return -1;
+    if (make_room(&list->blocks, &list->block_room, (size_t)first + kept->block_count + after, sizeof(Block)) < 0)
+        return -1;
+    for (place = first; place < end; place++)
+        PyMem_Free(list->blocks[place].data);
+    if (after)
+        memmove(list->blocks + first + kept->block_count, list->blocks + end, after * sizeof(Block));
+    if (kept->block_count)
+        memcpy(list->blocks + first, kept->blocks, kept->block_count * sizeof(Block));
+    list->block_count = first + kept->block_count + after;
+    kept->block_count = 0;
+    if (has_tail) {
+        PyMem_Free(list->tail.data);
+        list->tail = kept->tail;
+        list->tail_room = kept->tail_room;
+        kept->tail.data = NULL;
+    }
+    list_changes++;
+    return 0;
+}
+
+/* Removes the postings of deleted documents from some blocks, from the number `target` on.  Returns the number at which
+ * to go on, or 0 at the end.
+ */
+static int64_t
+clean_list(PostingList *list, const uint8_t *alive, size_t documents, uint32_t target)
+{
+    PostingList kept = {0};
+    Cursor cursor = {0};
+    uint32_t first, end;
+    size_t deleted = 0;
+    int failed = 0, is_last;
+    if (target > last_number(list))
+        return 0;
+    first = block_reaching(list, 0, target);
+    for (end = first; !failed && end - first < CLEANED_AT_ONCE && cursor.last < last_number(list); end++) {
+        for (open_block(&cursor, list, end); !failed && cursor.at < cursor.end;) {
+            read_posting(&cursor);
+            if (cursor.number < documents && alive[cursor.number])
+                failed = append_posting(&kept, cursor.number, cursor.detail, cursor.detail_size) < 0;
+            else
+                deleted++;
+        }
+    }
+    is_last = cursor.last == last_number(list);
+    failed = failed || (deleted && replace_blocks(list, first, end, &kept) < 0);
+    clear_list(&kept);
+    return failed ? -1 : is_last ? 0 : (int64_t)cursor.last + 1;
+}
+
+#endif
