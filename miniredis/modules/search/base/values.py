@@ -48,10 +48,10 @@ def text_of(value: object) -> bytes | None:
     """A text, or a number converted to text; None for anything else."""
     if isinstance(value, bytes):
         return value
-    if not isinstance(value, float):
-        return None
-    digits = long_integer(value)
-    return number_text(value) if digits is None else b"%d" % digits
+    digits = long_integer(value)  # first: compiled code makes a plain float of a value that it knows to be a float
+    if digits is not None:
+        return b"%d" % digits
+    return number_text(value) if isinstance(value, float) else None
 
 
 def long_integer(value: object) -> int | None:
