@@ -13,6 +13,7 @@ from miniredis.formats.errors import FormatError
 from miniredis.modules.loading import LoadedModules
 from miniredis.modules.search.ft import scheduler
 from miniredis.modules.search.ft.definitions import definition_commands
+from miniredis.native import native_module
 from miniredis.resp.drawn import PIECE_BYTES, ListedReply
 from miniredis.resp.encoder import encode_reply
 from miniredis.resp.replies import MapReply
@@ -307,14 +308,19 @@ def test_a_query_over_its_timeout_returns_partial_results_or_fails(
     served: tuple[MemoryServer, MemoryClient], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     server, client = served
-    for number in range(1000):
+    is_in_c = native_module("postings") is not None  # where a step takes more matches
+    documents = 30_000 if is_in_c else 1000
+    for number in range(documents):
         call(client, f"HSET d:{number} t hello")
     monkeypatch.setattr(server.engine.time, "monotonic_ns", iter(range(0, 1 << 60, 10_000_000)).__next__)
     call(client, "MULTI")
     call(client, "FT.SEARCH i hello LIMIT 0 0 TIMEOUT 1")
     call(client, "CONFIG SET search-on-timeout fail")
     call(client, "FT.SEARCH i hello LIMIT 0 0 TIMEOUT 1")
-    assert call(client, "EXEC") == b"*3\r\n*1\r\n:512\r\n+OK\r\n-SEARCH_TIMEOUT Timeout limit was reached\r\n"
+    reply = call(client, "EXEC")
+    found = int(reply.split()[2][1:])
+    assert reply == b"*3\r\n*1\r\n:%d\r\n+OK\r\n-SEARCH_TIMEOUT Timeout limit was reached\r\n" % found
+    assert 512 <= found < documents if is_in_c else found == 512
 
 
 # -- persistence
