@@ -73,10 +73,12 @@ print(seed - first)
 
 @pytest.mark.timeout(3000)
 def test_no_seed_loses_a_write_of_min_sync_replicas(count: Callable[[str, int], None]) -> None:
-    """As many seeds as fit in the time."""
+    """As many seeds as fit in the time.  This Python runs them, as the simulated clients read replies with hiredis."""
+    asked = [program("python"), "-c", "import sysconfig; print(sysconfig.get_path('platlib'))"]
+    installed = subprocess.run(asked, capture_output=True, text=True, check=True).stdout.strip()
     done = subprocess.run(
         [sys.executable, "-P", "-c", SYNCHRONOUS_CODE, str(FIRST), str(SYNCHRONOUS_CPU_S)],
-        env=os.environ | {"PYTHONPATH": os.pathsep.join([str(ROOT / "tests"), *sys.path])},
+        env=os.environ | {"PYTHONPATH": os.pathsep.join([str(ROOT / "tests"), installed])},
         capture_output=True,
         text=True,
     )
