@@ -20,7 +20,7 @@ DOCUMENT_BYTES: Final = 64 if _IS_COMPILED else 130
 KEY_BYTES: Final = 75
 PAYLOAD_BYTES: Final = 110
 #: A term without its text, which is stored twice: its empty posting list, and its places in lexicon and vocabulary.
-TERM_BYTES: Final = 190 if _IS_COMPILED else 700
+TERM_BYTES: Final = 190 if _IS_COMPILED else 620
 #: A document number, its details, and the term's ID in the document.
 POSTING_BYTES: Final = 7 if _IS_COMPILED else 14
 #: A byte string without its content.

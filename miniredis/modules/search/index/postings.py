@@ -47,6 +47,8 @@ class Postings(Protocol):
 class Block:
     """Some postings of `PostingsInPython`."""
 
+    __slots__ = ("details", "ends", "numbers")
+
     def __init__(self) -> None:
         self.numbers = array("I")
         self.ends = array("I")
@@ -72,6 +74,8 @@ def _last_of(block: Block) -> Any:
 
 class PostingsInPython:
     """`Postings` in blocks of arrays; no block is empty."""
+
+    __slots__ = ("blocks", "field", "id", "living", "term")
 
     def __init__(self, field: int, term: bytes, id_: int) -> None:
         self.field = field
