@@ -617,6 +617,14 @@ DIFFERENCES: tuple[Difference, ...] = (
     ),
     Difference(
         SEARCH,
+        rb"FT\.SEARCH i @t:\{GR..N\} NOCONTENT",
+        rb"\*1\r\n:0\r\n",
+        rb"\*2\r\n:1\r\n.*",
+        "Tags are compared without regard to the case of any letter; RediSearch 2.10 folds only ASCII.",
+        ("FT.CREATE i SCHEMA t TAG", "HSET a t grün", "FT.SEARCH i @t:{GRÜN} NOCONTENT"),
+    ),
+    Difference(
+        SEARCH,
         rb"FT\.SEARCH arrays \* NOCONTENT",
         rb"\*1\r\n:0\r\n",
         rb"\*2\r\n:1\r\n.*",

@@ -28,7 +28,11 @@ IDS = ["9007199254740992", "4611686018427387904", "1234567890123456768", "42", "
 WORDS = ["king", "King", "Queen", "rook pawn", "café", "Émile", "Straße", "Москва", "東京", "007", "19.90", "1e3", ""]
 WORDS += ["2023-11-14", " padded ", "it's", "a_b", "true"]
 LABELS = ["red", "Red", "red,green", "red, blue", "dark green", "grün", "007", "a;b", "", "red,", ",", " ", "x-1"]
-LABELS += ["9007199254740993"]
+LABELS += ["9007199254740993", "a@b.org", "c++", "a\\b", "tab\there", "1.50"]
+#: Values that may not fit their field: texts of a hash, and JSON.
+ODD_TEXTS = ["", " ", " 5,", "5 x", "1,5", "n/a", "nan", "0x10", "1_000", "13.4;52.5", "200,10", "1,2,3"]
+ODD_TEXTS += ["13.4 ,52.5", "13.4,52.5 ", "13.4,", ",", "-", "1e", "Infinity"]
+ODD_JSON = ['"19.90"', '""', "7", "true", "{}", '{"a":1}', "[[1]]", '[1,"a"]', "[{}]"]
 PLACES = ["13.4,52.5", "13.40, 52.52", "9.99 53.55", "-0.1276,51.5072", "0,0", "139.6917,35.6895"]
 
 
@@ -73,7 +77,7 @@ class Documents:
     def __init__(self, random: Random, *, on_json: bool) -> None:
         self.random = random
         self.on_json = on_json
-        self.keys = [f"d:{number}" for number in range(random.randint(2, 9))]
+        self.keys = [f"d:{number}" for number in range(random.randint(2, 9) if random.random() < 0.95 else 150)]
         #: The share of the values that are missing or null.
         self.gaps = random.choice([0.0, 0.0, 0.2])
         self.attributes = [
@@ -175,6 +179,11 @@ class Documents:
         key = self.random.choice(self.keys)
         attribute = self.random.choice(self.attributes)
         kind = self.random.randrange(4 if self.gaps else 2)
+        if self.gaps and self.chance(0.25) and attribute in self.indexed:
+            if not self.on_json and attribute.kind is not Kind.TEXT:
+                return encoded(["HSET", key, attribute.member, self.random.choice(ODD_TEXTS)])
+            if self.on_json and attribute.shape == "plain":
+                return encoded(["JSON.SET", key, f"$.{attribute.member}", self.random.choice(ODD_JSON)])
         if kind == 0:
             return self.document(key)
         if self.on_json:

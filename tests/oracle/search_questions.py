@@ -28,10 +28,12 @@ class Property:
     has_order: bool = True
     #: Every row has a value that is not null.
     is_full: bool = False
+    #: APPLY has made it.  If that gave null, RediSearch counts it as a distinct value.
+    is_computed: bool = False
 
 
 def escaped(text: str) -> str:
-    return re.sub(r"([ -/:-@\[-^`{-~])", r"\\\1", text)
+    return re.sub(r"([\t -/:-@\[-^`{-~])", r"\\\1", text)
 
 
 class Question:
@@ -53,12 +55,14 @@ class Question:
         self.groups: list[str] = []
         self.is_sorted = False
         self.words: list[str] = []
+        self.parameters: list[str] = []
 
     def command(self) -> list[bytes]:
         if self.chance(0.35):
             self._search()
         else:
             self._aggregation()
+        self.words += ["PARAMS", str(len(self.parameters)), *self.parameters] if self.parameters else []
         return encoded([*self.words, *(["FORMAT", "EXPAND"] if self.expands else []), "DIALECT", str(self.dialect)])
 
     def _loaded(self, attribute: Attribute, name: str, *, is_read: bool = False) -> Property:
@@ -89,9 +93,7 @@ class Question:
         if self.dialect > 1 and "INDEXMISSING" in attribute.options and self.chance(0.3):
             return f"ismissing(@{name})"
         if attribute.type == "NUMERIC":
-            low, high = sorted([float(value), float(self.choice(attribute.pool))])
-            forms = ["[{0} {0}]", "[{0} {1}]", "[({0} +inf]", "[-inf ({1}]"]
-            return f"@{name}:" + self.choice(forms).format(repr(low), repr(high)).replace("e+", "e")
+            return f"@{name}{self._range(value, self.choice(attribute.pool))}"
         if attribute.type == "GEO":
             return f"@{name}:[{value.replace(',', ' ')} {self.choice([1, 300])} km]"
         if self.dialect > 1 and "INDEXEMPTY" in attribute.options and self.chance(0.4):
@@ -99,7 +101,25 @@ class Question:
         if attribute.type == "TEXT":
             return f"@{name}:{self.choice(re.findall('[^ -/:-@]{2,}', value) or ['king'])}"
         tag = self.choice([value, value.strip(), *value.split(",")]) or "red"
-        return f"@{name}:{{{escaped(tag)}}}"
+        tag = tag.upper() if tag.isascii() and self.chance(0.3) else tag  # RediSearch 2.10 folds only ASCII tags
+        if self.dialect > 1 and "\\" not in tag and self.chance(0.2):
+            return f'@{name}:{{"{tag}"}}'
+        return f"@{name}:{{{self._literal(tag, escaped(tag))}}}"
+
+    def _range(self, one: str, other: str) -> str:
+        low, high = [repr(each).replace("e+", "e") for each in sorted([float(one), float(other)])]
+        if self.dialect > 1 and "inf" not in low + high and self.chance(0.4):  # RediSearch finds nothing `>=inf`
+            return self.choice([f":[{low}]", f"=={low}", f"!={low}", f">={high}", f"<{high}"])
+        if "inf" not in low + high:
+            low, high = self._literal(low, low), self._literal(high, high)
+        return self.choice([f":[{low} {low}]", f":[{low} {high}]", f":[({low} +inf]", f":[-inf ({high}]"])
+
+    def _literal(self, value: str, written: str) -> str:
+        """A value in a query, or a parameter for it."""
+        if self.dialect == 1 or self.chance(0.7):
+            return written
+        self.parameters += [f"p{len(self.parameters)}", value]
+        return "$" + self.parameters[-2]
 
     def _fields(self, at: str) -> list[str]:
         """The arguments of RETURN or LOAD: by name or path, and with other names."""
@@ -161,7 +181,7 @@ class Question:
             [
                 f"({number} {self.choice('+-*^')} {other})",
                 f"({number} / {self.choice(['1000', '3', '-0.5'])})",
-                f"(floor({self._time()}) % {self.choice(['1000', '7'])})",
+                f"(floor({self._without_null(self._time())}) % {self.choice(['1000', '7'])})",
                 f"{self.choice(NUMBER_FUNCTIONS)}({number})",
                 f"{self.choice(TIME_FUNCTIONS)}({self._time()})",
                 # RediSearch takes 2100 for a leap year.
@@ -174,6 +194,11 @@ class Question:
                 f"({self._condition(depth - 1)})",
             ]
         )
+
+    def _without_null(self, number: str) -> str:
+        """A number in place of a property that may be null: RediSearch converts nulls by where they come from."""
+        known = self.known.get(number[1:])
+        return number if known is None or known.is_full else f"({number} + 0)"
 
     def _only_text(self, depth: int) -> str:
         """A text that every function of RediSearch accepts."""
@@ -188,9 +213,9 @@ class Question:
         return self.choice(
             [
                 f"{self.choice(['upper', 'lower'])}({text})",
-                f"format('%s: %s', {self._only_text(depth - 1)}, {number})",
+                f"format('%s: %s', {self._only_text(depth - 1)}, {self._without_null(number)})",
                 f"substr({text}, {self.random.randint(-3, 3)}, {self.random.randint(-2, 4)})",
-                f"to_str({self.choice([self._number(0), self._text(0)])})",
+                f"to_str({self._number(0)} + 0)",  # of a loaded text, RediSearch returns memory that it has freed
                 f"timefmt({self._time()})",
                 f"timefmt({self._time()}, '{self.choice(TIME_FORMATS)}')",
             ]
@@ -250,12 +275,12 @@ class Question:
         if copied is not None and copied.is_first:
             return  # RediSearch shows the copy in another form than the property
         self._guard(expression)
-        made = Property(f"r{len(self.words)}", kind, has_order=expression.startswith(ORDERED))
+        made = Property(f"r{len(self.words)}", kind, has_order=expression.startswith(ORDERED), is_computed=True)
         if copied is not None:
-            made = replace(copied, name=made.name, has_order=False)
+            made = replace(copied, name=made.name, has_order=False, is_computed=True)
             self.changed |= {made.name} if copied.name in self.changed else set()
-        elif self.chance(0.1) and "*" not in self.words[3:] and "to_str" not in expression:
-            # RediSearch loses a value that is overwritten after LOAD *, or by its own text.
+        elif self.chance(0.1) and "*" not in self.words[3:]:
+            # RediSearch loses a value that is overwritten after LOAD *.
             made.name = self.choice([name for name in self.known if name not in self.groups] or [made.name])
             made.name = f"r{len(self.words)}" if made.name.startswith("at") else made.name
         self.words += ["APPLY", expression, "AS", made.name]
@@ -283,6 +308,8 @@ class Question:
         self.known |= keys
 
     def _group(self) -> None:
+        if not self._properties():
+            return
         keys = {each.name: each for each in self.random.choices(self._properties(), k=self.choice([0, 1, 1, 1, 2]))}
         self.groups = list(keys)
         self.words += ["GROUPBY", str(len(keys)), *["@" + name for name in keys]]
@@ -303,14 +330,14 @@ class Question:
         count, values = Property("", Kind.NUMBER, is_full=True), Property("", Kind.LIST, has_order=False)
         choices = [
             (["COUNT"], count),
-            (["STDDEV", name], replace(count, has_order=False)),
+            (["STDDEV", name], Property("", Kind.NUMBER, has_order=False)),  # may be NaN
             (["FIRST_VALUE", name], source),
         ]
-        if source.is_full or not source.is_first:  # RediSearch counts a null at the start of an array
+        if source.is_full or not (source.is_first or source.is_computed):  # RediSearch counts a null in an array
             choices.append(([self.choice(["COUNT_DISTINCT", "COUNT_DISTINCTISH"]), name], count))
         # In lists, RediSearch shows several values as JSON in every dialect and format.
         if source.has_order and not (source.is_first and (self.dialect < 3 or self.expands)):
-            choices += [(["TOLIST", name], values), (["RANDOM_SAMPLE", name, "100"], values)]
+            choices += [(["TOLIST", name], values), (["RANDOM_SAMPLE", name, "1000"], values)]
         # Redis 8 has changed what the others do without a value.
         full = [each for each in self._properties() if each.is_full]
         if numbers := ["@" + each.name for each in full if each.kind is Kind.NUMBER]:

@@ -5,7 +5,9 @@ The same questions are asked again after updates and after DEBUG RELOAD.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
+from functools import partial
 from random import Random
 
 import pytest
@@ -32,11 +34,16 @@ def in_dialect_3(command: list[bytes]) -> list[bytes]:
     return [*command[:-1], b"3"] if command[-2:] == [b"DIALECT", b"4"] else command
 
 
+def doubles_by_value(reply: bytes) -> bytes:
+    """A double has several shortest forms."""
+    return re.sub(rb"\n,(-?\d+\.\d+(?:e[-+]\d+)?)\r", lambda found: b"\n,%r\r" % float(found[1]), reply)
+
+
 def reload_ours(peer: Peer) -> None:
     """Load our data again, and have the real module index the keys in the same order, which decides ties."""
     client = peer.ours.connect()
     assert client(b"DEBUG", b"RELOAD") == b"+OK\r\n"
-    reply = parse(client(b"FT.SEARCH", b"i", b"*", b"NOCONTENT", b"SCORER", b"DOCSCORE"))
+    reply = parse(client(b"FT.SEARCH", b"i", b"*", b"NOCONTENT", b"SCORER", b"DOCSCORE", b"LIMIT", b"0", b"999"))
     client.close()
     assert isinstance(reply, list)
     for key in reply[1:]:
@@ -49,8 +56,9 @@ def test_stored_values_are_returned_sorted_and_grouped_as_by_redisearch(search_p
     resp = 2 + seed // 2 % 2
     questions = [Question(documents, resp).command() for _ in range(QUESTIONS)]
     writes = [documents.schema(), *[documents.document(key) for key in documents.keys]]
-    search_peer.compare([*writes, *questions], resp=resp, for_theirs=in_dialect_3)
-    updates = [documents.update() for _ in range(UPDATES)]
-    search_peer.compare([*updates, *questions], resp=resp, flush=False, for_theirs=in_dialect_3)
+    normalise = {b"FT.AGGREGATE": doubles_by_value}
+    compare = partial(search_peer.compare, resp=resp, normalise=normalise, for_theirs=in_dialect_3)
+    compare([*writes, *questions])
+    compare([*[documents.update() for _ in range(UPDATES)], *questions], flush=False)
     reload_ours(search_peer)
-    search_peer.compare(questions, resp=resp, flush=False, for_theirs=in_dialect_3)
+    compare(questions, flush=False)
