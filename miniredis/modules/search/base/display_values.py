@@ -37,7 +37,9 @@ class LongInteger(DisplayNumber):
         return None if found is None else int(found[1])
 
     def __eq__(self, other: object) -> bool:
-        return isinstance(other, LongInteger) and float.__eq__(self, other) and self.digits == other.digits
+        if not isinstance(other, float) or not float.__eq__(self, other):
+            return False
+        return (self.digits or float(self)) == (getattr(other, "digits", None) or float(other))
 
     def __ne__(self, other: object) -> bool:
         return not self == other

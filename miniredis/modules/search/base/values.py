@@ -75,9 +75,12 @@ def parsed_number(text: bytes) -> float | None:
 
 
 def parsed_position(text: bytes) -> tuple[float, float] | None:
-    """Parse `longitude,latitude` or `longitude latitude`, with any blanks before the latitude; None if that fails."""
-    first, _, second = text.partition(b"," if b"," in text else b" ")
-    if not first or not second or first[:1].isspace():
+    """Parse `longitude,latitude` or `longitude latitude`, with any blanks before the latitude; None if that fails.
+
+    As in RediSearch an empty part is 0, so that a document with half a position is still indexed.
+    """
+    first, separator, second = text.partition(b"," if b"," in text else b" ")
+    if not separator or first[:1].isspace():
         return None
     longitude, latitude = parsed_number(first), parsed_number(second)
     return None if longitude is None or latitude is None else (longitude, latitude)

@@ -27,8 +27,10 @@ _LONGER: Final = {
     b"x": b"%m/%d/%y",
     b"X": b"%H:%M:%S",
 }
+#: The highest value and the digits of the week and the years of ISO 8601.
+_ISO_NUMBERS: Final = {b"V": (53, 2), b"G": (9999, 4), b"g": (99, 2)}
 #: A conversion with glibc's flags and width, as in `%-d`; the modifiers E and O mean nothing in the C locale.
-_letters: Final = re.compile(rb"%([-_0^]*)(\d{0,3})[EO]?(.)", re.DOTALL)
+_letters: Final = re.compile(rb"%([-_0^#]*)(\d{0,3})[EO]?(.)", re.DOTALL)
 
 
 class Date:
@@ -123,10 +125,10 @@ def _letter(date: Date, letter: bytes) -> bytes | None:
 
 
 def _padded(text: bytes, flags: bytes, width: int) -> bytes:
-    """Apply flags: `-` removes the padding of a number, `_` and `0` choose it, and `^` gives upper case."""
-    padding = flags.replace(b"^", b"")[-1:]
+    """Apply flags: `-` removes the padding of a number, and `_` and `0` choose it."""
+    padding = flags.translate(None, b"^#")[-1:]
     if not text.lstrip().isdigit():
-        return (text.upper() if b"^" in flags else text).rjust(width, b"0" if padding == b"0" else b" ")
+        return text.rjust(width, b"0" if padding == b"0" else b" ")
     digits = b"%d" % int(text)
     if padding == b"-":
         return digits.rjust(width)
@@ -140,6 +142,10 @@ def _converted(date: Date, match: re.Match[bytes]) -> bytes:
     text = _letter(date, letter) if longer is None else _letters.sub(partial(_converted, date), longer)
     if text is None:
         return match.group()
+    if letter == b"P" or (b"#" in flags and letter in b"pZ"):
+        text = text.lower()
+    elif b"^" in flags or (b"#" in flags and letter in b"aAbBh"):
+        text = text.upper()
     return _padded(text, flags, int(width or 0)) if flags or width else text
 
 
@@ -163,7 +169,13 @@ class _Reader:
         self.hour: int = 0
         self.minute: int = 0
         self.second: int = 0
+        self.has_twelve_hours = False
         self.is_afternoon = False
+        self.century: int | None = None
+        self.year_of_century: int | None = None
+        self.weekday: int | None = None
+        #: The week of the year, and the weekday with which weeks begin.
+        self.week: tuple[int, int] | None = None
         self.seconds: int | None = None
 
     def skip_blanks(self) -> None:
@@ -205,16 +217,18 @@ class _Reader:
         if letter == b"Y":
             self.year = self.number(0, 9999, 4)
         elif letter == b"y":
-            year = self.number(0, 99, 2)
+            self.year_of_century = year = self.number(0, 99, 2)
             self.year = year + (2000 if year < 69 else 1900)
+        elif letter == b"C":
+            self.century = self.number(0, 99, 2)
         elif letter == b"m":
             self.month = self.number(1, 12, 2)
         elif letter in b"de":
             self.day = self.number(1, 31, 2)
         elif letter in b"Hk":
-            self.hour = self.number(0, 23, 2)
+            self.hour, self.has_twelve_hours = self.number(0, 23, 2), False
         elif letter in b"Il":
-            self.hour = self.number(1, 12, 2) % 12
+            self.hour, self.has_twelve_hours = self.number(1, 12, 2) % 12, True
         elif letter == b"M":
             self.minute = self.number(0, 59, 2)
         elif letter == b"S":
@@ -225,8 +239,6 @@ class _Reader:
             self.is_afternoon = self.name([b"AM", b"PM"]) == 1
         elif letter in b"bBh":
             self.month = self.name(MONTHS) + 1
-        elif letter in b"aA":
-            self.name(WEEKDAYS)
         elif letter == b"s":
             self.seconds = self.number(0, 1 << 53, 16)
         elif letter == b"z":
@@ -235,7 +247,25 @@ class _Reader:
             self.skip_blanks()
         elif letter == b"%":
             self.literal(b"%")
-        elif letter != b"Z":
+        elif letter == b"Z":
+            self.skip_blanks()
+            self.at += len(self.text[self.at :].split(maxsplit=1)[0]) if self.at < len(self.text) else 0
+        else:
+            self._read_week(letter)
+
+    def _read_week(self, letter: bytes) -> None:
+        """Read a week or a weekday.  As in glibc, the weeks and years of ISO 8601 are skipped."""
+        if letter in (b"a", b"A"):
+            self.weekday = self.name(WEEKDAYS)
+        elif letter == b"u":
+            self.weekday = self.number(1, 7, 1) % 7
+        elif letter == b"w":
+            self.weekday = self.number(0, 6, 1)
+        elif letter in (b"U", b"W"):
+            self.week = (self.number(0, 53, 2), int(letter == b"W"))
+        elif letter in _ISO_NUMBERS:
+            self.number(0, *_ISO_NUMBERS[letter])
+        else:
             raise ValueError
 
     def literal(self, sign: bytes) -> None:
@@ -249,8 +279,17 @@ class _Reader:
     def total(self) -> int:
         if self.seconds is not None:
             return self.seconds
-        hour = self.hour + 12 if self.is_afternoon else self.hour
-        return days_before(self.year, self.month, self.day) * DAY + hour * HOUR + self.minute * MINUTE + self.second
+        hour = self.hour + 12 if self.is_afternoon and self.has_twelve_hours else self.hour
+        return self._days() * DAY + hour * HOUR + self.minute * MINUTE + self.second
+
+    def _days(self) -> int:
+        year = self.year if self.century is None else self.century * 100 + (self.year_of_century or 0)
+        if self.day or self.week is None or self.weekday is None:
+            return days_before(year, self.month, self.day)
+        week, first_weekday = self.week
+        new_year = days_before(year, 1, 1)
+        first_week = new_year + (first_weekday - Date(new_year * DAY).weekday) % 7
+        return first_week + 7 * (week - 1) + (self.weekday - first_weekday) % 7
 
 
 def parse_time(text: bytes, form: bytes) -> int | None:

@@ -14,7 +14,7 @@ from miniredis.keyspace.key_prefixes import KeyPrefixes
 from miniredis.modules.search.base.errors import index_not_found
 from miniredis.modules.search.base.long_work import Steps, advance
 from miniredis.modules.search.base.schema import Definition, FieldType
-from miniredis.modules.search.base.values import parsed_number
+from miniredis.modules.search.base.values import NULL, parsed_number
 from miniredis.modules.search.expr.document_filter import DocumentFilter
 from miniredis.modules.search.ft.deadlines import Deadlines
 from miniredis.modules.search.ft.key_scan import KeyScan
@@ -365,11 +365,13 @@ def _passes_filter(condition: DocumentFilter, definition: Definition, source: So
     values: list[object] = []
     for name in condition.names:
         field = definition.field(name)
-        text = source.text(name if field is None else field.path)
-        number = (
-            parsed_number(text) if text is not None and field is not None and field.kind is FieldType.NUMERIC else None
-        )
-        values.append(key if name == b"__key" else text if number is None else number)
+        path = name if field is None else field.path
+        text = key if name == b"__key" else source.text(path)
+        if text is None:
+            values.append(NULL if source.is_null(path) else None)
+            continue
+        number = parsed_number(text) if field is not None and field.kind is FieldType.NUMERIC else None
+        values.append(text if number is None else number)
     return condition.takes(values)
 
 

@@ -38,6 +38,10 @@ class Source:
         """The text of a field that holds the document's score, language or payload."""
         return self._hash.get(name)
 
+    def is_null(self, name: bytes) -> bool:
+        """Whether a field is null, as only those of JSON can be."""
+        return False
+
     def values(self, definition: Definition) -> list[Value]:
         """The value of each field of an index.  Raises `CannotIndex`."""
         get = self._hash.get
@@ -98,11 +102,22 @@ class JsonSource(Source):
         return found
 
     def text(self, name: bytes) -> bytes | None:
-        try:
-            found = self._find(name)
-        except ReplyError:
-            return None  # the name of the score, language or payload, or one in a filter, need not be a valid path
+        found = self._first_to_index(name)
         return None if not found or found[0] is None else _plain(found[0])
+
+    def is_null(self, name: bytes) -> bool:
+        return self._first_to_index(name) == [None]
+
+    def _first_to_index(self, name: bytes) -> list[Json]:
+        """The first value of a score, language, payload or filter.  An error must not reach the write."""
+        try:
+            return self._find(name)[:1]
+        except ReplyError:
+            return []
+
+    def _find_if_valid(self, name: bytes) -> list[Json]:
+        """The values at a name that need not be a valid path; like RediSearch, finds none if it is not."""
+        return self._find(name) if path_of(name).is_valid() else []
 
     def values(self, definition: Definition) -> list[Value]:
         values: list[Value] = []
@@ -121,7 +136,7 @@ class JsonSource(Source):
         return [b"$", text if text[0] == ord("{") else _plain(self._document.root)]
 
     def shown(self, field: Field | None, path: bytes) -> bytes | Null | None:
-        found = self._find(path)
+        found = self._find_if_valid(path)
         if not found:
             return None
         first = found[0]
@@ -132,7 +147,7 @@ class JsonSource(Source):
         return None if first is None else _tag(first) if isinstance(first, bool) else _exact(first)
 
     def computed(self, field: Field | None, path: bytes) -> object:
-        found = self._find(path)
+        found = self._find_if_valid(path)
         if not found:
             return None
         first = found[0]

@@ -172,3 +172,37 @@ def test_a_negation_ends_with_its_last_match(client: MemoryClient) -> None:
     for key, tag in zip("abcde", "xyyxx", strict=True):
         call(client, f"HSET {key} t {tag}")
     assert lines(call(client, "FT.AGGREGATE i -@t:{x} LOAD 1 @__key"))[1:] == [b"__key", b"b", b"__key", b"c"]
+
+
+def test_a_null_exists_for_the_filter_of_an_index(client: MemoryClient) -> None:
+    call(client, "FT.CREATE i ON JSON FILTER exists(@a) SCHEMA $.a AS a TAG")
+    call(client, 'JSON.SET null $ {"a":null}')
+    call(client, 'JSON.SET missing $ {"b":1}')
+    assert call(client, "FT.SEARCH i * NOCONTENT") == b"*2\r\n:1\r\n$4\r\nnull\r\n"
+
+
+@pytest.mark.parametrize("query", ["FT.SEARCH j @n:[8,8] RETURN", "FT.AGGREGATE j @n:[8,8] LOAD"])
+def test_a_broken_path_returns_nothing(stored: SearchingCluster, query: str) -> None:
+    assert column(stored, f"{query} 4 $.[ $.name AS x", "x") == [b"kiwi"]
+
+
+@pytest.mark.parametrize(("position", "found_at"), [("13.4,", "13.4,0"), (",", "0,0")])
+def test_an_empty_part_of_a_position_is_zero(client: MemoryClient, position: str, found_at: str) -> None:
+    call(client, "FT.CREATE i SCHEMA p GEO")
+    call(client, f"HSET d p {position}")
+    assert call(client, f"FT.SEARCH i @p:[{found_at},1,km] NOCONTENT") == b"*2\r\n:1\r\n$1\r\nd\r\n"
+
+
+def test_a_large_number_alone_and_first_in_an_array_is_one_group(client: MemoryClient) -> None:
+    call(client, "FT.CREATE i ON JSON SCHEMA $.n[*] AS n NUMERIC SORTABLE")
+    call(client, 'JSON.SET one $ {"n":[1e21]}')
+    call(client, 'JSON.SET two $ {"n":[1e21,5]}')
+    assert call(client, "FT.AGGREGATE i * GROUPBY 1 @n DIALECT 3").startswith(b"*2\r\n:1\r\n")
+
+
+def test_hashes_show_their_fields_in_the_order_of_first_occurrence(client: MemoryClient) -> None:
+    call(client, "FT.CREATE i SCHEMA a TAG")
+    for fields in ("1 a x b y", "2 a x c z b y", "3 c z a x"):
+        call(client, f"HSET {fields}")
+    names = [line for line in call(client, "FT.SEARCH i *").split() if line in (b"a", b"b", b"c")]
+    assert b"".join(names) == b"ab" + b"abc" + b"ac"
