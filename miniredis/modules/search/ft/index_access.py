@@ -12,7 +12,6 @@ from miniredis.commands.context import Context
 from miniredis.commands.key_specs import READ
 from miniredis.dispatch.contexts import engine_of, session_of
 from miniredis.dispatch.gates import GATE_ACL
-from miniredis.modules.api import server_of
 from miniredis.modules.search.base.errors import index_not_found
 from miniredis.modules.search.base.schema import Definition
 from miniredis.modules.search.ft.catalog import Catalog
@@ -24,9 +23,7 @@ NOT_PERMITTED: Final = b"NOPERM User does not have the required permissions to q
 
 def catalog_of(ctx: Context) -> Catalog:
     """The catalog of all indexes of the server."""
-    catalog = server_of(ctx, "search").state
-    assert isinstance(catalog, Catalog)
-    return catalog
+    return engine_of(ctx).parts.get(Catalog)
 
 
 def demand_access(ctx: Context, argv: list[bytes], definition: Definition, access: int = READ) -> None:

@@ -44,12 +44,12 @@ def explained_reply(explanation: object) -> object:
 
 def value_reply(value: object) -> object:
     """Convert a value for a reply; numbers become texts."""
+    if type(value) is bytes:  # first: `isinstance` takes long for classes that are not compiled
+        return value
+    if type(value) is float:
+        return number_text(value)
     if isinstance(value, (DisplayText, DisplayNumber, Null)):
         return value.display
-    if isinstance(value, bytes):
-        return value
-    if isinstance(value, float):
-        return number_text(value)
     if isinstance(value, list):
         return [value_reply(each) for each in value]
     if isinstance(value, Record):

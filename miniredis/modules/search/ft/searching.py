@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from itertools import islice
-from typing import Final
+from typing import Final, cast
 
 from mypy_extensions import mypyc_attr
 
@@ -76,9 +76,8 @@ class Search(SlicedQuery):
         self._total = 0
         self._warnings: list[object] = []
         self._reply = SearchReply(request, resp)
-        self._names: dict[bytes, None] = {}
-        #: The field names of the last document that had all of its fields in this order.
-        self._last_names: list[object] = []
+        #: The names of the shown fields, in the order in which they first occurred, each with its place in that order.
+        self._names: dict[bytes, int] = {}
         #: For HIGHLIGHT and SUMMARIZE: the terms that each document matched, by document number.
         self._terms: dict[int, dict[bytes, float]] = {}
         self._is_bare = request.is_bare()
@@ -93,7 +92,7 @@ class Search(SlicedQuery):
             if entry.definition.field(name) is not None:
                 raise search_error(Code.INDEX_EXISTS, b"Property `" + name + b"` already exists in schema")
             if request.returned is None and request.highlight is None:
-                self._names[name] = None  # distances come first, also if the first document lacks one
+                self._place_of(name)  # distances come first, also if the first document lacks one
         if request.highlight is not None and not request.no_content:
             returned = request.returned
             names = None if returned is None else [each.path for each in returned]
@@ -282,7 +281,8 @@ class Search(SlicedQuery):
         fields: dict[bytes, bytes] = {}
         nulls: set[bytes] = set()
         if request.highlight is not None and not self._names:
-            self._names.update(dict.fromkeys(request.highlight.names()))
+            for name in request.highlight.names():
+                self._place_of(name)
         if returned is None:
             for name, distance in hit.distances:
                 fields[name] = number_text(distance)
@@ -293,7 +293,8 @@ class Search(SlicedQuery):
         else:
             distances = dict(hit.distances)
             if len(self._names) < len(returned):
-                self._names.update(dict.fromkeys([each.name for each in sorted(returned, key=self._rank_of_shown)]))
+                for each in sorted(returned, key=self._rank_of_shown):
+                    self._place_of(each.name)
             for each in returned:
                 found = hit.document.key if each.path == KEY else self._returned_text(each, distances, source)
                 if isinstance(found, bytes):
@@ -305,7 +306,10 @@ class Search(SlicedQuery):
             stemmer = stemmer_for(request.language or self._definition.language)
             request.highlight.apply(fields, self._definition, self._stopwords, stemmer, index_terms)
         # Fields are in the order in which they first occurred, in this document or an earlier one.
-        self._names.update(dict.fromkeys([*nulls, *fields]))
+        for name in nulls:
+            self._place_of(name)
+        for name in fields:
+            self._place_of(name)
         flat: list[object] = []
         for name in self._names:
             if name in fields or name in nulls:
@@ -331,16 +335,23 @@ class Search(SlicedQuery):
 
     def _shown_whole(self, source: Source) -> list[object]:
         """All fields unchanged, in the order in which they first occurred."""
-        found: list[object] = []
-        found += source.names_and_values()
-        names = found[::2]
-        if names != self._last_names:
-            fields = dict(source.everything())
-            self._names.update(dict.fromkeys(fields))
-            if names != [name for name in self._names if name in fields]:
-                return [part for name in self._names if name in fields for part in (name, fields[name])]
-            self._last_names = names
-        return found
+        found = source.names_and_values()
+        last = -1
+        for at in range(0, len(found), 2):
+            place = self._place_of(found[at])
+            if place < last:
+                pairs = sorted([(self._place_of(name), name, text) for name, text in source.everything()])
+                return [part for pair in pairs for part in pair[1:]]
+            last = place
+        return cast("list[object]", found)
+
+    def _place_of(self, name: bytes) -> int:
+        """The place of a field among all that are shown; a new one comes last."""
+        place = self._names.get(name)
+        if place is None:
+            place = len(self._names)
+            self._names[name] = place
+        return place
 
     def _rank_of_shown(self, each: ReturnField) -> int:
         """The order of returned fields: distances, the sort field, all others."""

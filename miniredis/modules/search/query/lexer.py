@@ -33,9 +33,11 @@ SIGNS: Final = b"|(){}:;-~*%[]"
 
 #: Tokens, and characters between them, that are read in one step.
 CHARACTERS_AT_ONCE: Final = 500
-#: The first characters of comparisons and of numbers.
-_COMPARING: Final = b"!=<> \t\n\r\v\f"
-_COUNTING: Final = b"+-0123456789iI"
+# For each byte, whether it can begin a comparison, whether a number, and whether it is a sign that begins nothing else.
+_IN_COMPARISONS: Final = bytes([code in b"!=<> \t\n\r\v\f" for code in range(256)])
+_IN_NUMBERS: Final = bytes([code in b"+-0123456789iI" for code in range(256)])
+_ONLY_SIGNS: Final = bytes([code in SIGNS and code not in b"*-" for code in range(256)])
+_BLANK: Final = 32
 
 _WORD: Final = rb"(?:[^\x00-\x20!-/:-@\[-^`{-\x7f]|\\[!-/:-@\[-`{-~\s])+"
 _NUMBER: Final = rb"[+-]?(?:inf\b|\d+(?:\.\d+)?(?:[eE][+-]?\d+)?)"
@@ -112,7 +114,12 @@ def _ended(token: Token, end: int) -> Token:
 
 
 def _token_at(query: bytes, at: int, dialect: int) -> Token | None:
+    code = query[at]
+    if code == _BLANK and (at + 1 == len(query) or not _IN_COMPARISONS[query[at + 1]]):
+        return None
     first = query[at : at + 1]
+    if _ONLY_SIGNS[code]:
+        return _ended(Token(TokenKind.SIGN, first, at), at + 1)
     if first == b"@":
         end = word_end(query, at + 1)
         return None if end < 0 else _ended(Token(TokenKind.FIELD, query[at + 1 : end], at), end)
@@ -132,7 +139,7 @@ def _token_at(query: bytes, at: int, dialect: int) -> Token | None:
                     token.text = token.text[1:]
                     token.is_parameter = True
                 return _ended(token, match.end())
-        match = _comparison.match(query, at) if first in _COMPARING else None
+        match = _comparison.match(query, at) if _IN_COMPARISONS[code] and query[at : at + 2] != b"=>" else None
         if match is not None:
             return _ended(Token(TokenKind.COMPARISON, match.group(1), at), match.end())
     elif first == b"+":
@@ -144,12 +151,12 @@ def _token_at(query: bytes, at: int, dialect: int) -> Token | None:
     end = word_end(query, at)
     if end > 0 and query[at:end].isdigit() and query[end : end + 1] != b".":
         return _closed(query, Token(TokenKind.NUMBER, query[at:end], at), end)
-    number = _number.match(query, at) if first in _COUNTING else None
+    number = _number.match(query, at) if _IN_NUMBERS[code] else None
     if number is not None and number.end() >= end:
         return _closed(query, Token(TokenKind.NUMBER, number.group(), at), number.end())
     if end > 0:
         return _closed(query, Token(TokenKind.WORD, query[at:end], at), end)
-    if first in SIGNS or first == b'"':
+    if first in (b"-", b'"'):
         return _ended(Token(TokenKind.SIGN, first, at), at + 1)
     return None
 
@@ -167,6 +174,8 @@ def _closed(query: bytes, token: Token, end: int) -> Token:
 def _starred(query: bytes, at: int, dialect: int) -> Token:
     """`*`, `*suffix` or `*infix*`."""
     start = at + 1
+    if query[start : start + 1] in (b"", b"=", b")"):  # the usual case needs no regular expression
+        return _ended(Token(TokenKind.SIGN, b"*", at), start)
     is_parameter = query[start : start + 1] == b"$"
     quote = query[start : start + 1]
     if dialect >= 2 and quote in (b'"', b"'"):

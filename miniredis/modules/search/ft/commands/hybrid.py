@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from random import Random
 from typing import Final
 
@@ -66,30 +67,33 @@ class FusedRows(RowSource):
         self._request = request
         self._branches = branches
         self._at = 0
+        #: The steps drop all rows after so many.
+        self.wanted = ALL
 
     def rows(self, most: int) -> list[Row]:
-        rows = [self._row(fused) for fused in self.found[self._at : self._at + most]]
+        request, columns = self._request, self.columns
+        hits = self.found[self._at : min(self._at + most, self.wanted)]
+        rows = [self._branches.row(columns, fused.document) for fused in hits]
+        self._fill(rows, KEY, [fused.document.key for fused in hits])
+        if request.text_name:
+            self._fill(rows, request.text_name, [fused.text and fused.text.score for fused in hits])
+        if request.vector_name:
+            self._fill(rows, request.vector_name, [fused.vector and fused.vector.score for fused in hits])
+        self._fill(rows, request.score_name or SCORE, [fused.score for fused in hits])
+        if request.explains_scores:
+            self._fill(rows, EXPLAINED, [Explained(fused.score, explained_fusion(fused, request)) for fused in hits])
         self._at += len(rows)
         self.counted += len(rows)
         self.taken += len(rows)
         return rows
 
-    def _row(self, fused: FusedHit) -> Row:
-        request = self._request
-        columns = self.columns
-        row = self._branches.row(columns, fused.document)
-        text, vector = fused.text, fused.vector
-        for name, value in (
-            (KEY, fused.document.key),
-            (request.text_name, None if text is None else text.score),
-            (request.vector_name, None if vector is None else vector.score),
-            (request.score_name or SCORE, fused.score),
-        ):
-            if value is not None and columns.has(name):
-                row[columns.place(name)] = value
-        if request.explains_scores:
-            row[columns.place(EXPLAINED)] = Explained(fused.score, explained_fusion(fused, request))
-        return row
+    def _fill(self, rows: list[Row], name: bytes, values: Sequence[object]) -> None:
+        """Put a value into each row, if the rows have this column."""
+        if self.columns.has(name):
+            place = self.columns.place(name)
+            for row, value in zip(rows, values, strict=True):
+                if value is not None:
+                    row[place] = value
 
 
 class Hybrid(SlicedQuery):
@@ -110,6 +114,7 @@ class Hybrid(SlicedQuery):
             loaded_by_shards = self._plan.loads()
             self._plan.steps = [step for step in self._plan.steps if step not in loaded_by_shards]
         self._source = FusedRows(self._plan.columns, request, branches)
+        self._source.wanted = self._plan.rows_wanted
         self._pipeline = Pipeline(self._source, self._plan.steps)
         self._aggregation = Aggregation(
             self._pipeline,

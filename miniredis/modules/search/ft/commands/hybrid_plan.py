@@ -17,7 +17,7 @@ from miniredis.modules.search.ft.aggregate_plan import SCORE, Plan
 from miniredis.modules.search.ft.aggregate_request import Clause, GroupClause, LoadClause, OrderClause
 from miniredis.modules.search.ft.catalog import Catalog
 from miniredis.modules.search.ft.commands.hybrid_request import HybridRequest
-from miniredis.modules.search.ft.request import ReturnField
+from miniredis.modules.search.ft.request import ANY, ReturnField
 from miniredis.modules.search.ft.row_loading import KEY, Load
 
 #: The number of results without a LIMIT.
@@ -70,6 +70,8 @@ class HybridPlan:
         #: Whether the rows enter best first; otherwise by document number, which then decides between equal keys.
         self.is_ranked = first.keys is None if isinstance(first, OrderClause) else request.is_sorted
         only_pages = len(others) == 1 and isinstance(first, OrderClause) and first.keys is None
+        #: How many of the merged rows the steps need.
+        self.rows_wanted = first.offset + first.count if isinstance(first, OrderClause) and only_pages else ANY
         request.steps = [*others, *loads] if only_pages else [*loads, *others]
         request.counts_all = not request.has_cursor and not only_pages
 

@@ -414,6 +414,7 @@ def _start(server: ModuleServer) -> None:
     catalog.watch = watch
     catalog.on_stop = watch_new_nodes(catalog)
     server.state = catalog
+    server.engine.parts.add(catalog)
     add_sections(catalog)
     for aux in (SavedIndexes(catalog), SavedDictionaries(catalog)):
         server.engine.keyspace.values.register_aux(aux)
@@ -427,6 +428,7 @@ def _stop(server: ModuleServer) -> None:
     for name in ("ft_index0", "scdtype00"):
         del server.engine.keyspace.values.module_aux[name]
     remove_sections(catalog)
+    server.engine.parts.remove(Catalog)
     catalog.flushed()
 
 

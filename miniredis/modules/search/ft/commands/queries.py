@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from typing import Final
 
+from miniredis.cluster.cluster import Cluster
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandCode, CommandGroup
 from miniredis.config.config import Config
+from miniredis.dispatch.contexts import engine_of
 from miniredis.modules.search.base.errors import Code, search_error
 from miniredis.modules.search.base.schema import FieldType
 from miniredis.modules.search.ft.aggregate_request import parse_aggregation
@@ -50,7 +52,7 @@ SEARCH_SYNTAX: Final = (
     acl="only search read",
 )
 def ft_search(ctx: Context, argv: list[bytes]) -> object:
-    shards = shards_of(ctx, argv)
+    shards = shards_of(ctx, argv) if engine_of(ctx).parts.find(Cluster) else None  # `shards_of` is not compiled
     if shards:
         demand_waiting(ctx, argv)
         return reply_in_slices(catalog_of(ctx).engine, merged_search(ctx, shards, argv), 0, ctx)
