@@ -109,8 +109,8 @@ def test_a_sentinel_promotes_the_replica_and_runs_its_script(run: Run, tmp_path:
     until(lambda: [each.get("master-link-status") for each in watcher.sentinel_slaves("main")] == ["ok"])
     primary.process.kill()
     watcher.sentinel_set("main", "down-after-milliseconds", 2000)
-    until(lambda: second.info()["role"] == "master")
     until(lambda: (tmp_path / "promoted").exists() and str(ports[1]) in (tmp_path / "promoted").read_text())
+    assert replica.client(ports[1]).info()["role"] == "master"  # a promotion disconnects all clients
 
 
 def free_cluster_ports() -> int:
