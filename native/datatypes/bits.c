@@ -123,7 +123,7 @@ combine(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
 {
     PyObject *combined;
     unsigned char *out;
-    Py_ssize_t longest = 0, size, index, at;
+    Py_ssize_t longest = 0, size = 0, index, at;
     long operation;
     if (nargs != 2 || !PyList_CheckExact(args[0]) || PyList_GET_SIZE(args[0]) == 0) {
         PyErr_SetString(PyExc_TypeError, "combine(a list of values, operation)");

@@ -740,8 +740,8 @@ next_entry(const unsigned char *at, const unsigned char *end, const unsigned cha
 static PyObject *
 encode_entries(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
 {
-    const unsigned char *at, *first, *end, *element;
-    Py_ssize_t index, count, left, length, size = 0;
+    const unsigned char *at, *first, *end, *element = NULL;
+    Py_ssize_t index, count, left, length = 0, size = 0;
     PyObject *encoded;
     char *to;
     if (nargs != 3 || !(PyBytes_Check(args[0]) || PyByteArray_Check(args[0]))) {

@@ -14,7 +14,7 @@ from miniredis.native import from_native
 # Large enough for the C loops to be efficient, small enough to fit in the processor's cache.
 _SLICE: Final = 32768
 
-_INVERTED: Final = bytes(255 - byte for byte in range(256))
+_INVERTED: Final = bytes(range(255, -1, -1))
 
 
 class Overflow(Enum):

@@ -152,7 +152,7 @@ def describe(session: Session, state: ServerState) -> bytes:
         ("avg-pipeline-len-cnt", session.reads),
     ]
     return b" ".join(
-        name.encode() + b"=" + (value if isinstance(value, bytes) else str(value).encode()) for name, value in fields
+        [name.encode() + b"=" + (value if isinstance(value, bytes) else str(value).encode()) for name, value in fields]
     )
 
 
