@@ -99,7 +99,7 @@ def is_true(value: object) -> bool:
         return value != 0.0
     if isinstance(value, bytes):
         return len(value) > 0
-    return isinstance(value, list)
+    return isinstance(value, list) and len(value) > 0
 
 
 def _rank(value: object) -> int:

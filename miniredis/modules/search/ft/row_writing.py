@@ -78,7 +78,7 @@ def json_reply(node: object) -> object:
     if isinstance(node, bool):
         return int(node)
     if isinstance(node, float):
-        return int(node) if -MAX_WHOLE < node < MAX_WHOLE and node == int(node) else node * 1.0
+        return int(node) if -MAX_WHOLE <= node < MAX_WHOLE and node == int(node) else node * 1.0
     if isinstance(node, str):
         return node.encode("utf-8", "surrogateescape")
     if isinstance(node, list):

@@ -75,6 +75,7 @@ def shown(value: object) -> object:
         ("parsetime('20 24 3 5 W10','%C %y %m %d W%V')", b"1709596800"),
         ("parsetime('2024-03-05 14:00 PM UTC 5','%F %H:%M %p %Z %S')", b"1709647205"),
         ("timefmt(1700000000,'%#a %#p %#Z %#d %^P')", b"TUE pm gmt 14 pm"),
+        ("!split('')", b"1"),
         ("year(1700000000123456)", b"53872825"),
         ("parsetime('2023-11-14T22:13:20Z','%FT%TZ')", b"1700000000"),
         ("parsetime('2020-13-01','%Y-%m-%d')", None),
