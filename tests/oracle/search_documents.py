@@ -129,7 +129,8 @@ class Documents:
         options += ["INDEXMISSING"] if self.chance(0.5) else []
         if self.chance(0.5):
             options += ["SORTABLE", "UNF"] if attribute.kind is Kind.TEXT and self.chance(0.4) else ["SORTABLE"]
-            options += ["NOINDEX"] if "INDEXMISSING" not in options and self.chance(0.1) else []
+            # RediSearch does not find a document that has no other field.
+            options += ["NOINDEX"] if "INDEXMISSING" not in options and self.chance(0.1) and not self.gaps else []
 
     def schema(self) -> list[bytes]:
         words = ["FT.CREATE", "i", "ON", "JSON" if self.on_json else "HASH", "PREFIX", "1", "d:", "SCHEMA"]
@@ -183,7 +184,10 @@ class Documents:
             if not self.on_json and attribute.kind is not Kind.TEXT:
                 return encoded(["HSET", key, attribute.member, self.random.choice(ODD_TEXTS)])
             if self.on_json and attribute.shape == "plain":
-                return encoded(["JSON.SET", key, f"$.{attribute.member}", self.random.choice(ODD_JSON)])
+                odd = self.random.choice(ODD_JSON)
+                # RediSearch cannot sort the booleans of a TAG field together with texts.
+                if attribute.type != "TAG" or odd not in ("true", '""', '"19.90"'):
+                    return encoded(["JSON.SET", key, f"$.{attribute.member}", odd])
         if kind == 0:
             return self.document(key)
         if self.on_json:

@@ -92,6 +92,8 @@ class Question:
         name, value = attribute.name, self.choice(attribute.pool)
         if self.dialect > 1 and "INDEXMISSING" in attribute.options and self.chance(0.3):
             return f"ismissing(@{name})"
+        if {"inf", "-inf"} & {*attribute.pool}:
+            return f"@{name}:[-inf +inf]"  # with such values, the ranges of RediSearch miss documents
         if attribute.type == "NUMERIC":
             return f"@{name}{self._range(value, self.choice(attribute.pool))}"
         if attribute.type == "GEO":
@@ -108,10 +110,9 @@ class Question:
 
     def _range(self, one: str, other: str) -> str:
         low, high = [repr(each).replace("e+", "e") for each in sorted([float(one), float(other)])]
-        if self.dialect > 1 and "inf" not in low + high and self.chance(0.4):  # RediSearch finds nothing `>=inf`
+        if self.dialect > 1 and self.chance(0.4):
             return self.choice([f":[{low}]", f"=={low}", f"!={low}", f">={high}", f"<{high}"])
-        if "inf" not in low + high:
-            low, high = self._literal(low, low), self._literal(high, high)
+        low, high = self._literal(low, low), self._literal(high, high)
         return self.choice([f":[{low} {low}]", f":[{low} {high}]", f":[({low} +inf]", f":[-inf ({high}]"])
 
     def _literal(self, value: str, written: str) -> str:
@@ -310,7 +311,9 @@ class Question:
     def _group(self) -> None:
         if not self._properties():
             return
-        keys = {each.name: each for each in self.random.choices(self._properties(), k=self.choice([0, 1, 1, 1, 2]))}
+        # RediSearch tells groups apart only by a hash, which is equal for such keys as (0, null) and (null, "").
+        count = self.choice([0, 1, 1, 1, 1 if self.documents.gaps else 2])
+        keys = {each.name: each for each in self.random.choices(self._properties(), k=count)}
         self.groups = list(keys)
         self.words += ["GROUPBY", str(len(keys)), *["@" + name for name in keys]]
         for each in [each for each in keys.values() if each.kind is Kind.LIST]:
