@@ -77,6 +77,16 @@ def test_a_whole_name_is_found_without_a_scan_which_can_be_stopped(browser: Brow
     browser.wait(lambda: texts(browser, ".keylist .name") == ["user:", *(f"1999{digit}" for digit in range(10))])
 
 
+def test_a_page_that_waits_for_the_server_shows_a_bar(browser: Browser) -> None:
+    browser.open()
+    browser.find("#view .card")
+    browser.driver.execute_script(HOLD_SURVEYS.replace('"survey"', '"argv"') + "location.hash = '#/clients'")
+    browser.find("body.busy[data-view=clients]")
+    browser.driver.execute_script("release()")
+    browser.wait_for("Last command")
+    browser.find("body:not(.busy)")
+
+
 def test_a_folder_is_counted_and_deleted_after_a_preview(browser: Browser, client: SocketConnection) -> None:
     for prefix, count in ((b"<i>*", b"3000"), (b"<i>kept", b"5"), (b"b", b"5"), (b"c", b"5")):
         client(b"DEBUG", b"POPULATE", count, prefix)
