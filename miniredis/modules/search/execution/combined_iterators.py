@@ -176,8 +176,8 @@ class HeapUnionIterator(UnionIterator):
             found = child.seek(target)
             if found != child.current:
                 return target
+            budget.left -= 2 if heap[0][0] else 4  # for the child and the heap; its first move also reads a block
             heapq.heapreplace(heap, (found, place))
-            budget.left -= 2  # for the child and the heap
             if budget.left < 0:
                 return target
         self.current = heap[0][0]
