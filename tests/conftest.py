@@ -69,6 +69,14 @@ def pytest_collection() -> Iterator[object]:
         gc.enable()
 
 
+@pytest.fixture(scope="session", autouse=True)
+def _inner_runs_stay_in_our_folder(tmp_path_factory: pytest.TempPathFactory) -> Iterator[None]:
+    """A pytest that a test starts would delete the folders of earlier runs at its exit, which can take minutes."""
+    with pytest.MonkeyPatch.context() as patched:
+        patched.setenv("PYTEST_DEBUG_TEMPROOT", str(tmp_path_factory.getbasetemp()))
+        yield
+
+
 @pytest.fixture(scope="module", autouse=True)
 def _old_objects_are_not_examined() -> None:
     """A full garbage collection would take a second each time with the objects of pytest and of all modules."""

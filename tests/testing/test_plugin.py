@@ -145,6 +145,11 @@ def test_workers_of_xdist_have_separate_servers(run: Run):
     assert "6 passed" in run(PLAIN, *pytest_words("xdist"), "-n", "2")
 
 
+def test_these_runs_leave_the_folders_of_other_runs_alone(run: Run, tmp_path_factory: pytest.TempPathFactory):
+    text = "def test_folder(tmp_path):\n    print(tmp_path)\n"
+    assert Path(run(text, *pytest_words(), "-s").splitlines()[0]).is_relative_to(tmp_path_factory.getbasetemp())
+
+
 def test_the_server_uses_the_reactor_of_pytest_twisted(run: Run):
     assert "5 passed" in run(TWISTED, *pytest_words("pytest_twisted"))
 
