@@ -656,12 +656,13 @@ DIFFERENCES: tuple[Difference, ...] = (
     Difference(
         SEARCH,
         rb"FT\.AGGREGATE i \* GROUPBY 1 @latin",
-        rb".*\r\ncaf\xe9..\r\n",
-        rb".*\r\ncaf\xe9\r\n",
+        rb".*\r\ncaf\xe9\xa9\xaee\r\n",
+        rb".*\r\ncaf\xe9ine\r\n",
         "The sort value of a text that is not UTF-8 keeps its bytes; RediSearch damages them.",
         (
             "FT.CREATE i SCHEMA latin TEXT SORTABLE",
-            "EVAL redis.call('HSET','a','latin','caf\\233') 0",
+            # With such a byte at the end, RediSearch would read beyond the text and reply with what it finds there.
+            "EVAL redis.call('HSET','a','latin','caf\\233ine') 0",
             "FT.AGGREGATE i * GROUPBY 1 @latin",
         ),
     ),

@@ -18,8 +18,8 @@ class Kind(Enum):
     ANY = auto()
 
 
-#: Bytes that are not UTF-8 are surrogates in these texts.
-LATIN_1 = "café".encode("latin-1").decode("utf-8", "surrogateescape")
+#: Bytes that are not UTF-8 are surrogates in these texts.  With one at the end, RediSearch would read beyond a text.
+LATIN_1 = "caféine".encode("latin-1").decode("utf-8", "surrogateescape")
 TIMES = ["1700000000123", "1700000000124", "1712345678901", "1700000000", "951782400", "0", "1700000000.25"]
 PRICES = ["19.90", "19.9", "0.1", "-3", "100", "9", "10.0", "1e3", "2.5E-3", "0", "1234567.891", "1e21", "-0.5"]
 #: Numbers that JSON cannot write.
