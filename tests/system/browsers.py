@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from selenium import webdriver
+from selenium.common.exceptions import StaleElementReferenceException
 from selenium.webdriver.common.by import By
 from selenium.webdriver.remote.webelement import WebElement
 from selenium.webdriver.support.ui import WebDriverWait
@@ -27,19 +28,62 @@ FLAGS = (
 )
 DESKTOP = (1280, 860)
 PHONE = (390, 844)
+#: The first visible element for a selector and a text.  To ask selenium about each element takes many times as long.
+FIRST_SHOWN = """
+    const [selector, text] = arguments;
+    return [...document.querySelectorAll(selector)].find((each) => {
+        const drawn = each.closest("select") ?? each;
+        const box = drawn.getBoundingClientRect();
+        const isShown = drawn.checkVisibility({ opacityProperty: true, visibilityProperty: true });
+        return isShown && box.width && box.height && (text === null || each.innerText.trim() === text);
+    });
+"""
+
+
+class Found(WebElement):
+    """An element that is looked for again if the page has drawn it anew, as live tables do every second."""
+
+    def __init__(self, browser: Browser, selector: str, text: str | None = None) -> None:
+        self._browser = browser
+        self._look = lambda: browser.driver.execute_script(FIRST_SHOWN, selector, text)
+        super().__init__(browser.driver, browser.wait(self._look).id)
+
+    def _use(self, action: Callable[[WebElement], Any]) -> Any:
+        try:
+            return action(WebElement(self.parent, self.id))
+        except StaleElementReferenceException:
+            return self._browser.wait(lambda: (element := self._look()) and [action(element)])[0]
+
+    def click(self) -> None:
+        self._use(WebElement.click)
+
+    @property
+    def text(self) -> str:
+        return self._use(lambda element: element.text)
 
 
 class Browser:
     """A browser on one console."""
 
-    def __init__(self, folder: Path, web_port: int) -> None:
+    def __init__(self, folder: Path, web_port: int = 0) -> None:
         options = webdriver.ChromeOptions()
         options.binary_location = "/usr/bin/chromium"
         for flag in (*FLAGS, f"--user-data-dir={folder}"):
             options.add_argument(flag)
         options.set_capability("goog:loggingPrefs", {"browser": "ALL"})
         self.driver = webdriver.Chrome(options=options, service=webdriver.ChromeService("/usr/bin/chromedriver"))
+        self.leave()
+        self.turn_to(web_port)
+
+    def leave(self) -> None:
+        """Show an empty page, and forget the complaints of the last one."""
+        self.driver.get("about:blank")
+        self.complaints()
+
+    def turn_to(self, web_port: int) -> None:
+        """Use another console, with nothing that an earlier one on this port has stored."""
         self.home = f"http://127.0.0.1:{web_port}"
+        self.driver.execute_cdp_cmd("Storage.clearDataForOrigin", {"origin": self.home, "storageTypes": "all"})
         self.look(DESKTOP, dark=False)
 
     def look(self, size: tuple[int, int], dark: bool) -> None:
@@ -56,18 +100,10 @@ class Browser:
 
     def find(self, selector: str) -> WebElement:
         """The element once it is there and visible."""
-        found: WebElement = self.wait(
-            lambda: next(
-                (each for each in self.driver.find_elements(By.CSS_SELECTOR, selector) if each.is_displayed()), None
-            )
-        )
-        return found
+        return Found(self, selector)
 
     def button(self, label: str) -> WebElement:
-        found: WebElement = self.wait(
-            lambda: next((each for each in self.shown(By.TAG_NAME, "button") if each.text == label), None)
-        )
-        return found
+        return Found(self, "button", label)
 
     def shown(self, by: str, selector: str) -> list[WebElement]:
         return [each for each in self.driver.find_elements(by, selector) if each.is_displayed()]
@@ -87,8 +123,6 @@ class Browser:
         return self.find(f"dialog [name={name}]")
 
     def wait(self, condition: Callable[[], Any]) -> Any:
-        from selenium.common.exceptions import StaleElementReferenceException
-
         wait = WebDriverWait(self.driver, SECONDS, 0.05, (StaleElementReferenceException,))
         return wait.until(lambda driver: condition())
 

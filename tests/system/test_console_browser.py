@@ -7,7 +7,6 @@ error, a blocked resource) fails the test. With MINIREDIS_SCREENSHOTS=FOLDER pic
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from pathlib import Path
 
 import pytest
 from selenium.webdriver.common.by import By
@@ -20,22 +19,36 @@ Start = Callable[..., ServerProcess]
 Open = Callable[..., tuple[Browser, ServerProcess]]
 
 
+@pytest.fixture(scope="module")
+def chromium(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Browser]:
+    browser = Browser(tmp_path_factory.mktemp("profile"))
+    yield browser
+    browser.driver.quit()
+
+
 @pytest.fixture
-def open_console(start: Start, tmp_path: Path) -> Iterator[Open]:
-    """`open_console("--requirepass", "secret")` starts a server and a browser on its console."""
-    browsers: list[Browser] = []
+def open_console(start: Start, chromium: Browser) -> Iterator[Open]:
+    """`open_console("--requirepass", "secret")` starts a server and turns the browser to its console."""
 
     def make(*words: str) -> tuple[Browser, ServerProcess]:
         web_port = free_port()
         server = start("--web-port", str(web_port), *words)
-        browsers.append(Browser(tmp_path / "profile", web_port))
-        return browsers[-1], server
+        chromium.turn_to(web_port)
+        return chromium, server
 
     yield make
-    for browser in browsers:
-        complaints = browser.complaints()
-        browser.driver.quit()
-        assert complaints == []
+    complaints = chromium.complaints()
+    chromium.leave()  # or the page would complain to the next test that its server has gone
+    assert complaints == []
+
+
+def test_a_click_reaches_a_button_that_was_drawn_anew(chromium: Browser) -> None:
+    draw = "document.body.innerHTML = `<button onclick='this.textContent = ${arguments[0]}'>Go</button>`"
+    chromium.driver.execute_script(draw, 1)
+    button = chromium.button("Go")
+    chromium.driver.execute_script(draw, 2)
+    button.click()
+    assert chromium.text("button") == "2"
 
 
 def test_a_login_and_a_logout(open_console: Open) -> None:
@@ -387,7 +400,7 @@ def test_streams_of_all_databases_are_listed(open_console: Open) -> None:
     client(b"XGROUP", b"CREATE", b"other", b"readers", b"0")
     browser.open("streams")
     browser.wait(lambda: "db0" in browser.text(".keylist") and "db3" in browser.text(".keylist"))
-    next(each for each in browser.shown(By.CSS_SELECTOR, ".keylist button") if "other" in each.text).click()
+    browser.press("//*[contains(@class, 'keylist')]//button[contains(., 'other')]")
     browser.wait_for("readers")
     browser.find(".detail a").click()
     browser.wait_for("Add an entry", ".detail")
