@@ -2,16 +2,19 @@
 
 from __future__ import annotations
 
+import hashlib
 import importlib.util
 import os
 import shutil
 import subprocess
 import sysconfig
+import tempfile
 from collections.abc import Sequence
 from pathlib import Path
 from types import ModuleType
 
 SOURCES = Path(__file__).resolve().parent.parent / "native"
+KEPT = SOURCES.parent / "build" / "native-for-tests"
 COMPILER = (sysconfig.get_config_var("CC") or "cc").split()
 
 
@@ -36,12 +39,23 @@ def compile_native(name: str, folder: Path, more_flags: Sequence[str] = ()) -> P
     return library
 
 
+def _kept_library(name: str) -> Path:
+    """NAME.c is compiled once for all tests and tiers, until a file in C or this one changes."""
+    sources = [Path(__file__), *sorted(SOURCES.rglob("*.[ch]"))]
+    kept = KEPT / hashlib.sha256(b"".join(path.read_bytes() for path in sources)).hexdigest()[:16]
+    library = kept / _file_name(name)
+    if not library.exists():
+        kept.mkdir(parents=True, exist_ok=True)
+        with tempfile.TemporaryDirectory(dir=kept) as folder:  # another worker may compile it at the same time
+            compile_native(name, Path(folder)).replace(library)
+    return library
+
+
 def build_native(name: str, folder: Path) -> ModuleType:
     """Import a new copy of NAME.c from `folder`; `make sanitize` has built it already."""
     built = os.environ.get("MINIREDIS_NATIVE_FOLDER")
-    if built:
-        return load_native(Path(shutil.copy(Path(built, _file_name(name)), folder)))
-    return load_native(compile_native(name, folder))
+    library = Path(built, _file_name(name)) if built else _kept_library(name)
+    return load_native(Path(shutil.copy(library, folder)))
 
 
 def load_native(library: Path) -> ModuleType:

@@ -62,6 +62,7 @@ class Newcomer(Session):
             "PIP_NO_INDEX": "1",
             "PIP_FIND_LINKS": str(wheels()),
             "MINIREDIS_COMPILE": "0",
+            "PIP_COMPILE": "0",  # Python compiles what it imports
             "HF_HOME": str(downloaded_models()),
         }
 
