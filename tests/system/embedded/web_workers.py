@@ -7,6 +7,7 @@ import os
 import signal
 import socket
 import sys
+from contextlib import suppress
 from http.client import HTTPException
 from urllib.request import urlopen
 
@@ -35,7 +36,8 @@ def visit_often() -> None:
 
 with running(sys.executable, "-m", *(word.format(port=PORT) for word in sys.argv[1:])):
     visit_often()
-    os.kill(workers[-1], signal.SIGKILL)
+    with suppress(ProcessLookupError):  # that visit may have been its last before it was recycled
+        os.kill(workers[-1], signal.SIGKILL)
     visit_often()
     kill_server()
     visit_often()
