@@ -24,8 +24,19 @@ from miniredis.testing.disk import FullDisk
 from miniredis.testing.in_memory.memory_stage import Stage, StartFailed
 
 HOST = "127.0.0.1"
-#: The cluster bus uses the node's port plus 10000.
-HIGHEST_NODE_PORT = 55535
+#: The cluster bus uses the node's port plus this.
+BUS_OFFSET = 10000
+HIGHEST_NODE_PORT = 65535 - BUS_OFFSET
+
+
+def has_free_bus_port(port: int) -> bool:
+    if port > HIGHEST_NODE_PORT:
+        return False
+    try:
+        bind_tcp(HOST, port + BUS_OFFSET, 1).close()
+    except OSError:
+        return False
+    return True
 
 
 class ReactorStage(Stage):
@@ -102,7 +113,7 @@ class ReactorStage(Stage):
         """A listening socket on a port that the system has chosen."""
         backlog = self.config.int("tcp-backlog")
         listening = bind_tcp(HOST, 0, backlog)
-        while self.config.flag("cluster-enabled") and listening.getsockname()[1] > HIGHEST_NODE_PORT:
+        while self.config.flag("cluster-enabled") and not has_free_bus_port(listening.getsockname()[1]):
             listening.close()
             listening = bind_tcp(HOST, 0, backlog)
         return listening
