@@ -34,10 +34,18 @@ def visit_often() -> None:
         eventually(visit)
 
 
+def kill_a_worker() -> bool:
+    """A worker may have been recycled since its visit."""
+    for worker in reversed(workers):
+        with suppress(ProcessLookupError):
+            os.kill(worker, signal.SIGKILL)
+            return True
+    return False
+
+
 with running(sys.executable, "-m", *(word.format(port=PORT) for word in sys.argv[1:])):
     visit_often()
-    with suppress(ProcessLookupError):  # that visit may have been its last before it was recycled
-        os.kill(workers[-1], signal.SIGKILL)
+    assert kill_a_worker()
     visit_often()
     kill_server()
     visit_often()
