@@ -15,6 +15,7 @@ HOT_FUNCTIONS = Path(__file__).with_name("hot_functions.txt")
 COMPILED = """
     resp.* datatypes.* formats.* keyspace.* commands.* dispatch.* scripting.*
     config.config config.directive
+    server_commands.command_statistics
     server_commands.connection server_commands.pubsub_commands server_commands.transactions
     server_commands.info server_commands.info_lines server_commands.key_sizes server_commands.memory_report
     server.*_loop

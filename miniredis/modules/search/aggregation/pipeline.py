@@ -15,7 +15,8 @@ from typing import Final
 from mypy_extensions import mypyc_attr
 
 from miniredis.modules.search.aggregation.counting import Count
-from miniredis.modules.search.aggregation.steps import Group, Limit, Sort, Step
+from miniredis.modules.search.aggregation.sort_step import Sort
+from miniredis.modules.search.aggregation.steps import Group, Limit, Step
 from miniredis.modules.search.base.columns import Columns, Row
 from miniredis.modules.search.base.long_work import Steps, advance
 from miniredis.modules.search.execution.combined_iterators import matched_terms

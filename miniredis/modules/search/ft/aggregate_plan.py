@@ -8,7 +8,8 @@ from typing import Final
 from miniredis.cluster.cluster import Cluster
 from miniredis.modules.search.aggregation.counting import Count
 from miniredis.modules.search.aggregation.reducers import Reducer
-from miniredis.modules.search.aggregation.steps import Apply, Filter, Group, Limit, Sort, Step
+from miniredis.modules.search.aggregation.sort_step import Sort
+from miniredis.modules.search.aggregation.steps import Apply, Filter, Group, Limit, Step
 from miniredis.modules.search.base.columns import Columns
 from miniredis.modules.search.base.errors import Code, search_error
 from miniredis.modules.search.base.schema import Definition, Field

@@ -4,7 +4,7 @@ from random import Random
 
 import pytest
 
-from miniredis.modules.search.aggregation.steps import Sort
+from miniredis.modules.search.aggregation.sort_step import Sort
 from miniredis.modules.search.base.columns import Columns
 from miniredis.modules.search.base.sorted_runs import RUN
 

@@ -12,7 +12,8 @@ from typing import Final
 from miniredis.commands.context import Context
 from miniredis.modules.search.aggregation.counting import Count
 from miniredis.modules.search.aggregation.pipeline import MatchedRows, Pipeline
-from miniredis.modules.search.aggregation.steps import Group, Limit, Nearest, Sort, Step
+from miniredis.modules.search.aggregation.sort_step import Nearest, Sort
+from miniredis.modules.search.aggregation.steps import Group, Limit, Step
 from miniredis.modules.search.aggregation.wire_values import rows_to_wire
 from miniredis.modules.search.base.columns import Columns, Row
 from miniredis.modules.search.ft.aggregate_plan import Plan
