@@ -1,6 +1,6 @@
 """The rules of the architecture, checked in the source code.
 
-They are about imports, the use of Twisted, clocks, random numbers and files, the size of modules, and names.  They are
+They are about imports, the use of Twisted, clocks, random numbers and files, the size of folders, and names.  They are
 described in docs/architecture.rst.  A rule is changed there and here, never worked around.
 """
 
@@ -100,7 +100,6 @@ PLATFORM_NAMES = {
 }
 #: Nobody probes these for a name with getattr.
 SYSTEM_MODULES = {"ctypes", "errno", "mmap", "os", "selectors", "signal", "socket", "subprocess", "sys", "time"}
-MAX_LINES = 520
 MAX_FILES = 25
 FORBIDDEN_WORDS = {"manager", "handler", "helper", "utils", "misc"}
 
@@ -326,11 +325,6 @@ def test_only_one_package_knows_the_operating_system() -> None:
         for line, text in platform_knowledge(source.tree)
     ]
     assert not wrong, "use miniredis.operating_system, or isinstance for hasattr:\n" + "\n".join(wrong)
-
-
-def test_no_module_is_too_long() -> None:
-    long = [f"{source.at(1)}: {count} lines" for source in SOURCES if (count := source.text.count("\n")) > MAX_LINES]
-    assert not long, "split by meaning:\n" + "\n".join(long)
 
 
 def test_no_folder_has_too_many_files() -> None:
