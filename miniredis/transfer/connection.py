@@ -27,7 +27,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "database",
         nargs="?",
         default=DEFAULT_URL,
-        help="a server as URL, HOST:PORT or PORT, or the folder of miniredis.open (default: %(default)s);"
+        # Not %(default)s: `parse_intermixed_args` hides the defaults of positional arguments while it prints help.
+        help=f"a server as URL, HOST:PORT or PORT, or the folder of miniredis.open (default: {DEFAULT_URL});"
         " a password may be in REDISCLI_AUTH",
     )
     parser.add_argument("--prefix", help="the beginning of the keys (default: the name of the file and a colon)")

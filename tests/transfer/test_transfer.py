@@ -261,3 +261,10 @@ def test_export_names_what_it_leaves_out(desk):
     for reason in ("a list ('shop:list')", "'photo', which is not UTF-8 ('shop:1')", "not an object"):
         assert reason in desk.output
     assert [path.name for path in desk.folder.iterdir()] == ["shop.csv"]
+
+
+@pytest.mark.parametrize("program", [importing, exporting])
+def test_help_names_the_default_server(program, capsys):
+    with pytest.raises(SystemExit, match="0"):
+        program.main(["--help"])
+    assert "redis://127.0.0.1:6379" in capsys.readouterr().out
