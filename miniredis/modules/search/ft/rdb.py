@@ -74,7 +74,7 @@ LANGUAGES: Final = (
     b"indonesian irish lithuanian nepali norwegian portuguese romanian russian spanish swedish tamil turkish armenian "
     b"serbian yiddish tagalog malay"
 ).split()
-#: Commit 82fc7e96 numbered them in this order.  Its files have this redis-ver with the format version ENCODING, which
+#: Release 0.2.0 numbered them in this order.  Its files have this redis-ver with the format version ENCODING, which
 #: no Redis combines, and lack the flag USUAL_LANGUAGES.
 RELEASED_LANGUAGES: Final = [
     b"english",
