@@ -37,8 +37,10 @@ def test_slow(): ...
 def test_interpreted(): ...
 @pytest.mark.alone
 def test_alone(): ...
+@pytest.mark.nightly
+def test_nightly(): ...
 """
-NAMES = set(re.findall(r"def test_(\w+)", SAMPLE))
+NAMES = set(re.findall(r"def test_(\w+)", SAMPLE)) - {"nightly"}
 
 
 def test_ci_runs_each_tier_once_and_the_coverage_gates() -> None:
@@ -89,3 +91,7 @@ def test_tests_are_sorted_by_folder_fixture_and_marker(tmp_path: Path) -> None:
         "system/test_a": {"processes": NAMES - {"alone"}, "alone": {"alone"}},
         "system/test_simulations": {"simulations": NAMES},
     }
+    shown = subprocess.check_output([*command, "-m", "nightly"], cwd=tmp_path, text=True)
+    assert sorted(re.findall(r"^tests/(\S+)\.py::test_(\w+)", shown, re.MULTILINE)) == [
+        (name, "nightly") for name in sorted(files)
+    ]

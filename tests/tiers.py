@@ -3,6 +3,8 @@
 A test needs no entry here.  It is quick unless it is in tests/system, is marked `slow`, or needs more than the packages
 of the extra `quick`: that is known from its folder, from the functions that it and its fixtures call, or from the
 marker `external`.
+
+Tests that are marked `nightly` run only if `-m` names that marker, as `make nightly` does.
 """
 
 from __future__ import annotations
@@ -28,6 +30,7 @@ MARKERS = {
     "alone": "has a deadline or measures a stall, so only the simulations run beside it",
     "external": "needs a C compiler, a program of Redis or Valkey, or a download",
     "interpreted": "does what only plain Python can, such as replacing a method or counting lines",
+    "nightly": "a large size, fresh seeds or a rarer client: runs in `make nightly`, or with `-m nightly`",
     "slow": "takes seconds, or repeats a quick test with many more seeds",
 }
 #: Bytes in, bytes out.  Of the extended tests only these count for coverage: tracing more than doubles the time.
@@ -94,7 +97,8 @@ def tiers_of(item: pytest.Function) -> list[str]:
         return ["simulations"]
     if place.startswith("system/"):
         return ["alone" if item.get_closest_marker("alone") else "processes"]
-    first = "extended" if item.get_closest_marker("slow") or is_external(item) else "quick"
+    is_slow = item.get_closest_marker("slow") or item.get_closest_marker("nightly")
+    first = "extended" if is_slow or is_external(item) else "quick"
     if item.get_closest_marker("interpreted") or not place.startswith(COMPILED):
         return [first]
     is_long_module_test = place.startswith("modules/") and first == "extended" and not is_external(item)
@@ -147,12 +151,13 @@ def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Function]) -> None:
     tier = config.getoption("--tier")
+    unwanted = {"interpreted"} if is_compiled() else set()
+    if "nightly" not in config.getoption("-m"):
+        unwanted.add("nightly")
     kept, left_out = [], []
     for item in items:
-        is_wanted = tier is None or tier in tiers_of(item)
-        (kept if is_wanted and not (is_compiled() and item.get_closest_marker("interpreted")) else left_out).append(
-            item
-        )
+        is_wanted = (tier is None or tier in tiers_of(item)) and not any(map(item.get_closest_marker, unwanted))
+        (kept if is_wanted else left_out).append(item)
     config.hook.pytest_deselected(items=left_out)
     items[:] = kept
 
