@@ -206,8 +206,6 @@ class Command:
         self.has_one_key = False
         #: How that key is used (READ and WRITE bits); -1 if only a search can find out.
         self.key_access = -1
-        #: Always fast: a run of such commands may be timed as a whole.
-        self.is_brief = False
         #: The module that provides it, if any.
         self.module = b""
         self.id = 0  # consecutive number within a server, for the bit sets of ACL
@@ -232,7 +230,6 @@ class Command:
         """Derive the other attributes from the declaration; call it when all subcommands are known."""
         self.is_finished = True
         self.categories = self._derive_categories()
-        self.is_brief = self.flags & (FAST | BLOCKING) == FAST or self.full_name == b"set"
         for spec in self.key_specs:
             if spec.begin_kind == INDEX and spec.find_kind == RANGE:
                 if self.first_key == 0 or spec.index < self.first_key:
@@ -302,7 +299,7 @@ class Command:
         twin.flags, twin.keys, twin.key_specs, twin.tips = self.flags, self.keys, self.key_specs, self.tips
         if self.subcommands is not None:
             twin.subcommands = dict(self.subcommands)
-        twin.categories, twin.is_brief, twin.is_finished = self.categories, self.is_brief, True
+        twin.categories, twin.is_finished = self.categories, True
         twin.first_key, twin.last_key, twin.key_step = self.first_key, self.last_key, self.key_step
         twin.has_one_key, twin.key_access = self.has_one_key, self.key_access
         return twin

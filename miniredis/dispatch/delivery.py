@@ -15,6 +15,7 @@ from mypy_extensions import i64
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import FAST, Command
 from miniredis.config.config import Config
+from miniredis.dispatch.clients.blocking import Waiter
 from miniredis.dispatch.clients.event_stream import EventStream
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.freeing import Freeing
@@ -27,6 +28,7 @@ from miniredis.dispatch.stats.command_log import SLOW, CommandLog
 from miniredis.dispatch.stats.latency import LatencyMonitor
 from miniredis.keyspace.effects import GROUP_DESTROYED
 from miniredis.keyspace.keyspace import Keyspace
+from miniredis.resp.errors import ReplyError
 
 #: Longer than any command takes, so none is logged as slow.
 NEVER_NS: Final = 1 << 62
@@ -66,14 +68,19 @@ class Delivery(ServerState):
             listener(session, command, argv, spent_ns, reply)
         waiter = self.waiting.waiters.get(session.id)
         if waiter is not None:
-            waiter.deferred.addBoth(self._note_unblocked, session, command, argv, spent_ns)
+            waiter.command, waiter.argv, waiter.spent_ns = command, argv, spent_ns
 
-    def _note_unblocked(
-        self, reply: object, session: Session, command: Command, argv: list[bytes], spent_ns: int
-    ) -> object:
-        self.timer.account(command, 1, spent_ns)
-        self._log_slow(session, command, argv, spent_ns)
-        return reply
+    def _note_unblocked(self, waiter: Waiter, reply: object) -> None:
+        command = waiter.command
+        if command is None:
+            return
+        if waiter.is_refused:
+            command.rejected += 1
+            return
+        if isinstance(reply, ReplyError):
+            command.failed += 1
+        self.timer.account(command, waiter.spent_ns)
+        self._log_slow(waiter.session, command, waiter.argv, waiter.spent_ns)
 
     def _log_slow(self, session: Session, command: Command, argv: list[bytes], spent_ns: int) -> None:
         if 0 <= self.log_slower_ns <= spent_ns and not session.is_console:
@@ -93,8 +100,6 @@ class Delivery(ServerState):
         if self.latency.threshold_ms > 0:
             slow_ns = min(slow_ns, self.latency.threshold_ms * 1_000_000)
         self.timer.slow_ns = 0 if self.on_timed else slow_ns
-        if self.on_timed:
-            self.timer.may_group = False  # also in the current turn
 
     def listen_to_times(self, listener: Callable[[Session, Command, list[bytes], int, object], None]) -> None:
         """Call `listener` after each command, with its time in nanoseconds and its reply."""
@@ -120,8 +125,10 @@ class Delivery(ServerState):
         elif effects.replaying:
             self._log_effects(session, argv, is_dirty)
         if effects.concerns_follower and self.follower is not None:
+            self.timer.interrupt()
             self.follower.on_effects(effects, session.id)
         if effects.records_all and (effects.events or effects.flushed or effects.swapped):
+            self.timer.interrupt()
             if not self.watching.is_empty():
                 self.watching.on_effects(effects)
             for sink in self.event_sinks:
@@ -194,6 +201,7 @@ class Delivery(ServerState):
 
     def deliver_background(self, session: Session) -> None:
         """Deliver effects that no command caused: those of active expiry, eviction or a timer."""
+        self.timer.interrupt()
         if self.effects.active:
             self._deliver(session, [], is_dirty=False)
 

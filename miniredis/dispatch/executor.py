@@ -43,7 +43,6 @@ from miniredis.dispatch.port import Log, Port, TimeSource
 from miniredis.dispatch.registry import CommandTable
 from miniredis.dispatch.replying import Replying
 from miniredis.dispatch.routing import read_from_replica
-from miniredis.dispatch.stats.call_timer import RUN_ARGUMENTS
 from miniredis.dispatch.stats.command_log import LARGE_REQUEST, SmallRequests
 from miniredis.dispatch.stats.monitors import Monitors
 from miniredis.keyspace.effects import NOTIFY_FIELDS, NOTIFY_OVERWRITTEN, NOTIFY_TYPE_CHANGED
@@ -221,7 +220,7 @@ class Engine(Replying):
             return True
         self.running = session
         timer = self.timer
-        timer.begin()
+        timer.begin(session)
         begun_ns = timer.mark_ns
         self.gathers = True
         more = False
@@ -243,9 +242,14 @@ class Engine(Replying):
             if decoder.has_upcoming:
                 session.context.db.fetch(decoder.upcoming())
             session.commands_run += 1
-            if not decoder.whole and not self._admit_pieces(session, argv):
+            if decoder.whole:
+                reply = self.execute(session, argv)
+            elif self._admit_pieces(session, argv):
+                timer.interrupt()  # a large request takes long to decode, and afterwards to log
+                reply = self.execute(session, argv)
+                timer.interrupt()
+            else:
                 break
-            reply = self.execute(session, argv)
             if session.gates & AFTER_REPLY:
                 self._append_by_gates(session, argv, reply)
                 if session.drawn is not None:
@@ -272,6 +276,7 @@ class Engine(Replying):
                     break
             else:
                 self._append_and_log(session, argv, reply)
+            reply = None  # free it now, not in the time of a later command
         timer.end()
         self.counters.request_ns += timer.mark_ns - begun_ns
         self.gathers = False
@@ -324,9 +329,7 @@ class Engine(Replying):
         dirty = effects.dirty
         session.last_command = command
         timer = self.timer
-        if command is not timer.run_of or len(argv) > RUN_ARGUMENTS:
-            timer.before_other(session, command, argv)
-        started_ns = timer.mark_ns
+        started_ns = timer.start(session)
         try:
             reply = command.run(session.context, argv)
         except ReplyError as problem:
@@ -337,13 +340,9 @@ class Engine(Replying):
         except Exception as defect:
             command.failed += 1
             reply = after_exception(self, session.context, command, argv, defect, is_dirty=effects.dirty != dirty)
+        timer.stop(session, command, argv, started_ns, reply)
         if self.on_call:
             self._announce(session, command, argv)
-        if command is timer.run_of:
-            timer.run_length += 1
-            timer.argv = argv
-        else:
-            timer.after_other(session, command, argv, started_ns, reply)
         if effects.active:
             self._deliver(session, argv, effects.dirty != dirty)
             if session.gates & GATE_TRACKING:
@@ -379,6 +378,7 @@ class Engine(Replying):
         return reply
 
     def _announce(self, session: Session, command: Command, argv: list[bytes]) -> None:
+        self.timer.interrupt()
         for listener in self.on_call:
             listener(session, command, argv)
 

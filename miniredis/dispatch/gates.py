@@ -21,7 +21,7 @@ GATE_SLOT_READS: Final = 1 << 8  # READONLY or ASKING in cluster mode
 GATE_IMPORT: Final = 1 << 9  # CLIENT IMPORT-SOURCE: sees expired keys in import-mode
 GATE_MONITOR: Final = 1 << 10  # uses MONITOR, and cannot read or write keys
 #: Gates that need work when the reply is written.
-AFTER_REPLY: Final = GATE_REPLY | GATE_TRACKING | GATE_NO_TOUCH | GATE_IMPORT | GATE_SUBSCRIBED
+AFTER_REPLY: Final = GATE_REPLY | GATE_TRACKING | GATE_NO_TOUCH | GATE_IMPORT | GATE_SUBSCRIBED | GATE_MONITOR
 
 # Gates of the server.
 GATE_LOADING: Final = 1 << 16

@@ -42,6 +42,7 @@ class LogReplay:
     def run(self, log: AofReader, most: int) -> int:
         """Run up to `most` commands; return COMMAND if there may be more, else the reader's event that ended it."""
         session = self._session
+        self._engine.timer.begin(session)
         while most > 0:
             event = log.next_event()
             if event != COMMAND:

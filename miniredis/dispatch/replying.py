@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from random import Random
+from typing import Final
 
 from twisted.internet.defer import Deferred
 from twisted.python.failure import Failure
@@ -27,6 +28,9 @@ from miniredis.resp.errors import (
     internal_error,
 )
 
+#: A reply of more chunks takes too long to encode to count as the time of the next command.
+MANY_CHUNKS: Final = 256
+
 
 class Replying(Unblocking):
     """The output of one server's clients; executor.Engine runs their commands."""
@@ -43,11 +47,13 @@ class Replying(Unblocking):
         before = len(out)
         append_reply(out, reply, session.context.resp)
         chunks = len(out) - before
+        if chunks > MANY_CHUNKS:
+            self.timer.interrupt()
         if chunks > 1 or (chunks == 1 and len(out[before]) >= self.large_reply_bytes):
             self.command_log.note_large_reply(session, argv, before, self.large_reply_bytes)
 
     def _append_by_gates(self, session: Session, argv: list[bytes], reply: object) -> None:
-        """Append a reply for a client that uses CLIENT REPLY, TRACKING, NO-TOUCH or IMPORT-SOURCE."""
+        """Append a reply for a client that uses CLIENT REPLY, TRACKING, NO-TOUCH or IMPORT-SOURCE, or gets pushes."""
         self._end_access_modes(session)
         if isinstance(reply, Deferred):
             session.end_answer()
@@ -113,6 +119,8 @@ class Replying(Unblocking):
             self.counters.unexpected_errors += 1
             self.log_failure("a command that waited failed", problem, session.id)
             problem = internal_error()
+        if session.last_command is not None:
+            session.last_command.failed += 1
         self.count_error(problem.message)
         self._resume(problem, session)
 

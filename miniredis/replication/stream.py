@@ -88,7 +88,7 @@ class PrimaryStream:
             keyspace.set_expire_policy(EXPIRE_IGNORE)
         session.active_ms = keyspace.clock.now_ms
         timer = engine.timer
-        timer.begin()
+        timer.begin(session)
         more = False
         try:
             while True:

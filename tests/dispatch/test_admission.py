@@ -247,6 +247,6 @@ def test_clients_that_use_monitor_cannot_use_keys_and_channels(command: bytes) -
     client = MemoryServer().connect()
     client.call(b"MONITOR")
     assert client.call(*command.split()) == b"-ERR Replica can't interact with the keyspace\r\n"
-    assert client.call(b"PING").endswith(b"+PONG\r\n")
+    assert client.call(b"PING").startswith(b"+PONG\r\n")
     client.call(b"RESET")
     assert client.call(b"GET", b"k") == b"$-1\r\n"

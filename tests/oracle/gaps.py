@@ -78,7 +78,8 @@ DIFFERENT: Final[dict[str, str]] = {
         "hexpire hpexpire hexpireat hpexpireat"
     ),
     "Buffers have no unused space: qbuf-free, rbs and rbp are 0.  tot-mem is an estimate.": ("client|list client|info"),
-    "Equal commands of a pipeline are timed together, unless slowlog-log-slower-than is below 10 ms.": "latency|histogram",
+    "An entry has six elements, as in Redis 8.8 and Valkey.  Redis 8.10 adds the number of arguments, after which"
+    " earlier versions of go-redis misread the rest of the reply.": "slowlog|get",
     "Access times and frequencies are recorded once an LRU or LFU policy is set or this command is used.  Until"
     " then the idle time counts from the last use of any key.": "object|idletime object|freq",
     "These subcommands are missing, because they concern an allocator or other parts that only Redis or Valkey has:"
@@ -183,7 +184,6 @@ DIFFERENT_DIRECTIVES: Final[dict[str, str]] = {
     "It names a Python module, or the library of a module that is built in.  A directive after that line overrides"
     " its arguments; in Redis the arguments win.": "loadmodule",
     "``cluster-secret`` satisfies it, too.": "cluster-bus-port-protected-mode",
-    "Equal commands of a pipeline are timed together, unless the value is below 10 ms.": ("slowlog-log-slower-than"),
     "``legacy`` is another name for ``text``.  Only miniredis has ``json``.": "log-format",
     "It limits the memory of data, indexes, scripts and clients as the server estimates it.": "maxmemory",
     "The server loads the newer of RDB file and append-only file.  Redis loads the append-only file with ``yes``"

@@ -28,7 +28,6 @@ class Crowd:
         self.sockets: list[socket.socket] = []
         command = self.memory.engine.commands.by_name[b"TIME"]
         command.run = self._take_time
-        command.is_brief = False
 
     def _schedule(self) -> None:
         self.scheduled += 1

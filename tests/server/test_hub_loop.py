@@ -354,7 +354,6 @@ def test_linger_returns_to_the_reactor_after_a_short_time(wire: Wire) -> None:
         return b"again"
 
     command.run = ask_again
-    command.is_brief = False
     client.send(b"TIME\r\n")
     wire.hub.run_turn()
     wire.hub.linger()
@@ -482,7 +481,6 @@ def test_new_requests_do_not_delay_shutdown(wire: Wire) -> None:
         return b"again"
 
     command.run = ask_again
-    command.is_brief = False
     client.send(b"TIME\r\n")
     wire.hub.answer_rest()
     assert 5 <= command.calls <= 20

@@ -305,9 +305,28 @@ def test_client_reply_off_suppresses_monitor_output() -> None:
     watcher.call(b"MONITOR")
     client.call(b"SET", b"k", b"v")
     assert watcher.received() == b""
-    assert watcher.call(b"CLIENT", b"REPLY", b"ON").endswith(b"+OK\r\n")
+    assert watcher.call(b"CLIENT", b"REPLY", b"ON").startswith(b"+OK\r\n")
     client.call(b"GET", b"k")
     assert b'"GET" "k"' in watcher.received()
+
+
+@pytest.mark.parametrize(
+    ("requests", "replies", "shown"),
+    [
+        (b"PING\r\n", [b"+PONG"], [b'"PING"']),
+        (b"QUIT\r\n", [b"+OK"], []),
+        (b"RESET\r\n", [b"+RESET"], []),
+    ],
+)
+def test_a_monitor_gets_its_reply_before_its_own_command(
+    requests: bytes, replies: list[bytes], shown: list[bytes]
+) -> None:
+    watcher = MemoryServer().connect()
+    watcher.call(b"MONITOR")
+    watcher.send(requests)
+    lines = watcher.received().splitlines()
+    assert lines[: len(replies)] == replies
+    assert [line.partition(b"] ")[2] for line in lines[len(replies) :]] == shown
 
 
 def test_monitor_shows_commands_but_no_passwords() -> None:

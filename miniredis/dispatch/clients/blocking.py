@@ -10,6 +10,7 @@ from collections import OrderedDict
 from twisted.internet.defer import Deferred
 
 from miniredis.commands.context import Serve
+from miniredis.commands.declaration import Command
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.port import DelayedCall
 
@@ -27,11 +28,16 @@ class Waiter:
         self.timeout_reply = timeout_reply
         self.on_removal = on_removal
         self.argv: list[bytes] = []
+        #: The command that blocked and its time until then, which are counted when it ends.
+        self.command: Command | None = None
+        self.spent_ns: int = 0
         self.deferred: Deferred[object] = Deferred()
         self.timeout: DelayedCall | None = None
         #: The timer that retries the client's command even if no key has changed.
         self.next_retry: DelayedCall | None = None
         self.done = False
+        #: Whether its user has lost the permission for the command.
+        self.is_refused = False
 
 
 class WaitingClients:

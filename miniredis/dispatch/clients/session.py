@@ -75,7 +75,7 @@ class Session(Client):
         self.gates: int = 0
         #: The reply that is being created while the client reads it.
         self.drawn: DrawnReply | None = None
-        #: Set while a subscribed client's command runs: what it pushes to the client itself follows the reply.
+        #: Set while the command of a subscriber or monitor runs: what it pushes to the client itself follows the reply.
         self.is_answering = False
         self._pushed_meanwhile: list[bytes] = []
         #: The reply that a blocked command waits for; later requests are not read meanwhile.

@@ -24,7 +24,7 @@ class Unblocking(Delivery):
         session = self.sessions[ctx.client.id]
         waiter = Waiter(session, ctx.db.index, keys, serve, timeout_reply, on_removal)
         self.waiting.add(waiter)
-        self.timer.has_blocked = self.timer.run_of is None
+        self.timer.has_blocked = True
         if timeout_ms > 0:
             waiter.timeout = self.time.call_later(timeout_ms / 1000, lambda: self.release(waiter, timeout_reply))
         if retry_after is not None:
@@ -54,6 +54,7 @@ class Unblocking(Delivery):
         self.refresh_listening()
         if isinstance(reply, ReplyError):
             self.count_error(reply.message)
+        self._note_unblocked(waiter, reply)
         waiter.deferred.callback(reply)
 
     def _serve_waiting(self) -> None:
@@ -79,6 +80,7 @@ class Unblocking(Delivery):
                 passed_over += 1
             else:
                 self.waiting.remove(waiter)
+                self._note_unblocked(waiter, reply)
                 waiter.deferred.callback(reply)
 
     def _try_to_serve(self, waiter: Waiter, key: bytes) -> object:
@@ -89,7 +91,9 @@ class Unblocking(Delivery):
         try:
             if session.gates & GATE_ACL and session.last_command is not None:
                 # The user's permissions may have changed since the client blocked.
+                waiter.is_refused = True
                 self.acl_rule.apply(session, session.last_command, waiter.argv)
+                waiter.is_refused = False
             reply = waiter.serve(session.context, key)
         except ReplyError as problem:
             self.count_error(problem.message)

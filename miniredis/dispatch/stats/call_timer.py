@@ -1,8 +1,9 @@
-"""Measures the execution time of commands: for series of the same fast command once, for others one by one.
+"""Measures the execution time of each command.
 
-Pipelines often repeat one command, and reading the clock for each call would cost as much as some commands do.  A
-series ends with a different command, at the end of the client's turn, or before a command that may be slow.  The
-measured time is divided among the calls of the series; the numbers of calls are exact.
+Reading the clock costs as much as some commands do.  So within a client's pipeline, the reading that ends one command
+also starts the next, whose time then includes the little work between them.  Where that work can be long (a large
+request or reply, eviction, listeners to effects), its code calls `interrupt`, and the next command reads the clock
+anew.
 """
 
 from __future__ import annotations
@@ -18,12 +19,8 @@ from miniredis.dispatch.stats.latency import BUCKETS, FINE_BUCKETS, FINE_SHIFT, 
 if TYPE_CHECKING:
     from miniredis.dispatch.clients.session import Session
 
-#: Commands with more arguments are always measured one by one.
-RUN_ARGUMENTS: Final = 8
-#: If the slow log has a lower threshold than by default, all commands are measured one by one: a series that takes so
-#: long could consist of fast commands.
-RUNS_FROM_NS: Final = 10_000_000
-NOTHING: Final[list[bytes]] = []
+#: After a command of this duration, its reply or its arguments may take long to encode and to free.
+LONG_NS: Final = 50_000
 
 
 class CallCount:
@@ -34,7 +31,7 @@ class CallCount:
 
 
 class CallTimer:
-    """Calls `note_slow` for each command or series that took at least `slow_ns`; for a series, the reply is None.
+    """Calls `note_slow` for each command that took at least `slow_ns`.
 
     A command that has blocked its client is not counted here, but passed to `note_blocked`.
     """
@@ -52,84 +49,60 @@ class CallTimer:
         self._note_blocked = note_blocked
         self.slow_ns: i64 = 1 << 62
         self.tracks_latency = True
-        #: When the previous measurement ended.
+        #: The last reading of the clock.
         self.mark_ns: i64 = 0
-        #: Whether series are allowed: the caller will call `end` after the client's turn.
-        self.may_group = False
-        #: The command that the current series repeats; None while a command is measured alone.
-        self.run_of: Command | None = None
-        self.run_length: i64 = 0
-        self.session: Session | None = None
-        self.argv: list[bytes] = NOTHING
-        #: Whether the running command, which is measured alone, has blocked its client.
+        #: The client whose requests run one after the other.
+        self._pipeline: Session | None = None
+        self._is_interrupted = False
+        #: Whether the running command has blocked its client.
         self.has_blocked = False
 
-    def begin(self) -> None:
-        """Start measuring at the beginning of a client's turn."""
+    def begin(self, session: Session) -> None:
+        """Begin the turn of a client, which `end` ends."""
         self.mark_ns = self._monotonic_ns()
-        self.may_group = self.slow_ns >= RUNS_FROM_NS
+        self._pipeline = session
+        self._is_interrupted = False
 
     def end(self) -> None:
-        if self.run_length > 0:
-            self.settle()
-        self.may_group = False
+        self._pipeline = None
 
-    def before_other(self, session: Session, command: Command, argv: list[bytes]) -> None:
-        """End the current series, as a different command follows, and start a new one if that command is fast."""
-        if self.run_length > 0:
-            self.settle()
-        brief = command.is_brief and self.may_group and len(argv) <= RUN_ARGUMENTS
-        self.run_of = command if brief else None
-        self.session = session if brief else None
+    def interrupt(self) -> None:
+        """Work is being done that must not count as the time of the next command."""
+        self._is_interrupted = True
 
-    def after_other(
-        self, session: Session, command: Command, argv: list[bytes], started_ns: i64, reply: object
-    ) -> None:
-        """Record a command that was measured alone, after any series of commands that ran within it (EXEC, scripts)."""
-        now_ns: i64 = 0
-        if self.run_length > 0:
-            self.settle()
-            now_ns = self.mark_ns
-        else:
-            now_ns = self._monotonic_ns()
+    def start(self, session: Session) -> i64:
+        """The time at which a command starts."""
+        if self._is_interrupted or session is not self._pipeline:
+            self._is_interrupted = False
+            self.mark_ns = self._monotonic_ns()
+        return self.mark_ns
+
+    def stop(self, session: Session, command: Command, argv: list[bytes], started_ns: i64, reply: object) -> None:
+        """Record a command that has returned."""
+        now_ns: i64 = self._monotonic_ns()
         spent_ns = now_ns - started_ns
         self.mark_ns = now_ns
+        if spent_ns >= LONG_NS:
+            self._is_interrupted = True
         if self.has_blocked:
             self.has_blocked = False
             self._note_blocked(session, command, argv, spent_ns, reply)
             return
-        self.account(command, 1, spent_ns)
+        self.account(command, spent_ns)
         if spent_ns >= self.slow_ns:
             self._note_slow(session, command, argv, spent_ns, reply)
 
-    def settle(self) -> None:
-        """End and record the current series."""
-        command = self.run_of
-        session = self.session
-        assert command is not None and session is not None
-        now_ns: i64 = self._monotonic_ns()
-        spent_ns = now_ns - self.mark_ns
-        self.mark_ns = now_ns
-        self.account(command, self.run_length, spent_ns)
-        if spent_ns >= self.slow_ns:
-            self._note_slow(session, command, self.argv, spent_ns, None)
-        self.run_of = None
-        self.run_length = 0
-        self.session = None
-        self.argv = NOTHING
-
-    def account(self, command: Command, calls: i64, spent_ns: i64) -> None:
-        """Add calls and their time to the statistics of a command."""
-        self._calls.total += calls
-        command.calls += calls
+    def account(self, command: Command, spent_ns: i64) -> None:
+        """Add a call and its time to the statistics of a command."""
+        self._calls.total += 1
+        command.calls += 1
         command.nanoseconds += spent_ns
         latencies = command.latencies
         if latencies is None:
             if not self.tracks_latency:
                 return
             latencies = command.latencies = [0] * BUCKETS
-        each_ns = spent_ns if calls == 1 else spent_ns // calls
-        bucket = each_ns >> FINE_SHIFT
+        bucket = spent_ns >> FINE_SHIFT
         if bucket >= FINE_BUCKETS:
-            bucket = coarse_bucket(each_ns)
-        latencies[bucket] = latencies[bucket] + calls  # mypyc compiles += on an item to a slower, generic call
+            bucket = coarse_bucket(spent_ns)
+        latencies[bucket] = latencies[bucket] + 1  # mypyc compiles += on an item to a slower, generic call

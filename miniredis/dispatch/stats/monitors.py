@@ -7,6 +7,7 @@ from miniredis.dispatch.acl.secrets import without_secrets
 from miniredis.dispatch.clients.session import REPLY_OFF, Session
 from miniredis.dispatch.gates import GATE_MONITOR
 from miniredis.dispatch.state import ServerState
+from miniredis.resp.quoting import quote
 
 
 class Monitors:
@@ -30,6 +31,7 @@ class Monitors:
         if session.is_monitor:
             session.is_monitor = False
             session.gates &= ~GATE_MONITOR
+            session.end_answer()
             self.sessions.remove(session)
             session.on_closed.remove(self.remove)
             if not self.sessions:
@@ -37,6 +39,8 @@ class Monitors:
 
     def show(self, session: Session, command: Command, argv: list[bytes]) -> None:
         if not command.flags & (SKIP_MONITOR | ADMIN):
+            if session.is_monitor:
+                session.is_answering = True  # its reply comes first
             self._show(session, command, argv)
 
     def show_script(self, session: Session, command: Command, argv: list[bytes]) -> None:
@@ -48,22 +52,7 @@ class Monitors:
         now_us = self.state.wall_us()
         peer = session.port.peer or b"lua"
         line = b"+%d.%06d [%d %b]" % (now_us // 1_000_000, now_us % 1_000_000, session.context.db.index, peer)
-        for argument in without_secrets(command, argv):
-            line += b' "' + escaped(argument) + b'"'
-        data = line + b"\r\n"
+        data = b" ".join([line, *[quote(argument) for argument in without_secrets(command, argv)]]) + b"\r\n"
         for monitor in self.sessions:
-            if monitor.reply_mode != REPLY_OFF:
+            if monitor.reply_mode != REPLY_OFF and not monitor.closing:
                 monitor.push(data)
-
-
-def escaped(argument: bytes) -> bytes:
-    """`argument` as printable ASCII with escapes, for use within quotes."""
-    shown = b""
-    for byte in argument:
-        if byte in (34, 92):
-            shown += b"\\" + bytes([byte])
-        elif 32 <= byte < 127:
-            shown += bytes([byte])
-        else:
-            shown += {10: b"\\n", 13: b"\\r", 9: b"\\t", 7: b"\\a", 8: b"\\b"}.get(byte, b"\\x%02x" % byte)
-    return shown

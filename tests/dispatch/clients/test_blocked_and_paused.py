@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+
 import pytest
 
 from commands.conftest import CommandServer
@@ -42,6 +44,29 @@ def test_a_blocking_command_is_counted_and_logged_when_it_ends(server, wait, fil
     assert len(waiting.drain()) == 1
     assert other.run("SLOWLOG GET").count(name) == (slower_than == 0)
     assert b"cmdstat_%b:calls=1," % name.lower() in other.run("INFO commandstats")
+
+
+@pytest.mark.parametrize(
+    ("ending", "calls", "rejected", "failed"),
+    [
+        (["XADD orders * a 1"], 1, 0, 0),
+        (["CLIENT UNBLOCK 1"], 1, 0, 0),
+        (["CLIENT UNBLOCK 1 ERROR"], 1, 0, 1),
+        (["XGROUP DESTROY orders packers"], 1, 0, 1),
+        (["DEL orders"], 1, 0, 1),
+        (["ACL SETUSER default -xreadgroup", "XADD orders * a 1"], 0, 1, 0),
+    ],
+)
+def test_a_blocking_command_is_counted_by_how_it_ends(server, ending, calls, rejected, failed):
+    waiting, other = server.client(), server.client()
+    assert waiting.run("CLIENT ID") == b":1\r\n"
+    other.run("XGROUP CREATE orders packers $ MKSTREAM")
+    assert waiting.run("XREADGROUP GROUP packers p1 BLOCK 0 STREAMS orders >") == b""
+    for command in ending:
+        other.run(command)
+    assert len(waiting.drain()) == 1
+    counts = rb"cmdstat_xreadgroup:calls=%d,.*rejected_calls=%d,failed_calls=%d\b" % (calls, rejected, failed)
+    assert re.search(counts, other.run("INFO commandstats"))
 
 
 def test_a_paused_client_counts_as_blocked(server):

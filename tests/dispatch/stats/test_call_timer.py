@@ -1,7 +1,4 @@
-"""Successive calls of a brief command are timed together and counted exactly.
-
-Calls that may be slow are timed alone.
-"""
+"""Each call is timed alone, without the work that was done before it."""
 
 from __future__ import annotations
 
@@ -9,6 +6,8 @@ import pytest
 
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import Command
+from miniredis.dispatch.sinks import EventSink
+from miniredis.keyspace.effects import Effects
 from miniredis.testing.memory import MemoryClient, MemoryServer
 
 
@@ -21,8 +20,6 @@ class Timed:
         for name in (b"ECHO", b"LOLWUT"):
             command = self.command(name)
             command.run = self._take_time
-        self.command(b"ECHO").is_brief = True
-        self.command(b"LOLWUT").is_brief = False
 
     def _take_time(self, ctx: Context, argv: list[bytes]) -> object:
         self.server.clock.advance(int(argv[1]) / 1000)
@@ -40,6 +37,10 @@ class Timed:
         command = self.command(name)
         return command.calls, command.nanoseconds / 1e6
 
+    def logged(self) -> list[list[bytes]]:
+        """The commands in the slow log."""
+        return [entry.argv for entry in self.server.engine.command_log.entries[0]]
+
     def slow(self) -> list[bytes]:
         """The reply to SLOWLOG GET, split into lines."""
         return self.client.call(b"SLOWLOG", b"GET", b"-1").split(b"\r\n")
@@ -50,22 +51,13 @@ def timed() -> Timed:
     return Timed()
 
 
-def test_a_run_of_one_command_divides_its_time_between_the_calls(timed: Timed) -> None:
-    timed.run("ECHO 1", "ECHO 2", "ECHO 3")
-    assert timed.took_ms(b"ECHO") == (3, 6)
-    latencies = timed.command(b"ECHO").latencies
-    assert latencies is not None
-    assert [count for count in latencies if count] == [3]
-
-
-def test_a_different_command_ends_the_run(timed: Timed) -> None:
+def test_equal_commands_of_a_pipeline_have_their_own_times(timed: Timed) -> None:
     timed.run("ECHO 1", "ECHO 2", "LOLWUT 5", "LOLWUT 7", "ECHO 3")
     assert timed.took_ms(b"ECHO") == (3, 6)
     assert timed.took_ms(b"LOLWUT") == (2, 12)
-    latencies = timed.command(b"LOLWUT").latencies
+    latencies = timed.command(b"ECHO").latencies
     assert latencies is not None
-    assert sum(latencies) == 2
-    assert sum(1 for count in latencies if count) == 2
+    assert [count for count in latencies if count] == [1, 1, 1]
 
 
 def test_queued_commands_are_timed_and_added_to_exec(timed: Timed) -> None:
@@ -75,12 +67,56 @@ def test_queued_commands_are_timed_and_added_to_exec(timed: Timed) -> None:
     assert timed.took_ms(b"EXEC") == (1, 6)
 
 
-def test_a_slow_run_is_logged_once(timed: Timed) -> None:
-    timed.run("CONFIG SET slowlog-log-slower-than 10000", "SLOWLOG RESET")
+def test_the_slow_log_names_the_slow_call_of_a_pipeline(timed: Timed) -> None:
     timed.run("ECHO 1", "ECHO 12", "ECHO 1")
-    assert timed.slow().count(b"ECHO") == 1
-    timed.run("SLOWLOG RESET", "ECHO 1", "ECHO 2")
-    assert b"ECHO" not in timed.slow()
+    assert timed.logged() == [[b"ECHO", b"12"]]
+
+
+def test_an_entry_of_the_slow_log_has_the_six_elements_that_every_client_reads(timed: Timed) -> None:
+    timed.run("ECHO 12")
+    assert timed.slow()[2:4] == [b"*1", b"*6"]  # after the reply to ECHO
+
+
+class SlowListener(EventSink):
+    def __init__(self, server: MemoryServer) -> None:
+        self.server = server
+
+    def on_effects(self, effects: Effects, client_id: int) -> None:
+        self.server.clock.advance(0.02)
+
+
+@pytest.mark.parametrize("lines", [["SET k v", "PING"], ["MULTI", "SET k v", "PING", "EXEC", "PING"]])
+def test_the_time_of_listeners_is_not_that_of_the_next_command(timed: Timed, lines: list[str]) -> None:
+    engine = timed.server.engine
+    engine.event_sinks.append(SlowListener(timed.server))
+    engine.refresh_listening()
+    timed.run(*lines)
+    assert timed.logged() == []
+
+
+class SlowItems(list):
+    """A reply that takes 20 ms to free."""
+
+    def __init__(self, server: MemoryServer) -> None:
+        super().__init__(range(1000))
+        self.server = server
+
+    def __del__(self) -> None:
+        self.server.clock.advance(0.02)
+
+
+def test_the_time_of_a_long_reply_is_not_that_of_a_later_command(timed: Timed) -> None:
+    timed.command(b"LOLWUT").run = lambda ctx, argv: SlowItems(timed.server)
+    timed.run("LOLWUT", "PING", "PING")
+    assert timed.server.clock.seconds() >= 0.02
+    assert timed.logged() == []
+
+
+def test_the_time_of_a_script_is_not_that_of_its_commands(timed: Timed) -> None:
+    timed.server.engine.log = lambda level, text: timed.server.clock.advance(0.02)
+    script = b"redis.log(redis.LOG_WARNING, 'work') return redis.call('PING')"
+    assert timed.client.call(b"EVAL", script, b"0") == b"+PONG\r\n"
+    assert timed.logged() == [[b"EVAL", script, b"0"]]
 
 
 def test_many_fast_commands_are_not_logged_as_a_slow_one(timed: Timed) -> None:
@@ -95,14 +131,6 @@ def test_slowlog_log_slower_than_0_logs_every_command(timed: Timed) -> None:
     found = timed.slow()
     assert found.count(b"ECHO") == 3
     assert b":12000" in found
-
-
-def test_requests_with_many_arguments_are_timed_alone(timed: Timed) -> None:
-    timed.command(b"ECHO").max_arguments = 100
-    timed.run("ECHO 1", "ECHO 4" + " x" * 20, "ECHO 1")
-    latencies = timed.command(b"ECHO").latencies
-    assert latencies is not None
-    assert sorted(count for count in latencies if count) == [1, 2]
 
 
 def test_latency_tracking_no_keeps_no_histogram(timed: Timed) -> None:
