@@ -1,10 +1,11 @@
-"""The listening socket of an engine: its connections become sessions in the hub without a Twisted transport."""
+"""The listening sockets of an engine: their connections become sessions in the hub without a Twisted transport."""
 
 from __future__ import annotations
 
 import errno
 import os
 import socket
+from contextlib import suppress
 from typing import Any
 
 from twisted.internet.address import IPv4Address, IPv6Address
@@ -47,48 +48,29 @@ def name_address(address: Any) -> bytes:
     return f"[{host}]:{port}".encode() if ":" in host else f"{host}:{port}".encode()
 
 
-@implementer(IListeningPort, IReadDescriptor)
-class SessionPort:
-    """A listening port for a factory with IDirectSessions.  It accepts connections only while the hub runs."""
+@implementer(IReadDescriptor)
+class Listener:
+    """Accepts the connections of a listening socket, which `reactor` watches."""
 
-    def __init__(self, reader: HubReader, factory: Any, port: int, interface: str, backlog: int) -> None:
-        self.reader = reader
+    def __init__(self, reactor: Any, factory: Any) -> None:
+        self.reactor = reactor
         self.factory = factory
-        self.requested_port = port
-        self.interface = interface
-        self.backlog = backlog
         self.socket: socket.socket | None = None
 
-    def startListening(self) -> None:
-        """Bind and listen; raises CannotListenError if the address cannot be used."""
-        try:
-            self.socket = bind_tcp(self.interface, self.requested_port, self.backlog)
-        except OSError as problem:
-            raise CannotListenError(self.interface, self.requested_port, problem) from problem
-        self._begin()
-
     def adopt(self, listening: socket.socket) -> None:
-        """Accept connections from a socket that another program has opened."""
+        """Accept connections from a socket that listens already."""
         listening.setblocking(False)  # noqa: FBT003
         self.socket = listening
-        self._begin()
-
-    def _begin(self) -> None:
         self.factory.doStart()
-        self.reader.descriptors.addReader(self)
+        self.reactor.addReader(self)
 
     def stopListening(self) -> Deferred[None]:
         if self.socket is not None:
-            self.reader.descriptors.removeReader(self)
+            self.reactor.removeReader(self)
             self.socket.close()
             self.socket = None
             self.factory.doStop()
         return succeed(None)
-
-    def getHost(self) -> IPv4Address | IPv6Address:
-        assert self.socket is not None
-        address = self.socket.getsockname()
-        return IPv6Address("TCP", *address) if len(address) == 4 else IPv4Address("TCP", *address)
 
     def fileno(self) -> int:
         return -1 if self.socket is None else self.socket.fileno()
@@ -104,10 +86,58 @@ class SessionPort:
                 if problem.errno in (errno.EMFILE, errno.ENFILE, errno.ENOBUFS, errno.ENOMEM):
                     self._pause_accepting()
                 return
+            accepted.setblocking(False)  # noqa: FBT003
             self._take(accepted, address)
 
     def _take(self, accepted: socket.socket, address: Any) -> None:
-        accepted.setblocking(False)  # noqa: FBT003
+        raise NotImplementedError
+
+    def _refuse(self, accepted: socket.socket, refusal: bytes) -> None:
+        accepted.send(refusal)
+        accepted.close()
+
+    def _pause_accepting(self) -> None:
+        """Pause accepting: without free descriptors the socket stays readable, and the reactor would spin."""
+        self.reactor.removeReader(self)
+        self.reactor.callLater(PAUSE_WITHOUT_DESCRIPTORS_S, self._resume_accepting)
+
+    def _resume_accepting(self) -> None:
+        if self.socket is not None:
+            self.reactor.addReader(self)
+
+    def connectionLost(self, reason: Failure) -> None:
+        """Close the port: the reactor stops."""
+        self.stopListening()
+
+    def logPrefix(self) -> str:
+        return "sessions"
+
+
+@implementer(IListeningPort)
+class SessionPort(Listener):
+    """A TCP port for a factory with IDirectSessions.  It accepts connections only while the hub runs."""
+
+    def __init__(self, reader: HubReader, factory: Any, port: int, interface: str, backlog: int) -> None:
+        super().__init__(reader.descriptors, factory)
+        self.reader = reader
+        self.requested_port = port
+        self.interface = interface
+        self.backlog = backlog
+
+    def startListening(self) -> None:
+        """Bind and listen; raises CannotListenError if the address cannot be used."""
+        try:
+            listening = bind_tcp(self.interface, self.requested_port, self.backlog)
+        except OSError as problem:
+            raise CannotListenError(self.interface, self.requested_port, problem) from problem
+        self.adopt(listening)
+
+    def getHost(self) -> IPv4Address | IPv6Address:
+        assert self.socket is not None
+        address = self.socket.getsockname()
+        return IPv6Address("TCP", *address) if len(address) == 4 else IPv4Address("TCP", *address)
+
+    def _take(self, accepted: socket.socket, address: Any) -> None:
         try:
             operating_system.tune_client_socket(accepted, self.factory.keepalive_s())
             refusal = self.factory.admit(address[0])
@@ -120,42 +150,37 @@ class SessionPort:
             return
         self._enter(accepted, name_address(address), name_address(local))
 
-    def _refuse(self, accepted: socket.socket, refusal: bytes) -> None:
-        accepted.send(refusal)
-        accepted.close()
-
     def _enter(self, accepted: socket.socket, peer: bytes, local: bytes) -> None:
         add_client(self.reader.hub, accepted, peer, local)
 
-    def _pause_accepting(self) -> None:
-        """Pause accepting: without free descriptors the socket stays readable, and the reactor would spin."""
-        self.reader.descriptors.removeReader(self)
-        self.reader.reactor.callLater(PAUSE_WITHOUT_DESCRIPTORS_S, self._resume_accepting)
 
-    def _resume_accepting(self) -> None:
-        if self.socket is not None:
-            self.reader.descriptors.addReader(self)
+class UnixSessionPort(Listener):
+    """A Unix socket, whose connections go to the factory's hub if it has one, and otherwise to the reactor.
 
-    def connectionLost(self, reason: Failure) -> None:
-        """Close the port: the reactor stops."""
-        self.stopListening()
+    Twisted's own port would make the file of an inherited socket writable for all users, delete it at the end, and fail
+    if it is gone by then.  This one deletes only `own_file`.
+    """
 
-    def logPrefix(self) -> str:
-        return "sessions"
+    def __init__(self, reactor: Any, factory: Any, listening: socket.socket, own_file: str = "") -> None:
+        super().__init__(reactor if factory.hub is None else factory.hub.descriptors, factory)
+        self._own_file = own_file
+        self._name = os.fsencode(listening.getsockname()) + b":0"
+        self.adopt(listening)
 
-
-class UnixSessionPort(SessionPort):
-    """Accepts connections on a Unix socket, which it gets by `adopt`."""
+    def stopListening(self) -> Deferred[None]:
+        if self.socket is not None and self._own_file:
+            with suppress(OSError):
+                os.unlink(self._own_file)
+        return super().stopListening()
 
     def _take(self, accepted: socket.socket, address: Any) -> None:
-        accepted.setblocking(False)  # noqa: FBT003
         try:
-            refusal = self.factory.admit("")
-            if refusal:
+            if self.factory.hub is None:
+                with accepted:  # the reactor makes a copy
+                    self.reactor.adoptStreamConnection(accepted.fileno(), accepted.family, self.factory)
+            elif refusal := self.factory.admit(""):
                 self._refuse(accepted, refusal)
-                return
-            name = os.fsencode(accepted.getsockname()) + b":0"
-        except OSError:  # the peer has already disconnected
+            else:
+                add_client(self.factory.hub.hub, accepted, self._name, self._name).is_unix = True
+        except OSError:  # the peer has already disconnected, or no descriptor is free for the copy
             accepted.close()
-            return
-        add_client(self.reader.hub, accepted, name, name).is_unix = True

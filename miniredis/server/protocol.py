@@ -114,6 +114,8 @@ class SessionProtocol(Protocol):
         self.port.peer = address_text(transport.getPeer())
         self.port.local = address_text(transport.getHost())
         self.port.is_unix = isinstance(transport.getHost(), UNIXAddress)
+        if self.port.is_unix:
+            self.port.peer = self.port.local  # the client's end has no name
         host = transport.getPeer()
         refusal = self.factory.admit(getattr(host, "host", ""))
         if refusal:

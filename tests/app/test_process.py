@@ -352,7 +352,19 @@ def test_a_stale_unix_socket_is_replaced(start: Start, tmp_path: Path) -> None:
         old.bind(str(tmp_path / "s"))
     process = start("--port", "0", "--unixsocket", "s")
     process.privilegedStartService()
-    assert [path for path, *_ in process.reactor.unixServers] == ["s"]
+    with socket.socket(socket.AF_UNIX) as client:
+        client.connect("s")
+
+
+@pytest.mark.parametrize("has_hub", ["yes", "no"])
+@pytest.mark.parametrize("is_deleted", [False, True])
+def test_the_stop_removes_the_unix_socket_if_it_still_exists(start: Start, has_hub: str, is_deleted: bool) -> None:
+    process = start("--port", "0", "--unixsocket", "s", "--fast-endpoint", has_hub)
+    process.privilegedStartService()
+    if is_deleted:
+        os.unlink("s")
+    process.server._ports.close()
+    assert not os.path.exists("s")
 
 
 def test_an_http_port_in_use_stops_the_start_with_one_line(start: Start, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -381,14 +393,14 @@ def test_a_unix_socket_never_has_wider_permissions_than_configured(
 ) -> None:
     process = start("--port", "0", "--unixsocket", "s", "--unixsocketperm", asked)
     masks: list[int] = []
-    listen = process.reactor.listenUNIX
+    bind = socket.socket.bind
 
     def note_mask(*words: Any, **options: Any) -> Any:
         masks.append(os.umask(0))
         os.umask(masks[-1])
-        return listen(*words, **options)
+        return bind(*words, **options)
 
-    monkeypatch.setattr(process.reactor, "listenUNIX", note_mask)
+    monkeypatch.setattr(socket.socket, "bind", note_mask)
     before = os.umask(0o022)
     try:
         process.privilegedStartService()
@@ -605,7 +617,7 @@ def test_a_tcp_socket_passed_by_systemd_is_served(start: Start, monkeypatch: pyt
         process.stopService()
 
 
-def test_a_unix_socket_passed_by_systemd_is_served(
+def test_a_unix_socket_passed_by_systemd_is_served_and_its_file_left_as_it_is(
     start: Start, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     with socket.socket(socket.AF_UNIX) as listening:
@@ -614,10 +626,15 @@ def test_a_unix_socket_passed_by_systemd_is_served(
         handed = Inherited()
         handed.unix.append(listening)
         monkeypatch.setattr("miniredis.app.process.inherited_sockets", lambda descriptors: handed)
+        (tmp_path / "socket").chmod(0o600)
         process = start()
         process.privilegedStartService()
-        assert process.reactor.adoptedPorts[0][1] == socket.AF_UNIX
+        with socket.socket(socket.AF_UNIX) as client:
+            client.connect(str(tmp_path / "socket"))
+            process.server._ports.unix[0].doRead()
+            assert len(process.server.engine.sessions) == 1
         process.stopService()
+    assert (tmp_path / "socket").stat().st_mode & 0o777 == 0o600
 
 
 class Lagging:

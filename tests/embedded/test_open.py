@@ -53,6 +53,12 @@ def test_data_stays_and_the_last_close_ends_the_server(tmp_path: Path, monkeypat
     assert os.path.samestat((folder / "dump.rdb").stat(), snapshot), "nothing has changed"
 
 
+def test_without_the_hub_close_saves_the_data(tmp_path: Path) -> None:
+    with miniredis.open(tmp_path, appendonly=False, fast_endpoint=False) as db:
+        db.client().set("k", "v")
+    assert (tmp_path / "dump.rdb").exists()
+
+
 def test_all_clients_see_one_database(shared: miniredis.Database) -> None:
     async def use() -> object:
         async with shared.async_client(db=2, decode_responses=True) as client:

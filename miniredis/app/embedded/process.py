@@ -100,13 +100,7 @@ class EmbeddedProcess(ServerProcess):
         self._end_report(READY + b"\n")
 
     def _adopt_unix(self, sessions: SessionFactory) -> object:
-        listening = self._sockets[0]
-        if sessions.hub is None:
-            listening.setblocking(False)  # noqa: FBT003
-            return self.reactor.adoptStreamPort(listening.fileno(), listening.family, sessions)
-        port = UnixSessionPort(sessions.hub, sessions, 0, "", 0)
-        port.adopt(listening)
-        return port
+        return UnixSessionPort(self.reactor, sessions, self._sockets[0])
 
     def _listen_loopback(self, sessions: SessionFactory) -> object:
         """Listen on the same port as the servers before, if it is free: it is part of the URL."""

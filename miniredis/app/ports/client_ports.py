@@ -16,7 +16,7 @@ from miniredis.config.values import Refused
 from miniredis.operating_system import Feature, has
 from miniredis.server.busy import BusyTurns
 from miniredis.server.endpoint import HubEndpoint, close_port, ordinary_endpoint
-from miniredis.server.listener import SessionPort
+from miniredis.server.listener import SessionPort, UnixSessionPort
 from miniredis.server.protocol import SessionFactory
 
 
@@ -93,7 +93,7 @@ class ClientPorts:
                 self._busy.ports.append(port)
             self.tcp.append(port)
         for listening in inherited.unix:
-            port = self.reactor.adoptStreamPort(listening.fileno(), listening.family, sessions)
+            port = UnixSessionPort(self.reactor, sessions, listening)
             self.unix.append(port)
             self._busy.ports.append(port)
 

@@ -4,37 +4,32 @@ from __future__ import annotations
 
 import errno
 import os
+import socket
 import stat
 from contextlib import suppress
 from typing import Any
 
-from twisted.internet.error import CannotListenError
-
 from miniredis.config.config import Config
-from miniredis.operating_system import Feature, has
+from miniredis.operating_system import Feature, has, unix_family
+from miniredis.server.listener import UnixSessionPort
 
 
 class UnixPortFailed(Exception):
     """The socket cannot be opened; the text has its path and the reason."""
 
 
-def listen_unix(reactor: Any, config: Config, factory: Any) -> Any:
-    """Listen on the unix socket and return Twisted's port.  Raises `UnixPortFailed`."""
+def listen_unix(reactor: Any, config: Config, factory: Any) -> UnixSessionPort:
+    """Listen on the unix socket.  Raises `UnixPortFailed`."""
     path = config.string("unixsocket")
     if not has(Feature.UNIX_SOCKETS):
         raise UnixPortFailed(f"Failed opening Unix socket {path}: this system has none, and there is no other port")
-    mode = config.int("unixsocketperm")
-    # The umask applies while the socket is created: it must never be open to other users, not even briefly.
-    before = os.umask(0o777 & ~mode if mode else 0o077)
     try:
         remove_old_socket(path)
-        port = reactor.listenUNIX(path, factory, mode=mode or 0o700, wantPID=False)
-    except CannotListenError as problem:
-        raise _failed(path, problem.socketError) from problem
+        listening = _bind(path, config.int("unixsocketperm") or 0o700, config.int("tcp-backlog"))
     except OSError as problem:
-        raise _failed(path, problem) from problem
-    finally:
-        os.umask(before)
+        reason = problem.strerror or str(problem)
+        raise UnixPortFailed(f"Failed opening Unix socket {os.path.abspath(path)}: {reason}") from problem
+    port = UnixSessionPort(reactor, factory, listening, own_file=os.path.abspath(path))
     group = config.string("unixsocketgroup")
     if group:
         import shutil  # imports two libraries for compression
@@ -47,9 +42,20 @@ def listen_unix(reactor: Any, config: Config, factory: Any) -> Any:
     return port
 
 
-def _failed(path: str, problem: Any) -> UnixPortFailed:
-    reason = getattr(problem, "strerror", None) or str(problem)
-    return UnixPortFailed(f"Failed opening Unix socket {os.path.abspath(path)}: {reason}")
+def _bind(path: str, mode: int, backlog: int) -> socket.socket:
+    listening = socket.socket(unix_family())
+    # The umask applies while the socket is created: it must never be open to other users, not even briefly.
+    before = os.umask(0o777 & ~mode)
+    try:
+        listening.bind(path)
+        os.chmod(path, mode)  # a default ACL of the folder overrides the umask
+        listening.listen(backlog)
+    except OSError:
+        listening.close()
+        raise
+    finally:
+        os.umask(before)
+    return listening
 
 
 def remove_old_socket(path: str) -> None:
