@@ -5,9 +5,10 @@ from __future__ import annotations
 import pytest
 
 from miniredis.resp.errors import ReplyError
-from miniredis.sentinel import failover
+from miniredis.sentinel import failover, watch
+from miniredis.sentinel.hello import Hello
 from miniredis.sentinel.instances import FailoverStep
-from sentinel.world import SentinelHost, World, primary_address, small_world
+from sentinel.world import DATA_PORT, SENTINEL_PORT, SentinelHost, World, primary_address, small_world
 
 
 def moved(world: World) -> bool:
@@ -253,6 +254,22 @@ def test_a_failover_is_aborted_if_the_promoted_replica_is_unreachable():
     failover.proceed(host.sentinel, primary, world.now_ms() + 20_000)
     assert host.events_named("-failover-abort-slave-timeout")
     assert not primary.in_failover
+
+
+@pytest.mark.parametrize("announced", ["10.0.0.1", "10.0.0.3"])
+def test_a_leader_aborts_its_failover_when_it_hears_of_a_later_one(announced):
+    world = small_world()
+    leader, other = world.sentinels()[:2]
+    primary = leader.sentinel.primaries["m"]
+    failover.start_forced(leader.sentinel, primary, world.now_ms())
+    later = primary.failover_epoch + 1
+    hello = Hello(other.address, SENTINEL_PORT, other.sentinel.my_id, later, "m", announced, DATA_PORT, later)
+    watch.take_hello(leader.sentinel, hello.encode(), world.now_ms())
+    assert leader.events_named("-failover-abort-overtaken")
+    assert not leader.sentinel.primaries["m"].in_failover
+    world.run(2)
+    assert not leader.events_named("+selected-slave")
+    assert (primary_address(leader), leader.sentinel.primaries["m"].config_epoch) == (announced, later)
 
 
 def test_a_forced_failover_needs_no_other_sentinel():

@@ -1,4 +1,4 @@
-"""Fifty simulations with faults; tests/system runs a thousand."""
+"""Fifty simulations with faults; tests/system runs more."""
 
 from __future__ import annotations
 
@@ -19,8 +19,9 @@ def test_sentinels_agree_after_random_faults(first, count):
     count("seeds", AT_ONCE)
 
 
-def test_a_leader_aborts_its_failover_after_a_later_one():
-    run(1623)
+@pytest.mark.parametrize("seed", [1623])
+def test_seeds_that_once_failed(seed):
+    run(seed)
 
 
 def test_the_same_seed_gives_the_same_events():
