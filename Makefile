@@ -12,6 +12,8 @@ SECONDS ?= 60
 WORKERS ?= 2
 # COVERAGE=1: interpreted tests record the lines and branches that they run, for `make coverage`.
 COVERAGE ?=
+# NIGHTLY=1: a tier runs its tests that are marked `nightly`, and no others.
+NIGHTLY ?=
 
 # Every pip that is called from here, and those that build packages for it, installs these versions: `make pins`.
 export PIP_CONSTRAINT := $(CURDIR)/tests/constraints.txt
@@ -27,8 +29,9 @@ CLIENT_METHODS := miniredis/client/methods.py
 SOURCES := setup.py setup.cfg pyproject.toml tools/compiler/hot_functions.txt $(filter-out $(CLIENT_METHODS) miniredis/client/table.py,\
 $(shell find miniredis twisted native tools -name '*.py' -o -name '*.[ch]'))
 TYPED := miniredis native twisted/plugins setup.py tools $(filter-out docs/conf.py,$(wildcard docs/*.py))
-# $(call tier,NAME): the tests that tests/tiers.py sorts into this tier.  ARGS may leave a tier without tests (status 5).
-tier = $(PY) -P -m pytest --no-skips -q -p no:cacheprovider --tier $(1) $(ARGS) $(if $(strip $(ARGS)),|| test $$? = 5)
+# $(call tier,NAME): the tests that tests/tiers.py sorts into this tier.  A choice may leave it without tests (status 5).
+CHOICE = $(strip $(if $(NIGHTLY),-m nightly) $(ARGS))
+tier = $(PY) -P -m pytest --no-skips -q -p no:cacheprovider --tier $(1) $(CHOICE) $(if $(CHOICE),|| test $$? = 5)
 PARALLEL := -n $(WORKERS) --dist worksteal
 TRACED := $(if $(COVERAGE),--cov --cov-config=setup.cfg --cov-report=)
 MAKEFLAGS += --no-print-directory
@@ -37,7 +40,7 @@ pip = $(1) -m pip --disable-pip-version-check -qq --log build/pip.log $(2) \
 	|| { grep -v WARNING build/pip.log | tail -n 40; exit 1; }
 
 .PHONY: test lint types types-macos types-windows windows quick extended coverage unit compiled system simulations processes alone thorough targets
-.PHONY: clients serial
+.PHONY: clients serial nightly
 .PHONY: run sanitize profile crash fuzz soak long bench docs dist news newest lowest pins clean
 
 ## run: serve on 127.0.0.1:6379 from an environment in .venv
@@ -131,11 +134,11 @@ $(TEST_VENV)/system: $(TEST_VENV)/complete
 	@sh tests/debian_packages.sh chromium chromium-driver systemd libseccomp2 iproute2 $$(command -v npm >/dev/null || echo nodejs npm)
 	@touch $@
 
-## system: real clients and real processes, and a thousand seeds of each simulation
+## system: real clients and real processes, and more seeds of each simulation
 system: build/dist/installed $(TEST_VENV)/system
 	@$(MAKE) -j 2 simulations clients
 
-## thorough: all tests that `make test` leaves out; the coverage gates need `make test COVERAGE=1` first
+## thorough: the tests of CI that `make test` leaves out
 thorough:
 	@$(MAKE) -j 2 $(TEST_VENV)/system build/compiled/installed
 	@$(MAKE) -j 2 simulations serial
@@ -145,15 +148,20 @@ clients:
 	@$(MAKE) alone
 
 serial:
-	@$(MAKE) extended COVERAGE=1
-	@$(MAKE) coverage
+	@$(MAKE) extended
 	@$(MAKE) compiled
 	@$(MAKE) sanitize
 	@$(MAKE) clients
 
+## nightly: what CI has no time for: the coverage gates, fresh seeds, large sizes and rarer clients; goes on after a failure
+nightly:
+	@$(MAKE) -j 2 $(TEST_VENV)/system build/compiled/installed
+	@status=0; $(MAKE) unit || status=1; \
+	$(MAKE) -k extended compiled processes alone simulations NIGHTLY=1 || status=1; exit $$status
+
 # These only compute: at the lowest priority they use the time in which the other tests wait.
 simulations: build/dist/installed
-	@MAKEFLAGS= nice -n 19 $(call tier,simulations)
+	@MAKEFLAGS= nice -n 19 $(call tier,simulations $(if $(NIGHTLY),$(PARALLEL)))
 
 processes: build/dist/installed $(TEST_VENV)/system
 	@MAKEFLAGS= $(call tier,processes -n $(WORKERS) --dist loadfile)
@@ -198,7 +206,7 @@ soak: build/dist/installed $(TEST_VENV)/complete
 
 ## long: all tests with many more examples and rounds; hours
 long: build/dist/installed $(TEST_VENV)/system
-	@MINIREDIS_HYPOTHESIS=soak MINIREDIS_SOAK=1 PYTHONPATH=. $(PY) -m pytest --no-skips -q --timeout=7200 $(ARGS)
+	@MINIREDIS_HYPOTHESIS=soak MINIREDIS_SOAK=1 PYTHONPATH=. $(PY) -m pytest --no-skips -q --timeout=7200 -m 'nightly or not nightly' $(ARGS)
 
 BENCHED := build/system-venv/bin/miniredis-server --port {port} --dir {dir} --save "" --enable-debug-command yes
 

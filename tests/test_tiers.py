@@ -1,4 +1,4 @@
-"""Every test is in a tier, and .ci/run runs every tier."""
+"""Every test is in a tier, and .ci/run and `make nightly` together run every test."""
 
 from __future__ import annotations
 
@@ -43,15 +43,23 @@ def test_nightly(): ...
 NAMES = set(re.findall(r"def test_(\w+)", SAMPLE)) - {"nightly"}
 
 
-def test_ci_runs_each_tier_once_and_the_coverage_gates() -> None:
-    calls = re.findall(r"^make (.*)", (ROOT / ".ci" / "run").read_text(), re.MULTILINE)
+def commands_of(call: str) -> str:
     environment = {"PATH": os.environ["PATH"]}  # without the variables of the make that runs this test
-    shown = "".join(
-        subprocess.check_output(["make", "-n", *call.split()], cwd=ROOT, env=environment, text=True) for call in calls
-    )
+    return subprocess.check_output(["make", "-n", *call.split()], cwd=ROOT, env=environment, text=True)
+
+
+def test_ci_runs_each_tier_once() -> None:
+    shown = "".join(map(commands_of, re.findall(r"^make (.*)", (ROOT / ".ci" / "run").read_text(), re.MULTILINE)))
     assert sorted(re.findall(r"--tier (\w+)", shown)) == sorted(tiers.TIERS)
+    assert "-m nightly" not in shown
+
+
+def test_make_nightly_runs_the_coverage_gates_and_the_nightly_tests_of_each_tier() -> None:
+    shown = commands_of("nightly")
     assert re.findall(r"--tier (\w+).*--cov ", shown) == ["quick", "extended"]
     assert "tests/coverage_gate.py" in shown
+    assert {*re.findall(r"--tier (\w+).*-m nightly", shown)} == {*tiers.TIERS} - {"quick"}  # none of them is quick
+    assert "make nightly" in (ROOT / ".github" / "workflows" / "nightly.yml").read_text()
 
 
 def test_pytest_finds_every_file_with_tests() -> None:

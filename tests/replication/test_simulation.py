@@ -1,4 +1,4 @@
-"""Random runs of replication, see simulation.py.  `make system` runs a thousand seeds."""
+"""Random runs of replication, see simulation.py.  `make system` runs more seeds."""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""A thousand seeds for each thing that is distributed, with the package as it is installed."""
+"""More seeds for each thing that is distributed, with the package as it is installed.
+
+CI has fixed seeds, so that it fails only by a change of the code.  Each night has its own seeds; MINIREDIS_FIRST_SEED
+repeats those of another night.  A seed that has failed becomes a test beside its simulation.
+"""
 
 from __future__ import annotations
 
@@ -6,82 +10,61 @@ import os
 import subprocess
 import sys
 from collections.abc import Callable
+from datetime import date
 
 import pytest
 
 from system.conftest import ROOT, program
 
-SEEDS = 1000
-PROCESSES = 2
-FIRST = 1000  # the short tier has those from 0 on
-#: The function that runs one seed.
+#: The function that runs one seed, the number of fixed seeds, and that of a night.
 SIMULATIONS = {
-    "cluster": ("cluster.simulation", "run_seed"),
-    "replication": ("replication.simulation", "simulate"),
-    "sentinel": ("sentinel.simulation", "run"),
+    "cluster": ("cluster.simulation", "run_seed", 50, 1000),
+    "replication": ("replication.simulation", "simulate", 50, 1000),
+    "sentinel": ("sentinel.simulation", "run", 50, 1000),
+    "min-sync-replicas": ("replication.synchronous.simulation", "run_seed", 40, 500),
 }
+FIRST_FIXED = 1000  # the interpreted tests have those from 0 on
 CODE = """
 import gc, importlib, sys
 import miniredis
-assert miniredis.__file__.startswith(sys.prefix), "this is the checkout, not the installed package"
+assert miniredis.__file__.startswith(sys.argv[5]), "this is the checkout, not the installed package"
 run = getattr(importlib.import_module(sys.argv[1]), sys.argv[2])
 gc.freeze()
 gc.disable()  # one collection after each seed takes less time than many within it
 for seed in range(int(sys.argv[3]), int(sys.argv[4])):
+    print("seed", seed, flush=True)
     run(seed)
     gc.collect()
-print(int(sys.argv[4]) - int(sys.argv[3]), "seeds hold")
 """
 
-
-@pytest.mark.timeout(3000)  # `make system` lets all other tests go first
-@pytest.mark.parametrize("what", SIMULATIONS)
-def test_no_seed_breaks_the_rules(what: str, count: Callable[[str, int], None]) -> None:
-    module, function = SIMULATIONS[what]
-    share = SEEDS // PROCESSES
-    running = [
-        subprocess.Popen(
-            [program("python"), "-P", "-c", CODE, module, function, str(begin), str(begin + share)],
-            env=os.environ | {"PYTHONPATH": str(ROOT / "tests")},
-            stdout=subprocess.PIPE,
-            stderr=subprocess.STDOUT,
-            text=True,
-        )
-        for begin in range(FIRST, FIRST + SEEDS, share)
-    ]
-    for process in running:
-        output, _ = process.communicate()
-        assert process.returncode == 0, output[-5000:]
-        assert output.endswith(f"{share} seeds hold\n")
-    count("seeds", SEEDS)
+pytestmark = pytest.mark.timeout(3000)  # all other tests go first
 
 
-SYNCHRONOUS_CPU_S = 60
-SYNCHRONOUS_CODE = """
-import gc, sys, time
-from replication.synchronous.simulation import run_seed
-gc.freeze()
-gc.disable()
-seed = first = int(sys.argv[1])
-while time.process_time() < int(sys.argv[2]):
-    run_seed(seed)
-    gc.collect()
-    seed += 1
-print(seed - first)
-"""
-
-
-@pytest.mark.timeout(3000)
-def test_no_seed_loses_a_write_of_min_sync_replicas(count: Callable[[str, int], None]) -> None:
-    """As many seeds as fit in the time.  This Python runs them, as the simulated clients read replies with hiredis."""
+def run_seeds(module: str, function: str, first: int, seeds: int) -> None:
+    """This Python runs them with the installed package, as simulated clients read replies with hiredis."""
     asked = [program("python"), "-c", "import sysconfig; print(sysconfig.get_path('platlib'))"]
     installed = subprocess.run(asked, capture_output=True, text=True, check=True).stdout.strip()
     done = subprocess.run(
-        [sys.executable, "-P", "-c", SYNCHRONOUS_CODE, str(FIRST), str(SYNCHRONOUS_CPU_S)],
+        [sys.executable, "-P", "-c", CODE, module, function, str(first), str(first + seeds), installed],
         env=os.environ | {"PYTHONPATH": os.pathsep.join([str(ROOT / "tests"), installed])},
         capture_output=True,
         text=True,
     )
-    assert done.returncode == 0, done.stderr[-10000:]
-    assert int(done.stdout) > 0
-    count("seeds", int(done.stdout))
+    assert done.returncode == 0, done.stdout[-100:] + done.stderr[-10000:]
+    assert done.stdout.endswith(f"seed {first + seeds - 1}\n")
+
+
+@pytest.mark.parametrize("what", SIMULATIONS)
+def test_fixed_seeds_keep_the_rules(what: str, count: Callable[[str, int], None]) -> None:
+    module, function, seeds, _ = SIMULATIONS[what]
+    run_seeds(module, function, FIRST_FIXED, seeds)
+    count("seeds", seeds)
+
+
+@pytest.mark.nightly
+@pytest.mark.parametrize("what", SIMULATIONS)
+def test_fresh_seeds_keep_the_rules(what: str, count: Callable[[str, int], None]) -> None:
+    module, function, _, seeds = SIMULATIONS[what]
+    first = int(os.environ.get("MINIREDIS_FIRST_SEED") or date.today().toordinal() * 1000)
+    run_seeds(module, function, first, seeds)
+    count("seeds", seeds)

@@ -1,0 +1,24 @@
+# What CI has no time for.  Its seeds are new each night, so it can fail without a change of the code.
+name: Nightly
+
+on:
+  schedule:
+    - cron: "43 1 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  nightly:
+    runs-on: ubuntu-latest
+    # Tests cut servers off from each other in network namespaces.
+    container:
+      image: python:3.11-bookworm
+      options: --privileged
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v4
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: mamba-org/setup-micromamba@v2
+      - run: make nightly
