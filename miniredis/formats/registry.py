@@ -360,6 +360,10 @@ class ValueRegistry:
         listed = ", ".join([str(version) for version in versions])
         return f"a value of the type {name} is saved in version {module_id & 1023}; the known versions are {listed}"
 
+    def classes(self) -> list[type]:
+        """The classes of all values that can be saved."""
+        return list(self._by_class)
+
     def codec(self, value: object) -> ValueCodec:
         return self._by_class[type(value)]
 

@@ -53,6 +53,9 @@ class PathHashCodec(ValueCodec):
     def digest_number(self) -> int:
         return 7
 
+    def codes(self) -> list[int]:
+        return [PATH_HASH_CODE]
+
     def code_for(self, value: object) -> int:
         return TYPE_HASH
 
