@@ -18,7 +18,7 @@ from types import FrameType
 from typing import Any, Final
 
 from twisted.application.service import Service
-from twisted.internet.defer import Deferred
+from twisted.internet.defer import Deferred, succeed
 from twisted.logger import ILogObserver
 from twisted.python.components import Componentized
 
@@ -39,6 +39,7 @@ from miniredis.dispatch.port import ShutdownRequest
 from miniredis.embedded.folder import Folder
 from miniredis.operating_system import RELOAD_SIGNALS, REOPEN_SIGNALS, STOP_SIGNALS, LockMode
 from miniredis.operating_system.allocator import Allocator, release_code_pages
+from miniredis.persistence.stop_steps import StopStep, run_stop_steps
 from miniredis.resp.errors import ReplyError, error
 
 #: Longer than any shutdown takes.
@@ -150,6 +151,8 @@ class ServerProcess(Service):
             return self.server.prepare_stop(save)
         finally:
             self._is_saving = False
+            if is_forced:
+                self.server.persistence.close()
 
     def _end_commands(self) -> None:
         """Block all commands after the data was saved: later changes would be lost although the client gets a reply."""
@@ -264,12 +267,21 @@ class ServerProcess(Service):
     def stopService(self) -> Deferred[None]:
         self.running = 0
         self._stopping = True
-        self.supervisor.stopping()
-        stopped = self.server.stopService()
+        run_stop_steps(self.server.engine, self.stop_steps())
+        return succeed(None)
+
+    def stop_steps(self) -> list[StopStep]:
+        """The steps of a stop, in order.  None may rely on the success of another."""
+        return [
+            ("telling the supervisor", self.supervisor.stopping),
+            ("stopping the server", self.server.stopService),
+            ("unlocking the folder", self._unlock_folder),
+        ]
+
+    def _unlock_folder(self) -> None:
         if self._folder_lock is not None:
             os.close(self._folder_lock)
             self._folder_lock = None
-        return stopped
 
     # -- signals
 

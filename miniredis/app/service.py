@@ -41,6 +41,7 @@ from miniredis.operating_system.free_memory import available_bytes
 from miniredis.persistence.child import Child, may_fork, start_silent_child
 from miniredis.persistence.disk import Disk
 from miniredis.persistence.service import PersistenceService
+from miniredis.persistence.stop_steps import StopStep, run_stop_steps
 from miniredis.replication.service import ReplicationService
 from miniredis.server.busy import BusyTurns
 from miniredis.server.endpoint import has_hub
@@ -144,7 +145,7 @@ class MiniRedisService(Service):
             self.sentinel.wrap = self.tls.wrap_link
         self._ports = ClientPorts(config, self._sessions, self.tls, self._busy, self.log, lambda: bool(self.running))
         self._further = FurtherPorts(reactor, self._sessions, self._busy, self.engine.give_up)
-        self._stopping: list[Callable[[], None]] = []
+        self._stopping: list[StopStep] = []
         #: Sockets that systemd opened for this process.
         self.inherited = Inherited()
         #: Called when the data is loaded and the server accepts commands.
@@ -218,7 +219,7 @@ class MiniRedisService(Service):
             gc.freeze()
         if self.cluster is not None:
             self.cluster.start()
-            self._stopping.append(self.cluster.stop)
+            self._stopping.append(("leaving the cluster bus", self.cluster.stop))
         if self._ports.tcp:
             self.log("notice", "Ready to accept connections tcp")
         if self.tls.ports:
@@ -269,7 +270,7 @@ class MiniRedisService(Service):
             self._ports.open(self.inherited)
             self._listen_beside()
         except ListenFailed:
-            self._close_listeners()
+            run_stop_steps(self.engine, self._listener_steps())
             raise
 
     def _listen_beside(self) -> None:
@@ -323,31 +324,48 @@ class MiniRedisService(Service):
     def answer_rest(self) -> None:
         """Reply to the requests received so far, while their changes can still be saved."""
         if not self.persistence.is_stopped:
-            self._sessions.answer_rest()
+            run_stop_steps(self.engine, [("answering the last requests", self._sessions.answer_rest)])
 
     def stopService(self) -> Deferred[None]:
         self.running = 0
-        self._close_listeners()
-        self.answer_rest()
+        run_stop_steps(self.engine, self.stop_steps())
+        self._is_listening = False
+        self.log("warning", "miniredis is now ready to exit, bye bye...")
+        return succeed(None)
+
+    def stop_steps(self) -> list[StopStep]:
+        """The steps of a stop, in order.  None may rely on the success of another."""
+        return [
+            *self._listener_steps(),
+            ("answering the last requests", self.answer_rest),
+            ("ending the periodic work", self._stop_loop),
+            *self._stopping,
+            ("ending replication", self.replication.stop),
+            ("ending the freeing of memory", self.engine.freeing.stop),
+            ("ending the shrinking of tables", self.upkeep.shrinking.stop),
+            *([("ending the sentinel", self.sentinel.stop)] if self.sentinel is not None else []),
+            ("saving the data", self.persistence.stop_for_good),
+            ("closing the connections", self._sessions.close_connections),
+            ("closing the hub", self._stop_hub),
+        ]
+
+    def _listener_steps(self) -> list[StopStep]:
+        return [
+            ("closing the HTTP ports", self.web.stop),
+            ("closing the TLS ports", self.tls.stop),
+            ("closing the further endpoints", self._further.stop),
+            ("closing the client ports", self._ports.close),
+            ("forgetting the ports", self._busy.ports.clear),
+        ]
+
+    def _stop_loop(self) -> None:
         if self._loop.running:
             self._loop.stop()
-        for step in self._stopping:
-            step()
-        self.replication.stop()
-        self.engine.freeing.stop()
-        self.upkeep.shrinking.stop()
-        if self.sentinel is not None:
-            self.sentinel.stop()
-        self.persistence.persistence.finish_first_base()
-        self.prepare_stop(None)
-        self.persistence.persistence.files.release()
-        self._is_listening = False
-        self._sessions.close_connections()
+
+    def _stop_hub(self) -> None:
         if self._sessions.hub is not None:
             self._sessions.hub.stop()
             self._sessions.hub = None
-        self.log("warning", "miniredis is now ready to exit, bye bye...")
-        return succeed(None)
 
     def _start_child(self, work: Callable[[], None], now_s: float, kept: int) -> Child:
         child = start_silent_child(work, now_s, kept)
@@ -358,10 +376,3 @@ class MiniRedisService(Service):
         """How many turns of the hub had each number of events, and the total of events."""
         reader = self._sessions.hub
         return (reader.hub.batches, reader.hub.events) if reader is not None else ([], 0)
-
-    def _close_listeners(self) -> None:
-        self.web.stop()
-        self.tls.stop()
-        self._further.stop()
-        self._ports.close()
-        self._busy.ports = []

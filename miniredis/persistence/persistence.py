@@ -12,6 +12,7 @@ from __future__ import annotations
 import os
 from collections.abc import Callable
 from contextlib import suppress
+from functools import partial
 from typing import Final
 
 from miniredis.config.values import Refused
@@ -29,6 +30,7 @@ from miniredis.persistence.loading import LoadedFile, LoadError, Loading, crc_of
 from miniredis.persistence.rewriting import Rewriting
 from miniredis.persistence.set_aside import SetAside
 from miniredis.persistence.start_files import StartFiles
+from miniredis.persistence.stop_steps import StopStep, run_stop_steps
 from miniredis.persistence.writers import Writer
 
 SNAPSHOT_REFUSAL: Final = (
@@ -56,6 +58,7 @@ class Persistence(Rewriting):
         self._loaded: Loading | None = None
         self._is_reloading: bool = False
         self._is_stopped: bool = False
+        self._has_given_up_log: bool = False
         #: The value of `dir` at the start, and the directory that it meant.
         self._first_dir: str = engine.config.string("dir")
         self._first_folder: str = os.path.abspath(self._first_dir)
@@ -182,13 +185,12 @@ class Persistence(Rewriting):
     def _log_state(self) -> bytes:
         """The state of the log for an RDB file that is written now."""
         files = self.files
-        is_on = self.log is not None
-        if not is_on:
+        if self.log is None:
             files.choose_folder()
         state = files.state()
         if not state or files.is_used_by_another():
             return b""
-        if is_on and self._unsaved_increment is None:
+        if self.log is not None and self._unsaved_increment is None and not self.log.trouble():
             return b"on " + state
         return (b"after " if files.is_known() else b"beside ") + state
 
@@ -412,29 +414,49 @@ class Persistence(Rewriting):
         if self.is_writing_first_base() and not self._end_first_base():
             self.engine.log("warning", "Writing initial AOF, can't exit. SHUTDOWN FORCE stops without it.")
             return False
-        self.kill_rewrite()
-        self.backup.stop()
-        self.snapshots.cancel()
-        self.snapshots.end_copies(waits=True)
+        run_stop_steps(self.engine, self.writer_stop_steps())
         if self.loading is not None:
             self.loading.close()
             return True
-        if self.log is not None:
-            self.engine.log("notice", "Calling fsync() on the AOF file.")
-            if not self.log.flush() or self.log.trouble():
-                self.engine.log("warning", f"Error writing the AOF file before exiting: {self.log.trouble()}")
-                return False
-        wanted = bool(self.engine.config.save_points()) if save is None else save
+        is_logged = self._flush_log()
         if self.engine.gates & GATE_LOADING:
-            return True
-        if wanted and not self.engine.config.sentinel:
+            return is_logged
+        config = self.engine.config
+        # If the log lacks writes, or was given up, only a snapshot can keep them.
+        needs_snapshot = not is_logged or (self._has_given_up_log and self.log is None)
+        wanted = (bool(config.save_points()) or needs_snapshot) if save is None else save
+        if wanted and not config.sentinel:
             self.engine.log("notice", "Saving the final RDB snapshot before exiting.")
             if not self.snapshots.save():
                 return False
+        if is_logged:
+            self.close()
+        return is_logged
+
+    def writer_stop_steps(self) -> list[StopStep]:
+        """The steps that end all writers in the background."""
+        return [
+            ("ending the rewrite", self.kill_rewrite),
+            ("ending the backup", self.backup.stop),
+            ("ending the snapshot", self.snapshots.cancel),
+            ("completing copies of replaced data", partial(self.snapshots.end_copies, waits=True)),
+        ]
+
+    def _flush_log(self) -> bool:
+        """Write and sync the log, if there is one; False if that failed."""
+        if self.log is None:
+            return True
+        self.engine.log("notice", "Calling fsync() on the AOF file.")
+        if not self.log.flush() or self.log.trouble():
+            self.engine.log("warning", f"Error writing the AOF file before exiting: {self.log.trouble()}")
+            return False
+        return True
+
+    def close(self) -> None:
+        """Write nothing from now on."""
+        self._is_stopped = True
         if self.log is not None:
             self.log.close()
-        self._is_stopped = True
-        return True
 
     def _end_first_base(self) -> bool:
         """Put the first base in place if its child has ended, else schedule a child; True if the log is whole."""
@@ -446,19 +468,21 @@ class Persistence(Rewriting):
 
     def finish_first_base(self) -> None:
         """Wait until the first base is written, for a server that cannot refuse to stop; give it up if that fails."""
-        if self.is_writing_first_base() and not self.is_rewriting() and not self.engine.gates & GATE_LOADING:
-            self.snapshots.cancel()
-            self.backup.stop()
-            self.begin_rewrite()
-        if self.is_writing_first_base():
-            self._poll_rewrite(waits=True)
-            self.settle_files()
-        self.abandon_first_base()
+        try:
+            if self.is_writing_first_base() and not self.is_rewriting() and not self.engine.gates & GATE_LOADING:
+                run_stop_steps(self.engine, self.writer_stop_steps())
+                self.begin_rewrite()
+            if self.is_writing_first_base():
+                self._poll_rewrite(waits=True)
+                self.settle_files()
+        finally:
+            self.abandon_first_base()
 
     def abandon_first_base(self) -> None:
         """Turn the log off if it has no base yet, so that the server can stop."""
         if self.is_writing_first_base():
             self.engine.log("warning", "Writing initial AOF. Exit anyway.")
+            self._has_given_up_log = True
             self._turn_off()
 
     # -- INFO

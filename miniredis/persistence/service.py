@@ -20,6 +20,7 @@ from miniredis.persistence.info import provide_info
 from miniredis.persistence.loading import LoadError, Loading
 from miniredis.persistence.log_lock import LogLock
 from miniredis.persistence.persistence import Persistence
+from miniredis.persistence.stop_steps import StopStep, run_stop_steps
 
 #: Duration of one loading step; between steps, clients get LOADING replies.
 SLICE_NS: Final = 10_000_000
@@ -133,14 +134,32 @@ class PersistenceService:
             return True
         if not self.persistence.stop(save):
             return False
+        self.close()
+        return True
+
+    def stop_for_good(self) -> None:
+        """Stop a server that cannot refuse to: save what can be saved."""
+        try:
+            if not self.is_stopped:
+                run_stop_steps(self.engine, [("completing the append only file", self.persistence.finish_first_base)])
+                self.stop(None)
+        finally:
+            self.close()
+
+    def close(self) -> None:
+        """Stop without saving anything more.  A thread that is left would keep the process alive."""
+        if self.is_stopped:
+            return
         self.is_stopped = True
-        forkless_snapshots(self.engine).forget_delayed()
-        self.persistence.files.release()
+        steps: list[StopStep] = [
+            ("closing the files", self.persistence.close),
+            ("dropping delayed commands", forkless_snapshots(self.engine).forget_delayed),
+            ("unlocking the append only files", self.persistence.files.release),
+        ]
         if self._is_pool_running:
             self._is_pool_running = False
-            self._pool.stop()
-            self._snapshot_pool.stop()
-        return True
+            steps += [("ending a thread", pool.stop) for pool in (self._pool, self._snapshot_pool)]
+        run_stop_steps(self.engine, steps)
 
 
 def has_other_threads() -> bool:

@@ -114,7 +114,7 @@ class Snapshots:
         )
 
     def write(self, path: str, is_log_base: bool, progress: Progress | None = None) -> None:
-        """Write all keys to a new file and sync it.  If that raises OSError, the file is deleted."""
+        """Write all keys to a new file and sync it.  If that raises, the file is deleted."""
         config = self.engine.config
         delay_us = config.int("rdb-key-save-delay")
         sync_every = self.sync_every(is_log_base)
@@ -140,7 +140,7 @@ class Snapshots:
                 disk.sync(descriptor)
             finally:
                 disk.close(descriptor)
-        except OSError:
+        except Exception:
             with suppress(OSError):
                 disk.unlink(path)
             raise
@@ -205,6 +205,9 @@ class Snapshots:
             self.write_in_place()
         except OSError as problem:
             self.engine.log("warning", f"Error saving DB on disk: {problem.strerror}")
+            return False
+        except Exception as defect:  # in a module's code
+            self.engine.log_failure("Error saving DB on disk", defect)
             return False
         self.engine.log("notice", "DB saved on disk")
         self._note_success(dirty, self.path())

@@ -8,7 +8,6 @@ from contextlib import suppress
 from random import SystemRandom
 from typing import Any, Final, cast
 
-from twisted.internet.defer import Deferred
 from twisted.internet.error import CannotListenError
 from twisted.logger import ILogObserver, LogEvent, globalLogPublisher
 
@@ -21,6 +20,7 @@ from miniredis.embedded.channel import LOOPBACK, READY, Launch
 from miniredis.embedded.errors import cause_of
 from miniredis.embedded.folder import LOG_FILE
 from miniredis.operating_system import LockMode, replace_file
+from miniredis.persistence.stop_steps import StopStep
 from miniredis.server.listener import UnixSessionPort
 from miniredis.server.protocol import SessionFactory
 
@@ -130,14 +130,14 @@ class EmbeddedProcess(ServerProcess):
         self._end_report("\n".join(causes).encode("utf-8", "backslashreplace"))
         super()._die(reason, status)
 
-    def stopService(self) -> Deferred[None]:
+    def stop_steps(self) -> list[StopStep]:
+        return [("leaving out a needless snapshot", self._stop_if_saved), *super().stop_steps()]
+
+    def _stop_if_saved(self) -> None:
+        """A program that only reads need not wait for a snapshot."""
         self.server.answer_rest()
         if self._is_unused and self.server.persistence.persistence.is_snapshot_current():
-            self.server.prepare_stop(save=False)  # a program that only reads need not wait for a snapshot
-        stopped = super().stopService()
-        if not self.server.persistence.is_stopped:
-            self._die("")  # it could not save, and has logged why; its thread would keep the process alive
-        return stopped
+            self.server.prepare_stop(save=False)
 
     def _restart(self, save: bool, delay_ms: int) -> bool:
         """DEBUG RESTART: the users start the next server."""
