@@ -8,14 +8,18 @@ import shutil
 import socket
 import sys
 from collections.abc import Callable, Iterator
+from contextlib import ExitStack, closing
 from pathlib import Path
 
+import hiredis
 import pytest
 
-from released import content, queries
+import miniredis
+from released import content, extensions, queries
 
 from oracle.servers import ServerProcess, free_port
-from system.nodes import free_node_port
+from oracle.wire import SocketConnection
+from system.nodes import free_node_port, until
 
 pytestmark = pytest.mark.slow
 
@@ -24,6 +28,10 @@ RELEASES = sorted(path.name for path in FILES.iterdir())
 #: The releases that also stored indexes, vector sets and a mixed cluster.
 WITH_SEARCH = pytest.mark.parametrize(
     "stored", [name for name in RELEASES if (FILES / name / "answers.json").exists()], indirect=True
+)
+#: The releases that also stored the extensions, folders of `open` and a synchronous group.
+WITH_EXTENSIONS = pytest.mark.parametrize(
+    "stored", [name for name in RELEASES if (FILES / name / "extensions").exists()], indirect=True
 )
 MODULES = [word for name in content.MODULES for word in ("--loadmodule", f"miniredis.modules.{name}")]
 
@@ -40,8 +48,8 @@ def stored(request: pytest.FixtureRequest, tmp_path: Path) -> Path:
 def start(stored: Path) -> Iterator[Start]:
     servers: list[ServerProcess] = []
 
-    def run(*words: str, program: str = "miniredis-server", port: str = "{port}") -> content.Call:
-        command = [*interpreted(program), *words, "--port", port, "--dir", str(stored)]
+    def run(*words: str, program: str = "miniredis-server", port: str = "{port}", folder: str = "") -> content.Call:
+        command = [*interpreted(program), *words, "--port", port, "--dir", str(stored / folder)]
         server = ServerProcess(command)
         servers.append(server)
         if port.isdigit():
@@ -115,6 +123,67 @@ def test_a_released_node_of_a_mixed_cluster_keeps_its_peers(stored: Path, start:
     call = start("--cluster-enabled", "yes", "--dbfilename", "none.rdb", "--save", "", port=str(free_node_port()))
     assert nodes(call("CLUSTER", "NODES").decode()) == nodes(text)
     assert len(nodes(text)) == 3
+
+
+@WITH_EXTENSIONS
+@pytest.mark.parametrize("source", ["dump.rdb", "valkey-9.2.rdb", "commands", "preamble", "plain"])
+def test_released_path_hashes_expiring_members_and_events_are_loaded(stored: Path, start: Start, source: str) -> None:
+    if source.endswith(".rdb"):
+        call = start("--dbfilename", source, folder="extensions")
+    else:
+        (stored / "extensions" / "dump.rdb").unlink()
+        call = start("--appendonly", "yes", "--appenddirname", source, folder="extensions")
+    assert extensions.answers(call) == json.loads((stored / "extensions" / "answers.json").read_text())
+
+
+@WITH_EXTENSIONS
+def test_released_roles_and_categories_give_the_same_rights(stored: Path, start: Start) -> None:
+    call = start("--aclfile", str(stored / "extensions" / "users.acl"))
+    assert extensions.rights(call) == json.loads((stored / "extensions" / "rights.json").read_text())
+
+
+@WITH_EXTENSIONS
+@pytest.mark.parametrize("state", ["closed", "killed"])
+def test_a_released_folder_of_open_is_loaded_completely(stored: Path, state: str) -> None:
+    wanted = json.loads((stored / f"open-{state}.json").read_text())
+    for _ in ("as it was stored", "as this release has closed it"):
+        with (
+            miniredis.open(stored / f"open-{state}") as db,
+            closing(SocketConnection(db.url.removeprefix("unix://"))) as connection,
+        ):
+            call = content.caller(connection)
+            assert content.read(call) | extensions.answers(call) == wanted
+
+
+@WITH_EXTENSIONS
+def test_a_released_synchronous_group_serves_its_data_again(stored: Path, start: Start) -> None:
+    group = stored / "group"
+    old_primary = (group / "primary").read_text().strip()
+    ports = {path.name: str(free_node_port()) for path in group.iterdir() if path.is_dir()}
+    for old, new in ports.items():
+        state = group / old / f"sync-{old}.state"
+        text = re.sub(r"(?<=127\.0\.0\.1:)\d+", lambda found: ports[found[0]], state.read_text())
+        state.with_name(f"sync-{new}.state").write_text(text)
+        state.unlink()
+    words = ["--min-sync-replicas", "1", "--appendonly", "yes", "--repl-diskless-sync-delay", "0"]
+    with ExitStack() as servers:
+        for old, new in ports.items():
+            role = [] if old == old_primary else ["--replicaof", "127.0.0.1", ports[old_primary]]
+            place = ["--port", new, "--dir", str(group / old)]
+            server = ServerProcess([*interpreted("miniredis-server"), *words, *role, *place])
+            servers.callback(server.remove)
+        until(lambda: has_orders(int(ports[old_primary]), 100), "the primary serves")
+        with closing(SocketConnection(("127.0.0.1", int(ports[old_primary])))) as connection:
+            assert content.caller(connection)("RPUSH", "orders", 100) == 101
+        until(lambda: all(has_orders(int(port), 101) for port in ports.values()), "all members have the data")
+
+
+def has_orders(port: int, count: int) -> bool:
+    try:
+        with closing(SocketConnection(("127.0.0.1", port))) as connection:
+            return content.caller(connection)("LRANGE", "orders", 0, -1) == [b"%d" % number for number in range(count)]
+    except (OSError, hiredis.ReplyError):  # it starts, loads or takes over
+        return False
 
 
 def test_users_of_a_released_acl_file_keep_their_rules(stored: Path, start: Start) -> None:

@@ -66,6 +66,20 @@ def test_a_released_program_with_open_works(session: Session) -> None:
     assert session.shown_by("miniredis shell -n 1 data/app get greeting") == "hello\n"
 
 
+def test_a_released_program_with_the_extensions_works(session: Session) -> None:
+    assert session.shown_by("python extension_calls.py") == "done\n"
+
+
+def test_released_command_lines_import_and_export(session: Session) -> None:
+    shown = session.shown_by
+    assert "FT.CREATE products" in shown("miniredis import products.csv shop --index --dry-run")
+    shown("miniredis import products.csv shop --index --key id --decimal comma")
+    shown("miniredis import products.csv shop --prefix item: --as json --replace")
+    assert shown("miniredis shell shop ft.search products '@price:[1000 2000]' nocontent") == "1\nproducts:3\n"
+    assert shown("miniredis shell shop json.get item:1 $.price") == "[19.9]\n"
+    assert "2,Wool hiking socks,clothes,12.50" in shown("miniredis export - shop --prefix products: --format csv")
+
+
 def test_a_released_search_program_works(session: Session) -> None:
     session.start('miniredis-server --port 6379 --save "" --search-default-dialect 2')
     assert session.shown_by("python search_calls.py redis://127.0.0.1:6379") == "done\n"

@@ -7,25 +7,39 @@ files/ and does not change the older ones.
 from __future__ import annotations
 
 import json
+import os
+import re
 import shutil
+import signal
 import subprocess
 import sys
+import tempfile
 from contextlib import ExitStack
 from pathlib import Path
+from subprocess import PIPE
 
 import reference_servers
-from released import content, queries
+from released import content, extensions, queries
 
 from oracle.servers import ServerProcess
+from oracle.wire import SocketConnection
 from system.nodes import free_node_port, until
 
 HERE = Path(__file__).resolve().parent
+#: Keeps a folder open until its standard input ends.
+OPENER = """
+import miniredis, sys
+with miniredis.open(sys.argv[1]) as db:
+    print(db.url, flush=True)
+    sys.stdin.read()
+"""
 
 
 class Writer:
     """Starts servers of the release, and copies their files to `target`."""
 
     def __init__(self, python: str, target: Path, servers: ExitStack) -> None:
+        self.python = python
         self.program = [python, "-I", "-c", "from miniredis.app.main import server; server()"]
         self.target = target
         self.servers = servers
@@ -64,6 +78,68 @@ class Writer:
         rewrite_log(call)
         server.stop()
         shutil.copytree(server.folder / "appendonlydir", self.target / "without-preamble")
+
+    def write_extensions(self) -> None:
+        """Each form of file has its own encoding of path hashes and of members that expire."""
+        folder = self.target / "extensions"
+        folder.mkdir()
+        (folder / "users.acl").write_text("")
+        server, call = self.start("--appendonly", "yes", "--aclfile", str(folder / "users.acl"))
+        extensions.write(call)
+        extensions.write_users(call)
+        call("ACL", "SAVE")
+        self.write_json("extensions/answers.json", extensions.answers(call))
+        self.write_json("extensions/rights.json", extensions.rights(call))
+        call("WAITAOF", 1, 0, 0)
+        shutil.copytree(server.folder / "appendonlydir", folder / "commands")
+        for name, preamble in (("preamble", "yes"), ("plain", "no")):
+            call("CONFIG", "SET", "aof-use-rdb-preamble", preamble)
+            rewrite_log(call)
+            until(lambda: len([*server.folder.glob("*/*.base.*")]) == 1, "the old files are deleted")
+            shutil.copytree(server.folder / "appendonlydir", folder / name)
+        for name, form in (("dump.rdb", "auto"), ("valkey-9.2.rdb", "valkey-9.2")):
+            call("CONFIG", "SET", "rdb-format", form)
+            call("SAVE")
+            shutil.copy(server.folder / "dump.rdb", folder / name)
+
+    def write_open_folders(self) -> None:
+        """A folder of `miniredis.open` after the last close, and one whose server was killed."""
+        with tempfile.TemporaryDirectory() as folder:
+            for name in ("closed", "killed"):
+                with subprocess.Popen(
+                    [self.python, "-I", "-c", OPENER, name], cwd=folder, stdin=PIPE, stdout=PIPE, text=True
+                ) as opener:
+                    connection = SocketConnection(opener.stdout.readline().strip().removeprefix("unix://"))
+                    call = content.caller(connection)
+                    content.write(call)
+                    queries.write(call)
+                    extensions.write(call)
+                    self.write_json(f"open-{name}.json", content.read(call) | extensions.answers(call))
+                    if name == "killed":
+                        server = int(re.search(rb"process_id:(\d+)", call("INFO", "server"))[1])
+                        opener.send_signal(signal.SIGSTOP)  # or it would start the next server
+                        os.kill(server, signal.SIGKILL)
+                        opener.kill()
+                    connection.close()
+                skipped = shutil.ignore_patterns("*.sock", "*.log")
+                shutil.copytree(Path(folder, name), self.target / f"open-{name}", ignore=skipped)
+
+    def write_group(self) -> None:
+        """Three members that were shut down; each folder is named after its port, as the state files name ports."""
+        words = ["--min-sync-replicas", "1", "--appendonly", "yes", "--repl-diskless-sync-delay", "0"]
+        primary, call = self.start(*words)
+        replicas = [self.start(*words, "--replicaof", "127.0.0.1", str(primary.port)) for _ in range(2)]
+        for _, each in replicas:
+            until(lambda each=each: re.search(rb"sync_voters:.*,.*,", each("INFO", "replication")), "all are members")
+            until(lambda each=each: b"aof_rewrite_in_progress:0" in each("INFO", "persistence"), "each has its log")
+        for number in range(100):
+            call("RPUSH", "orders", number)
+        assert call("WAIT", 2, 0) == 2
+        for server in (primary, *(server for server, _ in replicas)):
+            server.stop()
+            skipped = shutil.ignore_patterns("*.log")
+            shutil.copytree(server.folder, self.target / "group" / str(server.port), ignore=skipped)
+        (self.target / "group" / "primary").write_text(f"{primary.port}\n")
 
     def write_lone_node(self) -> None:
         server, call = self.start("--cluster-enabled", "yes", port=free_node_port())
@@ -118,6 +194,9 @@ def main() -> None:
         writer = Writer(python, target, servers)
         writer.write_data()
         writer.write_log_without_preamble()
+        writer.write_extensions()
+        writer.write_open_folders()
+        writer.write_group()
         writer.write_lone_node()
         writer.write_mixed_cluster()
         writer.write_sentinel()
