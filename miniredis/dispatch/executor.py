@@ -402,6 +402,7 @@ class Engine(Replying):
         if command is not None and command.name == b"exec":
             session.end_queue()
             self.unwatch(session)
+            self.monitors.show(session, command, [b"EXEC"])  # they have seen its MULTI
             # Redirections stay as they are, since cluster clients follow them.
             if refusal.code() not in REDIRECTIONS:
                 refusal = transaction_refused(refusal)

@@ -33,8 +33,9 @@ def split_keys(argv: list[bytes], count: int) -> tuple[list[bytes], list[bytes]]
 
 
 def _eval(ctx: Context, argv: list[bytes], read_only: bool) -> object:
-    keys, arguments = split_keys(argv, parse_int(argv[2]))
     runner = runner_of(ctx)
+    runner.show_to_monitors(ctx, argv)
+    keys, arguments = split_keys(argv, parse_int(argv[2]))
     if runner.debuggers and ctx.client.id in runner.debuggers:
         return end_debugging(session_of(ctx))
     return runner.evaluate(ctx, runner.script_of(argv[1]), keys, arguments, argv, read_only)
@@ -42,6 +43,7 @@ def _eval(ctx: Context, argv: list[bytes], read_only: bool) -> object:
 
 def _eval_sha(ctx: Context, argv: list[bytes], read_only: bool) -> object:
     runner = runner_of(ctx)
+    runner.show_to_monitors(ctx, argv)
     if len(argv[1]) != 40:
         raise no_script()
     keys, arguments = split_keys(argv, parse_int(argv[2]))

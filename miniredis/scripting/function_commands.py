@@ -21,6 +21,8 @@ group = CommandGroup("scripting")
 
 
 def _call(ctx: Context, argv: list[bytes], read_only: bool) -> object:
+    runner = runner_of(ctx)
+    runner.show_to_monitors(ctx, argv)
     function = libraries_of(ctx).functions.get(argv[1].lower())
     if function is None:
         raise error(b"Function not found")
@@ -30,7 +32,7 @@ def _call(ctx: Context, argv: list[bytes], read_only: bool) -> object:
     keys, arguments = split_keys(argv, count)
     flags = function.flags
     run = Run(session_of(ctx), argv, function.name, flags, read_only or flags & NO_WRITES != 0)
-    return runner_of(ctx).call_function(ctx, function.id, run, keys, arguments, read_only)
+    return runner.call_function(ctx, function.id, run, keys, arguments, read_only)
 
 
 @group.command(

@@ -198,10 +198,12 @@ class ScriptRunner(ScriptHost):
         self.is_killed = False
         self.engine.begin_block()
         run.started_ns = self.engine.block_started_ns()
-        if caller.port.peer:
-            command = caller.last_command
-            if command is not None:
-                self.engine.monitors.show_script(caller, command, run.argv)
+
+    def show_to_monitors(self, ctx: Context, argv: list[bytes]) -> None:
+        """Show a call of a script or function before its commands, and even if it does not start."""
+        caller = session_of(ctx)
+        if caller.port.peer and caller.last_command is not None:
+            self.engine.monitors.show_script(caller, caller.last_command, argv)
 
     def _end(self) -> None:
         engine = self.engine
@@ -255,6 +257,10 @@ class ScriptRunner(ScriptHost):
         """Return or raise an error; errors of commands are returned, because they were counted already."""
         if not counted:
             raise ReplyError(message)
+        run = self.run
+        assert run is not None
+        if run.caller.last_command is not None:
+            run.caller.last_command.failed += 1
         return ReplyError(message)
 
     # -- long-running scripts
@@ -328,9 +334,12 @@ class ScriptRunner(ScriptHost):
             return b"ERR redis.call can only be called inside a script invocation", FAILURE
         engine = self.engine
         session = self.session
+        found = self._find_command(argv)
         try:
-            command = run.admit(engine, session, self._find_command(argv), argv)
+            command = run.admit(engine, session, found, argv)
         except ReplyError as refusal:
+            if found is not None:
+                found.rejected += 1
             engine.count_error(refusal.message)
             return refusal.message, FAILURE
         if run.repl_flags == FOR_ALL:

@@ -220,7 +220,11 @@ push(lua_State *L, PyObject *item)
         Py_ssize_t index, count = PyList_GET_SIZE(item);
         if (count > INT_MAX || !lua_checkstack(L, 4))
             return 0;
-        lua_createtable(L, (int)count, 0);
+        /* The length of a table with nils depends on how it grew, and in Redis it grows item by item. */
+        index = 0;
+        while (index < count && PyList_GET_ITEM(item, index) != Py_None)
+            index++;
+        lua_createtable(L, index == count ? (int)count : 0, 0);
         for (index = 0; index < count; index++) {
             if (!push(L, PyList_GET_ITEM(item, index)))
                 return 0;

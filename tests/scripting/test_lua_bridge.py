@@ -10,7 +10,7 @@ from types import ModuleType
 
 import pytest
 
-from miniredis.scripting.host import EncodedReply, ErrorReply, ScriptFailure, ScriptHost
+from miniredis.scripting.host import TABLE, EncodedReply, ErrorReply, ScriptFailure, ScriptHost
 from miniredis.scripting.sandbox import Sandbox
 
 
@@ -171,3 +171,16 @@ def test_the_garbage_of_short_arguments_is_collected_before_memory_runs_out(lua_
     sandbox.prepare(1, sandbox.compile(b"return #ARGV[1]", False), False)
     assert not sandbox.has_room(4 << 20)
     assert {sandbox.run(1, 2, [], [b"%05d" % number * 600]) for number in range(5000)} == {3000}
+
+
+@pytest.mark.parametrize(("shape", "length"), [(b"a..a", 1), (b".a", 0), (b"a.a", 1), (b"aa............a", 2)])
+def test_a_reply_with_nulls_has_the_length_that_it_has_in_redis(
+    lua_bridge: ModuleType, shape: bytes, length: int
+) -> None:
+    class Host(EchoingHost):
+        def call_words(self, argv: list[bytes]) -> object:
+            return sandbox.table([b"x" if letter == ord("a") else None for letter in shape]), TABLE
+
+    sandbox = Sandbox(Host(), b"7.2.4", make_bridge=lua_bridge.Bridge)
+    sandbox.prepare(1, sandbox.compile(b"return #redis.call('hmget')", is_library=False), is_library=False)
+    assert sandbox.run(1, 3, [], []) == length
