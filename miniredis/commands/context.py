@@ -45,6 +45,12 @@ class Client:
         self.is_replaying = False
         #: The commands that it replays were logged by miniredis 0.1; see formats/first_release.py.
         self.replays_first_release = False
+        #: It is another node of the cluster, which sends the keys of slots and their changes.
+        self.takes_slots = False
+
+    def sends_log(self) -> bool:
+        """Whether its commands are those that a server has logged, which may encode what Redis has no command for."""
+        return self.is_replaying or self.takes_slots
 
 
 @mypyc_attr(allow_interpreted_subclasses=True)
@@ -137,8 +143,8 @@ class Context:
         self.effects.dirty += count
 
     def flushed(self, db_index: int, keys: int) -> None:
-        """Record that a database was flushed and had `keys` keys; replayed even if it was empty already."""
-        self.effects.dirty += max(keys, 1)
+        """Record that a database was flushed and had `keys` keys; replayed even if all were empty already."""
+        self.effects.dirty += max(keys, 1) if db_index == self.db.index else keys
         self.effects.note_flush(db_index)
 
     def swapped(self, first: int, second: int) -> None:

@@ -51,6 +51,12 @@ class CommandServer(MemoryServer):
     def client(self, resp: int = 2) -> CommandClient:
         return CommandClient(self, resp)
 
+    def replaying_client(self) -> CommandClient:
+        """A client whose commands count as those of a log or a primary."""
+        client = CommandClient(self)
+        client.session.is_replaying = True
+        return client
+
 
 class ServerClock:
     """The clock of the server."""

@@ -122,7 +122,9 @@ def _delete_paths(ctx: Context, key: bytes, value: PathHash, paths: list[bytes],
 
 def change_flat(ctx: Context, argv: list[bytes], sets: bool) -> int:
     """Run an HSET or HDEL whose key is no hash: it may be the replay of a path hash's command."""
-    value = _checked(ctx.db.lookup_write(argv[1]))
+    if not ctx.client.sends_log():
+        raise wrong_type()
+    value = _checked(ctx.db.peek(argv[1]))
     names = argv[2 :: 2 if sets else 1]
     places = [place for place in map(split_flat_name, names) if place is not None]
     if value is None or len(places) < len(names):

@@ -417,7 +417,7 @@ def zremrangebyscore(ctx: Context, argv: list[bytes]) -> object:
     syntax="key min max",
 )
 def zremrangebylex(ctx: Context, argv: list[bytes]) -> object:
-    expiry = parse_expiry_command(argv)
+    expiry = parse_expiry_command(argv) if ctx.client.sends_log() else None
     if expiry is not None:
         SORTED_SET_EXPIRY.change(ctx, argv[1], expiry[0], expiry[1])
         return 0

@@ -106,7 +106,6 @@ class Session(Client):
         # Cluster mode; used while GATE_SLOT_READS is set.
         self.reads_replica = False  # READONLY
         self.asking = False
-        self.takes_slots = False  # the client is another node that sends us the keys of slots
         self.is_replica = False  # the client is a replica of this server
         self.is_primary = False  # the connection to our primary
         self.is_monitor = False

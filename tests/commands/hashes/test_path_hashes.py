@@ -69,6 +69,9 @@ WRONG_TYPE = "WRONGTYPE Operation against a key holding the wrong kind of value"
         ("PHGET text a b", WRONG_TYPE),
         ("HSET r field value", WRONG_TYPE),
         ("HDEL text 1:ab", WRONG_TYPE),
+        ("HSET r 3:appa changed", WRONG_TYPE),
+        ("HMSET r 3:appa changed", WRONG_TYPE),
+        ("HDEL r 3:appa", WRONG_TYPE),
         ("PHSET r p FIELDS 1 a 1 b", "ERR syntax error"),
         ("PHSET r p FIELDS 2 a 1", "ERR syntax error"),
         ("PHMSET r p FIELDS 1 a 1 q", "ERR syntax error"),
@@ -128,7 +131,7 @@ def test_random_changes_agree_with_a_dict_and_reach_every_copy(server, client, w
     commands = witness.commands()
     assert any(argv[0].startswith(b"PH") for argv in commands) == (form != "auto")
     for argv in commands:
-        Running(replica.client()).command(argv)
+        Running(replica.replaying_client()).command(argv)
     writer = SnapshotWriter(server.engine.keyspace, version=0 if form == "auto" else 81)
     writer.begin([], [])
     data = b"".join(iter(writer.step, b""))
@@ -142,7 +145,7 @@ def test_random_changes_agree_with_a_dict_and_reach_every_copy(server, client, w
     restored.client()(b"RESTORE", b"r", b"0", client(b"DUMP", b"r").split(b"\r\n", 1)[1][:-2])
     value = server.engine.keyspace.databases[0].table.get(b"r")
     codec = server.engine.keyspace.values.codec(value)
-    codec.replay(b"r", value, Running(rewritten.client()))
+    codec.replay(b"r", value, Running(rewritten.replaying_client()))
     assert (codec.type_name(), codec.free_effort(value)) == (b"pathhash", len(paths))
     for copy in copies:
         assert copy.client().run("DEBUG DIGEST") == client.run("DEBUG DIGEST")

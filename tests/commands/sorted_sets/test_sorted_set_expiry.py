@@ -6,9 +6,10 @@ from random import Random
 
 import pytest
 
+from miniredis.cluster.migration.redis_fetch import take_slots
 from miniredis.formats.crc64 import crc64
 from miniredis.formats.errors import FormatError
-from miniredis.formats.member_expiry import encode_expiries
+from miniredis.formats.member_expiry import encode_expiries, expiry_command
 from miniredis.formats.rdb_file import EXTENSION, RdbWriter
 from miniredis.formats.registry import CommandSink
 from miniredis.keyspace.database import EXPIRE_HIDE, EXPIRE_IGNORE
@@ -160,7 +161,7 @@ def test_a_replica_a_snapshot_and_a_payload_have_the_same_expiries(server, clien
     random = Random(size)
     replica = CommandServer()
     replica.engine.keyspace.set_expire_policy(EXPIRE_IGNORE)
-    stream = replica.client()
+    stream = replica.replaying_client()
     commands = [
         "ZADD {k} {n} {m}", "ZADD {k} {n} {m} {n} other", "ZINCRBY {k} 1 {m}", "ZREM {k} {m}", "ZPOPMIN {k}",
         "ZPOPMAX {k}", "ZREMRANGEBYRANK {k} 1 1", "ZPEXPIRE {k} {n}0 MEMBERS 1 {m}", "ZPEXPIRE {k} {n}0 MEMBERS 1 {m}",
@@ -187,18 +188,33 @@ def test_a_replica_a_snapshot_and_a_payload_have_the_same_expiries(server, clien
         assert restored.client()(b"RESTORE", key, b"0", payload_of(client, key)) == b"+OK\r\n"
         value = value_of(server, key)
         value._check()
-        server.engine.keyspace.values.codec(value).replay(key, value, Running(rewritten.client()))
+        server.engine.keyspace.values.codec(value).replay(key, value, Running(rewritten.replaying_client()))
         for other in (value_of(each, key) for each in (replica, loaded, restored, rewritten)):
             assert other.pairs(0, other.size()) == value.pairs(0, value.size())
             assert other.expiries() == value.expiries()
 
 
 @pytest.mark.parametrize("bound", [b"[ZPEXPIREAT 5", b"[ZPEXPIREAT x a", b"[ZPEXPIREAT -2 a", b"[ZPEXPIREAT 5 none"])
-def test_other_empty_ranges_change_nothing(client, witness, bound) -> None:
+def test_other_empty_ranges_in_a_log_change_nothing(server, witness, bound) -> None:
+    client = server.replaying_client()
     client.run("ZADD z 1 a")
     witness.commands()
     assert client(b"ZREMRANGEBYLEX", b"z", bound, b"-") == b":0\r\n"
     assert witness.commands() == []
+
+
+@pytest.mark.parametrize("caller", [[], [b"EVAL", b"return redis.call(unpack(ARGV))", b"0"]])
+def test_a_client_cannot_send_the_range_that_logs_an_expiry(server, client, caller) -> None:
+    client.run("ZADD z 1 a")
+    assert client(*caller, b"ZREMRANGEBYLEX", b"z", b"[ZPEXPIREAT 1 a", b"-") == b":0\r\n"
+    assert client.run("ZTTL z MEMBERS 1 a") == b"*1\r\n:-1\r\n"
+
+
+def test_a_node_that_sends_slots_can_send_that_range(server, client) -> None:
+    client.run("ZADD z 1 a")
+    take_slots(client.session)
+    client(*expiry_command(b"z", b"a", LATER))
+    assert value_of(server).expiries() == {b"a": LATER}
 
 
 @pytest.mark.parametrize(
