@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from miniredis.commands.declaration import DENYOOM, Command
+from miniredis.commands.declaration import DENYOOM, WRITE, Command
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.delivery import Delivery
 from miniredis.dispatch.gates import GATE_BUSY, GATE_LOADING, GATE_MEMORY
@@ -51,8 +51,10 @@ class MemoryLimit(Rule):
         sinks = self.state.event_sinks
         if wanted and self._modifications not in sinks:
             sinks.append(self._modifications)
+            self.state.on_call.append(self._modifications.after_call)
         elif not wanted and self._modifications in sinks:
             sinks.remove(self._modifications)
+            self.state.on_call.remove(self._modifications.after_call)
         self.state.refresh_listening()
 
     def apply(self, session: Session, command: Command, argv: list[bytes]) -> object:
@@ -101,10 +103,21 @@ class ModifiedKeys(EventSink):
 
     def __init__(self, state: ServerState) -> None:
         self.state = state
+        self._dirty: int = 0
+
+    def after_call(self, session: Session, command: Command, argv: list[bytes]) -> None:
+        """Record changes of consumer groups and of a stream's settings, which do not count as such for WATCH."""
+        database = session.context.db
+        has_changed = self._dirty != database.effects.dirty
+        self._dirty = database.effects.dirty
+        if has_changed and command.group == "stream" and command.flags & WRITE and database.access is not None:
+            for position in command.key_positions(argv):
+                if database.table.contains(argv[position]):
+                    database.access.modified(argv[position])
 
     def on_effects(self, effects: Effects, client_id: int) -> None:
         for event in effects.events:
-            if event.modified:
+            if event.modified and event.name != b"restore":  # that key is new, and may have been given an idle time
                 database = self.state.keyspace.databases[event.db_index]
                 if database.access is not None and database.table.contains(event.key):
                     database.access.modified(event.key)

@@ -18,6 +18,8 @@ class Statistics:
     """Counters of lookups and removals, as INFO stats shows them."""
 
     def __init__(self) -> None:
+        #: `Discarded.freed` when the statistics were last reset; that count is shared by all servers of a process.
+        self.freed_before: int = 0
         self.reset()
 
     def reset(self) -> None:

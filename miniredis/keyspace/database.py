@@ -206,8 +206,8 @@ class Database:
 
     # -- writing
 
-    def put(self, key: bytes, value: object) -> None:
-        """Store `value`; the key keeps its expiry."""
+    def put(self, key: bytes, value: object) -> bool:
+        """Store `value` after a lookup of the key, which keeps its expiry; return whether the key is new."""
         if self.memory.active:
             self._account(key, value)
         # Most values are bytes, and testing for that is faster than testing for a class with subclasses.
@@ -223,8 +223,10 @@ class Database:
                 self.slots.add(key)
             if self.effects.records_all:
                 self.effects.notify(self.index, NOTIFY_NEW, b"new", key)
-        elif outcome == REPLACED_OBJECT and self.effects.followed is not None:
+            return True
+        if outcome == REPLACED_OBJECT and self.effects.followed is not None:
             self.effects.note_dropped(self.index, key)
+        return False
 
     def takes_keys_unseen(self) -> bool:
         """Whether new keys may be put directly into the table, because none has to be recorded or reported."""
@@ -233,7 +235,7 @@ class Database:
         return self.access is None and self.slots is None
 
     def set_key(self, key: bytes, value: object, when_ms: int = -1) -> None:
-        """Store `value` and replace the key's expiry, as SET does; -1 for none."""
+        """Store `value` and replace the key's expiry, as SET does; -1 for none.  Overwriting a key is a use of it."""
         if self.expires.size() > 0:
             before = self.expires.get(key)
             if isinstance(before, int):
@@ -243,14 +245,18 @@ class Database:
                     self.expires.pop(key)
         if self.notifies_overwriting:
             self.notify_overwriting(key, value)
-        self.put(key, value)
+        if not self.put(key, value) and self.access is not None:
+            self.access.used(key)
         if when_ms >= 0:
             self.expires.set(key, when_ms)
 
     def notify_overwriting(self, key: bytes, value: object) -> None:
         """Report that `value` will overwrite another one; call only while `notifies_overwriting`."""
-        old = self.table.get(key)
-        if old is not None:
+        self.notify_overwritten(key, self.table.get(key), value)
+
+    def notify_overwritten(self, key: bytes, old: object, value: object) -> None:
+        """Report that `value` has taken the place of `old`, unless that is None."""
+        if old is not None and self.notifies_overwriting:
             self.effects.notify(self.index, NOTIFY_OVERWRITTEN, b"overwritten", key)
             if _type_name(old) != _type_name(value):
                 self.effects.notify(self.index, NOTIFY_TYPE_CHANGED, b"type_changed", key)

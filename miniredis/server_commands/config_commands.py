@@ -71,6 +71,7 @@ def config_set(ctx: Context, argv: list[bytes]) -> object:
 def config_resetstat(ctx: Context, argv: list[bytes]) -> object:
     engine_of(ctx).reset_statistics()
     engine_of(ctx).command_log.reset_statistics()
+    ctx.keyspace.statistics.freed_before = ctx.keyspace.discarded.freed
     return OK
 
 

@@ -196,7 +196,7 @@ def memory_section(engine: Engine) -> Fields:
         ("mem_allocator", "python"),
         ("active_defrag_running", 0),
         ("lazyfree_pending_objects", engine.keyspace.discarded.pending),
-        ("lazyfreed_objects", engine.keyspace.discarded.freed),
+        ("lazyfreed_objects", engine.keyspace.discarded.freed - engine.keyspace.statistics.freed_before),
         *report.added_fields,
     ]
 

@@ -109,6 +109,10 @@ DIFFERENT: Final[dict[str, str]] = {
     "A replica whose primary cannot be reached may have the last copy of the data.  It saves them to a separate"
     " file before it deletes them, if persistence is on.": "cluster|reset",
     "Strings are compared byte by byte, whatever the locale.": "sort sort_ro",
+    "For LFU, a call counts as one use of its key.  Redis counts two when these commands need not wait.": (
+        "blmove brpoplpush bzpopmin bzpopmax bzmpop"
+    ),
+    "With INCR, a member keeps its expiry, as with ZINCRBY.  In Garnet, which also has such expiries, it loses it.": "zadd",
     "The ACL rules -@read, -@write and -@slow also remove the module commands that read, write or are not in @fast, so"
     " that a user with -@write cannot create an index.  The commands of vector sets are in the categories that their"
     " flags imply; in Redis they are in none.": "acl|setuser acl|cat",

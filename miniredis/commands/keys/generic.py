@@ -131,16 +131,16 @@ def _rename(ctx: Context, argv: list[bytes], only_new: bool) -> bool:
         raise no_such_key()
     if key == new_key:
         return not only_new
-    if db.lookup_write(new_key) is not None:
+    old = db.lookup_write(new_key)
+    if old is not None:
         if only_new:
             return False
-        if db.notifies_overwriting:
-            db.notify_overwriting(new_key, value)
         db.remove(new_key)
     _transfer(db, key, db, new_key, value)
     ctx.changed(NOTIFY_GENERIC, b"rename_from", key)
     ctx.touch(new_key)
     ctx.notify(NOTIFY_GENERIC, b"rename_to", new_key)
+    db.notify_overwritten(new_key, old, value)
     return True
 
 
@@ -234,11 +234,10 @@ def copy(ctx: Context, argv: list[bytes]) -> object:
     value = ctx.db.lookup(key)
     if value is None:
         return 0
-    if target.lookup_write(new_key) is not None:
+    old = target.lookup_write(new_key)
+    if old is not None:
         if not replace:
             return 0
-        if target.notifies_overwriting:
-            target.notify_overwriting(new_key, value)
         target.remove(new_key)
     if isinstance(value, Value):
         twin: object = value.copy()
@@ -255,4 +254,5 @@ def copy(ctx: Context, argv: list[bytes]) -> object:
         replay_as_restore(ctx, target, new_key, value)
     if ctx.effects.listening:
         ctx.effects.changed_event(target.index, NOTIFY_GENERIC, b"copy_to", new_key)
+    target.notify_overwritten(new_key, old, value)
     return 1

@@ -9,12 +9,23 @@ from miniredis.commands.declaration import CommandGroup
 from miniredis.commands.lookup import type_name
 from miniredis.commands.scanning import ScanOptions, parse_cursor, scan_reply
 from miniredis.keyspace.effects import NOTIFY_GENERIC
+from miniredis.resp.errors import syntax_error
 from miniredis.resp.glob import Glob
+from miniredis.resp.replies import Status
 
 group = CommandGroup("generic")
 
 #: RM looks at no more than about this many keys for each one that it is to delete.
 MAX_VISITS_PER_DELETION: Final = 100
+CORE_TYPES: Final = (b"string", b"list", b"set", b"zset", b"hash", b"stream", b"array", b"pathhash")
+#: The name of each type of a module has this length; the module need not be loaded yet.
+MODULE_TYPE_LENGTH: Final = 9
+RM_HELP: Final = (
+    b"RM <cursor> [MATCH <pattern>] [TYPE <type>] [COUNT <count>]",
+    b"    Delete the next keys that match; reply the next cursor, 0 at the end, and the number of deleted keys.",
+    b"    MATCH chooses keys by their names, and TYPE by what the command TYPE replies.",
+    b"    COUNT is about the number of keys that one call deletes; the default is 10.",
+)
 
 
 @group.command(
@@ -52,15 +63,20 @@ def scan(ctx: Context, argv: list[bytes]) -> object:
     tips="nondeterministic_output request_policy:special response_policy:special",
 )
 def rm(ctx: Context, argv: list[bytes]) -> object:
+    if len(argv) == 2 and argv[1].upper() == b"HELP":
+        return [Status(line) for line in RM_HELP]
     cursor = parse_cursor(argv[1])
     options = ScanOptions(argv, 2, b"TYPE")
+    wanted = options.type_name
+    if wanted is not None and wanted not in CORE_TYPES and len(wanted) != MODULE_TYPE_LENGTH:
+        raise syntax_error()
     db = ctx.db
     deleted = 0
     for _ in range(MAX_VISITS_PER_DELETION):
         cursor, keys = db.table.scan(cursor, options.count)
         for key in options.matching(keys):
             value = db.peek(key)
-            if value is None or (options.type_name is not None and type_name(value).lower() != options.type_name):
+            if value is None or (wanted is not None and type_name(value).lower() != wanted):
                 continue
             if ctx.server.may_write_key(ctx, argv, key):
                 db.remove(key)

@@ -114,7 +114,8 @@ def restore(ctx: Context, argv: list[bytes]) -> object:
     options = _Options(argv)
     key = argv[1]
     db = ctx.db
-    if not options.replace and db.lookup_write(key) is not None:
+    old = db.lookup_write(key)
+    if old is not None and not options.replace:
         raise ReplyError(b"BUSYKEY Target key name already exists.")
     ttl_ms = _number(argv[2])
     if ttl_ms < 0:
@@ -124,6 +125,7 @@ def restore(ctx: Context, argv: list[bytes]) -> object:
     replaced = options.replace and db.remove(key)
     when_ms = ttl_ms if options.absolute or ttl_ms == 0 else ttl_ms + ctx.now_ms
     if when_ms != 0 and is_over(ctx, when_ms):
+        ctx.keyspace.statistics.expired += 1
         if replaced:
             ctx.replay_as([b"DEL", key])
             ctx.changed(NOTIFY_GENERIC, b"del", key)
@@ -147,6 +149,7 @@ def restore(ctx: Context, argv: list[bytes]) -> object:
         elif options.frequency >= 0 and db.access.counts:
             db.access.set_frequency(key, options.frequency)
     ctx.changed(NOTIFY_GENERIC, b"restore", key)
+    db.notify_overwritten(key, old, value)
     return OK
 
 

@@ -90,6 +90,8 @@ def srem(ctx: Context, argv: list[bytes]) -> object:
 )
 def smove(ctx: Context, argv: list[bytes]) -> object:
     source, destination, member = argv[1], argv[2], argv[3]
+    if not isinstance(ctx.db.peek(source), SetValue):
+        ctx.db.lookup_write(destination)  # a use of both keys, whatever the reply
     giving = write_set(ctx, source)
     if giving is None:
         return 0

@@ -20,17 +20,16 @@ from miniredis.resp.numbers import parse_int64
 
 def read_stream(ctx: Context, key: bytes) -> StreamValue | None:
     """The stream at `key` for a command that only reads."""
-    value = ctx.db.lookup(key)
-    if value is None or isinstance(value, StreamValue):
-        if ctx.db.memory.active and value is not None and value.groups:
-            ctx.db.recount_later(key)  # consumers and pending entries change without an event
-        return value
-    raise wrong_type()
+    return as_stream(ctx, key, ctx.db.lookup(key))
 
 
 def write_stream(ctx: Context, key: bytes) -> StreamValue | None:
     """The stream at `key` for a command that changes it."""
-    value = ctx.db.lookup_write(key)
+    return as_stream(ctx, key, ctx.db.lookup_write(key))
+
+
+def as_stream(ctx: Context, key: bytes, value: object) -> StreamValue | None:
+    """Check the type of what a lookup of `key` has found."""
     if value is None or isinstance(value, StreamValue):
         if ctx.db.memory.active and value is not None and value.groups:
             ctx.db.recount_later(key)  # consumers and pending entries change without an event

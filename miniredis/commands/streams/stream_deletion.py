@@ -87,9 +87,11 @@ def xackdel(ctx: Context, argv: list[bytes]) -> object:
     replies: list[object] = []
     for entry_id in ids.parse():
         if found.acknowledge(entry_id):
-            deletion.acknowledged += 1
+            outcome = deletion.delete(entry_id)
+            if outcome != DELETED:
+                deletion.acknowledged += 1
             # An entry that was deleted earlier is reported as deleted.
-            replies.append(STILL_REFERENCED if deletion.delete(entry_id) == STILL_REFERENCED else DELETED)
+            replies.append(STILL_REFERENCED if outcome == STILL_REFERENCED else DELETED)
         else:
             replies.append(NOT_FOUND)
     deletion.notify(ctx, argv[1])

@@ -10,6 +10,7 @@ from miniredis.commands.declaration import CommandGroup
 from miniredis.commands.key_specs import DELETE_KEY, READ_KEY, UPDATE_KEY
 from miniredis.commands.streams.stream_arguments import (
     active_consumer,
+    as_stream,
     entry_reply,
     existing_group,
     parse_any_id,
@@ -429,7 +430,7 @@ def xclaim(ctx: Context, argv: list[bytes]) -> object:
 )
 def xautoclaim(ctx: Context, argv: list[bytes]) -> object:
     key = argv[1]
-    ctx.db.lookup(key)  # counts a miss before any error in the arguments is reported, as Redis does
+    value = ctx.db.lookup(key)  # before any error in the arguments is reported, as in Redis
     min_idle_ms = parse_min_idle(argv[4], b"XAUTOCLAIM")
     start = parse_start(argv[5])
     count = 100
@@ -448,7 +449,7 @@ def xautoclaim(ctx: Context, argv: list[bytes]) -> object:
             index += 1
         else:
             raise syntax_error()
-    stream = write_stream(ctx, key)
+    stream = as_stream(ctx, key, value)
     found = existing_group(stream, key, argv[2])
     assert stream is not None
     ctx.replay_nothing()

@@ -285,6 +285,7 @@ def increx(ctx: Context, argv: list[bytes]) -> object:
         return reply
     renews = when_ms >= 0 and not (options.only_without_expiry and ctx.db.expiry(key) >= 0)
     if renews and is_over(ctx, when_ms):
+        ctx.keyspace.statistics.expired += 1
         if value is not None:
             delete_key(ctx, key)
         return reply

@@ -89,10 +89,15 @@ class SetOptions:
         return self.existence == 0 and self.condition in (0, condition)
 
     def hold_for(self, ctx: Context, key: bytes) -> bool:
-        """Whether the key meets the conditions."""
-        if self.condition and not condition_holds(ctx, key, self.condition, self.comparison):
-            return False
-        return self.existence == 0 or (ctx.db.lookup_write(key) is None) == (self.existence == _NX)
+        """Whether the key meets the conditions.  If not, that is a use of the key, as storing it would have been."""
+        holds = True
+        if self.condition:
+            value = read_string(ctx, key) if ctx.db.exists(key) else None  # a missing key is no miss
+            holds = condition_holds(value, self.condition, self.comparison)
+        if holds and (self.existence == 0 or ctx.db.exists(key) == (self.existence == _XX)):
+            return True
+        ctx.db.lookup_write(key)
+        return False
 
     def expiry(self, ctx: Context, command: bytes) -> int:
         """The expiry in Unix milliseconds, or -1 if none was given."""
@@ -173,6 +178,7 @@ def _set_with_options(ctx: Context, argv: list[bytes]) -> object:
     if not options.hold_for(ctx, key):
         return old
     if when_ms >= 0 and is_over(ctx, when_ms):
+        ctx.keyspace.statistics.expired += 1
         if ctx.db.lookup_write(key) is not None:
             delete_key(ctx, key)
         return old if options.get else OK

@@ -4,6 +4,10 @@ from __future__ import annotations
 
 import pytest
 
+from dispatch.extreme_writes import SETUP
+
+from oracle.grammar import parse
+
 
 def remove_all(client, options):
     """The number of deleted keys of each call of a whole round."""
@@ -51,8 +55,21 @@ def test_only_keys_that_the_user_may_write_are_deleted(server, client) -> None:
     assert client.run("EXISTS shown:1 other:1") == b":2\r\n"
 
 
-@pytest.mark.parametrize("command", ["RM x", "RM 0 COUNT 0", "RM 0 MATCH", "RM 0 cache:*"])
+@pytest.mark.parametrize("command", ["RM x", "RM 0 COUNT 0", "RM 0 MATCH", "RM 0 cache:*", "RM 0 TYPE strng"])
 def test_a_mistake_deletes_nothing(client, command) -> None:
     client.run("SET k v")
     assert client.run(command).startswith(b"-ERR")
     assert client.run("DBSIZE") == b":1\r\n"
+
+
+def test_every_type_can_be_named(client) -> None:
+    assert client.run("RM 0 TYPE ReJSON-RL") == b"*2\r\n$1\r\n0\r\n:0\r\n"
+    for line in [*SETUP, b"PHSET paths a FIELDS 1 f v".split()]:
+        client(*line)
+    for name in {parse(client(b"TYPE", key)) for key in parse(client.run("KEYS *"))}:
+        assert not client(b"RM", b"0", b"TYPE", name, b"COUNT", b"100").startswith(b"-")
+    assert client.run("DBSIZE") == b":0\r\n"
+
+
+def test_help_begins_with_the_syntax(client) -> None:
+    assert parse(client.run("RM help"))[0].startswith(b"RM <cursor> [MATCH")
