@@ -13,6 +13,7 @@ from contextlib import suppress
 from typing import Final
 
 from twisted.logger import ILogObserver, LogEvent
+from twisted.python.components import Componentized
 from zope.interface import implementer
 
 from miniredis import operating_system
@@ -88,6 +89,11 @@ class ServerLog:
         if self._to_syslog:
             operating_system.open_system_log(config.string("syslog-ident"), config.string("syslog-facility"))
         config.follow(["loglevel", "log-format", "log-timestamp-format"], self._read_config)
+
+    def serve(self, application: object) -> None:
+        """Become the log observer of twistd's application, which needs one before any service starts."""
+        if isinstance(application, Componentized):
+            application.setComponent(ILogObserver, self)
 
     def _read_config(self) -> None:
         self._least = LEVELS.index(self._config.string("loglevel"))

@@ -13,12 +13,11 @@ import signal
 import sys
 from collections.abc import Callable, Sequence
 from contextlib import suppress
-from importlib import import_module
 from types import FrameType
 from typing import TYPE_CHECKING, Any
 
 from miniredis import operating_system
-from miniredis.app.programs.subcommands import SUBCOMMANDS
+from miniredis.app.programs.subcommands import SUBCOMMANDS, complaint_about
 
 if TYPE_CHECKING:
     from miniredis.app.process import ServerProcess
@@ -33,8 +32,10 @@ def main(words: Sequence[str] | None = None) -> None:
     given = sys.argv[1:] if words is None else words
     if given and given[0] in SUBCOMMANDS:
         open_standard_descriptors()
-        sys.exit(import_module(SUBCOMMANDS[given[0]].module).main(given[1:]))
+        sys.exit(SUBCOMMANDS[given[0]].run(given[1:]))
     prepare_process()
+    if given and (complaint := complaint_about(given[0])):
+        sys.exit(complaint)
     from miniredis.app.programs.options import start_or_exit
 
     run(start_or_exit(given, "miniredis"))
@@ -109,7 +110,7 @@ def run(start: Start, new_process: Callable[[Start, Any], ServerProcess] | None 
         return
     is_daemon = start.config.flag("daemonize") and operating_system.has(operating_system.Feature.DAEMONS)
     if is_daemon:
-        operating_system.daemonize()
+        start.launcher.wait_through(operating_system.daemonize())
     from miniredis.app.reactor import import_reactor
 
     reactor = import_reactor(with_tls=bool(start.config.words("listen-endpoint")))
@@ -162,8 +163,7 @@ def run_cluster(start: Start) -> None:
     parent = LocalCluster(start, reactor)
     observer: Any = parent.log
     globalLogBeginner.beginLoggingTo([observer], redirectStandardIO=True)
+    parent.privilegedStartService()
     parent.startService()
     reactor.addSystemEventTrigger("before", "shutdown", parent.stopService)
     reactor.run()
-    if parent.has_failed:
-        sys.exit(1)

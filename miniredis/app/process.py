@@ -19,8 +19,6 @@ from typing import Any, Final
 
 from twisted.application.service import Service
 from twisted.internet.defer import Deferred, succeed
-from twisted.logger import ILogObserver
-from twisted.python.components import Componentized
 
 from miniredis import operating_system
 from miniredis.app.log import LogFile, ServerLog
@@ -165,6 +163,7 @@ class ServerProcess(Service):
             pidfile = self.config.string("pidfile")
             if pidfile:
                 os.unlink(pidfile)
+        self.start.launcher.report_exit()
         os._exit(status)
 
     def _restart(self, save: bool, delay_ms: int) -> bool:
@@ -197,12 +196,11 @@ class ServerProcess(Service):
             self.config.assign("port", b"%d" % probe.getsockname()[1])
 
     def setServiceParent(self, parent: Any) -> None:
-        """Set the log observer of twistd's application, which needs it before any service starts."""
-        if isinstance(parent, Componentized):
-            parent.setComponent(ILogObserver, self.log)
+        self.log.serve(parent)
         super().setServiceParent(parent)  # type: ignore[no-untyped-call]
 
     def privilegedStartService(self) -> None:
+        self.start.launcher.begin()
         for line in self.server.banner():
             self.server.log("notice", line)
         for line in filter(None, [build_warning(), *self.start.warnings]):
@@ -254,6 +252,9 @@ class ServerProcess(Service):
         self._install_signal_handlers()
         self.reactor.callWhenRunning(self._install_signal_handlers)
         self.supervisor.starting()
+        # Data may be loaded at once, but the start is not complete before the reactor runs.
+        self.server.on_ready.append(partial(self.reactor.callWhenRunning, self.start.launcher.report_start))
+        self.start.launcher.limit_wait(self.reactor)
         self.server.startService()
         path = self.config.string("port-file")
         if path:

@@ -27,6 +27,8 @@ class Invocation:
 
     def __init__(self) -> None:
         self.wants = "run"
+        #: The word after --help.
+        self.topic = ""
         self.file: str | None = None
         self.reads_input = False
         self.sentinel = False
@@ -51,8 +53,9 @@ def parse_arguments(words: Sequence[str], sentinel: bool = False) -> Invocation:
     asked = Invocation()
     asked.sentinel = sentinel
     rest = [word.encode("utf-8", "surrogateescape") for word in words]
-    if rest in ([b"-h"], [b"--help"]):
+    if 0 < len(rest) <= 2 and rest[0] in (b"-h", b"--help"):
         asked.wants = "help"
+        asked.topic = "".join(words[1:])
         return asked
     if rest in ([b"-v"], [b"--version"]):
         asked.wants = "version"
@@ -115,20 +118,23 @@ def _parse_directives(asked: Invocation, words: list[bytes]) -> None:
         asked.lines.append(Line("", number, shown_words(given), name, given[1:]))
 
 
-def help_text(command: str = "miniredis-server") -> str:
-    """The text of --help: the usage, and every directive that has an effect."""
-    lines = [
+def usage_lines(command: str) -> list[str]:
+    return [
         f"Usage: {command} [/path/to/redis.conf] [--directive word ...] ... [-]",
         f"       {command} -              read the configuration from standard input",
         f"       {command} -v | --version",
-        f"       {command} -h | --help",
+        f"       {command} -h | --help [all | word]",
         f"       {command} /path/to/sentinel.conf --sentinel",
         "",
         "A directive takes all words up to the next one:",
         f"       {command} --port 7777 --save 3600 1 --replicaof 127.0.0.1 6379",
-        "",
-        "Directives, with their defaults (CONFIG GET shows more, the documentation describes all):",
     ]
+
+
+def help_text(command: str = "miniredis-server") -> str:
+    """The text of `--help all`: the usage, and every directive that has an effect."""
+    lines = usage_lines(command)
+    lines += ["", "Directives, with their defaults (CONFIG GET shows more, the documentation describes all):"]
     for group in GROUPS:
         shown = [directive for directive in group.directives if directive.used and not directive.hidden]
         if not shown:

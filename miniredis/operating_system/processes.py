@@ -145,17 +145,25 @@ def start_script(arguments: Sequence[bytes]) -> Popen[bytes]:
     return subprocess.Popen(arguments, stdin=subprocess.DEVNULL)
 
 
-def daemonize() -> None:
-    """Continue in a background process with a session of its own and without a terminal.  Raises `OSError`."""
+def daemonize() -> int:
+    """Continue in a background process with a session of its own.  Raises `OSError`.
+
+    Returns a pipe.  The first process exits with status 0 when it reads "0" from it, else with 1.  Standard error stays
+    open, for the reason of a failure.
+    """
+    reading, writing = os.pipe()
     if fork() != 0:
-        os._exit(0)
+        os.close(writing)
+        os._exit(0 if os.read(reading, 1) == b"0" else 1)
+    os.close(reading)
     if sys.platform != "win32":
         os.setsid()
     null = os.open(os.devnull, os.O_RDWR)
-    for descriptor in range(3):
+    for descriptor in range(2):
         os.dup2(null, descriptor)
     if null > 2:
         os.close(null)
+    return writing
 
 
 def replace_process(arguments: list[str]) -> NoReturn:

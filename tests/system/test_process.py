@@ -98,7 +98,7 @@ def test_version_and_help() -> None:
     version = run("--version")
     assert re.search(r"v=\d+\.\d+", version.stdout), version.stdout
     assert version.returncode == 0
-    text = run("--help").stdout
+    text = run("--help", "all").stdout
     for directive in ("--port", "--maxmemory-policy", "--client-output-buffer-limit"):
         assert directive in text
 

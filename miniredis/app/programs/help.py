@@ -2,18 +2,25 @@
 
 from __future__ import annotations
 
+import os
 import sys
 from typing import Final
 
 from miniredis import REDIS_VERSION, __version__
 from miniredis.app.programs import subcommands
-from miniredis.config.arguments import directive_help, help_text
+from miniredis.config.arguments import directive_help, help_text, usage_lines
 from miniredis.config.config import Config
 from miniredis.config.directives import all_directives, by_name
 from miniredis.config.reader import ConfigError, printable
 
 #: Redis's error for an unknown directive, and for a known one with too few arguments.
 BAD_LINE: Final = b"Bad directive or wrong number of arguments"
+
+#: What a first start is likely to need.
+COMMON_DIRECTIVES: Final = (
+    "port", "bind", "dir", "appendonly", "save", "requirepass", "maxmemory", "maxmemory-policy", "replicaof",
+    "tls-port", "web-port", "logfile",
+)  # fmt: skip
 
 SENTINEL_USAGE: Final = """\
 Usage: miniredis-sentinel /path/to/sentinel.conf [--directive word ...] ...
@@ -69,7 +76,7 @@ From six nodes on, each primary has a replica. Ctrl-C stops all nodes.
   --dir path
       Keep the nodes' files in this folder; without it they are deleted at the end.
 
-All other directives apply to each node; miniredis-server --help lists them:
+All other directives apply to each node; miniredis-server --help all lists them:
 
        miniredis-cluster 6 --port 7000 --maxmemory 100mb
 
@@ -78,16 +85,41 @@ To create the cluster it logs in with the default user's password from --require
 """
 
 
-def help_for(command: str) -> str:
-    """The text that `command` prints for --help."""
+def print_help(command: str, topic: str) -> int:
+    """Print what `command --help topic` shows, and return the exit status."""
+    text = help_for(command, topic)
+    if not text:
+        print(f"No directive has '{printable(os.fsencode(topic))}' in it. Try {command} --help all", file=sys.stderr)
+    sys.stdout.write(text)
+    return 0 if text else 1
+
+
+def help_for(command: str, topic: str = "") -> str:
+    """The text for --help, or for the directives that mention `topic`; empty if none does."""
+    if topic == "all":
+        return help_text("miniredis-server" if command in ("miniredis-cluster", "miniredis-sentinel") else command)
+    if topic:
+        return "".join(f"{line}\n" for line in _help_about(topic.lower().lstrip("-")))
     if command == "miniredis-cluster":
         return CLUSTER_USAGE
     if command == "miniredis-sentinel":
         return sentinel_help()
+    lines = [*usage_lines(command), ""]
     if command == "miniredis":
-        forms, _, directives = help_text(command).partition("\n\n")
-        return f"{forms}\n\n{subcommands.usage()}\n{directives}"
-    return help_text(command)
+        lines.append(subcommands.usage())
+    lines.append("Common directives, with their defaults:")
+    directives = by_name(all_directives())
+    for name in COMMON_DIRECTIVES:
+        lines += directive_help(directives[name], directives[name].default)
+    lines += ["", f"{command} --help all lists every directive, and {command} --help tls those about TLS."]
+    return "\n".join(lines) + "\n"
+
+
+def _help_about(word: str) -> list[str]:
+    """The lines for the directives that have `word` in their name, or else in their summary."""
+    shown = [directive for directive in all_directives() if directive.used and not directive.hidden]
+    found = [each for each in shown if word in each.name] or [each for each in shown if word in each.summary.lower()]
+    return [line for directive in found for line in directive_help(directive, directive.default)]
 
 
 def sentinel_help() -> str:

@@ -130,6 +130,7 @@ class LocalCluster(Service):
         self.config = start.config
         self.reactor = reactor
         self._began_in = start.folder
+        self._launcher = start.launcher
         self.log = ServerLog(self.config, open_log_file(start.log_path), lambda: "M")
         self._log = Logger(namespace="miniredis")
         self.nodes: list[NodeProcess] = []
@@ -147,6 +148,14 @@ class LocalCluster(Service):
     def ports(self) -> list[int]:
         first = FIRST_PORT if self.config.is_default("port") else self.config.int("port")
         return [first + number for number in range(max(self.config.int("cluster-local"), MIN_NODES))]
+
+    def setServiceParent(self, parent: Any) -> None:
+        self.log.serve(parent)
+        super().setServiceParent(parent)  # type: ignore[no-untyped-call]
+
+    def privilegedStartService(self) -> None:
+        self._launcher.begin()
+        self.reactor.addSystemEventTrigger("after", "shutdown", self._exit_if_failed)
 
     def startService(self) -> None:
         self.running = 1
@@ -216,6 +225,7 @@ class LocalCluster(Service):
             )
         self.log_line(f"The cluster is ready: {len(ports)} nodes, ports {ports[0]} to {ports[-1]}. "
                  f"Try: redis-cli -c -p {ports[0]}")  # fmt: skip
+        self._launcher.report_start()
         self.on_ready.callback(None)
 
     def _give_up(self, why: str) -> None:
@@ -223,6 +233,12 @@ class LocalCluster(Service):
             self.has_failed = True
             self.log_line(f"The cluster could not be created: {why}", "warning")
             self.end()
+
+    def _exit_if_failed(self) -> None:
+        """twistd has no way for a service to choose the exit status."""
+        if self.has_failed:
+            self._launcher.report_exit()
+            os._exit(1)
 
     def _node_ended(self, node: NodeProcess) -> None:
         """Log that a node has exited, with the end of its log, because a temporary folder is deleted soon."""

@@ -11,7 +11,8 @@ from typing import NoReturn
 from twisted.python import usage
 
 from miniredis import REDIS_VERSION, operating_system
-from miniredis.app.programs.help import help_for, hint_for, version_for
+from miniredis.app.launcher import Launcher, Twistd, stays_in_foreground
+from miniredis.app.programs.help import hint_for, print_help, version_for
 from miniredis.app.reactor import install_reactor
 from miniredis.config.arguments import Invocation, UsageError, parse_arguments
 from miniredis.config.config import Config
@@ -63,6 +64,7 @@ class Start:
         self.warnings = list(warnings)
         #: The path of the log file; twistd's own option replaces `logfile`.
         self.log_path = config.string("logfile")
+        self.launcher = Launcher()
 
 
 def current_folder() -> str:
@@ -107,8 +109,8 @@ def other_encoding(text: bytes, path: str) -> list[str]:
 
 
 def is_question(words: Sequence[str]) -> bool:
-    """Whether the arguments only ask for --help or --version."""
-    return list(words) in (["-h"], ["--help"], ["-v"], ["--version"])
+    """Whether the arguments ask for --help or --version."""
+    return bool(words) and words[0] in ("-h", "--help", "-v", "--version")
 
 
 def start_or_exit(words: Sequence[str], command: str, sentinel: bool = False) -> Start:
@@ -116,8 +118,7 @@ def start_or_exit(words: Sequence[str], command: str, sentinel: bool = False) ->
     try:
         asked = parse_arguments(words, sentinel)
         if asked.wants == "help":
-            sys.stdout.write(help_for(command))
-            raise SystemExit(0)
+            raise SystemExit(print_help(command, asked.topic))
         if asked.wants == "version":
             sys.stdout.write(version_for(command) + "\n")
             raise SystemExit(0)
@@ -151,6 +152,7 @@ class Options(usage.Options):
         self.start = start
         if self.parent is not None:
             self._apply_twistd_options(start, self.parent, began)
+            start.launcher = Twistd(self.parent)
             install_reactor()  # twistd has handled its --reactor by now, and has not yet installed the default
 
     def _apply_twistd_options(self, start: Start, twistd: usage.Options, began: str) -> None:
@@ -162,7 +164,7 @@ class Options(usage.Options):
         config = start.config
         if twistd.get("nodaemon") and config.flag("daemonize"):
             start.warnings.append("daemonize yes has no effect: twistd stays in the foreground.")
-        if "nodaemon" in twistd and not twistd["nodaemon"] and not config.flag("daemonize"):  # not on Windows
+        if not stays_in_foreground(twistd) and not config.flag("daemonize"):
             start.warnings.append("daemonize no has no effect: twistd goes to the background without -n.")
         path = config.string("pidfile")
         given = twistd.get("pidfile") or ""
@@ -178,6 +180,11 @@ class Options(usage.Options):
             if start.log_path and os.path.abspath(start.log_path) != path:
                 start.warnings.append(f"logfile {start.log_path} has no effect: twistd uses {given}.")
             start.log_path = path
+        if twistd.get("syslog"):
+            config.assign("syslog-enabled", b"yes")
+        if not (stays_in_foreground(twistd) or start.log_path or config.flag("syslog-enabled")):
+            folders = [folder for folder in (began, os.getcwd()) if os.access(folder, os.W_OK)]
+            start.log_path = os.path.join(folders[0], "twistd.log") if folders else ""
 
     @property
     def config(self) -> Config:

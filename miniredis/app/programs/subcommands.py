@@ -5,6 +5,9 @@ A module is imported only when its subcommand runs.  `main` gets the words after
 
 from __future__ import annotations
 
+import os
+from collections.abc import Sequence
+from importlib import import_module
 from typing import Final, NamedTuple
 
 
@@ -14,13 +17,29 @@ class Subcommand(NamedTuple):
     arguments: str
     summary: str
 
+    def run(self, words: Sequence[str]) -> int:
+        status: int = import_module(self.module).main(words)
+        return status
+
 
 SUBCOMMANDS: Final = {
     "shell": Subcommand("miniredis.app.shell.main", "PATH [command]", "a prompt on the database of miniredis.open"),
     "import": Subcommand("miniredis.transfer.importing", "FILE [database]", "store and index a CSV or JSON Lines file"),
     "export": Subcommand("miniredis.transfer.exporting", "FILE [database]", "write hashes or JSON documents to one"),
     "--test": Subcommand("miniredis.testing.program", "[options]", "a server for a test suite; prints its URL"),
+    "help": Subcommand("miniredis.app.programs.help_subcommand", "[topic]", "explain a subcommand or a directive"),
 }
+
+
+def complaint_about(word: str) -> str:
+    """The error for a first word that looks like a subcommand but is none, nor a file; empty for other words."""
+    if not word.isalpha() or os.path.lexists(word):
+        return ""
+    from difflib import get_close_matches  # seldom needed
+
+    close = get_close_matches(word, [*SUBCOMMANDS, "--version"], 1)
+    advice = f"Did you mean {close[0]}?" if close else "Try miniredis --help"
+    return f"miniredis: '{word}' is neither a subcommand nor a configuration file. {advice}"
 
 
 def usage() -> str:

@@ -1,0 +1,15 @@
+"""`miniredis help [topic]`: the same as --help of the program, or of one of its subcommands."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from miniredis.app.programs.help import print_help
+from miniredis.app.programs.subcommands import SUBCOMMANDS
+
+
+def main(words: Sequence[str]) -> int:
+    topics = [word for word in words if word not in ("help", "-h", "--help")]
+    if len(topics) == 1 and topics[0] in SUBCOMMANDS:
+        return SUBCOMMANDS[topics[0]].run(["--help"])
+    return print_help("miniredis", " ".join(topics))
