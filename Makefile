@@ -27,7 +27,7 @@ PY := $(TEST_VENV)/bin/python
 # Written from the declarations of the commands.
 CLIENT_METHODS := miniredis/client/methods.py
 SOURCES := setup.py setup.cfg pyproject.toml tools/compiler/hot_functions.txt $(filter-out $(CLIENT_METHODS) miniredis/client/table.py,\
-$(shell find miniredis twisted native tools -name '*.py' -o -name '*.[ch]'))
+$(shell find miniredis twisted native tools -name '*.py' -o -name '*.lua' -o -name '*.[ch]'))
 TYPED := miniredis native twisted/plugins setup.py tools $(filter-out docs/conf.py,$(wildcard docs/*.py))
 # $(call tier,NAME): the tests that tests/tiers.py sorts into this tier.  A choice may leave it without tests (status 5).
 CHOICE = $(strip $(if $(NIGHTLY),-m nightly) $(ARGS))

@@ -24,6 +24,7 @@ PACKAGE = ROOT / "miniredis"
 ORDER = (
     "operating_system",
     "embedded",
+    "lua",
     "native",
     "resp",
     "config",

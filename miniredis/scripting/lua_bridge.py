@@ -23,7 +23,7 @@ class Bridge(Protocol):
     is_attached: bool
 
     def run(self, number: int, resp: int, keys: list[bytes], argv: list[bytes], is_function: bool) -> object:
-        """Call `run` or `call_function` of the program in lua_base.py and return the result."""
+        """Call `run` or `call_function` of the program in lua/base.lua and return the result."""
 
 
 BRIDGE: Final[Callable[..., Bridge] | None] = from_native("lua_bridge", "Bridge", None)

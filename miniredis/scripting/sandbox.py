@@ -9,10 +9,12 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Callable
+from struct import calcsize
 from typing import Final, Protocol
 
 from mypy_extensions import mypyc_attr
 
+from miniredis.lua import API, BASE, ENCODER, JSON, LIBRARIES, MSGPACK, WIDE_INTEGERS
 from miniredis.resp.numbers import format_double
 from miniredis.scripting import bits, structs
 from miniredis.scripting.bytecode import keep_frames
@@ -26,15 +28,12 @@ from miniredis.scripting.host import (
     ScriptHost,
     ScriptKilled,
 )
-from miniredis.scripting.lua_api import API
-from miniredis.scripting.lua_base import BASE, CHUNK_NAME
 from miniredis.scripting.lua_bridge import BRIDGE, Bridge
-from miniredis.scripting.lua_integers import HAS_SHORT_LONG, WIDE_INTEGERS
-from miniredis.scripting.lua_json import JSON
-from miniredis.scripting.lua_libraries import LIBRARIES
-from miniredis.scripting.lua_msgpack import MSGPACK
-from miniredis.scripting.lua_replies import ENCODER
 
+#: The name of our own chunks; base.lua says why.
+CHUNK_NAME: Final = b"=\1"
+#: As on Windows; integers.lua makes up for it.
+HAS_SHORT_LONG: Final = calcsize("l") < 8
 #: Instructions between two checks of the time: about a millisecond.
 HOOK_INSTRUCTIONS: Final = 100_000
 #: Memory limit of Lua in bytes; string.rep may return at most a quarter of it.

@@ -1,6 +1,6 @@
 /* cjson.encode and cjson.decode for the usual values; part of lua_bridge.c.
  *
- * The twins are in miniredis/scripting/lua_json.py.  They are called if a function here returns nothing: for errors,
+ * The twins are in miniredis/lua/json.lua.  They are called if a function here returns nothing: for errors,
  * deep nesting, long results, sparse arrays and numbers that JSON lacks.  Tables are filled in the order of the text
  * and not sized in advance, because that decides the order of `pairs`.
  */

@@ -1,6 +1,6 @@
 /* cmsgpack.pack and cmsgpack.unpack (msgpack.org) for the usual values; part of lua_bridge.c.
  *
- * The twins are in miniredis/scripting/lua_msgpack.py.  They are called if a function here returns nothing: for errors,
+ * The twins are in miniredis/lua/msgpack.lua.  They are called if a function here returns nothing: for errors,
  * deep nesting, long results and NaN.
  */
 

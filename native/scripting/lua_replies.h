@@ -1,6 +1,6 @@
 /* Converts between replies and Lua's tables; part of lua_bridge.c.
  *
- * The twins are `parse_encoded` in miniredis/scripting/conversion.py, and the encoder in lua_replies.py.
+ * The twins are `parse_encoded` in miniredis/scripting/conversion.py, and the encoder in miniredis/lua/replies.lua.
  */
 
 /* Push a value of RESP2 as redis.call returns it; return the position after it, or NULL if it is none. */

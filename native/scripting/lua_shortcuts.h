@@ -1,6 +1,6 @@
 /* Shortcuts around the wrappers of Lua's own functions; part of lua_bridge.c.
  *
- * miniredis/scripting/lua_base.py and lua_libraries.py wrap functions that could change a frozen table or crash Lua.  A
+ * miniredis/lua/base.lua and libraries.lua wrap functions that could change a frozen table or crash Lua.  A
  * shortcut runs the original in its own frame if the arguments are plainly harmless, and otherwise calls the wrapper.
  * Frozen tables always have a metatable.
  */

@@ -7,7 +7,8 @@ import random
 import pytest
 from lupa import lua51
 
-from miniredis.scripting.lua_integers import HAS_SHORT_LONG, WIDE_INTEGERS
+from miniredis.lua import WIDE_INTEGERS
+from miniredis.scripting.sandbox import HAS_SHORT_LONG
 
 from commands.conftest import CommandClient
 

@@ -47,8 +47,6 @@ INTERPRETED = """
     datatypes.layouts datatypes.vectors.flat_index datatypes.vectors.hnsw datatypes.vectors.vector_numbers
     dispatch.acl.acl_log dispatch.acl.acl_rules dispatch.load_delay dispatch.stats.hot_keys
     formats.codecs.bitmap_loader formats.manifest formats.module_aux formats.compact.ziplist formats.compact.zipmap
-    scripting.lua_api scripting.lua_base scripting.lua_integers scripting.lua_json scripting.lua_libraries
-    scripting.lua_msgpack scripting.lua_replies
     modules.search.base.display_values modules.search.execution.score_explanation
     modules.search.expr.calendar modules.search.query.explain modules.search.index.geoshape
 """.split()  # noqa: SIM905

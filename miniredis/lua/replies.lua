@@ -1,10 +1,5 @@
-"""Lua code: encodes the result of a script as a reply, so that only bytes are passed to Python."""
+-- Encodes the result of a script as a reply, so that only bytes are passed to Python.
 
-from __future__ import annotations
-
-from typing import Final
-
-ENCODER: Final = rb"""
 local state, shown = ...
 local type, rawget, next, getmetatable = type, rawget, next, getmetatable
 local concat, gsub, format = table.concat, string.gsub, string.format
@@ -164,4 +159,3 @@ return function(value)
   encode_table(out, 0, value, 1)
   return concat(out), out.errors and concat(out.errors, "\n")
 end
-"""

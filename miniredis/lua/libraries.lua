@@ -1,13 +1,7 @@
-"""Lua code: the libraries string, table and math of scripts.
+-- The libraries string, table and math of scripts.
+--
+-- They are Lua's own, without the functions and arguments that could crash it or that run for very long in C.
 
-They are Lua's own, without the functions and arguments that could crash it or that run for very long in C.
-"""
-
-from __future__ import annotations
-
-from typing import Final
-
-LIBRARIES: Final = rb"""
 local MAX_STRING, READONLY, bad_argument, refuse, shortcut, contents_of, copy = ...
 local raise, select, type, pairs, tostring, tonumber = error, select, type, pairs, tostring, tonumber
 local rep, find, match, gmatch, gsub = string.rep, string.find, string.match, string.gmatch, string.gsub
@@ -111,4 +105,3 @@ function library.math.randomseed(...)
   high, low = floor(seed / 256), seed % 256 * 65536 + 0x330E
 end
 return library
-"""

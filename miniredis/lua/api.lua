@@ -1,13 +1,7 @@
-"""Lua code: the `redis`, `bit` and `struct` tables; `bit` and `struct` call functions in C or of the host.
+-- The `redis`, `bit` and `struct` tables; `bit` and `struct` call functions in C or of the host.
+--
+-- Functions of the host never raise exceptions; they return a value, or a value and its kind.
 
-Functions of the host never raise exceptions; they return a value, or a value and its kind.
-"""
-
-from __future__ import annotations
-
-from typing import Final
-
-API: Final = rb"""
 local host, tools, state, base = ...
 local raise, select, type, tostring, tonumber, rawget = error, select, type, tostring, tonumber, rawget
 local sub, find = string.sub, string.find
@@ -224,4 +218,3 @@ base.struct = {
   end,
 }
 return api, loading_api, functions
-"""

@@ -1,13 +1,7 @@
-"""Lua code: the cmsgpack library as in Redis (lua-cmsgpack 0.4); the host encodes doubles.
+-- The cmsgpack library as in Redis (lua-cmsgpack 0.4); the host encodes doubles.
+--
+-- native/scripting/lua_cmsgpack.h has the usual cases in C.
 
-native/scripting/lua_cmsgpack.h has the usual cases in C.
-"""
-
-from __future__ import annotations
-
-from typing import Final
-
-MSGPACK: Final = rb"""
 local host, tools = ...
 local type, next, rawget, select, raise = type, next, rawget, select, error
 local tostring, tonumber, unpack = tostring, tonumber, unpack
@@ -245,4 +239,3 @@ cmsgpack.unpack_limit = tools.guarded(function(given, limit, offset)
   return decode(text_argument("unpack_limit", given), most, offset_argument("unpack_limit", 3, offset), most ~= 0)
 end)
 return cmsgpack
-"""

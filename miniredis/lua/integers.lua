@@ -1,17 +1,8 @@
-"""Lua code: `string.format` and `tonumber` for integers of 64 bits, where C's `long` has only 32, as on Windows.
+-- `string.format` and `tonumber` for integers of 64 bits, where C's `long` has only 32, as on Windows.
+--
+-- Lua 5.1 passes integers through a `long` there, which would cut a time in milliseconds or the start of a hash. This
+-- chunk replaces both functions; it runs before other chunks take them.
 
-Lua 5.1 passes integers through a `long` there, which would cut a time in milliseconds or the start of a hash.
-"""
-
-from __future__ import annotations
-
-from struct import calcsize
-from typing import Final
-
-HAS_SHORT_LONG: Final = calcsize("l") < 8
-
-#: Replaces both functions; it runs before other chunks take them.
-WIDE_INTEGERS: Final = rb"""
 local format, gsub, match, rep, sub = string.format, string.gsub, string.match, string.rep, string.sub
 local narrow_tonumber, select, type, unpack, pcall, raise = tonumber, select, type, unpack, pcall, error
 local floor, ceil, abs = math.floor, math.ceil, math.abs
@@ -99,4 +90,3 @@ function tonumber(...)
   if sign == "-" and high + low > 0 then high, low = 2 ^ 32 - high, -low end
   return high * 2 ^ 32 + low
 end
-"""

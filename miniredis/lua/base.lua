@@ -1,27 +1,18 @@
-r"""Lua code: the environment of scripts.  It gets the host's functions and creates everything that scripts can use.
+-- The environment of scripts.  It gets the host's functions and creates everything that scripts can use.
+--
+-- Guarantees, tested by tests/scripting/test_sandbox.py:
+--
+-- - a script cannot access Python objects, `debug`, `io`, `os.exit`, `getfenv`, `newproxy` or bytecode;
+-- - it cannot change globals, libraries or metatables that exist after its end;
+-- - it can be killed at any time, even inside pcall, xpcall, coroutines and table.sort;
+-- - known ways to crash Lua 5.1 (unpack, patterns, bytecode, a chunk name that the parser loses) are blocked.
+--
+-- Not guaranteed: a single call of a C function cannot be interrupted, as in redis-server.  Arguments known to cause a
+-- very long call are rejected.
+--
+-- Our own chunks are named "\1", to distinguish positions in them from those in a script.  The name of a script's own
+-- chunks is always a constant, because the parser of Lua 5.1 does not keep a name given by the script alive.
 
-Guarantees, tested by tests/scripting/test_sandbox.py:
-
-- a script cannot access Python objects, `debug`, `io`, `os.exit`, `getfenv`, `newproxy` or bytecode;
-- it cannot change globals, libraries or metatables that exist after its end;
-- it can be killed at any time, even inside pcall, xpcall, coroutines and table.sort;
-- known ways to crash Lua 5.1 (unpack, patterns, bytecode, a chunk name that the parser loses) are blocked.
-
-Not guaranteed: a single call of a C function cannot be interrupted, as in redis-server.  Arguments known to cause a
-very long call are rejected.
-
-Our own chunks are named "\1", to distinguish positions in them from those in a script.  The name of a script's own
-chunks is always a constant, because the parser of Lua 5.1 does not keep a name given by the script alive.
-"""
-
-from __future__ import annotations
-
-from typing import Final
-
-#: The name of our own chunks.
-CHUNK_NAME: Final = b"=\1"
-
-BASE: Final = rb"""
 local host, HOOK_INSTRUCTIONS, MAX_STRING, make_encoder, make_json, make_msgpack, make_libraries, make_api = ...
 
 -- Our own chunks keep Lua's functions in local variables.  Scripts get copies, and wrappers for dangerous functions.
@@ -461,4 +452,3 @@ function program.collect() collectgarbage("collect") end
 if native.enter_by then native.enter_by(prepared, functions, base, state, located, outcome, stop) end
 sethook(hook, "", HOOK_INSTRUCTIONS)
 return program
-"""

@@ -1,14 +1,8 @@
-"""Lua code: the cjson library as in Redis (lua-cjson 2.1).
+-- The cjson library as in Redis (lua-cjson 2.1).
+--
+-- Encoding uses raw access and never calls metamethods; depth and sparse arrays have the same limits.  Settings that a
+-- script changes are reset before the next one.  native/scripting/lua_cjson.h has the usual cases in C.
 
-Encoding uses raw access and never calls metamethods; depth and sparse arrays have the same limits.  Settings that a
-script changes are reset before the next one.  native/scripting/lua_cjson.h has the usual cases in C.
-"""
-
-from __future__ import annotations
-
-from typing import Final
-
-JSON: Final = rb"""
 local host, tools = ...
 local type, rawget, next, tostring, tonumber, raise, select = type, rawget, next, tostring, tonumber, error, select
 local concat, format, gsub, find = table.concat, string.format, string.gsub, string.find
@@ -397,4 +391,3 @@ function cjson.new()
   return other
 end
 return cjson, reset
-"""

@@ -1,0 +1,23 @@
+"""The parts of the server that are written in Lua, for `scripting`.  base.lua runs first and calls the others.
+
+Like Python's modules, the files are read when they are imported.  So a script needs no file, and still runs after the
+process has given up its rights or the package was replaced.
+"""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Final
+
+
+def _source(name: str) -> bytes:
+    return Path(__file__).with_name(name).read_bytes()
+
+
+API: Final = _source("api.lua")
+BASE: Final = _source("base.lua")
+ENCODER: Final = _source("replies.lua")
+JSON: Final = _source("json.lua")
+LIBRARIES: Final = _source("libraries.lua")
+MSGPACK: Final = _source("msgpack.lua")
+WIDE_INTEGERS: Final = _source("integers.lua")
