@@ -337,7 +337,7 @@ class Question:
             (["FIRST_VALUE", name], source),
         ]
         if source.is_full or not (source.is_first or source.is_computed):  # RediSearch counts a null in an array
-            choices.append(([self.choice(["COUNT_DISTINCT", "COUNT_DISTINCTISH"]), name], count))
+            choices.append((["COUNT_DISTINCT", name], count))
         # In lists, RediSearch shows several values as JSON in every dialect and format.
         if source.has_order and not (source.is_first and (self.dialect < 3 or self.expands)):
             choices += [(["TOLIST", name], values), (["RANDOM_SAMPLE", name, "1000"], values)]

@@ -28,7 +28,8 @@ SCHEMA = (
 SORTED = ["n", "t", "w", "s"]
 #: Redis 8 has changed what these, QUANTILE and FIRST_VALUE BY do without a number; every document has one in `c`.
 OF_NUMBERS = ["SUM", "MIN", "MAX", "AVG"]
-REDUCERS = ["STDDEV", "COUNT_DISTINCT", "COUNT_DISTINCTISH", "TOLIST", "FIRST_VALUE"]
+#: COUNT_DISTINCTISH is far too low in RediSearch; tests/modules/search compares it with the exact count.
+REDUCERS = ["STDDEV", "COUNT_DISTINCT", "TOLIST", "FIRST_VALUE"]
 
 
 class Generator:

@@ -3,7 +3,7 @@
 That is definition 1 of Hyndman and Fan, "Sample quantiles in statistical packages" (1996).
 
 All numbers are kept and sorted in runs.  `number_at` selects from the runs without merging them, as quickselect does
-(Hoare, 1961).  Departure: the rank is raised by one percent, to agree with RediSearch, whose quantiles are estimates.
+(Hoare, 1961).  So the result is exact; that of RediSearch is an estimate.
 """
 
 from __future__ import annotations
@@ -12,13 +12,12 @@ import math
 from array import array
 from bisect import bisect_left, bisect_right
 from collections.abc import Iterator
+from fractions import Fraction
 from typing import Final
 
 from miniredis.modules.search.aggregation.reducers import Reducer, unpacked
 from miniredis.modules.search.base.values import number_of
 
-#: The error that RediSearch allows for quantiles: the rank is raised by this share.
-QUANTILE_SHARE: Final = 0.01
 #: The numbers that are sorted in one step.
 RUN: Final = 4096
 #: So many numbers need no step of their own.
@@ -52,7 +51,10 @@ class Quantile(Reducer):
 
     def __init__(self, share: float) -> None:
         super().__init__()
-        self._share = share
+        # The share as it was written: with floats, 0.07 of 100 values would be more than 7.
+        written = Fraction(repr(share))
+        self._numerator: int = written.numerator
+        self._denominator: int = written.denominator
         self._numbers: list[list[float]] = []
         self.is_long = True
         #: Sorted runs of the numbers of large groups.
@@ -86,9 +88,8 @@ class Quantile(Reducer):
         count = sum([len(run) for run in runs])
         if not count:
             return math.nan
-        rank = math.ceil(self._share * count)
-        rank += int(rank * QUANTILE_SHARE)
-        return number_at(runs, min(max(rank, 1), count) - 1)
+        rank = (self._numerator * count + self._denominator - 1) // self._denominator
+        return number_at(runs, max(rank, 1) - 1)
 
     def state_pieces(self, group: int) -> Iterator[list[object]]:
         numbers = self._numbers[group]

@@ -29,6 +29,8 @@ EMPTY_AT_ONCE: Final = 16_384
 CHAINS_A_BLOCK: Final = 512
 #: The seed for hashes in approximate counts of distinct values.
 SKETCH_SEED: Final = 0x5F61767A
+#: The multiplier of Thomas Mueller's integer hash, in which each bit of the input changes half of all bits.
+_MIXER: Final = 0x45D9F3B
 
 
 class ValueHash:
@@ -258,7 +260,10 @@ class DistinctValues:
 
 
 class HyperLogLog:
-    """Approximate counts of distinct values, with 256 registers (Flajolet, Fusy, Gandouet and Meunier, 2007)."""
+    """Approximate counts of distinct values, with 256 registers (Flajolet, Fusy, Gandouet and Meunier, 2007).
+
+    The standard error is 1.04 / sqrt(256), or 6.5%.
+    """
 
     SIZE: Final = 256
 
@@ -268,8 +273,12 @@ class HyperLogLog:
     def add(self, value: object) -> None:
         key = ValueHash(SKETCH_SEED)
         key.add(value)
-        bits = int(key.low ^ key.high)
-        rank = (bits & -bits).bit_length() if bits else 25
+        # FNV gives similar values the same high bits, so that `user:1` to `user:9999` would share a few registers.
+        mixed: i64 = key.low ^ key.high
+        mixed = ((mixed ^ (mixed >> 16)) * _MIXER) & _LOW
+        mixed = ((mixed ^ (mixed >> 16)) * _MIXER) & _LOW
+        bits = int(mixed ^ (mixed >> 16))
+        rank = min((bits & -bits).bit_length() or 25, 25)
         place = bits >> 24
         if rank > self.registers[place]:
             self.registers[place] = rank
