@@ -59,6 +59,9 @@ class CombinedIterator(DocIterator):
         found.sort()
         return found
 
+    def all_positions(self) -> list[int]:
+        return _positions_of_all(self.matching())
+
     def add_distances(self, found: list[tuple[bytes, float]]) -> None:
         for child in self.matching():
             child.add_distances(found)
@@ -83,6 +86,14 @@ class CombinedIterator(DocIterator):
             before = child
             place = position
         return int(math.sqrt(total)) if total else len(children) - 1
+
+
+def _positions_of_all(iterators: list[DocIterator]) -> list[int]:
+    found: list[int] = []
+    for iterator in iterators:
+        found.extend(iterator.all_positions())
+    found.sort()
+    return found
 
 
 def _nearest(first: list[int], second: list[int]) -> int:
@@ -148,6 +159,11 @@ class UnionIterator(CombinedIterator):
             self._matching = found
             self._matching_at = current
         return self._matching
+
+    def all_positions(self) -> list[int]:
+        if not self.first_only:
+            return super().all_positions()
+        return _positions_of_all([child for child in self.children if child.current == self.current])
 
     def score(self, similarity: Similarity) -> float:
         if not similarity.union_takes_max:
@@ -290,6 +306,12 @@ class TermSetIterator(ListIterator):
     def positions(self) -> list[int]:
         return self.word().positions()
 
+    def all_positions(self) -> list[int]:
+        for word in self.words:
+            if word.current < self.current:
+                word.seek(self.current)
+        return _positions_of_all([word for word in self.words if word.current == self.current])
+
 
 class IntersectionIterator(CombinedIterator):
     """An intersection: documents that every child matches, with at most `slop` other words between; -1: no limit."""
@@ -333,7 +355,7 @@ class IntersectionIterator(CombinedIterator):
 
     def _is_near(self) -> bool:
         # Children without positions, such as numeric ranges, do not affect the distance.
-        placed = [positions for positions in [child.positions() for child in self.children] if positions]
+        placed = [positions for positions in [child.all_positions() for child in self.children] if positions]
         if len(placed) <= 1:
             return True
         return in_order_within(placed, self.slop) if self.in_order else within(placed, self.slop)

@@ -60,8 +60,12 @@ class DocIterator(Scorable):
         return False
 
     def positions(self) -> list[int]:
-        """The positions of the matching words, in ascending order."""
+        """The positions of the words that score, in ascending order."""
         return []
+
+    def all_positions(self) -> list[int]:
+        """The same for SLOP and INORDER: with all words of a prefix or pattern, of which only one scores."""
+        return self.positions()
 
     def lone_position(self) -> int:
         """The position of the match's only word; 0: see `positions`; -1: it does not count for distances."""
@@ -288,7 +292,10 @@ class OptionalIterator(DocIterator):
         return self.matches() and self.child.is_placed()
 
     def positions(self) -> list[int]:
-        return self.child.positions()
+        return self.child.positions() if self.matches() else []
+
+    def all_positions(self) -> list[int]:
+        return self.child.all_positions() if self.matches() else []
 
     def word_distance(self) -> int:
         return self.child.word_distance() if self.matches() else 1

@@ -58,6 +58,9 @@ class CountedIterator(DocIterator):
         child = self.child
         return isinstance(child, (TermIterator, CombinedIterator, GeoIterator)) or child.is_placed()
 
+    def all_positions(self) -> list[int]:
+        return self.child.all_positions()
+
     def positions(self) -> list[int]:
         return self.child.positions()
 
