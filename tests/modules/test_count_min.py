@@ -22,7 +22,8 @@ def test_counters_hold_what_fits_their_size(client: MemoryClient, size: int, mos
     assert call(client, f"CMS.INITBYDIM k 10 2 CELL_SIZE {size}") == b"+OK\r\n"
     assert call(client, f"CMS.INCRBY k a {most}") == b"*1\r\n:%d\r\n" % most
     assert call(client, "CMS.INCRBY k a 1 a 0") == b"*2\r\n-CMS: INCRBY overflow\r\n:%d\r\n" % most
-    assert call(client, "CMS.INFO k").endswith(b"+count\r\n:%d\r\n+cell_size\r\n:%d\r\n" % (most, size))
+    shown = b"" if size == 4 else b"+cell_size\r\n:%d\r\n" % size
+    assert call(client, "CMS.INFO k").endswith(b"+count\r\n:%d\r\n%b" % (most, shown))
     dump = client.call(b"DUMP", b"k").split(b"\r\n", 1)[1][:-2]
     assert client.call(b"RESTORE", b"twin", b"0", dump) == b"+OK\r\n"
     assert call(client, "COPY k copy") == b":1\r\n"

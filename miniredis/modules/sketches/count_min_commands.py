@@ -150,9 +150,8 @@ def cms_merge(ctx: Context, argv: list[bytes]) -> object:
 )
 def cms_info(ctx: Context, argv: list[bytes]) -> object:
     sketch = sketch_to_read(ctx, argv[1], CountMinSketch, COUNT_MIN_MISSING)
-    return MapReply(
-        [
-            *(Status(b"width"), sketch.width, Status(b"depth"), sketch.depth),
-            *(Status(b"count"), sketch.shown_total(), Status(b"cell_size"), sketch.counters.itemsize),
-        ]
-    )
+    fields = [Status(b"width"), sketch.width, Status(b"depth"), sketch.depth, Status(b"count"), sketch.shown_total()]
+    # Clients for Redis before 8.12 refuse a field that they do not know, and create no sketch with CELL_SIZE.
+    if sketch.counters.itemsize != COUNTER_BYTES:
+        fields += [Status(b"cell_size"), sketch.counters.itemsize]
+    return MapReply(fields)
