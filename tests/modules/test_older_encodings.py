@@ -139,10 +139,11 @@ VECTORS: dict[int, tuple[list[object], list[object]]] = {
     **dict.fromkeys((22, 23, 24), ([8, 0, 0, 2, 1, 0, 9, 9], [8, 2, 1, 0, 0, 2, 1, 0, 9, 5, 6, 7])),
     **dict.fromkeys((25, 26), ([8, 0, 0, 2, 1, 0], [8, 2, 1, 0, 0, 2, 1, 0, 5, 6, 7, 0.01])),
     27: ([8, 0, 0, 2, 1, 0], [8, 2, 1, 0, 0, 2, 1, 0, 5, 6, 7, 0.01, 1]),
+    **dict.fromkeys((28, 29), ([8, 0, 0, 2, 1, 0], [8, 2, 1, 0, 0, 2, 1, 0, 5, 6, 7, 0.01, 0, 0, 1])),
 }
 
 
-@pytest.mark.parametrize("encoding", range(17, 28))
+@pytest.mark.parametrize("encoding", range(17, 30))
 def test_indexes_load_in_all_versions(tmp_path: Path, encoding: int) -> None:
     fields: list[list[object]] = [TEXT, [b"g\0", 8, 0, b";"]]
     wanted = b"TEMPORARY 50 SCHEMA t AS t TEXT WEIGHT 2.0 g AS g TAG SEPARATOR ;"
@@ -154,6 +155,20 @@ def test_indexes_load_in_all_versions(tmp_path: Path, encoding: int) -> None:
         fields.append([b"s\0", 32, *[0] * (encoding >= 23)])
         wanted += b" s AS s GEOSHAPE FLAT"
     assert definition_in(loaded(tmp_path, encoding, saved_index(encoding, *fields, seconds=50))).endswith(wanted)
+
+
+@pytest.mark.parametrize("threshold", [0, 5, 102_400])
+def test_sq8_of_redis_8_12_is_loaded_shown_and_saved_again(tmp_path: Path, threshold: int) -> None:
+    server = loaded(tmp_path, 28, saved_index(28, [b"h\0", 16, *VECTORS[28][1][:-3], 1, threshold, 1]))
+    definition = definition_in(server)
+    create = server.engine.keyspace.values.module_aux["ft_index0"].commands()[0]
+    assert definition.endswith(b" COMPRESSION SQ8 TRAINING_THRESHOLD %d" % threshold)
+    client = server.connect()
+    assert b"+compression\r\n+SQ8\r\n+training_threshold\r\n:%d\r\n" % threshold in call(client, "FT.INFO i")
+    call(client, "FT.DROPINDEX i")
+    assert client.call(*create) == b"+OK\r\n"
+    call(client, "SAVE")
+    assert definition_in(DiskServer(tmp_path).load()) == definition
 
 
 def test_a_vamana_field_of_redis_8_loads(tmp_path: Path) -> None:
@@ -198,8 +213,9 @@ def test_every_language_survives_a_restart(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("encoding", "values", "reason"),
     [
-        (16, saved_index(17, TEXT), "saved in version 16; the known versions are 17 to 27"),
-        (28, saved_index(27, TEXT), "saved in version 28"),
+        (16, saved_index(17, TEXT), "saved in version 16; the known versions are 17 to 29"),
+        (30, saved_index(29, TEXT), "saved in version 30"),
+        (28, saved_index(28, [b"h\0", 16, *VECTORS[28][1][:-3], 2, 0, 1]), "no compression with the number 2"),
         (23, saved_index(23, TEXT, TEXT), "the index 'i' cannot be loaded: Duplicate field in schema - t"),
         (23, saved_index(23, TEXT, language=99), "no language with the number 99"),
         (23, saved_index(23, [b"g\0", 8, 0, b""]), "the separator of a tag field"),

@@ -676,11 +676,30 @@ DIFFERENCES: tuple[Difference, ...] = (
     ),
     Difference(
         SEARCH,
-        rb"CMS\.INFO .*",
-        rb"[*%].*",
-        rb"[*%].*cell_size\r\n:[1248]\r\n",
-        "The reply has the size of the counters, as since Redis 8.12.",
-        ("CMS.INITBYDIM k 10 2", "CMS.INFO k"),
+        rb"FT\.AGGREGATE .* REDUCE COUNT_DISTINCTISH .*",
+        rb"\*.*",
+        rb"\*.*",
+        "COUNT_DISTINCTISH and HLL use another hash function.  With that of RediSearch, values that differ only in"
+        " their last characters count as a few.",
+        (
+            "FT.CREATE i SCHEMA t TAG",
+            *(f"HSET user:{number} t x" for number in range(3)),
+            "FT.AGGREGATE i * LOAD 1 @__key GROUPBY 0 REDUCE COUNT_DISTINCTISH 1 @__key",
+        ),
+    ),
+    Difference(
+        SEARCH,
+        rb"FT\.SEARCH i ~red,fox SLOP 0 .*",
+        rb"\*.*",
+        rb"\*.*",
+        "With SLOP, RediSearch misses documents that lack an optional word, and those in which only a second word of"
+        " a prefix is near enough.",
+        (
+            "FT.CREATE i SCHEMA t TEXT",
+            "HSET a t red,fox",
+            "HSET b t fox",
+            "FT.SEARCH i ~red,fox SLOP 0 NOCONTENT DIALECT 2",
+        ),
     ),
     Difference(
         SEARCH,

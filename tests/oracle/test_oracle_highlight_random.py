@@ -50,9 +50,8 @@ class Generator:
         )
         words = ["FT.SEARCH", "i", wanted, "SORTBY", "n", "RETURN", "2", "t", "u"]
         if self.random.random() < 0.7:
-            # RediSearch 2.10 repeats the text between two fragments, and without fragments it returns a beginning of
-            # undefined length.
-            words += ["SUMMARIZE", "FIELDS", "1", "t", "FRAGS", "1"]
+            # Only `t` always has a fragment: without one, RediSearch 2.10 returns a beginning of undefined length.
+            words += ["SUMMARIZE", "FIELDS", "1", "t", "FRAGS", str(self.random.randint(1, 4))]
             if self.random.random() < 0.6:
                 words += ["LEN", str(self.random.randint(2, 25))]
             if self.random.random() < 0.3:
@@ -73,12 +72,12 @@ class Generator:
 BULK = re.compile(rb"\$\d+\r\n(.*?)\r\n", re.DOTALL)
 
 
-LAST = re.compile(rb"[ ,.-]*(?:\.\.\. |\|| )?$")
+LAST = re.compile(rb"[ ,.-]*(?:\.\.\. |\||$)")
 
 
 def without_last_blanks(reply: bytes) -> bytes:
-    """RediSearch 2.10 leaves a space or a mark at some ends."""
-    return BULK.sub(lambda found: b"<%s>" % LAST.sub(b"", found.group(1), count=1), reply)
+    """RediSearch 2.10 leaves a space or a mark at the end of some fragments."""
+    return BULK.sub(lambda found: b"<%s>" % LAST.sub(b"|", found.group(1)), reply)
 
 
 @pytest.fixture(scope="module")

@@ -80,3 +80,18 @@ def test_search_indexes_in_rdb_files_are_loaded_in_both_directions(theirs: Serve
     call = theirs.connect()
     assert answers(call) == wanted
     call.close()
+
+
+def test_redisearch_2_loads_an_index_with_sq8_as_one_without(theirs: ServerProcess, tmp_path: Path) -> None:
+    own = DiskServer(tmp_path, None, rdb_format="redis-7.0").load().client()
+    own.run("FT.CREATE i SCHEMA v VECTOR HNSW 8 TYPE FLOAT32 DIM 1 DISTANCE_METRIC L2 COMPRESSION SQ8")
+    own.run("HSET a v 1234")
+    assert own.run("SAVE") == b"+OK\r\n"
+    theirs.stop()
+    shutil.copy(tmp_path / "dump.rdb", theirs.folder / "dump.rdb")
+    theirs.start_again()
+    theirs.wait_ready()
+    call = theirs.connect()
+    found = call(*b"FT.SEARCH i *=>[KNN\t1\t@v\t$q] PARAMS 2 q 1234 NOCONTENT DIALECT 2".split(b" "))
+    call.close()
+    assert found == b"*2\r\n:1\r\n$1\r\na\r\n"

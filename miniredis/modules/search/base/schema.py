@@ -42,7 +42,7 @@ class VectorOptions:
         self.ef_construction: int = 200
         self.ef_runtime: int = 10
         self.epsilon: float = 0.01
-        #: Options of SVS-VAMANA, shown by FT.INFO; vectors are stored uncompressed.
+        #: Kept in files and shown by FT.INFO, but vectors are stored uncompressed.
         self.compression: bytes = b""
         self.training_threshold: int = 0
         self.reduced_dimension: int = 0
@@ -52,7 +52,9 @@ class VectorOptions:
         return self.dimension * ELEMENT_BYTES[self.data_type]
 
 
-#: Compressions by their number in RDB files; 0: none.
+#: The compression of HNSW.
+SQ8: Final = b"SQ8"
+#: The compressions of SVS-VAMANA by their number in RDB files; 0: none.
 COMPRESSIONS: Final = (b"", b"Scalar", b"LVQ4", b"LVQ8", b"LVQ4x4", b"LVQ4x8", b"LeanVec4x8", b"LeanVec8x8")
 VAMANA: Final = b"SVS-VAMANA"
 ELEMENT_BYTES: Final = {b"FLOAT32": 4, b"FLOAT64": 8, b"FLOAT16": 2, b"BFLOAT16": 2, b"INT8": 1, b"UINT8": 1}

@@ -135,7 +135,7 @@ class Summary:
 def summarized(
     text: bytes, fragments: list[Fragment], summary: Summary, marks: Marks | None, rarities: dict[bytes, float]
 ) -> bytes:
-    """The best fragments in text order, each with its context.
+    """The best fragments in text order, each with its context, which may reach to the found words of its neighbours.
 
     Without fragments: the beginning of the text, or with `marks` all of it, as in RediSearch.
     """
@@ -158,7 +158,7 @@ def summarized(
             before = start
         parts.append(_blanks.sub(b" ", marked(text, before, end, fragment.words, marks)))
         parts.append(summary.separator)
-        last_end = end
+        last_end = fragment.words[-1].end
     return b"".join(parts)
 
 

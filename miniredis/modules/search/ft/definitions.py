@@ -19,6 +19,8 @@ def _vector_words(options: VectorOptions) -> list[bytes]:
     if options.algorithm == b"HNSW":
         words += [b"M", b"%d" % options.m, b"EF_CONSTRUCTION", b"%d" % options.ef_construction]
         words += [b"EF_RUNTIME", b"%d" % options.ef_runtime, b"EPSILON", b"%r" % options.epsilon]
+        if options.compression:
+            words += [b"COMPRESSION", options.compression, b"TRAINING_THRESHOLD", b"%d" % options.training_threshold]
     elif options.algorithm == VAMANA:
         for name, number in (
             (b"GRAPH_MAX_DEGREE", 2 * options.m),

@@ -20,14 +20,15 @@ from miniredis.modules.search.base.schema import (
 from miniredis.modules.search.expr.document_filter import DocumentFilter
 from miniredis.modules.search.ft.catalog import Catalog
 from miniredis.modules.search.ft.definitions import definition_commands
-from miniredis.modules.search.ft.saved_vectors import listed, load_vector, save_vector
+from miniredis.modules.search.ft.saved_vectors import listed, load_vector, save_vector, vector_marks
 from miniredis.modules.search.index.definition import MAX_TEMPORARY_S, add_new_field
 from miniredis.resp.errors import ReplyError
 
 #: The format version that is written, and the oldest one that can be loaded.
 ENCODING: Final = 23
 OLDEST: Final = 17
-NEWEST: Final = 27
+#: Version 29 adds an item only to indexes on disk, which Redis Open Source does not have.
+NEWEST: Final = 29
 # The versions that added items.
 WITH_PATHS: Final = 18
 WITH_COORDINATES: Final = 23
@@ -134,7 +135,7 @@ def _save_field(items: ItemWriter, field: Field, on_json: bool) -> None:
     if field.path != field.name:
         _text(items, field.path)
     items.unsigned(KINDS[field.kind.value])
-    marks = 0
+    marks = 0 if field.vector is None else vector_marks(field.vector)
     for mark, given in (
         (SORTABLE, field.is_sortable),
         (NO_STEM, field.no_stem),
@@ -228,7 +229,7 @@ def _load_field(items: ItemReader, encoding: int) -> Field:
         field.has_own_separator = separator != b"\0"
         field.separator = separator if field.has_own_separator else b","
     elif field.kind is FieldType.VECTOR:
-        field.vector = load_vector(items, encoding)
+        field.vector = load_vector(items, encoding, marks)
     elif field.kind is FieldType.GEOSHAPE:
         field.coordinates = b"SPHERICAL" if encoding >= WITH_COORDINATES and items.unsigned() else b"FLAT"
     return field

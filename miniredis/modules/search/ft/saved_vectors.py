@@ -7,7 +7,7 @@ from typing import Final
 
 from miniredis.formats.errors import FormatError
 from miniredis.modules.items import ItemReader, ItemWriter
-from miniredis.modules.search.base.schema import COMPRESSIONS, VAMANA, VectorOptions
+from miniredis.modules.search.base.schema import COMPRESSIONS, SQ8, VAMANA, VectorOptions
 from miniredis.modules.search.index.definition import BLOCK, MAX_COUNT, check_vector
 
 # The format versions that changed the items.
@@ -15,6 +15,7 @@ WITH_VECTOR_BYTES: Final = 20
 WITH_SEVERAL_VECTORS: Final = 21
 WITH_EPSILON: Final = 25
 WITH_RERANK: Final = 27
+WITH_SQ8: Final = 28
 
 DATA_TYPES: Final = (b"FLOAT32", b"FLOAT64", b"BFLOAT16", b"FLOAT16", b"INT8", b"UINT8")
 METRICS: Final = (b"L2", b"IP", b"COSINE")
@@ -25,6 +26,14 @@ SVS: Final = 3
 USUAL_CAPACITY: Final = 1024
 #: The codes of RediSearch for COMPRESSIONS.  Before the version WITH_EPSILON, miniredis saves their positions.
 COMPRESSION_BITS: Final = (0, 0x1, 0x4, 0x8, 0x404, 0x804, 0x10804, 0x10808)
+#: The version that is written has no place for SQ8.  So miniredis sets this bit in the flags of the field, of which
+#: RediSearch keeps only the low ones; the bits above it are the training threshold.
+SQ8_BIT: Final = 32
+
+
+def vector_marks(options: VectorOptions) -> int:
+    """What a vector field adds to its flags."""
+    return (options.training_threshold << 1 | 1) << SQ8_BIT if options.compression == SQ8 else 0
 
 
 def save_vector(items: ItemWriter, options: VectorOptions, has_several: bool) -> None:
@@ -57,8 +66,8 @@ def listed(names: Sequence[bytes], number: int, what: str) -> bytes:
     return names[number]
 
 
-def load_vector(items: ItemReader, encoding: int) -> VectorOptions:
-    """Read the items of any version.  Raises FormatError or an error reply."""
+def load_vector(items: ItemReader, encoding: int, marks: int) -> VectorOptions:
+    """Read the items of any version; `marks` are the flags of the field.  Raises FormatError or an error reply."""
     if encoding >= WITH_VECTOR_BYTES:
         items.unsigned()
     algorithm = items.unsigned()
@@ -89,6 +98,11 @@ def load_vector(items: ItemReader, encoding: int) -> VectorOptions:
         options.m, options.ef_construction, options.ef_runtime = items.unsigned_many(3)
     if algorithm != FLAT and encoding >= WITH_EPSILON:
         options.epsilon = items.double() or options.epsilon
+    if algorithm == HNSW:
+        compression, options.training_threshold = (
+            items.unsigned_many(2) if encoding >= WITH_SQ8 else [marks >> SQ8_BIT & 1, marks >> SQ8_BIT + 1]
+        )
+        options.compression = listed((b"", SQ8), compression, "compression")
     if algorithm == HNSW and encoding >= WITH_RERANK:
         items.unsigned()
     _normalize(options)
@@ -106,6 +120,7 @@ def _normalize(options: VectorOptions) -> None:
     if options.compression == b"Scalar":
         options.compression = b"LVQ8"
     # RediSearch also saves values that have no effect.
-    options.training_threshold = max(options.training_threshold, BLOCK) if options.compression else 0
+    if options.compression != SQ8:
+        options.training_threshold = max(options.training_threshold, BLOCK) if options.compression else 0
     if not options.compression.startswith(b"LeanVec"):
         options.reduced_dimension = 0

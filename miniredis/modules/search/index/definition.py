@@ -11,6 +11,7 @@ from miniredis.modules.search.base.schema import (
     COMPRESSIONS,
     ELEMENT_BYTES,
     FIELD_TYPES,
+    SQ8,
     VAMANA,
     Definition,
     Field,
@@ -31,8 +32,9 @@ PHONETICS: Final = frozenset((b"dm:en", b"dm:fr", b"dm:pt", b"dm:es"))
 MAX_FIELDS: Final = 1024
 MAX_TEXT_FIELDS: Final = 128
 METRICS: Final = frozenset((b"L2", b"IP", b"COSINE"))
-#: Vectors in a block, and the highest TRAINING_THRESHOLD of SVS-VAMANA.
+#: Vectors in a block, and the default and the highest TRAINING_THRESHOLD.
 BLOCK: Final = 1024
+USUAL_TRAINING: Final = 10 * BLOCK
 MAX_TRAINING: Final = 100 * BLOCK
 #: Larger numbers in options count as this one.  Sums of a few of them still fit 64 bits.
 MAX_COUNT: Final = 1 << 60
@@ -298,6 +300,7 @@ def _parse_vector(words: ArgumentReader) -> VectorOptions:
     options = VectorOptions(algorithm)
     of = b"vector similarity " + algorithm + b" index "
     end = words.at + count
+    sq8_training = USUAL_TRAINING
     while words.at < end:
         written = words.next()
         name = written.upper()
@@ -321,6 +324,12 @@ def _parse_vector(words: ArgumentReader) -> VectorOptions:
             options.ef_construction = words.size(of + b"efc", 1)
         elif name == b"EF_RUNTIME" and algorithm == b"HNSW":
             options.ef_runtime = words.count(of + b"efr", 1)
+        elif name == b"COMPRESSION" and algorithm == b"HNSW":
+            options.compression = words.next().upper()
+            if options.compression != SQ8:
+                raise _bad(of + b"compression", b"Unknown argument")
+        elif name == b"TRAINING_THRESHOLD" and algorithm == b"HNSW":
+            options.training_threshold = sq8_training = words.count(of + b"training threshold")
         elif algorithm == VAMANA and name in VAMANA_OPTIONS:
             _parse_vamana(options, name, words, of)
         elif name == b"EPSILON" and algorithm != b"FLAT":
@@ -344,6 +353,8 @@ def _parse_vector(words: ArgumentReader) -> VectorOptions:
                 + name
                 + b" argument",
             )
+    if options.compression == SQ8:
+        options.training_threshold = sq8_training
     check_vector(options)
     return options
 
@@ -352,6 +363,12 @@ def check_vector(options: VectorOptions) -> None:
     """Raise an error reply unless an index with these options can be created."""
     if not 1 <= options.dimension <= MAX_DIMENSIONS:
         raise search_error(Code.LIMIT_OVER, b"The DIM of a vector field must be between 1 and %d" % MAX_DIMENSIONS)
+    if (options.algorithm == VAMANA or options.compression) and options.data_type not in (b"FLOAT16", b"FLOAT32"):
+        raise search_error(Code.PARSE_ARGS, b"Not supported data type is given. Expected: FLOAT16, FLOAT32")
+    if options.training_threshold and not options.compression:
+        raise search_error(Code.PARSE_ARGS, b"TRAINING_THRESHOLD is irrelevant when compression was not requested")
+    if options.training_threshold > MAX_TRAINING:
+        raise search_error(Code.PARSE_ARGS, b"Invalid training threshold: cannot exceed %d" % MAX_TRAINING)
     if options.algorithm == VAMANA:
         _check_vamana(options)
 
@@ -382,16 +399,10 @@ def _parse_vamana(options: VectorOptions, name: bytes, words: ArgumentReader, of
 
 
 def _check_vamana(options: VectorOptions) -> None:
-    if options.data_type not in (b"FLOAT16", b"FLOAT32"):
-        raise search_error(Code.PARSE_ARGS, b"Not supported data type is given. Expected: FLOAT16, FLOAT32")
-    if options.training_threshold and not options.compression:
-        raise search_error(Code.PARSE_ARGS, b"TRAINING_THRESHOLD is irrelevant when compression was not requested")
-    if options.training_threshold > MAX_TRAINING:
-        raise search_error(Code.PARSE_ARGS, b"Invalid training threshold: cannot exceed %d" % MAX_TRAINING)
     if options.reduced_dimension:
         if not options.compression.startswith(b"LeanVec"):
             raise search_error(Code.PARSE_ARGS, b"REDUCE is irrelevant when compression is not of type LeanVec")
         if options.reduced_dimension >= options.dimension:
             raise search_error(Code.PARSE_ARGS, b"REDUCE must be smaller than DIM")
     if options.compression and not options.training_threshold:
-        options.training_threshold = 10 * BLOCK
+        options.training_threshold = USUAL_TRAINING

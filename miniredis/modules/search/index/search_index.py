@@ -197,7 +197,6 @@ class SearchIndex:
             blobs: list[bytes] = value if isinstance(value, list) else [value]  # type: ignore[assignment, list-item]
             vectors = self.vectors[field.number]
             self.vector_bytes += vectors.add(number, blobs) * vectors.bytes_per_vector
-            draft.max_frequency += 1  # as RediSearch counts
         elif field.kind is FieldType.GEOSHAPE:
             self._add_shapes(field, value, draft)
         elif isinstance(value, float):

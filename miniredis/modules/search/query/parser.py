@@ -360,7 +360,7 @@ class QueryParser(TokenReader):
             if self.ends_step():
                 yield
             words: list[Node] = []
-            while not (self.is_sign(b"|") or self.is_sign(b"}")):
+            while not (self.is_sign(b"|") or self._ends_tags()):
                 if words and not (isinstance(words[0], Word) and self.peek().kind in TAG_WORDS):
                     # only plain words can form one tag together
                     raise self.syntax_error()
@@ -371,9 +371,16 @@ class QueryParser(TokenReader):
             if not words:
                 raise self.syntax_error()
             children.append(words[0] if len(words) == 1 else Intersection(words))
-            if self.take(b"}"):
-                return Tags(name, children)
-            self.at += 1
+            if not self.take(b"|"):
+                break
+        while self.take(b"}") and self.dialect < 2:
+            if self.ends_step():
+                yield
+        return Tags(name, children)
+
+    def _ends_tags(self) -> bool:
+        """Whether a list of tags ends here.  In dialect 1 it has any number of closing braces, or none."""
+        return self.is_sign(b"}") or (self.dialect < 2 and self.peek().kind in (TokenKind.END, TokenKind.FIELD))
 
     def _comparison(self, name: bytes) -> Node:
         sign = self.next().text

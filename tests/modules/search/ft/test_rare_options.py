@@ -110,3 +110,44 @@ def test_number_of_groups_can_be_limited(client: MemoryClient) -> None:
 def test_strict_timeout_policy_is_read_back(client: MemoryClient) -> None:
     ask(client, "CONFIG SET search-on-timeout return-strict")
     assert ask(client, "CONFIG GET search-on-timeout") == ["search-on-timeout", "return-strict"]
+
+
+@pytest.mark.parametrize(
+    ("options", "shown"),
+    [
+        ("COMPRESSION sq8", ["compression", "SQ8", "training_threshold", 10240]),
+        ("TRAINING_THRESHOLD 0 COMPRESSION SQ8", ["compression", "SQ8", "training_threshold", 0]),
+        ("COMPRESSION LVQ8", "Bad arguments for vector similarity HNSW index compression"),
+        ("TRAINING_THRESHOLD 5", "TRAINING_THRESHOLD is irrelevant"),
+        ("COMPRESSION SQ8 TRAINING_THRESHOLD 102401", "cannot exceed 102400"),
+        ("COMPRESSION SQ8 TYPE INT8", "Not supported data type"),
+    ],
+)
+def test_compression_of_hnsw(client: MemoryClient, options: str, shown: list[object] | str) -> None:
+    reply = ask(client, f"FT.CREATE q SCHEMA v VECTOR HNSW {6 + len(options.split())} {VECTOR} {options}")
+    if isinstance(shown, str):
+        assert shown in reply
+    else:
+        info = ask(client, "FT.INFO q")
+        assert info[info.index("attributes") + 1][0][-4:] == shown
+
+
+@pytest.mark.parametrize("query", ["@k:{x}}", "@k:{x}}} pony", "@k:{y|x", "@k:{x @t:pony"])
+def test_only_dialect_1_takes_any_number_of_closing_braces(client: MemoryClient, query: str) -> None:
+    ask(client, "FT.ALTER i SCHEMA ADD k TAG")
+    ask(client, "HSET d1 k x")
+    assert keys(client, f"'{query}' DIALECT 1") == ["d1"]
+    assert "Syntax error" in ask(client, f"FT.SEARCH i '{query}' DIALECT 2")
+
+
+def test_each_fragment_of_a_summary_has_the_words_before_its_match(client: MemoryClient) -> None:
+    between = "w0 w1 w2 w3 w4 w5 w6 w7 w8"
+    ask(client, f"HSET d1 t 'owl {between} owl end'")
+    assert ask(client, "FT.SEARCH i owl SUMMARIZE RETURN 1 t")[2][1] == f"owl {between}... {between} owl ... "
+
+
+def test_a_vector_does_not_change_the_score_of_a_text(client: MemoryClient) -> None:
+    ask(client, "HSET without t pony")
+    reply = ask(client, "FT.SEARCH i pony SCORER TFIDF WITHSCORES NOCONTENT")
+    assert reply[0] == 4
+    assert len(set(reply[2::2])) == 1

@@ -154,6 +154,9 @@ def _attribute(field: Field, on_json: bool, resp: int) -> object:
             fields.add(b"M", options.m)
             fields.add(b"ef_construction", options.ef_construction)
             fields.add(b"ef_runtime", options.ef_runtime)
+            if options.compression:
+                fields.add(b"compression", options.compression)
+                fields.add(b"training_threshold", options.training_threshold)
         elif options.algorithm == VAMANA:
             fields.add(b"graph_max_degree", 2 * options.m)
             fields.add(b"construction_window_size", options.ef_construction)
