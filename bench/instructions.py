@@ -20,7 +20,8 @@ from twisted.internet.task import Clock
 from miniredis.app.assembly import build_engine
 from miniredis.benchmark.workloads import named
 from miniredis.config.config import Config
-from miniredis.dispatch.port import Port, TimeSource
+from miniredis.dispatch.clients.connection import ClientConnection
+from miniredis.dispatch.environment import TimeSource
 from miniredis.resp.errors import ReplyError
 
 KEYS = 10_000
@@ -31,7 +32,7 @@ def main() -> None:
     name, count = sys.argv[1], int(sys.argv[2]) if len(sys.argv) > 2 else 200_000
     time_source = TimeSource(lambda: time.time_ns() // 1000, time.monotonic_ns, Clock().callLater, time.sleep)
     engine = build_engine(Config(), time_source, Random(1), lambda level, text: print(text))
-    session = engine.connect(Port())
+    session = engine.connect(ClientConnection())
     database = engine.keyspace.databases[0]
     for number in range(KEYS):
         database.put(b"key:%012d" % number, b"xxx")

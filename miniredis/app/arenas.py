@@ -31,7 +31,7 @@ def release_arenas(engine: Engine) -> None:
     for command in engine.commands:
         if command.latencies is not None:
             command.latencies[:] = [count + 1 - 1 for count in command.latencies]  # as `_copy`, but faster
-    for entries in engine.command_log.entries:
+    for entries in engine.stats.command_log.entries:
         if len(entries) <= MAX_COPIED_ENTRIES:
             fields = [
                 (each.number, each.time_s, each.amount, each.argv, each.peer, each.client_name) for each in entries

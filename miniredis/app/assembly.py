@@ -49,8 +49,8 @@ from miniredis.commands.strings import (
 )
 from miniredis.config.config import Config
 from miniredis.config.reader import ConfigError
+from miniredis.dispatch.environment import Log, TimeSource
 from miniredis.dispatch.executor import Engine
-from miniredis.dispatch.port import Log, TimeSource
 from miniredis.dispatch.registry import CommandTable
 from miniredis.keyspace.keyspace import Keyspace
 from miniredis.modules import commands as module_commands

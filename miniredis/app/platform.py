@@ -12,7 +12,7 @@ import miniredis
 from miniredis import operating_system
 from miniredis.config.config import Config
 from miniredis.dispatch import executor
-from miniredis.dispatch.port import Platform
+from miniredis.dispatch.environment import Platform
 from miniredis.operating_system import Feature
 
 #: Directives, what they need of the system, and what to do without it.

@@ -33,7 +33,7 @@ from miniredis.config.reader import ConfigError
 from miniredis.config.rewriter import rewrite
 from miniredis.dispatch.clients.pause import FOR_SHUTDOWN
 from miniredis.dispatch.gates import GATE_BUSY
-from miniredis.dispatch.port import ShutdownRequest
+from miniredis.dispatch.hooks import ShutdownRequest
 from miniredis.embedded.folder import Folder
 from miniredis.operating_system import RELOAD_SIGNALS, REOPEN_SIGNALS, STOP_SIGNALS, LockMode
 from miniredis.operating_system.allocator import Allocator, release_code_pages
@@ -77,13 +77,13 @@ class ServerProcess(Service):
         self.supervisor = Supervisor(self.config.text("supervised"), reactor)
         self.server.engine.platform.supervised = self.supervisor.name
         self.server.on_ready += [self.supervisor.ready, self._release_code_pages]
-        self.server.engine.shutdown = self._shut_down
-        self.server.engine.abort_shutdown = self._cancel_shutdown
-        self.server.engine.restart = self._restart
+        self.server.engine.process.shutdown = self._shut_down
+        self.server.engine.process.abort_shutdown = self._cancel_shutdown
+        self.server.engine.process.restart = self._restart
         self.server.on_fatal = self._die
         if start.config_file:
-            self.server.engine.config_file = start.config_file
-            self.server.engine.rewrite_config = self._rewrite_config
+            self.server.engine.process.config_file = start.config_file
+            self.server.engine.process.rewrite_config = self._rewrite_config
 
     def _release_code_pages(self) -> None:
         engine = self.server.engine
@@ -93,16 +93,16 @@ class ServerProcess(Service):
             # Takes a millisecond.  With more memory, `MemoryReturn` decides.
             Allocator().give_back()
         # start_memory shows what the start needed: subtract the released pages.
-        engine.start_memory -= max(before - engine.platform.rss_bytes(), 0)
+        engine.memory.at_start -= max(before - engine.platform.rss_bytes(), 0)
 
     def _role(self) -> str:
         if self.config.sentinel:
             return "X"
-        return "S" if self.server.engine.is_replica else "M"
+        return "S" if self.server.engine.role.is_replica else "M"
 
     def _shut_down(self, request: ShutdownRequest) -> object:
         """Handle SHUTDOWN: stop after this turn of the reactor, or return a Deferred to wait for replicas first."""
-        may_wait = not request.now and not self.server.engine.gates & GATE_BUSY
+        may_wait = not request.now and not self.server.engine.admission.gates & GATE_BUSY
         if may_wait and self._waits_for_replicas(partial(self._stop_after_waiting, request)):
             waiting: Deferred[object] = Deferred()
             self._waiting.append(waiting)
@@ -111,7 +111,7 @@ class ServerProcess(Service):
         return None
 
     def _waits_for_replicas(self, done: Callable[[], None]) -> bool:
-        replication = self.server.engine.replication
+        replication = self.server.engine.role.replication
         return replication is not None and replication.wait_for_replicas(
             self.config.int("shutdown-timeout") * 1000, done
         )
@@ -124,7 +124,7 @@ class ServerProcess(Service):
 
     def _cancel_shutdown(self) -> bool:
         """Cancel a shutdown that waits for replicas; returns whether there was one."""
-        replication = self.server.engine.replication
+        replication = self.server.engine.role.replication
         was_waiting = replication is not None and replication.stop_waiting_for_replicas()
         waiting, self._waiting = self._waiting, []
         for each in waiting:
@@ -135,7 +135,7 @@ class ServerProcess(Service):
         if not self._save_for_stop(request.save, request.force) and not request.force:
             raise error(b"Errors trying to SHUTDOWN. Check logs.")
         self._end_commands()
-        if self.server.engine.gates & GATE_BUSY:
+        if self.server.engine.admission.gates & GATE_BUSY:
             # Called within a script that may never end: the reactor would not get to stop.
             self._die("", 0)
         self.reactor.callLater(0, self.reactor.stop)
@@ -178,7 +178,7 @@ class ServerProcess(Service):
             if not self.server.prepare_stop(None):
                 return False
         self.server.log("warning", "Restarting, as asked by DEBUG.")
-        self.server.engine.sleep(delay_ms / 1000)
+        self.server.engine.time.sleep(delay_ms / 1000)
         os.chdir(self.start.folder)
         operating_system.replace_process([sys.executable, *sys.orig_argv[1:]])
 
@@ -315,7 +315,7 @@ class ServerProcess(Service):
                     reload()
                 except Exception as problem:
                     # The data that was read before stays in use.
-                    self.server.engine.log_failure("reloading files failed", problem)
+                    self.server.engine.log.failure("reloading files failed", problem)
             self.supervisor.ready()
         elif not self._stopping:
             self.server.log("warning", f"Received {signal.Signals(number).name} scheduling shutdown...")

@@ -35,7 +35,8 @@ from miniredis.app.upkeep import Upkeep
 from miniredis.cluster.migration.link import ReactorLinks
 from miniredis.config.config import Config
 from miniredis.dispatch.acl.protected_mode import PROTECTED, TOO_MANY_CLIENTS, refusal  # noqa: F401 (released names)
-from miniredis.dispatch.port import Port, TimeSource
+from miniredis.dispatch.clients.connection import ClientConnection
+from miniredis.dispatch.environment import TimeSource
 from miniredis.operating_system.allocator import Allocator
 from miniredis.operating_system.free_memory import available_bytes
 from miniredis.persistence.child import Child, may_fork, start_silent_child
@@ -86,12 +87,12 @@ class MiniRedisService(Service):
         self._log = Logger(namespace="miniredis")
         source = source or TimeSource(wall_us, real_time.clock.monotonic_ns, reactor.callLater, real_time.clock.sleep)
         self.engine = build_engine(config, source, random or SystemRandom(), self.log)
-        self.engine.log_event = self.log_event
+        self.engine.log.write_event = self.log_event
         keep_users_in_file(
             self.engine.acl, config.string("aclfile"), bool(config.lines("user") or config.lines("role"))
         )
         self.engine.platform = describe_platform()
-        self.upkeep = Upkeep(self.engine, self.engine.own_session(Port()))
+        self.upkeep = Upkeep(self.engine, self.engine.own_session(ClientConnection()))
         figures = ProcessFigures()
         self.persistence = PersistenceService(self.engine, reactor, disk or TimedDisk(figures.syncs))
         memory = MemoryReturn(
@@ -112,7 +113,7 @@ class MiniRedisService(Service):
             figures.stalls, real_time.clock.monotonic_ns, lambda: 1_000_000_000 // config.int("hz"), queued_reader()
         )
         self.upkeep.rounds.append(stalls.measure)
-        self.engine.info_sources.setdefault(b"stats", []).append(stalls.fields)
+        self.engine.stats.info_sources.setdefault(b"stats", []).append(stalls.fields)
         figures.batches = self._hub_batches
         self.web = WebService(self.engine, reactor, figures)
         self.sentinel: SentinelService | None = None
@@ -123,7 +124,7 @@ class MiniRedisService(Service):
             self.sentinel = SentinelService(self.engine, reactor)
         #: Called when the server cannot continue: its data cannot be loaded, or cannot be saved as configured.
         self.on_fatal: Callable[[str], object] = self._stop_at_once
-        self.engine.on_fatal = self._failed
+        self.engine.process.on_fatal = self._failed
         self.cluster: ClusterService | None = None
         migration_links = ReactorLinks(reactor)
         self.engine.parts.add(migration_links)
@@ -134,7 +135,7 @@ class MiniRedisService(Service):
         self.tunes_collector = True
         self._is_listening = False
         self._busy = BusyTurns(self.engine, reactor)
-        self.engine.while_busy = self._busy.run
+        self.engine.process.while_busy = self._busy.run
         self._sessions = SessionFactory(self.engine, partial(reactor.callLater, 0), partial(refusal, self.engine))
         self._busy.factories.append(self._sessions)
         self.tls = TlsService(self.engine, reactor, self._sessions, self._busy)
@@ -144,7 +145,7 @@ class MiniRedisService(Service):
         if self.sentinel is not None:
             self.sentinel.wrap = self.tls.wrap_link
         self._ports = ClientPorts(config, self._sessions, self.tls, self._busy, self.log, lambda: bool(self.running))
-        self._further = FurtherPorts(reactor, self._sessions, self._busy, self.engine.give_up)
+        self._further = FurtherPorts(reactor, self._sessions, self._busy, self.engine.process.give_up)
         self._stopping: list[StopStep] = []
         #: Sockets that systemd opened for this process.
         self.inherited = Inherited()
@@ -180,7 +181,7 @@ class MiniRedisService(Service):
             self._listen()
         self.config.report_without_effect(self._log_without_effect)
         self.log("notice", "Server initialized")
-        self.engine.start_memory = self.engine.platform.rss_bytes()
+        self.engine.memory.at_start = self.engine.platform.rss_bytes()
         if self.tunes_collector:
             gc.collect()
             gc.freeze()
@@ -209,7 +210,7 @@ class MiniRedisService(Service):
             give_back()
 
         engine.platform.give_back_memory = purge
-        release = ArenaRelease(engine.used_memory, engine.time.monotonic_ns, lambda: release_arenas(engine))
+        release = ArenaRelease(engine.memory.used, engine.time.monotonic_ns, lambda: release_arenas(engine))
         self.upkeep.rounds.append(release.check)
 
     def _ready(self) -> None:
@@ -369,7 +370,7 @@ class MiniRedisService(Service):
 
     def _start_child(self, work: Callable[[], None], now_s: float, kept: int) -> Child:
         child = start_silent_child(work, now_s, kept)
-        self.engine.counters.note_fork(child.fork_us)
+        self.engine.stats.counters.note_fork(child.fork_us)
         return child
 
     def _hub_batches(self) -> tuple[list[int], int]:

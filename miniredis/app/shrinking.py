@@ -9,9 +9,9 @@ from __future__ import annotations
 from typing import Final
 
 from miniredis.dispatch.clients.session import Session
+from miniredis.dispatch.environment import DelayedCall
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_LOADING
-from miniredis.dispatch.port import DelayedCall
 
 SLICE_NS: Final = 1_500_000
 PAUSE_SECONDS: Final = 0.002
@@ -44,7 +44,7 @@ class Shrinking:
             has_more = self._slice()
         except Exception as defect:
             # The next round of upkeep tries again.
-            self.engine.log_failure("making room failed", defect)
+            self.engine.log.failure("making room failed", defect)
             return
         if has_more:
             self._next = self.engine.time.call_later(PAUSE_SECONDS, self._run)
@@ -61,7 +61,7 @@ class Shrinking:
                     return True
             return False
         finally:
-            engine.deliver_background(self.own_session)
+            engine.delivery.deliver_background(self.own_session)
 
     def _is_too_much(self) -> bool:
         return self._is_over_memory() or self.engine.tracking.is_too_large()
@@ -69,7 +69,7 @@ class Shrinking:
     def _is_over_memory(self) -> bool:
         engine = self.engine
         limit = engine.memory_limit.limit
-        return 0 < limit < engine.counted_memory() and not engine.gates & GATE_LOADING
+        return 0 < limit < engine.memory.counted() and not engine.admission.gates & GATE_LOADING
 
     def _step(self) -> bool:
         """Remove a few keys; returns whether that had an effect."""

@@ -37,7 +37,7 @@ class Upkeep:
         self.rounds: list[Callable[[], None]] = [
             self.expire,
             self.free,
-            engine.sample_rates,
+            engine.stats.sample_rates,
             self.note_memory,
             self.find_large_values,
             self.note_use_of_keys,
@@ -52,7 +52,7 @@ class Upkeep:
 
     def run(self) -> None:
         """Run one round."""
-        if self.engine.periodic_work_is_paused:
+        if self.engine.process.periodic_work_is_paused:
             return
         self.engine.begin_turn()
         began_ns = self.engine.timer.mark_ns
@@ -60,11 +60,11 @@ class Upkeep:
             try:
                 work()
             except Exception as defect:
-                self.engine.counters.unexpected_errors += 1
-                self.engine.log_failure("periodic work failed", defect)
-        self.engine.counters.periodic_ns += self.engine.time.monotonic_ns() - began_ns
-        self.engine.note_turn(began_ns)
-        self.engine.counters.periodic_turns += 1
+                self.engine.stats.counters.unexpected_errors += 1
+                self.engine.log.failure("periodic work failed", defect)
+        self.engine.stats.counters.periodic_ns += self.engine.time.monotonic_ns() - began_ns
+        self.engine.stats.note_turn(began_ns)
+        self.engine.stats.counters.periodic_turns += 1
 
     def expire(self) -> None:
         """Delete expired keys."""
@@ -74,9 +74,9 @@ class Upkeep:
         self._deadline_ns = begun_ns + 1_000_000_000 // config.int("hz") * share // 100
         self.engine.active_expiry.run(self._time_is_left)
         spent_ns = self.engine.time.monotonic_ns() - begun_ns
-        self.engine.counters.expiry_ns += spent_ns
-        self.engine.note_latency(b"expire-cycle", spent_ns)
-        self.engine.deliver_background(self.own_session)
+        self.engine.stats.counters.expiry_ns += spent_ns
+        self.engine.stats.note_latency(b"expire-cycle", spent_ns)
+        self.engine.delivery.deliver_background(self.own_session)
 
     def _time_is_left(self) -> bool:
         return self.engine.time.monotonic_ns() < self._deadline_ns
@@ -86,7 +86,7 @@ class Upkeep:
         now_ns = self.engine.time.monotonic_ns
         began_ns = now_ns()
         if self.engine.keyspace.memory.active or began_ns >= self._next_peak_ns:
-            self.engine.used_memory()
+            self.engine.memory.used()
             self._next_peak_ns = began_ns + max((now_ns() - began_ns) * ESTIMATE_PAUSE, PEAK_INTERVAL_NS)
 
     def find_large_values(self) -> None:
@@ -96,7 +96,7 @@ class Upkeep:
         if self.engine.keyspace.memory.active or began_ns < self._next_walk_ns or self.has_child():
             return
         for _ in range(WALK_SHARDS):
-            if not self.engine.memory_estimate.walk() or now_ns() - began_ns >= WALK_NS:
+            if not self.engine.memory.estimate.walk() or now_ns() - began_ns >= WALK_NS:
                 break
         self._next_walk_ns = began_ns + (now_ns() - began_ns) * ESTIMATE_PAUSE
 

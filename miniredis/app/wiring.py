@@ -20,9 +20,9 @@ def follow_config(engine: Engine) -> None:
     config = engine.config
 
     def apply_limits() -> None:
-        engine.max_bulk = config.int("proto-max-bulk-len")
-        for session in engine.sessions.values():
-            session.decoder.max_bulk = engine.max_bulk
+        engine.clients.max_bulk = config.int("proto-max-bulk-len")
+        for session in engine.clients.sessions.values():
+            session.decoder.max_bulk = engine.clients.max_bulk
 
     def apply_access_policy() -> None:
         policy = config.text("maxmemory-policy")
@@ -39,10 +39,12 @@ def follow_config(engine: Engine) -> None:
         engine.memory_limit.note_modifications(policy.endswith(b"-lrm"))
 
     def apply_notifications() -> None:
-        engine.event_stream = None
+        engine.delivery.event_stream = None
         if classes := config.int("stream-keyspace-events"):
-            engine.event_stream = EventStream(
-                engine,
+            engine.delivery.event_stream = EventStream(
+                engine.keyspace,
+                engine.admission,
+                engine.log,
                 classes,
                 key=config.text("stream-keyspace-events-key"),
                 pattern=config.text("stream-keyspace-events-match"),
@@ -53,21 +55,21 @@ def follow_config(engine: Engine) -> None:
 
     def apply_log_limits() -> None:
         slower_us = config.int("slowlog-log-slower-than")
-        engine.log_slower_ns = slower_us * 1000 if slower_us >= 0 else -1
-        engine.latency.threshold_ms = config.int("latency-monitor-threshold")
-        engine.refresh_timing()
-        engine.log_larger_bytes = config.int("commandlog-request-larger-than")
-        if 0 <= engine.log_larger_bytes < RECEIVED_AT_ONCE:
-            engine.gates |= GATE_LOG_REQUESTS
+        engine.stats.command_log.slower_ns = slower_us * 1000 if slower_us >= 0 else -1
+        engine.stats.latency.threshold_ms = config.int("latency-monitor-threshold")
+        engine.timer.refresh_threshold()
+        engine.stats.command_log.larger_bytes = config.int("commandlog-request-larger-than")
+        if 0 <= engine.stats.command_log.larger_bytes < RECEIVED_AT_ONCE:
+            engine.admission.gates |= GATE_LOG_REQUESTS
         else:
-            engine.gates &= ~GATE_LOG_REQUESTS
+            engine.admission.gates &= ~GATE_LOG_REQUESTS
         reply_bytes = config.int("commandlog-reply-larger-than")
-        engine.large_reply_bytes = reply_bytes if reply_bytes >= 0 else NEVER_BYTES
-        engine.command_log.most_arguments = config.int("slowlog-entry-max-argc")
-        engine.command_log.longest_argument = config.int("slowlog-entry-max-string-len")
-        engine.command_log.resize(SLOW, config.int("slowlog-max-len"))
-        engine.command_log.resize(LARGE_REQUEST, config.int("commandlog-large-request-max-len"))
-        engine.command_log.resize(LARGE_REPLY, config.int("commandlog-large-reply-max-len"))
+        engine.replying.large_reply_bytes = reply_bytes if reply_bytes >= 0 else NEVER_BYTES
+        engine.stats.command_log.most_arguments = config.int("slowlog-entry-max-argc")
+        engine.stats.command_log.longest_argument = config.int("slowlog-entry-max-string-len")
+        engine.stats.command_log.resize(SLOW, config.int("slowlog-max-len"))
+        engine.stats.command_log.resize(LARGE_REQUEST, config.int("commandlog-large-request-max-len"))
+        engine.stats.command_log.resize(LARGE_REPLY, config.int("commandlog-large-reply-max-len"))
 
     def apply_latency_tracking() -> None:
         engine.timer.tracks_latency = config.flag("latency-tracking")
@@ -130,7 +132,7 @@ def follow_config(engine: Engine) -> None:
     def apply_memory_limit() -> None:
         engine.memory_limit.eviction.policy = config.text("maxmemory-policy")
         engine.memory_limit.eviction.samples = config.int("maxmemory-samples")
-        engine.client_memory.limit = config.bytes_of("maxmemory-clients", config.int("maxmemory"))
+        engine.clients.memory.limit = config.bytes_of("maxmemory-clients", config.int("maxmemory"))
         engine.memory_limit.set_limit(config.bytes_of("maxmemory", engine.platform.total_memory_bytes))
 
     config.follow(["maxmemory", "maxmemory-policy", "maxmemory-samples", "maxmemory-clients"], apply_memory_limit)

@@ -53,9 +53,9 @@ class Cluster(LocalNode):
         self.migrations = Migrations(self)
         self.imports = ImportTasks(self, self.migrations)
         engine.parts.add(self)
-        engine.mode = b"cluster"
-        engine.rules[GATE_CLUSTER] = engine.slot_rule = world.routing
-        engine.gates |= GATE_CLUSTER
+        engine.role.mode = b"cluster"
+        engine.admission.rules[GATE_CLUSTER] = engine.admission.slot_rule = world.routing
+        engine.admission.gates |= GATE_CLUSTER
         engine.pubsub.on_publish.append(HeldMessages(engine, self.participant.publish).publish)
         forbid_other_databases(engine)
         engine.config.follow(FOLLOWED, self._apply_settings)

@@ -60,7 +60,7 @@ def _flagged(nodes: list[ClusterNode], flag: int) -> int:
 
 def add_figures(cluster: LocalNode, migrations: Migrations) -> None:
     """Add the fields of this node to INFO."""
-    sources = cluster.engine.info_sources
+    sources = cluster.engine.stats.info_sources
     sources.setdefault(b"clients", []).append(lambda: [("cluster_connections", len(_links(cluster)))])
     sources.setdefault(b"memory", []).append(lambda: _memory_fields(cluster, migrations))
     sources.setdefault(b"stats", []).append(lambda: _traffic_fields(cluster, migrations))
@@ -86,7 +86,7 @@ def _memory_fields(cluster: LocalNode, migrations: Migrations) -> Fields:
 
 
 def _traffic_fields(cluster: LocalNode, migrations: Migrations) -> Fields:
-    counters = cluster.engine.counters
+    counters = cluster.engine.stats.counters
     under_way = sum(each.received_bytes() for each in migrations.imports())
     return [
         ("total_net_cluster_slot_import_bytes", counters.slot_import_bytes + under_way),

@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final
 
+from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.executor import Engine
-from miniredis.dispatch.port import Port
 
 #: Stands for a batch of messages in the output; the barrier replaces it by an error if the writes are not confirmed.
 PLACEHOLDER: Final = b":1\r\n"
 
 
-class HeldMessages(Port):
+class HeldMessages(ClientConnection):
     """Waits at the reply barrier as a client does, with one batch of messages at a time."""
 
     def __init__(self, engine: Engine, send: Callable[[bytes, bytes, bool], None]) -> None:
@@ -24,7 +24,7 @@ class HeldMessages(Port):
         self._next: list[tuple[bytes, bytes, bool]] = []
 
     def publish(self, channel: bytes, message: bytes, is_sharded: bool) -> None:
-        if self.engine.reply_barrier is None:
+        if self.engine.replying.reply_barrier is None:
             self._send(channel, message, is_sharded)
             return
         if not self._next and not self._batch:
@@ -35,7 +35,7 @@ class HeldMessages(Port):
         self._batch, self._next = self._next, []
         self._session.out.append(PLACEHOLDER)
         self.has_used_data = True
-        barrier = self.engine.reply_barrier
+        barrier = self.engine.replying.reply_barrier
         if barrier is None or not barrier.take(self._session, is_in_turn=False):
             self.release()
 

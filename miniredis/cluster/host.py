@@ -12,11 +12,11 @@ from miniredis.cluster.protocol.environment import Environment, Settings
 from miniredis.cluster.protocol.messages import ClientAddress
 from miniredis.cluster.protocol.node import FAIL, PFAIL, ClusterNode, Link
 from miniredis.cluster.protocol.view import ClusterView
-from miniredis.dispatch.clients.blocking import Waiter
+from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.clients.pause import FOR_FAILOVER, FOR_SLOT_MIGRATION
 from miniredis.dispatch.clients.session import Session
+from miniredis.dispatch.clients.waiting import Waiter
 from miniredis.dispatch.executor import Engine
-from miniredis.dispatch.port import Port
 from miniredis.dispatch.routing import Directory, Routing, cluster_down
 from miniredis.keyspace.slots import COMING, ELSEWHERE, LEAVING, OURS, REPLICATED, SLOTS, UNSERVED, KeysBySlot, key_slot
 from miniredis.resp.encoder import encode_reply
@@ -40,14 +40,14 @@ class EngineEnvironment(Environment):
         self.engine = engine
         self._connect = connect
         self._save = save
-        self._own_session = engine.own_session(Port())
+        self._own_session = engine.own_session(ClientConnection())
         self.indexes = [KeysBySlot() for _ in engine.keyspace.databases]
         for database, index in zip(engine.keyspace.databases, self.indexes, strict=True):
             database.slots = index
             for key, _ in database.table.items():
                 index.add(key)
         self.view: ClusterView | None = None
-        self.routing = Routing(engine, NodeDirectory(self))
+        self.routing = Routing(engine.clients, engine.admission, engine.delivery, NodeDirectory(self))
         #: Whether a full sync with the current primary was ever completed.
         self._was_synced = False
         self._dropping: list[int] = []
@@ -76,18 +76,18 @@ class EngineEnvironment(Environment):
     # -- replication
 
     def follow(self, node: ClusterNode) -> None:
-        replication = self.engine.replication
+        replication = self.engine.role.replication
         self._was_synced = False
         if replication is None:
             self.log("warning", "This server cannot replicate: it follows its primary in name only.")
-            self.engine.is_replica = True
+            self.engine.role.is_replica = True
             return
         port = node.port_by(self.engine.config.flag("tls-replication"))
         if port and node.ip:
             replication.follow(node.ip.decode(), port)
 
     def keep_following(self, node: ClusterNode) -> None:
-        replication = self.engine.replication
+        replication = self.engine.role.replication
         if replication is None or not node.port_by(tls=False) or not node.ip:
             return
         if replication.is_link_up():
@@ -97,25 +97,25 @@ class EngineEnvironment(Environment):
             self.follow(node)
 
     def prepare_promotion(self) -> bool:
-        return self.engine.replication is None or self.engine.replication.prepare_promotion()
+        return self.engine.role.replication is None or self.engine.role.replication.prepare_promotion()
 
     def leave_shard(self) -> None:
-        if self.engine.replication is not None:
-            self.engine.replication.leave_group()
+        if self.engine.role.replication is not None:
+            self.engine.role.replication.leave_group()
 
     def promote(self) -> None:
-        replication = self.engine.replication
+        replication = self.engine.role.replication
         if replication is None:
-            self.engine.is_replica = False
+            self.engine.role.is_replica = False
         elif replication.is_following():
             replication.promote()
 
     def offset(self) -> int:
-        replication = self.engine.replication
+        replication = self.engine.role.replication
         return replication.offset() if replication is not None else 0
 
     def data_age_ms(self) -> int:
-        replication = self.engine.replication
+        replication = self.engine.role.replication
         if replication is None:
             return 0
         now_ms = self.engine.time.wall_ms()
@@ -222,13 +222,13 @@ class EngineEnvironment(Environment):
 
     def redirect_waiting(self) -> None:
         """Redirect blocked clients whose keys are no longer served here."""
-        waiting = self.engine.waiting
+        waiting = self.engine.clients.waiting
         if waiting.is_empty():
             return
         for waiter in list(waiting.waiters.values()):
             refusal = self._refusal(waiter)
             if refusal is not None:
-                self.engine.release(waiter, refusal)
+                self.engine.blocking.release(waiter, refusal)
 
     def _refusal(self, waiter: Waiter) -> ReplyError | None:
         routing = self.routing
@@ -261,7 +261,7 @@ class NodeDirectory(Directory):
 
 
 def came_by_ipv6(session: Session) -> bool:
-    return session.port.peer.startswith(b"[")
+    return session.connection.peer.startswith(b"[")
 
 
 def preferred_endpoint(engine: Engine, node: ClusterNode, session: Session) -> bytes | None:
@@ -280,7 +280,7 @@ def preferred_endpoint(engine: Engine, node: ClusterNode, session: Session) -> b
 def endpoint(engine: Engine, node: ClusterNode | None, session: Session) -> bytes:
     if node is None:
         return b""
-    return b"%s:%d" % (preferred_endpoint(engine, node, session) or b"", node.client_port(session.port.is_tls))
+    return b"%s:%d" % (preferred_endpoint(engine, node, session) or b"", node.client_port(session.connection.is_tls))
 
 
 def settings_of(engine: Engine, port: int, tls_port: int) -> Settings:

@@ -146,8 +146,8 @@ class ClusterService:
             if not self.cluster.view.is_up:
                 self.world.redirect_waiting()
         except Exception as defect:
-            self.engine.counters.unexpected_errors += 1
-            self.engine.log_failure("a tick of the cluster failed", defect)
+            self.engine.stats.counters.unexpected_errors += 1
+            self.engine.log.failure("a tick of the cluster failed", defect)
 
     def _failed(self, failure: Any) -> None:
         self.engine.log("warning", f"the cluster's ticks have stopped: {failure.getTraceback()}")

@@ -34,13 +34,13 @@ class SlotUsage:
         engine = self.world.engine
         wanted = len(engine.config.words("cluster-slot-stats-enabled")) > 0
         if wanted and not self.counts_traffic:
-            engine.listen_to_times(self.note)
+            engine.timer.listen(self.note)
         elif self.counts_traffic and not wanted:
-            engine.stop_listening_to_times(self.note)
+            engine.timer.stop_listening(self.note)
         self.counts_traffic = wanted
 
     def note(self, session: Session, command: Command, argv: list[bytes], spent_ns: int, reply: object) -> None:
-        if session is not self.world.engine.running:
+        if session is not self.world.engine.clients.running:
             return  # a command within a script: its time is counted for the script
         found = positions(command, argv)
         if not found:

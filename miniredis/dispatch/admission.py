@@ -48,7 +48,10 @@ from miniredis.dispatch.gates import (
     GATE_SYNC,
     GATE_WRITES_REFUSED,
 )
-from miniredis.dispatch.state import ServerState
+from miniredis.dispatch.rules import Rule
+from miniredis.keyspace.keyspace import Keyspace
+from miniredis.keyspace.slots import OURS, SLOTS
+from miniredis.resp.bytework import mark_of_key
 from miniredis.resp.errors import ReplyError, loading, no_authentication
 from miniredis.resp.replies import QUEUED
 
@@ -60,100 +63,118 @@ NEVER_QUEUED: Final = (b"exec", b"discard", b"multi", b"watch", b"quit", b"reset
 REFUSING: Final = GATE_WRITES_REFUSED | GATE_REPLICA | GATE_STALE | GATE_LOADING
 
 
-def refuse_by_state(state: ServerState, session: Session, command: Command, argv: list[bytes]) -> None:
-    """Raise an error if the server's state does not allow the command; EXEC needs this for each queued command."""
-    gates = state.gates
-    flags = command.flags
-    if gates & GATE_WRITES_REFUSED:
-        state.rules[GATE_WRITES_REFUSED].apply(session, command, argv)
-    if gates & GATE_REPLICA and flags & WRITE:
-        raise ReplyError(b"READONLY You can't write against a read only replica.")
-    if gates & GATE_STALE and not flags & STALE:
-        raise ReplyError(b"MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'.")
-    if gates & GATE_LOADING and not flags & LOADING:
-        raise loading()
+class Admission:
+    """The gates of one server, and the rules behind them."""
 
+    def __init__(self, keyspace: Keyspace) -> None:
+        self._keyspace = keyspace
+        #: The GATE_ bits of the server.
+        self.gates: int = 0
+        #: The checks of features, by the bit of their gate; those that are often set need no look-up.
+        self.rules: dict[int, Rule] = {}
+        self.acl_rule = Rule()
+        self.memory_rule = Rule()
+        #: The rule of GATE_CLUSTER again, for access without a dict look-up.
+        self.slot_rule = Rule()
+        #: For each slot OURS if this node owns and serves all of it: commands with one such key skip the slot rule.
+        self.served_slots = bytearray(SLOTS)
 
-def admit_queued(state: ServerState, session: Session, command: Command, argv: list[bytes]) -> object:
-    """Check one command that EXEC runs: only what `admit` has not checked for the whole transaction."""
-    gates: i64 = state.gates | session.gates
-    if gates & GATE_ACL:
-        state.acl_rule.apply(session, command, argv)
-    if gates & GATE_NO_TOUCH:
-        state.keyspace.clock.is_no_touch = True
-    if gates & GATE_CLUSTER and not gates & GATE_PRIMARY_LINK:
-        return state.rules[GATE_CLUSTER].apply(session, command, argv)
-    return None
+    def owns_slot_of(self, key: bytes) -> bool:
+        """Whether this server may write the key: always, except on a node of a cluster that does not serve its slot."""
+        return not self.gates & GATE_CLUSTER or mark_of_key(self.served_slots, key) == OURS
 
+    def refuse_by_state(self, session: Session, command: Command, argv: list[bytes]) -> None:
+        """Raise an error if the server's state does not allow the command; EXEC needs this for each queued command."""
+        gates = self.gates
+        flags = command.flags
+        if gates & GATE_WRITES_REFUSED:
+            self.rules[GATE_WRITES_REFUSED].apply(session, command, argv)
+        if gates & GATE_REPLICA and flags & WRITE:
+            raise ReplyError(b"READONLY You can't write against a read only replica.")
+        if gates & GATE_STALE and not flags & STALE:
+            raise ReplyError(b"MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'.")
+        if gates & GATE_LOADING and not flags & LOADING:
+            raise loading()
 
-def admit(state: ServerState, session: Session, command: Command, argv: list[bytes]) -> object:
-    """None if the command may run; otherwise the reply to send instead."""
-    gates: i64 = state.gates | session.gates
-    if gates == GATE_CLUSTER:
-        # The usual state of a cluster node: only the slot has to be checked.
-        return state.slot_rule.apply(session, command, argv)
-    flags: i64 = command.flags
-    if gates == GATE_MEMORY and not flags & PROTECTED and not session.is_replica:
-        # The usual state of a cache.
-        return state.memory_rule.apply(session, command, argv)
-    if gates & GATE_INTERCEPTED:
-        instead = state.rules[GATE_INTERCEPTED].apply(session, command, argv)
-        if instead is not None:
-            return instead
-    if flags & PROTECTED:
-        demand_permission(session, (command.container or command.name).decode())
-    if gates & GATE_NO_AUTH and not flags & NO_AUTH:
-        raise no_authentication()
-    if gates & GATE_MULTI and flags & NO_MULTI and command.full_name not in NEVER_QUEUED:
-        raise ReplyError(b"ERR Command not allowed inside a transaction")
-    if gates & GATE_ACL:
-        state.acl_rule.apply(session, command, argv)
-    if gates & GATE_PRIMARY_LINK:
+    def admit_queued(self, session: Session, command: Command, argv: list[bytes]) -> object:
+        """Check one command that EXEC runs: only what `admit` has not checked for the whole transaction."""
+        gates: i64 = self.gates | session.gates
+        if gates & GATE_ACL:
+            self.acl_rule.apply(session, command, argv)
+        if gates & GATE_NO_TOUCH:
+            self._keyspace.clock.is_no_touch = True
+        if gates & GATE_CLUSTER and not gates & GATE_PRIMARY_LINK:
+            return self.rules[GATE_CLUSTER].apply(session, command, argv)
         return None
-    if gates & GATE_CLUSTER:
-        redirection = state.rules[GATE_CLUSTER].apply(session, command, argv)
-        if redirection is not None:
-            return redirection
-    if gates & GATE_MEMORY:
-        state.memory_rule.apply(session, command, argv)
-    if gates & REFUSING:
-        refuse_by_state(state, session, command, argv)
-        if command.name == b"exec":
-            for queued in session.queued:
-                refuse_by_state(state, session, queued.command, queued.argv)
-    if gates & GATE_SUBSCRIBED:
-        state.rules[GATE_SUBSCRIBED].apply(session, command, argv)
-    if gates & GATE_BUSY and not flags & ALLOW_BUSY:
-        state.rules[GATE_BUSY].apply(session, command, argv)
-    if (gates & GATE_MONITOR or session.is_replica) and flags & (WRITE | READONLY | MAY_REPLICATE):
-        raise ReplyError(b"ERR Replica can't interact with the keyspace")
-    if gates & GATE_NO_TOUCH:
-        # `is_no_touch` stays set until the reply is written.
-        state.keyspace.clock.is_no_touch = True
-    if gates & GATE_IMPORT:
-        state.keyspace.show_expired(shown=True)
-    if gates & GATE_MULTI and command.full_name not in NEVER_QUEUED:
-        if gates & GATE_LOG_REQUESTS:
-            state.rules[GATE_LOG_REQUESTS].apply(session, command, argv)
-        session.last_command = command
-        session.queued.append(QueuedCommand(command, argv))
-        if gates & GATE_MEMORY:  # without a limit, that can wait until somebody asks
-            session.count_queued()
-        return QUEUED
-    if gates & GATE_PAUSED:
-        waiting = state.rules[GATE_PAUSED].apply(session, command, argv)
-        if waiting is not None:
-            return waiting
-    if gates & GATE_HELD_KEYS:
-        waiting = state.rules[GATE_HELD_KEYS].apply(session, command, argv)
-        if waiting is not None:
-            return waiting
-    if gates & GATE_SNAPSHOT:
-        waiting = state.rules[GATE_SNAPSHOT].apply(session, command, argv)
-        if waiting is not None:
-            return waiting
-    if gates & GATE_SYNC:
-        state.rules[GATE_SYNC].apply(session, command, argv)
-    if gates & GATE_LOG_REQUESTS:  # a delayed request comes here once, when it runs
-        state.rules[GATE_LOG_REQUESTS].apply(session, command, argv)
-    return None
+
+    def admit(self, session: Session, command: Command, argv: list[bytes]) -> object:
+        """None if the command may run; otherwise the reply to send instead."""
+        gates: i64 = self.gates | session.gates
+        if gates == GATE_CLUSTER:
+            # The usual state of a cluster node: only the slot has to be checked.
+            return self.slot_rule.apply(session, command, argv)
+        flags: i64 = command.flags
+        if gates == GATE_MEMORY and not flags & PROTECTED and not session.is_replica:
+            # The usual state of a cache.
+            return self.memory_rule.apply(session, command, argv)
+        if gates & GATE_INTERCEPTED:
+            instead = self.rules[GATE_INTERCEPTED].apply(session, command, argv)
+            if instead is not None:
+                return instead
+        if flags & PROTECTED:
+            demand_permission(session, (command.container or command.name).decode())
+        if gates & GATE_NO_AUTH and not flags & NO_AUTH:
+            raise no_authentication()
+        if gates & GATE_MULTI and flags & NO_MULTI and command.full_name not in NEVER_QUEUED:
+            raise ReplyError(b"ERR Command not allowed inside a transaction")
+        if gates & GATE_ACL:
+            self.acl_rule.apply(session, command, argv)
+        if gates & GATE_PRIMARY_LINK:
+            return None
+        if gates & GATE_CLUSTER:
+            redirection = self.rules[GATE_CLUSTER].apply(session, command, argv)
+            if redirection is not None:
+                return redirection
+        if gates & GATE_MEMORY:
+            self.memory_rule.apply(session, command, argv)
+        if gates & REFUSING:
+            self.refuse_by_state(session, command, argv)
+            if command.name == b"exec":
+                for queued in session.queued:
+                    self.refuse_by_state(session, queued.command, queued.argv)
+        if gates & GATE_SUBSCRIBED:
+            self.rules[GATE_SUBSCRIBED].apply(session, command, argv)
+        if gates & GATE_BUSY and not flags & ALLOW_BUSY:
+            self.rules[GATE_BUSY].apply(session, command, argv)
+        if (gates & GATE_MONITOR or session.is_replica) and flags & (WRITE | READONLY | MAY_REPLICATE):
+            raise ReplyError(b"ERR Replica can't interact with the keyspace")
+        if gates & GATE_NO_TOUCH:
+            # `is_no_touch` stays set until the reply is written.
+            self._keyspace.clock.is_no_touch = True
+        if gates & GATE_IMPORT:
+            self._keyspace.show_expired(shown=True)
+        if gates & GATE_MULTI and command.full_name not in NEVER_QUEUED:
+            if gates & GATE_LOG_REQUESTS:
+                self.rules[GATE_LOG_REQUESTS].apply(session, command, argv)
+            session.last_command = command
+            session.queued.append(QueuedCommand(command, argv))
+            if gates & GATE_MEMORY:  # without a limit, that can wait until somebody asks
+                session.count_queued()
+            return QUEUED
+        if gates & GATE_PAUSED:
+            waiting = self.rules[GATE_PAUSED].apply(session, command, argv)
+            if waiting is not None:
+                return waiting
+        if gates & GATE_HELD_KEYS:
+            waiting = self.rules[GATE_HELD_KEYS].apply(session, command, argv)
+            if waiting is not None:
+                return waiting
+        if gates & GATE_SNAPSHOT:
+            waiting = self.rules[GATE_SNAPSHOT].apply(session, command, argv)
+            if waiting is not None:
+                return waiting
+        if gates & GATE_SYNC:
+            self.rules[GATE_SYNC].apply(session, command, argv)
+        if gates & GATE_LOG_REQUESTS:  # a delayed request comes here once, when it runs
+            self.rules[GATE_LOG_REQUESTS].apply(session, command, argv)
+        return None

@@ -14,19 +14,26 @@ from typing import Final
 from mypy_extensions import i64
 from twisted.internet.defer import Deferred
 
-from miniredis.commands.context import Context
+from miniredis.commands.context import Context, RetryAfter, Serve, Server
 from miniredis.commands.declaration import Command
 from miniredis.commands.help import help_reply
 from miniredis.commands.key_specs import WRITE as WRITE_ACCESS
 from miniredis.config.config import Config
 from miniredis.dispatch.acl.acl import AccessControl
-from miniredis.dispatch.admission import admit, admit_queued
+from miniredis.dispatch.admission import Admission
+from miniredis.dispatch.clients.blocking import Blocking
 from miniredis.dispatch.clients.client_limits import ClientLimits
+from miniredis.dispatch.clients.clients import ClientTable
+from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.clients.exec_conditions import has_conditions
 from miniredis.dispatch.clients.pause import Pause
 from miniredis.dispatch.clients.pubsub import KeyspaceNotifications, PubSub
 from miniredis.dispatch.clients.session import REPLY_ON, REPLY_SKIP, QueuedCommand, Session
-from miniredis.dispatch.failed_writes import after_exception, after_refusal
+from miniredis.dispatch.clients.tracking import Tracking
+from miniredis.dispatch.delivery import Delivery
+from miniredis.dispatch.environment import Log, Platform, ServerLog, TimeSource
+from miniredis.dispatch.failed_writes import FailedWrites
+from miniredis.dispatch.freeing import Freeing
 from miniredis.dispatch.gates import (
     AFTER_REPLY,
     GATE_ACL,
@@ -38,14 +45,20 @@ from miniredis.dispatch.gates import (
     GATE_TRACKING,
 )
 from miniredis.dispatch.held_keys import HeldKeys
+from miniredis.dispatch.hooks import ProcessHooks, ScriptHooks, StorageHooks
 from miniredis.dispatch.memory_limit import MemoryLimit
-from miniredis.dispatch.port import Log, Port, TimeSource
+from miniredis.dispatch.parts import Parts
 from miniredis.dispatch.registry import CommandTable
 from miniredis.dispatch.replying import Replying
+from miniredis.dispatch.roles import ServerRole
 from miniredis.dispatch.routing import read_from_replica
+from miniredis.dispatch.stats.call_timer import CallTimer
 from miniredis.dispatch.stats.command_log import LARGE_REQUEST, SmallRequests
+from miniredis.dispatch.stats.memory_usage import MemoryUsage
 from miniredis.dispatch.stats.monitors import Monitors
+from miniredis.dispatch.stats.statistics import ServerStatistics
 from miniredis.keyspace.effects import NOTIFY_FIELDS, NOTIFY_OVERWRITTEN, NOTIFY_TYPE_CHANGED
+from miniredis.keyspace.expiry import ActiveExpiry
 from miniredis.keyspace.keyspace import Keyspace
 from miniredis.keyspace.slots import OURS
 from miniredis.resp.bytework import mark_of_key
@@ -69,28 +82,72 @@ REDIRECTIONS: Final = (b"MOVED", b"ASK", b"CROSSSLOT", b"TRYAGAIN", b"CLUSTERDOW
 CROSS_PROTOCOL: Final = (b"post", b"host:")
 
 
-class Engine(Replying):
-    """A complete server without sockets, files and a clock of its own."""
+class Engine(Server):
+    """A complete server without sockets, files and a clock of its own.
+
+    It creates the parts and runs requests through them.  A part gets the parts that it needs, never the engine.
+    """
 
     def __init__(
         self, keyspace: Keyspace, config: Config, commands: CommandTable, random: Random, time: TimeSource, log: Log
     ) -> None:
-        super().__init__(keyspace, config, commands, random, time, log)
+        super().__init__(keyspace, config, random)
+        self.effects = keyspace.effects
+        self.commands = commands
         self._by_name: dict[bytes, Command] = commands.by_name
-        self.acl = AccessControl(self)
-        self.on_reset.append(self.acl.begin)
-        self.pause = Pause(self, self.execute_delayed, self.begin_turn)
-        self.client_limits = ClientLimits(self)
-        self.memory_limit = MemoryLimit(self)
-        self.rules[GATE_LOG_REQUESTS] = SmallRequests(self._note_large_request)
-        self.monitors = Monitors(self)
-        self.on_reset.append(self.monitors.remove)
+        self.run_id = b"%040x" % random.getrandbits(160)
+        #: The entries of MODULE LIST and HELLO.
+        self.module_list: list[MapReply] = []
+
+        # The outside.
+        self.time = time
+        self.log = ServerLog(log)
+        self.platform = Platform()
+        self.process = ProcessHooks(self.log)
+        self.scripting = ScriptHooks()
+        self.storage = StorageHooks()
+        self.role = ServerRole()
+        #: What other packages add to a server: persistence, cluster, scripts, modules and others.
+        self.parts = Parts()
+
+        # Clients and statistics.
+        self.clients = ClientTable(keyspace)
+        self.stats = ServerStatistics(keyspace, commands, self.clients, time, self.log)
+        self.timer = CallTimer(self.stats, time)
+        self.memory = MemoryUsage(keyspace, self.clients.memory, self.stats)
+        self.client_limits = ClientLimits(self.clients, config, self.stats, time, self.log)
+        self.monitors = Monitors(self.timer, time)
         self.pubsub = PubSub()
-        self.rules[GATE_SUBSCRIBED] = self.pubsub
-        self.held_keys = HeldKeys(self, self.execute_delayed)
-        self.on_reset.append(self.pubsub.forget)
         self.notifications = KeyspaceNotifications(self.pubsub)
-        self.on_reset.append(self.tracking.stop)
+
+        # The way of a command.
+        self.admission = Admission(keyspace)
+        self.failed_writes = FailedWrites(self.clients, self.storage, self.stats, self.log)
+        self.delivery = Delivery(keyspace, self.clients.waiting, self.role, self.timer, time)
+        self.blocking = Blocking(
+            self.clients, self.admission, self.delivery, self.failed_writes, self.stats, self.timer, time, self.log
+        )
+        self.tracking = Tracking(self.clients, self.delivery, time)
+        self.replying = Replying(self.clients, self.tracking, self.stats, self.timer, self.log)
+
+        # The rules behind gates.
+        self.acl = AccessControl(self.clients, commands, config, self.role)
+        self.pause = Pause(keyspace, self.admission, self.scripting, time, self.execute_delayed, self.begin_turn)
+        self.held_keys = HeldKeys(self.admission, self.execute_delayed)
+        self.memory_limit = MemoryLimit(
+            self.own_session(ClientConnection()), keyspace, config, self.memory, self.clients, self.admission,
+            self.delivery, self.role, self.stats, self.timer,
+        )  # fmt: skip
+        self.admission.acl_rule = self.acl
+        self.admission.memory_rule = self.memory_limit
+        self.admission.rules[GATE_SUBSCRIBED] = self.pubsub
+        self.admission.rules[GATE_LOG_REQUESTS] = SmallRequests(self._note_large_request)
+
+        # Work in the background.
+        self.active_expiry = ActiveExpiry(keyspace)
+        self.freeing = Freeing(time)
+
+        self.clients.on_reset += [self.acl.begin, self.monitors.remove, self.pubsub.forget, self.tracking.stop]
         self.begin_turn()
 
     # -- turns and clients
@@ -99,36 +156,37 @@ class Engine(Replying):
         """Start a turn of the event loop: its commands all see this time."""
         self.keyspace.clock.now_ms = self.time.wall_ms()
         self.timer.mark_ns = self.time.monotonic_ns()
-        self.gathers = False  # resets it even if the last client's turn ended with an unexpected exception
+        self.delivery.gathers = False  # resets it even if the last client's turn ended with an unexpected exception
 
     def run_interlude(self, turn: Callable[[], None]) -> None:
         """Serve other clients in the middle of a command; afterwards restore the time that the command sees."""
         clock = self.keyspace.clock
         now_ms = clock.now_ms
         mark_ns = self.timer.mark_ns
-        request_ns = self.counters.request_ns
-        running = self.running
+        request_ns = self.stats.counters.request_ns
+        running = self.clients.running
         try:
             self.begin_turn()
             turn()
         finally:
-            self.running = running
+            self.clients.running = running
             clock.now_ms = now_ms
             self.timer.mark_ns = mark_ns
-            self.counters.request_ns = request_ns  # the command's own time includes this turn: do not count it twice
+            # The command's own time includes this turn: do not count it twice.
+            self.stats.counters.request_ns = request_ns
 
-    def connect(self, port: Port) -> Session:
+    def connect(self, connection: ClientConnection) -> Session:
         """Create the session of a new connection."""
-        session = Session(self.next_client_id(), self, port, self.max_bulk)
-        self.sessions[session.id] = session
-        session.join_memory(self.client_memory)
-        self.counters.connections += 1
+        session = Session(self.clients.next_id(), self, connection, self.clients.max_bulk)
+        self.clients.sessions[session.id] = session
+        session.join_memory(self.clients.memory)
+        self.stats.counters.connections += 1
         self.acl.begin(session)
         return session
 
-    def own_session(self, port: Port) -> Session:
+    def own_session(self, connection: ClientConnection) -> Session:
         """Create a session for commands that the server itself runs; it is not in the list of clients."""
-        session = Session(0, self, port, self.max_bulk)
+        session = Session(0, self, connection, self.clients.max_bulk)
         session.decoder.whole = False  # it receives no bytes that could be copied to the logs
         return session
 
@@ -138,25 +196,22 @@ class Engine(Replying):
         session.closing = True
         session.out.clear()
         session.join_memory(None)
-        if self.sessions.pop(session.id, None) is not None:
-            self.counters.reads += session.reads
-            self.counters.bytes_in += session.bytes_in
-            self.counters.bytes_out += session.bytes_out
+        if self.clients.sessions.pop(session.id, None) is not None:
+            self.stats.counters.reads += session.reads
+            self.stats.counters.bytes_in += session.bytes_in
+            self.stats.counters.bytes_out += session.bytes_out
             if session.is_replica:
-                self.counters.replication_bytes_out += session.bytes_out
-        waiter = self.waiting.waiters.get(session.id)
-        if waiter is not None:
-            self.waiting.remove(waiter)
-            self.refresh_listening()
+                self.stats.counters.replication_bytes_out += session.bytes_out
+        self.blocking.forget(session)
         if session.watched:
-            self.unwatch(session)
+            self.delivery.unwatch(session)
         for callback in list(session.on_closed):
             callback(session)
 
     def reset(self, session: Session) -> None:
         """Reset a client to the state of a new connection."""
         session.end_queue()
-        self.unwatch(session)
+        self.delivery.unwatch(session)
         session.context.db = self.keyspace.databases[0]
         session.context.resp = 2
         session.context.fieldsets = None
@@ -169,12 +224,50 @@ class Engine(Replying):
         session.gates &= ~GATE_IMPORT
         self.keyspace.show_expired(shown=False)
         self.keyspace.clock.is_no_touch = False
-        for feature in self.on_reset:
+        for feature in self.clients.on_reset:
             feature(session)
 
-    def has_default_password(self) -> bool:
-        """Whether new clients must authenticate before they can run commands."""
-        return self.acl.needs_authentication()
+    def notify_classes(self, classes: int) -> None:
+        """Publish keyspace events of these NOTIFY_ classes from now on, none for 0; `event_stream` may have changed."""
+        self.notifications.classes = classes
+        self.effects.names_fields = classes & NOTIFY_FIELDS != 0
+        self.effects.keeps_removed = self.delivery.event_stream is not None
+        wanted = classes | (0 if self.delivery.event_stream is None else self.delivery.event_stream.classes)
+        for database in self.keyspace.databases:
+            database.notifies_overwriting = wanted & (NOTIFY_OVERWRITTEN | NOTIFY_TYPE_CHANGED) != 0
+        if classes and self.notifications not in self.delivery.event_sinks:
+            self.delivery.event_sinks.append(self.notifications)
+        elif not classes and self.notifications in self.delivery.event_sinks:
+            self.delivery.event_sinks.remove(self.notifications)
+        self.delivery.refresh_listening()
+
+    # -- what commands use: the methods of `Server`
+
+    def wall_us(self) -> int:
+        return self.time.wall_us()
+
+    def command_wall_us(self) -> int:
+        return self.delivery.command_wall_us()
+
+    def flushed_all(self, ctx: Context) -> None:
+        if self.effects.concerns_follower and self.delivery.follower is not None and self.storage.on_flush_all:
+            # Indexes are deleted with the keys, and must not be in the snapshot that follows.
+            self.delivery.follower.on_effects(self.effects, ctx.client.id)
+        for listener in self.storage.on_flush_all:
+            listener()
+
+    def wait_until_freed(self, ctx: Context, reply: object) -> object:
+        session = self.clients.sessions.get(ctx.client.id)
+        if not ctx.may_block or session is None or session.is_primary:
+            return reply
+        freed = self.freeing.finish()
+        return reply if freed is None else freed.addCallback(lambda _: reply)
+
+    def wait_for_keys(
+        self, ctx: Context, keys: list[bytes], timeout_ms: int, serve: Serve, timeout_reply: object, on_removal: bool,
+        retry_after: RetryAfter | None = None,
+    ) -> Deferred[object]:  # fmt: skip
+        return self.blocking.wait_for_keys(ctx, keys, timeout_ms, serve, timeout_reply, on_removal, retry_after)
 
     def help_of(self, container: bytes) -> object:
         return help_reply(self.commands.commands[container])
@@ -192,20 +285,6 @@ class Engine(Replying):
         assert isinstance(session, Session)
         return self.acl.allows_keys(session, argv, [key], WRITE_ACCESS)
 
-    def notify_classes(self, classes: int) -> None:
-        """Publish keyspace events of these NOTIFY_ classes from now on, none for 0; `event_stream` may have changed."""
-        self.notifications.classes = classes
-        self.effects.names_fields = classes & NOTIFY_FIELDS != 0
-        self.effects.keeps_removed = self.event_stream is not None
-        wanted = classes | (0 if self.event_stream is None else self.event_stream.classes)
-        for database in self.keyspace.databases:
-            database.notifies_overwriting = wanted & (NOTIFY_OVERWRITTEN | NOTIFY_TYPE_CHANGED) != 0
-        if classes and self.notifications not in self.event_sinks:
-            self.event_sinks.append(self.notifications)
-        elif not classes and self.notifications in self.event_sinks:
-            self.event_sinks.remove(self.notifications)
-        self.refresh_listening()
-
     # -- requests
 
     def proceed(self, session: Session, most: int, is_in_turn: bool = False) -> bool:
@@ -218,11 +297,11 @@ class Engine(Replying):
         session.active_ms = self.keyspace.clock.now_ms
         if session.drawn is not None and not session.closing and session.append_drawn(session.drawn):
             return True
-        self.running = session
+        self.clients.running = session
         timer = self.timer
         timer.begin(session)
         begun_ns = timer.mark_ns
-        self.gathers = True
+        self.delivery.gathers = True
         more = False
         left: i64 = most
         while True:
@@ -234,7 +313,7 @@ class Engine(Replying):
             try:
                 argv = decoder.next()
             except ProtocolError as problem:
-                self._refuse(session, problem)
+                self.replying.refuse(session, problem)
                 break
             if argv is None:
                 break
@@ -251,7 +330,7 @@ class Engine(Replying):
             else:
                 break
             if session.gates & AFTER_REPLY:
-                self._append_by_gates(session, argv, reply)
+                self.replying.append_by_gates(session, argv, reply)
                 if session.drawn is not None:
                     more = True
                     break
@@ -259,45 +338,45 @@ class Engine(Replying):
                 out.append(reply.data)
             elif isinstance(reply, bytes):
                 append_bulk(out, reply)
-                if len(reply) + HEADER_BYTES >= self.large_reply_bytes:
-                    self.command_log.note_large_bulk(session, argv, reply, self.large_reply_bytes)
+                if len(reply) + HEADER_BYTES >= self.replying.large_reply_bytes:
+                    self.stats.command_log.note_large_bulk(session, argv, reply, self.replying.large_reply_bytes)
             # Test bool before int: it is a subclass of int, and compiled code would convert True to 1.
             elif reply is None or isinstance(reply, bool) or isinstance(reply, list):  # noqa: SIM101 (one test is slower)
-                self._append_and_log(session, argv, reply)
+                self.replying.append_and_log(session, argv, reply)
             elif isinstance(reply, int):
                 append_integer(out, reply)
             elif isinstance(reply, (EncodedItems, MapReply, SetReply, NullArray, Verbatim)) or isinstance(reply, float):  # noqa: SIM101
-                self._append_and_log(session, argv, reply)
+                self.replying.append_and_log(session, argv, reply)
             elif isinstance(reply, Deferred):  # isinstance() on Deferred is slow, so it comes after the common types
-                self._hold(session, argv, reply)
+                self.replying.hold(session, argv, reply)
             elif isinstance(reply, DrawnReply):
                 if session.append_drawn(reply):
                     more = True
                     break
             else:
-                self._append_and_log(session, argv, reply)
+                self.replying.append_and_log(session, argv, reply)
             reply = None  # free it now, not in the time of a later command
         timer.end()
-        self.counters.request_ns += timer.mark_ns - begun_ns
-        self.gathers = False
+        self.stats.counters.request_ns += timer.mark_ns - begun_ns
+        self.delivery.gathers = False
         if self.effects.replaying and not is_in_turn:
-            self.send_collected()
+            self.delivery.send_collected()
         return more
 
     def _admit_pieces(self, session: Session, argv: list[bytes]) -> bool:
         """Check the size of a request that arrived in pieces; False if the client was disconnected for it."""
         self._note_large_request(session, argv)
         if len(argv) > 2:
-            self.memory_estimate.suspect(session.context.db, argv[1])
+            self.memory.estimate.suspect(session.context.db, argv[1])
         return self.client_limits.admit(session, command_size(argv))
 
     def _note_large_request(self, session: Session, argv: list[bytes]) -> None:
         """Log a request if it is large; called for requests that arrived in pieces, or if the threshold is low."""
-        if self.log_larger_bytes >= 0:
+        if self.stats.command_log.larger_bytes >= 0:
             size = command_size(argv)
             command = self.commands.look_up(argv)
-            if size >= self.log_larger_bytes and command is not None:
-                self.command_log.note(LARGE_REQUEST, session, command, argv, size)
+            if size >= self.stats.command_log.larger_bytes and command is not None:
+                self.stats.command_log.note(LARGE_REQUEST, session, command, argv, size)
 
     def execute(self, session: Session, argv: list[bytes]) -> object:
         """Run one request and return its reply, which may be an error."""
@@ -311,12 +390,14 @@ class Engine(Replying):
             count = len(argv)
             if (count < command.min_arguments or count > command.max_arguments) and not has_conditions(command, argv):
                 raise wrong_number_of_arguments(command.name_in_errors)
-            gates = self.gates | session.gates
+            gates = self.admission.gates | session.gates
             # Usually a cluster node has only this gate set and owns the key's slot: then no other check is needed.
             if gates and (
-                gates != GATE_CLUSTER or not command.has_one_key or mark_of_key(self.served_slots, argv[1]) != OURS
+                gates != GATE_CLUSTER
+                or not command.has_one_key
+                or mark_of_key(self.admission.served_slots, argv[1]) != OURS
             ):
-                reply = admit(self, session, command, argv)
+                reply = self.admission.admit(session, command, argv)
                 if reply is not None:
                     return reply
         except ReplyError as refusal:
@@ -334,19 +415,19 @@ class Engine(Replying):
             reply = command.run(session.context, argv)
         except ReplyError as problem:
             command.failed += 1
-            self.count_error(problem.message)
-            after_refusal(self, session.context, command, argv, problem, effects.dirty != dirty)
+            self.stats.count_error(problem.message)
+            self.failed_writes.after_refusal(session.context, command, argv, problem, effects.dirty != dirty)
             reply = problem
         except Exception as defect:
             command.failed += 1
-            reply = after_exception(self, session.context, command, argv, defect, is_dirty=effects.dirty != dirty)
+            reply = self.failed_writes.after_exception(
+                session.context, command, argv, defect, is_dirty=effects.dirty != dirty
+            )
         timer.stop(session, command, argv, started_ns, reply)
-        if self.on_call:
-            self._announce(session, command, argv)
         if effects.active:
-            self._deliver(session, argv, effects.dirty != dirty)
+            self.delivery.deliver(session, argv, effects.dirty != dirty)
             if session.gates & GATE_TRACKING:
-                # Do this after `_deliver`, which removes changed keys from the tracking table: a GET that deletes an
+                # Do this after `deliver`, which removes changed keys from the tracking table: a GET that deletes an
                 # expired key must still be recorded.
                 self.tracking.remember(session, command, argv)
         if effects.memory is not None:
@@ -355,12 +436,12 @@ class Engine(Replying):
 
     def call_queued(self, session: Session, queued: QueuedCommand) -> object:
         """Run one command of a transaction; its user's permissions may have changed since it was queued."""
-        if self.gates | session.gates:
+        if self.admission.gates | session.gates:
             try:
-                reply = admit_queued(self, session, queued.command, queued.argv)
+                reply = self.admission.admit_queued(session, queued.command, queued.argv)
             except ReplyError as refusal:
                 queued.command.rejected += 1
-                self.count_error(refusal.message)
+                self.stats.count_error(refusal.message)
                 return refusal
             if reply is not None:
                 return reply
@@ -369,26 +450,21 @@ class Engine(Replying):
     def execute_delayed(self, session: Session, argv: list[bytes]) -> object:
         """Run a command that a pause or a lock delayed, with all checks: this server may have become a replica."""
         reply = self.execute(session, argv)
-        self._end_access_modes(session)
+        self.replying.end_access_modes(session)
         if isinstance(reply, Deferred):
             session.end_answer()
-            waiter = self.waiting.waiters.get(session.id)
+            waiter = self.clients.waiting.waiters.get(session.id)
             if waiter is not None:
                 waiter.argv = argv
         return reply
-
-    def _announce(self, session: Session, command: Command, argv: list[bytes]) -> None:
-        self.timer.interrupt()
-        for listener in self.on_call:
-            listener(session, command, argv)
 
     def _find(self, session: Session, argv: list[bytes]) -> Command | None:
         """Look up a subcommand or an unusual spelling; None if the client is a browser and was disconnected."""
         if 4 <= len(argv[0]) <= 5 and argv[0].lower() in CROSS_PROTOCOL:
             warning = "Possible SECURITY ATTACK detected: a browser may be talking to this port. Closed."
-            self.log_client("warning", warning, session.id)
+            self.log.about_client("warning", warning, session.id)
             session.closing = True
-            session.port.close(abort=True)
+            session.connection.close(abort=True)
             return None
         return self.commands.find(argv)
 
@@ -401,10 +477,10 @@ class Engine(Replying):
             session.queue_is_bad = True
         if command is not None and command.name == b"exec":
             session.end_queue()
-            self.unwatch(session)
+            self.delivery.unwatch(session)
             self.monitors.show(session, command, [b"EXEC"])  # they have seen its MULTI
             # Redirections stay as they are, since cluster clients follow them.
             if refusal.code() not in REDIRECTIONS:
                 refusal = transaction_refused(refusal)
-        self.count_error(refusal.message)
+        self.stats.count_error(refusal.message)
         return refusal

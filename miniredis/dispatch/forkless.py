@@ -19,9 +19,9 @@ from twisted.internet.defer import Deferred
 
 from miniredis.commands.declaration import MAY_REPLICATE, READONLY, WRITE, Command
 from miniredis.dispatch.clients.session import Session
+from miniredis.dispatch.environment import DelayedCall
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_SNAPSHOT
-from miniredis.dispatch.port import DelayedCall
 from miniredis.dispatch.routing import positions
 from miniredis.dispatch.rules import Rule
 from miniredis.keyspace.snapshot_forms import Form
@@ -53,7 +53,7 @@ class ForklessSnapshot:
         engine = snapshots.engine
         self._snapshots: ForklessSnapshots = snapshots
         self._engine: Engine = engine
-        used = engine.used_memory()
+        used = engine.memory.used()
         used = min(used, engine.platform.rss_bytes() or used)  # the estimate can be too high
         self._first_limit: int = max(used // FIRST_LIMIT_PART, MIN_LIMIT_BYTES)
         self._limit: int = self._first_limit
@@ -173,14 +173,14 @@ class ForklessSnapshots(Rule):
         self._reads: bool = False
         self._next: DelayedCall | None = None
         self._listener: Callable[[Session, Command, list[bytes]], None] = self._after_command
-        engine.rules[GATE_SNAPSHOT] = self
+        engine.admission.rules[GATE_SNAPSHOT] = self
 
     def begin(self, form: Form) -> ForklessSnapshot:
         """Start a snapshot of this moment, at which `form` was created."""
         snapshot = ForklessSnapshot(self, form)
         if not self.running:
-            self.engine.gates |= GATE_SNAPSHOT
-            self.engine.on_call = [*self.engine.on_call, self._listener]
+            self.engine.admission.gates |= GATE_SNAPSHOT
+            self.engine.timer.on_call = [*self.engine.timer.on_call, self._listener]
         self.running = [*self.running, snapshot]
         self._schedule(0)
         return snapshot
@@ -192,8 +192,8 @@ class ForklessSnapshots(Rule):
         snapshot.view.close()
         self.running = [each for each in self.running if each is not snapshot]
         if not self.running:
-            self.engine.gates &= ~GATE_SNAPSHOT
-            self.engine.on_call = [each for each in self.engine.on_call if each is not self._listener]
+            self.engine.admission.gates &= ~GATE_SNAPSHOT
+            self.engine.timer.on_call = [each for each in self.engine.timer.on_call if each is not self._listener]
             self._reads = False
             self._end_slices()
 
@@ -234,10 +234,10 @@ class ForklessSnapshots(Rule):
                 goes_on = snapshot.run_slice(end_ns, len(self._for_room) > 0 or self.is_full()) or goes_on
             spent_ns = engine.time.monotonic_ns() - began_ns
             self.longest_slice_ns = max(self.longest_slice_ns, spent_ns)
-            engine.note_latency(b"snapshot-slice", spent_ns)
+            engine.stats.note_latency(b"snapshot-slice", spent_ns)
             self._run_delayed()
         except Exception as defect:
-            engine.log_failure("a snapshot failed", defect)
+            engine.log.failure("a snapshot failed", defect)
         if self.running or self._for_room or self._for_values:
             self._schedule(0 if goes_on or not self.running else POLL_S)
 
@@ -266,7 +266,7 @@ class ForklessSnapshots(Rule):
     # -- the gate
 
     def is_reading(self) -> bool:
-        return self._reads and not self.engine.is_in_block()
+        return self._reads and not self.engine.delivery.is_in_block()
 
     def _after_command(self, session: Session, command: Command, argv: list[bytes]) -> None:
         self._reads = False
@@ -274,7 +274,7 @@ class ForklessSnapshots(Rule):
     def apply(self, session: Session, command: Command, argv: list[bytes]) -> object:
         flags = command.flags
         self._reads = flags & (READONLY | WRITE | MAY_REPLICATE) == READONLY
-        if not session.context.may_block or session.id not in self.engine.sessions:
+        if not session.context.may_block or session.id not in self.engine.clients.sessions:
             return None
         if not flags & (WRITE | MAY_REPLICATE) and command.name != b"exec" and command.name not in SCRIPTS:
             return None

@@ -11,7 +11,7 @@ from typing import Final
 from twisted.internet.defer import Deferred
 
 from miniredis.datatypes.discarded import DISCARDED
-from miniredis.dispatch.port import DelayedCall, TimeSource
+from miniredis.dispatch.environment import DelayedCall, TimeSource
 
 SLICE_NS: Final = 1_500_000
 PAUSE_SECONDS: Final = 0.004

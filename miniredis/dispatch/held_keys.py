@@ -11,11 +11,11 @@ from collections.abc import Callable
 from twisted.internet.defer import Deferred
 
 from miniredis.commands.declaration import MAY_REPLICATE, WRITE, Command
+from miniredis.dispatch.admission import Admission
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.gates import GATE_HELD_KEYS
 from miniredis.dispatch.routing import positions
 from miniredis.dispatch.rules import Rule
-from miniredis.dispatch.state import ServerState
 
 Execute = Callable[[Session, list[bytes]], object]
 
@@ -23,18 +23,18 @@ Execute = Callable[[Session, list[bytes]], object]
 class HeldKeys(Rule):
     """The locked keys of one server, and the clients that wait for them."""
 
-    def __init__(self, state: ServerState, execute: Execute) -> None:
-        self.state = state
+    def __init__(self, admission: Admission, execute: Execute) -> None:
+        self._admission = admission
         self.execute = execute
         self._keys: dict[tuple[int, bytes], int] = {}  # (database, key) -> number of locks
         self._waiting: list[tuple[Session, list[bytes], Deferred[object]]] = []
-        state.rules[GATE_HELD_KEYS] = self
+        admission.rules[GATE_HELD_KEYS] = self
 
     def hold(self, db_index: int, keys: list[bytes]) -> None:
         for key in keys:
             place = (db_index, key)
             self._keys[place] = self._keys.get(place, 0) + 1
-        self.state.gates |= GATE_HELD_KEYS
+        self._admission.gates |= GATE_HELD_KEYS
 
     def release(self, db_index: int, keys: list[bytes]) -> None:
         """Unlock keys and run the commands that waited; those with other locked keys continue to wait."""
@@ -46,7 +46,7 @@ class HeldKeys(Rule):
             else:
                 del self._keys[place]
         if not self._keys:
-            self.state.gates &= ~GATE_HELD_KEYS
+            self._admission.gates &= ~GATE_HELD_KEYS
         waiting, self._waiting = self._waiting, []
         for session, argv, deferred in waiting:
             if session.closed:

@@ -12,7 +12,7 @@ from typing import Final
 
 from mypy_extensions import mypyc_attr
 
-from miniredis.dispatch.port import Port
+from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.sinks import FOR_FILE, LogSink, Replay
 from miniredis.formats.aof import encode_command
 from miniredis.resp.bytework import add_request
@@ -33,7 +33,7 @@ class LogBuffer(LogSink):
         self._small: bytearray = bytearray()
         self.appended: int = 0
         self.released: int = 0
-        self.held: list[Port] = []
+        self.held: list[ClientConnection] = []
         self._db_index: int = -1
         #: The last annotation, which a new file repeats.
         self.annotation: bytes = b""
@@ -90,7 +90,7 @@ class LogBuffer(LogSink):
         """Whether replies have to wait."""
         return self.released < self.appended
 
-    def hold(self, port: Port) -> None:
+    def hold(self, port: ClientConnection) -> None:
         """Hold this client's output until everything appended so far is released."""
         port.ticket = self.appended
         if not port.is_held:
@@ -135,7 +135,7 @@ class LogBuffer(LogSink):
         self.appended += len(data)
 
 
-class LogWaiter(Port):
+class LogWaiter(ClientConnection):
     """Waits for the log as a client does."""
 
     def __init__(self, done: Callable[[], None]) -> None:

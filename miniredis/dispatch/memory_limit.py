@@ -1,6 +1,6 @@
 """maxmemory: evicts keys before commands that need memory, or refuses these commands.
 
-The limit applies to used_memory, our own estimate (`ServerState.counted_memory`), not to the memory of the process: the
+The limit applies to used_memory, our own estimate (`MemoryUsage.counted`), not to the memory of the process: the
 estimate falls as soon as a key is deleted, and is always the same for the same data and clients.
 """
 
@@ -9,15 +9,21 @@ from __future__ import annotations
 from typing import Final
 
 from miniredis.commands.declaration import DENYOOM, WRITE, Command
+from miniredis.config.config import Config
+from miniredis.dispatch.admission import Admission
+from miniredis.dispatch.clients.clients import ClientTable
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.delivery import Delivery
 from miniredis.dispatch.gates import GATE_BUSY, GATE_LOADING, GATE_MEMORY
-from miniredis.dispatch.port import Port
+from miniredis.dispatch.roles import ServerRole
 from miniredis.dispatch.rules import Rule
 from miniredis.dispatch.sinks import EventSink
-from miniredis.dispatch.state import ServerState
+from miniredis.dispatch.stats.call_timer import CallTimer
+from miniredis.dispatch.stats.memory_usage import MemoryUsage
+from miniredis.dispatch.stats.statistics import ServerStatistics
 from miniredis.keyspace.effects import Effects
 from miniredis.keyspace.eviction import Eviction
+from miniredis.keyspace.keyspace import Keyspace
 from miniredis.resp.errors import out_of_memory
 
 #: Maximum number of keys evicted before one command; the next commands continue, so that no client waits long.
@@ -27,35 +33,53 @@ EVICTIONS_A_COMMAND: Final = 128
 class MemoryLimit(Rule):
     """The memory limit of one server; while it is 0, the memory of keys is not counted."""
 
-    def __init__(self, state: Delivery) -> None:
-        self.state = state
+    def __init__(
+        self,
+        session: Session,
+        keyspace: Keyspace,
+        config: Config,
+        usage: MemoryUsage,
+        clients: ClientTable,
+        admission: Admission,
+        delivery: Delivery,
+        role: ServerRole,
+        stats: ServerStatistics,
+        timer: CallTimer,
+    ) -> None:
+        self._keyspace = keyspace
+        self._config = config
+        self._usage = usage
+        self._clients = clients
+        self._admission = admission
+        self._delivery = delivery
+        self._role = role
+        self._stats = stats
+        self._timer = timer
         #: Evictions are delivered as this session's work, so that no client takes them for its own changes.
-        self._session = Session(0, state, Port(), 0)
-        self.eviction = Eviction(state.keyspace)
+        self._session = session
+        self.eviction = Eviction(keyspace)
         self.limit: int = 0
-        self._modifications = ModifiedKeys(state)
-        state.memory_rule = self
+        self._modifications = ModifiedKeys(keyspace)
 
     def set_limit(self, limit: int) -> None:
         """Set the limit in bytes; 0 for none."""
         self.limit = limit
-        state = self.state
-        state.keyspace.count_memory(limit > 0)
-        if limit > 0 or state.client_memory.limit > 0:
-            state.gates |= GATE_MEMORY
+        self._keyspace.count_memory(limit > 0)
+        if limit > 0 or self._clients.memory.limit > 0:
+            self._admission.gates |= GATE_MEMORY
         else:
-            state.gates &= ~GATE_MEMORY
+            self._admission.gates &= ~GATE_MEMORY
 
     def note_modifications(self, wanted: bool) -> None:
         """Record modification times if the eviction policy needs them."""
-        sinks = self.state.event_sinks
+        sinks = self._delivery.event_sinks
         if wanted and self._modifications not in sinks:
             sinks.append(self._modifications)
-            self.state.on_call.append(self._modifications.after_call)
+            self._timer.on_call.append(self._modifications.after_call)
         elif not wanted and self._modifications in sinks:
             sinks.remove(self._modifications)
-            self.state.on_call.remove(self._modifications.after_call)
-        self.state.refresh_listening()
+            self._timer.on_call.remove(self._modifications.after_call)
+        self._delivery.refresh_listening()
 
     def apply(self, session: Session, command: Command, argv: list[bytes]) -> object:
         """Evict keys until memory is below the limit; if that fails, refuse commands that need memory."""
@@ -71,29 +95,29 @@ class MemoryLimit(Rule):
 
     def make_room(self) -> bool:
         """Evict keys as the policy allows; return whether commands that need memory may run."""
-        counters = self.state.counters
+        counters = self._stats.counters
         evicted = 0
-        while 0 < self.limit < self.state.counted_memory():
-            if self.state.gates & GATE_BUSY:
+        while 0 < self.limit < self._usage.counted():
+            if self._admission.gates & GATE_BUSY:
                 return True  # a script is running, and its keys must not vanish
-            if self.state.gates & GATE_LOADING:
+            if self._admission.gates & GATE_LOADING:
                 return True  # the rest of the append-only file may change any key
-            if self.state.keyspace.is_frozen:
+            if self._keyspace.is_frozen:
                 return True  # no evictions during a pause: replicas would have to receive them
-            if self.state.keyspace.imports and not self.state.is_replica:
+            if self._keyspace.imports and not self._role.is_replica:
                 return False
-            if self.state.is_replica and self.state.config.flag("replica-ignore-maxmemory"):
+            if self._role.is_replica and self._config.flag("replica-ignore-maxmemory"):
                 return True  # the primary decides which keys its replicas evict
             has_evicted = self.eviction.evict_one()
             # Indexes shrink only when they hear of it, and caching clients must hear of it before their next reply.
-            self.state.deliver_background(self._session)
+            self._delivery.deliver_background(self._session)
             evicted += 1
             if not has_evicted or evicted >= EVICTIONS_A_COMMAND:
                 if counters.exceeded_since_ms == 0:
-                    counters.exceeded_since_ms = self.state.keyspace.clock.now_ms
+                    counters.exceeded_since_ms = self._keyspace.clock.now_ms
                 return has_evicted
         if counters.exceeded_since_ms != 0:
-            counters.exceeded_ms += self.state.keyspace.clock.now_ms - counters.exceeded_since_ms
+            counters.exceeded_ms += self._keyspace.clock.now_ms - counters.exceeded_since_ms
             counters.exceeded_since_ms = 0
         return True
 
@@ -101,8 +125,8 @@ class MemoryLimit(Rule):
 class ModifiedKeys(EventSink):
     """Records when commands changed a value in place."""
 
-    def __init__(self, state: ServerState) -> None:
-        self.state = state
+    def __init__(self, keyspace: Keyspace) -> None:
+        self._keyspace = keyspace
         self._dirty: int = 0
 
     def after_call(self, session: Session, command: Command, argv: list[bytes]) -> None:
@@ -118,7 +142,7 @@ class ModifiedKeys(EventSink):
     def on_effects(self, effects: Effects, client_id: int) -> None:
         for event in effects.events:
             if event.modified and event.name != b"restore":  # that key is new, and may have been given an idle time
-                database = self.state.keyspace.databases[event.db_index]
+                database = self._keyspace.databases[event.db_index]
                 if database.access is not None and database.table.contains(event.key):
                     database.access.modified(event.key)
 

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import Final
 
+from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_PRIMARY_LINK
-from miniredis.dispatch.port import Port
 from miniredis.formats.aof import COMMAND, AofReader
 from miniredis.formats.errors import FormatError
 from miniredis.formats.first_release import NEXT_IS_FIRST_RELEASE, with_default_arguments
@@ -27,7 +27,7 @@ class LogReplay:
         #: The offset in the file up to which miniredis 0.1 wrote it.
         self.first_release_end: int = 0
         self._engine: Engine = engine
-        self._session: Session = engine.own_session(Port())
+        self._session: Session = engine.own_session(ClientConnection())
         self._session.gates |= GATE_PRIMARY_LINK
         self._session.context.may_block = False
         self._session.is_replaying = True
@@ -97,6 +97,6 @@ class LogReplay:
             raise FormatError(f"{shown} fails reading the append only file: {reason}")
         self.failures += 1
         if reply.message != internal_error().message:  # the engine has counted that
-            self._engine.counters.unexpected_errors += 1
+            self._engine.stats.counters.unexpected_errors += 1
         if self.failures <= FAILURES_LOGGED:
             self._engine.log("warning", f"== CRITICAL == A command of the append only file failed: {shown}: {reason}")

@@ -2,24 +2,24 @@
 
 from __future__ import annotations
 
-from random import Random
 from typing import Final
 
 from twisted.internet.defer import Deferred
 from twisted.python.failure import Failure
 
-from miniredis.config.config import Config
+from miniredis.dispatch.clients.clients import ClientTable
 from miniredis.dispatch.clients.pubsub import subscription_confirmations
+from miniredis.dispatch.clients.reply_barrier import ReplyBarrier
 from miniredis.dispatch.clients.session import REPLY_ON, REPLY_SKIP, REPLY_SKIP_NEXT, Session
 from miniredis.dispatch.clients.tracking import Tracking
-from miniredis.dispatch.clients.unblocking import Unblocking
+from miniredis.dispatch.environment import ServerLog
 from miniredis.dispatch.gates import (
     GATE_IMPORT,
     GATE_TRACKING,
 )
-from miniredis.dispatch.port import Log, TimeSource
-from miniredis.dispatch.registry import CommandTable
-from miniredis.keyspace.keyspace import Keyspace
+from miniredis.dispatch.log_buffer import LogBuffer
+from miniredis.dispatch.stats.call_timer import CallTimer
+from miniredis.dispatch.stats.statistics import ServerStatistics
 from miniredis.resp.drawn import DrawnReply
 from miniredis.resp.encoder import append_reply, encode_error
 from miniredis.resp.errors import (
@@ -32,32 +32,41 @@ from miniredis.resp.errors import (
 MANY_CHUNKS: Final = 256
 
 
-class Replying(Unblocking):
-    """The output of one server's clients; executor.Engine runs their commands."""
+class Replying:
+    """The output of one server's clients, and what holds it back."""
 
     def __init__(
-        self, keyspace: Keyspace, config: Config, commands: CommandTable, random: Random, time: TimeSource, log: Log
+        self, clients: ClientTable, tracking: Tracking, stats: ServerStatistics, timer: CallTimer, log: ServerLog
     ) -> None:
-        super().__init__(keyspace, config, commands, random, time, log)
-        self.tracking = Tracking(self)
+        self._keyspace = clients.keyspace
+        self._waiting = clients.waiting
+        self._tracking = tracking
+        self._stats = stats
+        self._timer = timer
+        self._log = log
+        #: The append-only file's buffer, which replies wait for; None without such a file.
+        self.log_buffer: LogBuffer | None = None
+        #: Holds output until replicas have confirmed it; None without min-sync-replicas.
+        self.reply_barrier: ReplyBarrier | None = None
+        self.large_reply_bytes: int = 1 << 62  # threshold of the log of large replies
 
-    def _append_and_log(self, session: Session, argv: list[bytes], reply: object) -> None:
+    def append_and_log(self, session: Session, argv: list[bytes], reply: object) -> None:
         """Append a reply of any type and log it if it is large."""
         out = session.out
         before = len(out)
         append_reply(out, reply, session.context.resp)
         chunks = len(out) - before
         if chunks > MANY_CHUNKS:
-            self.timer.interrupt()
+            self._timer.interrupt()
         if chunks > 1 or (chunks == 1 and len(out[before]) >= self.large_reply_bytes):
-            self.command_log.note_large_reply(session, argv, before, self.large_reply_bytes)
+            self._stats.command_log.note_large_reply(session, argv, before, self.large_reply_bytes)
 
-    def _append_by_gates(self, session: Session, argv: list[bytes], reply: object) -> None:
+    def append_by_gates(self, session: Session, argv: list[bytes], reply: object) -> None:
         """Append a reply for a client that uses CLIENT REPLY, TRACKING, NO-TOUCH or IMPORT-SOURCE, or gets pushes."""
-        self._end_access_modes(session)
+        self.end_access_modes(session)
         if isinstance(reply, Deferred):
             session.end_answer()
-            self._hold(session, argv, reply)
+            self.hold(session, argv, reply)
             return
         mode = session.reply_mode
         if mode == REPLY_SKIP:
@@ -68,17 +77,17 @@ class Replying(Unblocking):
             if isinstance(reply, DrawnReply):
                 session.append_drawn(reply)
             else:
-                self._append_and_log(session, argv, reply)
+                self.append_and_log(session, argv, reply)
         else:
             self._suppress(session, reply)
         session.end_answer()
-        self.tracking.after_reply(session, argv)
+        self._tracking.after_reply(session, argv)
 
-    def _end_access_modes(self, session: Session) -> None:
+    def end_access_modes(self, session: Session) -> None:
         """End what NO-TOUCH and IMPORT-SOURCE of a client change while its command runs."""
-        self.keyspace.clock.is_no_touch = False
+        self._keyspace.clock.is_no_touch = False
         if session.gates & GATE_IMPORT:
-            self.keyspace.show_expired(shown=False)
+            self._keyspace.show_expired(shown=False)
 
     def _suppress(self, session: Session, reply: object) -> None:
         """Send only the subscription confirmations of a reply that the client does not want."""
@@ -87,10 +96,10 @@ class Replying(Unblocking):
         if session.on_unsent is not None:
             session.on_unsent(reply)
 
-    def _hold(self, session: Session, argv: list[bytes], reply: Deferred[object]) -> None:
+    def hold(self, session: Session, argv: list[bytes], reply: Deferred[object]) -> None:
         """Run no further requests of the client until the reply is available."""
         session.waiting = reply
-        waiter = self.waiting.waiters.get(session.id)
+        waiter = self._waiting.waiters.get(session.id)
         if waiter is not None:
             waiter.argv = argv
         reply.addCallbacks(self._resume, self._resume_with_failure, callbackArgs=(session,), errbackArgs=(session,))
@@ -110,25 +119,25 @@ class Replying(Unblocking):
             self._suppress(session, reply)
         session.end_answer()
         if session.gates & GATE_TRACKING:
-            self.tracking.after_reply(session, [b""])
-        session.port.wake()
+            self._tracking.after_reply(session, [b""])
+        session.connection.wake()
 
     def _resume_with_failure(self, failure: Failure, session: Session) -> None:
         problem = failure.value
         if not isinstance(problem, ReplyError):
-            self.counters.unexpected_errors += 1
-            self.log_failure("a command that waited failed", problem, session.id)
+            self._stats.counters.unexpected_errors += 1
+            self._log.failure("a command that waited failed", problem, session.id)
             problem = internal_error()
         if session.last_command is not None:
             session.last_command.failed += 1
-        self.count_error(problem.message)
+        self._stats.count_error(problem.message)
         self._resume(problem, session)
 
-    def _refuse(self, session: Session, problem: ProtocolError) -> None:
+    def refuse(self, session: Session, problem: ProtocolError) -> None:
         """Send a protocol error and close the connection: the rest of its input cannot be parsed."""
-        self.count_error(problem.message)
+        self._stats.count_error(problem.message)
         reason = problem.message[4:].decode("latin-1")
-        self.log_client("verbose", f"Protocol error ({reason}) from client: id={session.id}", session.id)
+        self._log.about_client("verbose", f"Protocol error ({reason}) from client: id={session.id}", session.id)
         if session.reply_mode == REPLY_ON:
             session.out.append(encode_error(problem.message))
         session.close_after_output()

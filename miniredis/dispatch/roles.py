@@ -1,7 +1,7 @@
-"""The interface of replication for the rest of the server: the role, the primary, the replicas, the offsets.
+"""The role of a server, and the interface of replication: the primary, the replicas, the offsets.
 
-`engine.replication` implements it; None in a server without replication.  Persistence, cluster and sentinel use only
-this interface.  Times are Unix times in milliseconds; offsets count bytes of the replication stream.
+`engine.role.replication` implements it; None in a server without replication.  Persistence, cluster and sentinel use
+only this interface.  Times are Unix times in milliseconds; offsets count bytes of the replication stream.
 """
 
 from __future__ import annotations
@@ -77,7 +77,7 @@ class Replication:
         raise NotImplementedError
 
     def is_following(self) -> bool:
-        """Whether this server is a replica, like `engine.is_replica`."""
+        """Whether this server is a replica, like `engine.role.is_replica`."""
         raise NotImplementedError
 
     def primary_address(self) -> tuple[str, int]:
@@ -171,3 +171,24 @@ class Replication:
     def stop_waiting_for_replicas(self) -> bool:
         """Allow writes again, because the shutdown was aborted.  False if it was not waiting for replicas any more."""
         raise NotImplementedError
+
+
+class ServerRole:
+    """What a server is among others."""
+
+    def __init__(self) -> None:
+        #: standalone, cluster or sentinel.
+        self.mode = b"standalone"
+        self.is_replica = False
+        #: The replication of this server; None if it does not support it.
+        self.replication: Replication | None = None
+        #: Returns the secret with which cluster nodes authenticate; empty if they cannot.
+        self.node_secret: Callable[[], bytes] = _no_secret
+
+    def name(self) -> bytes:
+        """b"replica" while the server follows a primary, else b"master"."""
+        return b"replica" if self.is_replica else b"master"
+
+
+def _no_secret() -> bytes:
+    return b""

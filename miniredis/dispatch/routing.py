@@ -12,11 +12,13 @@ from typing import Final
 from mypy_extensions import mypyc_attr
 
 from miniredis.commands.declaration import ASKING, PUBSUB, WRITE, Command
+from miniredis.dispatch.admission import Admission
+from miniredis.dispatch.clients.clients import ClientTable
 from miniredis.dispatch.clients.exec_conditions import condition_keys
 from miniredis.dispatch.clients.session import Session
+from miniredis.dispatch.delivery import Delivery
 from miniredis.dispatch.gates import GATE_MULTI, GATE_SLOT_READS
 from miniredis.dispatch.rules import Rule
-from miniredis.dispatch.state import ServerState
 from miniredis.keyspace.slots import COMING, LEAVING, OURS, REPLICATED, SLOTS, UNSERVED, key_slot
 from miniredis.resp.bytework import mark_of_key
 from miniredis.resp.errors import ReplyError, error
@@ -48,8 +50,10 @@ def cluster_down() -> ReplyError:
 class Routing(Rule):
     """The slot check of one node."""
 
-    def __init__(self, state: ServerState, directory: Directory) -> None:
-        self.state = state
+    def __init__(self, clients: ClientTable, admission: Admission, delivery: Delivery, directory: Directory) -> None:
+        self._clients = clients
+        self._admission = admission
+        self._delivery = delivery
         self.directory = directory
         self.states = bytearray([UNSERVED]) * SLOTS
         #: Whether this node considers the cluster able to serve requests.
@@ -61,7 +65,7 @@ class Routing(Rule):
         """Update the slots and the cluster's state."""
         self.states = states
         self.is_up = is_up
-        self.state.served_slots = states if is_up else bytearray(SLOTS)
+        self._admission.served_slots = states if is_up else bytearray(SLOTS)
 
     def apply(self, session: Session, command: Command, argv: list[bytes]) -> object:
         if session.gates & GATE_SLOT_READS:
@@ -73,7 +77,7 @@ class Routing(Rule):
         else:
             asking = False
             # Commands of scripts, and of clients with other gates set, did not pass the engine's own check.
-            if command.has_one_key and mark_of_key(self.state.served_slots, argv[1]) == OURS:
+            if command.has_one_key and mark_of_key(self._admission.served_slots, argv[1]) == OURS:
                 return None
         if command.name == b"exec" and not command.container:
             self._admit_transaction(session, argv, asking)
@@ -83,7 +87,7 @@ class Routing(Rule):
 
     def _is_in_transaction(self, session: Session) -> bool:
         """Whether EXEC runs the command, and so has checked its keys already; scripts have a session of their own."""
-        return not session.context.may_block and self.state.sessions.get(session.id) is session
+        return not session.context.may_block and self._clients.sessions.get(session.id) is session
 
     def _admit_transaction(self, session: Session, argv: list[bytes], asking: bool) -> None:
         """Check the keys of the conditions and all queued commands together: they must be in one slot."""
@@ -98,8 +102,8 @@ class Routing(Rule):
             self._decide_keys(session, keys, asking, writes, pubsub=False, migrates=False)
         except ReplyError:
             session.end_queue()
-            self.state.watching.unwatch(session)
-            self.state.refresh_listening()
+            self._delivery.watching.unwatch(session)
+            self._delivery.refresh_listening()
             raise
 
     def same_slot(self, slot: int, command: Command, argv: list[bytes]) -> int:

@@ -8,10 +8,10 @@ from __future__ import annotations
 from typing import Final
 
 from miniredis.commands.declaration import WRITE, Command
+from miniredis.dispatch.admission import Admission
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.gates import GATE_WRITES_REFUSED
 from miniredis.dispatch.rules import Rule
-from miniredis.dispatch.state import ServerState
 from miniredis.resp.errors import ReplyError
 
 #: The features that refuse writes because of disk errors.
@@ -38,7 +38,7 @@ class WriteRefusals(Rule):
     def has_reason(self, names: tuple[str, ...]) -> bool:
         return any(name in self._reasons for name in names)
 
-    def set_reason(self, state: ServerState, name: str, reason: bytes, also_ping: bool) -> None:
+    def set_reason(self, admission: Admission, name: str, reason: bytes, also_ping: bool) -> None:
         """Refuse writes with this error from now on; an empty reason ends that."""
         self._reasons.pop(name, None)
         self._for_ping.pop(name, None)
@@ -47,24 +47,24 @@ class WriteRefusals(Rule):
             if also_ping:
                 self._for_ping[name] = True
         if self._reasons:
-            state.gates |= GATE_WRITES_REFUSED
+            admission.gates |= GATE_WRITES_REFUSED
         else:
-            state.gates &= ~GATE_WRITES_REFUSED
+            admission.gates &= ~GATE_WRITES_REFUSED
 
 
-def refuse_writes(state: ServerState, name: str, reason: bytes, also_ping: bool = False) -> None:
+def refuse_writes(admission: Admission, name: str, reason: bytes, also_ping: bool = False) -> None:
     """Refuse writes with this error on behalf of a feature; an empty reason ends that."""
-    rule = state.rules.get(GATE_WRITES_REFUSED)
+    rule = admission.rules.get(GATE_WRITES_REFUSED)
     if rule is None:
         if not reason:
             return
         rule = WriteRefusals()
-        state.rules[GATE_WRITES_REFUSED] = rule
+        admission.rules[GATE_WRITES_REFUSED] = rule
     assert isinstance(rule, WriteRefusals)
-    rule.set_reason(state, name, reason, also_ping)
+    rule.set_reason(admission, name, reason, also_ping)
 
 
-def disk_refuses_writes(state: ServerState) -> bool:
+def disk_refuses_writes(admission: Admission) -> bool:
     """Whether writes are refused because they could not be saved."""
-    rule = state.rules.get(GATE_WRITES_REFUSED)
+    rule = admission.rules.get(GATE_WRITES_REFUSED)
     return isinstance(rule, WriteRefusals) and rule.has_reason((SNAPSHOTS, LOG))

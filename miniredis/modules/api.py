@@ -20,10 +20,11 @@ from miniredis.commands.context import NOT_READY, Context
 from miniredis.commands.declaration import NOSCRIPT, CommandGroup
 from miniredis.commands.key_specs import READ
 from miniredis.config.directive import Directive
+from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.clients.session import QueuedCommand, Session
 from miniredis.dispatch.contexts import engine_of, session_of
+from miniredis.dispatch.environment import DelayedCall
 from miniredis.dispatch.executor import Engine
-from miniredis.dispatch.port import DelayedCall, Port
 from miniredis.dispatch.sinks import EventSink
 from miniredis.keyspace.effects import NOTIFY_MODULE, Effects
 from miniredis.modules.items import ItemReader, ItemWriter
@@ -139,7 +140,7 @@ class ModuleServer:
         self.timers: set[ModuleTimer] = set()
         self._events = ModuleEvents(self)
         self._measure: Callable[[], int] | None = None
-        self._session = engine.own_session(Port())
+        self._session = engine.own_session(ClientConnection())
         self._session.context.may_block = False
 
     def log(self, level: str, text: str) -> None:
@@ -162,10 +163,10 @@ class ModuleServer:
 
     def on_event(self, listener: EventListener) -> None:
         """Call `listener` for every keyspace event.  It must not run commands; use `call_later(0, ...)` for that."""
-        if self._events not in self.engine.event_sinks:
-            self.engine.event_sinks.append(self._events)
+        if self._events not in self.engine.delivery.event_sinks:
+            self.engine.delivery.event_sinks.append(self._events)
         self._events.listeners.append(listener)
-        self.engine.refresh_listening()
+        self.engine.delivery.refresh_listening()
 
     def report_memory(self, measure: Callable[[], int]) -> None:
         """Count the bytes that `measure` returns toward used_memory and maxmemory: what the module holds outside keys.
@@ -182,7 +183,7 @@ class ModuleServer:
             return 0 if self._measure is None else max(int(self._measure()), 0)
         except (Exception, SystemExit) as defect:
             self._measure = None
-            self.engine.log_failure(f"defect in module {self.module.name}", defect)
+            self.engine.log.failure(f"defect in module {self.module.name}", defect)
             return 0
 
     def _stop_reporting(self) -> None:
@@ -197,23 +198,23 @@ class ModuleServer:
         context = self._session.context
         context.db = engine.keyspace.databases[0]
         self.guarded(lambda: call(context))
-        engine.deliver_background(self._session)
+        engine.delivery.deliver_background(self._session)
 
     def guarded(self, call: Callable[[], object]) -> None:
         """Run `call`; log any exception instead of raising it."""
         try:
             refuse_coroutine(call())
         except (Exception, SystemExit) as defect:
-            self.engine.log_failure(f"defect in module {self.module.name}", defect)
+            self.engine.log.failure(f"defect in module {self.module.name}", defect)
 
     def end(self) -> None:
         """Cancel all timers, and remove the event listeners and the report of memory."""
         self._stop_reporting()
         for timer in list(self.timers):
             timer.cancel()
-        if self._events in self.engine.event_sinks:
-            self.engine.event_sinks.remove(self._events)
-            self.engine.refresh_listening()
+        if self._events in self.engine.delivery.event_sinks:
+            self.engine.delivery.event_sinks.remove(self._events)
+            self.engine.delivery.refresh_listening()
 
 
 class ModuleServers:
@@ -255,14 +256,14 @@ def call_commands(ctx: Context, commands: list[list[bytes]]) -> list[object]:
     may_block, wants_objects = ctx.may_block, ctx.wants_objects
     ctx.may_block, ctx.wants_objects = False, True
     replies: list[object] = []
-    engine.begin_block()
+    engine.delivery.begin_block()
     try:
         # What the caller has recorded so far, also by an earlier call, would be replayed instead of the first command.
-        engine.deliver_background(session)
+        engine.delivery.deliver_background(session)
         for argv in commands:
             replies.append(_call_command(engine, session, argv))
     finally:
-        engine.end_block()
+        engine.delivery.end_block()
         ctx.may_block, ctx.wants_objects = may_block, wants_objects
         session.last_command = own
     return replies

@@ -115,7 +115,7 @@ class LoadedModules(ModuleServers):
         self._built_in = list(self.unused.values())
         self._list_modules()
         engine.parts.add(self)
-        engine.info_sources.setdefault(b"modules", []).append(lambda: self._info_fields)
+        engine.stats.info_sources.setdefault(b"modules", []).append(lambda: self._info_fields)
 
     def load_configured(self) -> None:
         """Load the modules of the `loadmodule` lines in the configuration.  Raises `ConfigError`."""
@@ -257,7 +257,7 @@ class LoadedModules(ModuleServers):
             raise
         except (Exception, SystemExit) as defect:
             loaded.undo()
-            self.engine.log_failure(f"defect in module {module.name}", defect)
+            self.engine.log.failure(f"defect in module {module.name}", defect)
             raise CannotLoad(f"its start failed: {defect!r}") from defect
         self._list_modules()
         self.engine.log("notice", f"Module '{module.name}' loaded from {path}")
@@ -314,7 +314,7 @@ class LoadedModules(ModuleServers):
             raise CannotUnload("the module has blocked clients. Please wait for them to be unblocked and try again")
         if self._has_values(loaded):
             raise CannotUnload("the module exports one or more module-side data types, can't unload")
-        for session in self.engine.sessions.values():
+        for session in self.engine.clients.sessions.values():
             if any(queued.command.module == name for queued in session.queued):
                 session.queue_is_bad = True
         if loaded.module.stop is not None:
@@ -328,7 +328,7 @@ class LoadedModules(ModuleServers):
         self.engine.log("notice", f"Module {name.decode()} unloaded")
 
     def _has_blocked_clients(self, name: bytes) -> bool:
-        for session in self.engine.sessions.values():
+        for session in self.engine.clients.sessions.values():
             command = session.last_command
             if session.waiting is not None and command is not None and command.module == name:
                 return True

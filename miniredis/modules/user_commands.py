@@ -20,11 +20,9 @@ from twisted.python.failure import Failure
 
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import MAY_REPLICATE, WRITE
-from miniredis.dispatch.admission import refuse_by_state
-from miniredis.dispatch.clients.blocking import Waiter
 from miniredis.dispatch.clients.session import Session
+from miniredis.dispatch.clients.waiting import Waiter
 from miniredis.dispatch.contexts import engine_of, session_of
-from miniredis.dispatch.failed_writes import after_defect, after_refusal, after_unrepeatable
 from miniredis.dispatch.gates import (
     GATE_ACL,
     GATE_BUSY,
@@ -166,11 +164,11 @@ class AsyncCall:
             yield
         finally:
             if self._engine.effects.dirty != dirty:
-                after_unrepeatable(self._engine, self._ctx, self._command, self._argv)
+                self._engine.failed_writes.after_unrepeatable(self._ctx, self._command, self._argv)
 
     def _adopt_waiter(self) -> None:
         """If the step has called `wait_for_keys`, replay the changes of its `serve` like those of a step."""
-        waiter = self._engine.waiting.waiters.get(self._session.id)
+        waiter = self._engine.clients.waiting.waiters.get(self._session.id)
         if waiter is None or waiter is self._waiter:
             return
         serve = waiter.serve
@@ -206,7 +204,7 @@ class AsyncCall:
         if session.closed:
             self._ctx.may_block = False
         reply = self._later_step()
-        engine.deliver_background(session)
+        engine.delivery.deliver_background(session)
         if session.gates & GATE_TRACKING and not session.closed:
             engine.tracking.remember(session, self._command, self._argv)
         if reply is self._reply:
@@ -225,19 +223,21 @@ class AsyncCall:
         try:
             return self._step(self._refusal())
         except ReplyError as problem:
-            after_refusal(engine, self._ctx, self._command, self._argv, problem, engine.effects.dirty != dirty)
+            engine.failed_writes.after_refusal(
+                self._ctx, self._command, self._argv, problem, engine.effects.dirty != dirty
+            )
             return None if self._session.closed else Failure(problem)
         except Exception as defect:
-            after_defect(engine, self._ctx, self._command, self._argv, engine.effects.dirty != dirty)
+            engine.failed_writes.after_defect(self._ctx, self._command, self._argv, engine.effects.dirty != dirty)
             return Failure(defect)
 
     def _must_delay(self) -> bool:
         engine = self._engine
-        if engine.is_in_block() or engine.gates & (GATE_BUSY | GATE_LOADING):
+        if engine.delivery.is_in_block() or engine.admission.gates & (GATE_BUSY | GATE_LOADING):
             return True
         if self._command.flags & (WRITE | MAY_REPLICATE):
-            return bool(engine.gates & (GATE_PAUSED | GATE_HELD_KEYS))
-        return bool(engine.gates & GATE_PAUSED) and not engine.pause.writes_only
+            return bool(engine.admission.gates & (GATE_PAUSED | GATE_HELD_KEYS))
+        return bool(engine.admission.gates & GATE_PAUSED) and not engine.pause.writes_only
 
     def _refusal(self) -> ReplyError | None:
         """Why the command must not continue: its client, its permissions, its slot or the server's role is gone."""
@@ -245,10 +245,10 @@ class AsyncCall:
         if self._awaited is not None:  # only a disconnect schedules a step before the Deferred has fired
             return cannot_wait()
         try:
-            for gate, rule in ((GATE_ACL, engine.acl_rule), (GATE_CLUSTER, engine.slot_rule)):
-                if (engine.gates | session.gates) & gate:
+            for gate, rule in ((GATE_ACL, engine.admission.acl_rule), (GATE_CLUSTER, engine.admission.slot_rule)):
+                if (engine.admission.gates | session.gates) & gate:
                     rule.apply(session, self._command, self._argv)
-            refuse_by_state(engine, session, self._command, self._argv)
+            engine.admission.refuse_by_state(session, self._command, self._argv)
         except ReplyError as refusal:
             return refusal
         return None

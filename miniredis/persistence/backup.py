@@ -53,7 +53,9 @@ class Backup:
         self._increment: ManifestEntry | None = None
         self._manifest_name = b""
         self._step: FileStep | None = None
-        self.engine.on_data_replaced.append(lambda functions: self._lose("The data was replaced by a primary's"))
+        self.engine.storage.on_data_replaced.append(
+            lambda functions: self._lose("The data was replaced by a primary's")
+        )
 
     def is_under_way(self) -> bool:
         return self.state in UNDER_WAY
@@ -131,8 +133,8 @@ class Backup:
         except OSError as problem:
             self._fail(problem.strerror or str(problem))
             return
-        self.engine.log_sinks.append(log)
-        self.engine.refresh_listening()
+        self.engine.delivery.log_sinks.append(log)
+        self.engine.delivery.refresh_listening()
         self.state = SNAPSHOTTING
 
     def _put_base_in_place(self, temporary: str) -> None:
@@ -243,9 +245,9 @@ class Backup:
     def _detach(self, log: AofLog) -> None:
         """Stop writing commands to this log."""
         self._log = None
-        if log in self.engine.log_sinks:
-            self.engine.log_sinks.remove(log)
-            self.engine.refresh_listening()
+        if log in self.engine.delivery.log_sinks:
+            self.engine.delivery.log_sinks.remove(log)
+            self.engine.delivery.refresh_listening()
 
     def _lose(self, reason: str) -> None:
         if self.is_under_way():

@@ -117,8 +117,8 @@ def debug_reload(ctx: Context, argv: list[bytes]) -> object:
         if word not in (b"MERGE", b"NOFLUSH", b"NOSAVE"):
             raise error(b"DEBUG RELOAD only supports the MERGE, NOFLUSH and NOSAVE options.")
     engine = engine_of(ctx)
-    functions = StoredFunctions(engine)
-    loader = SnapshotLoader(ctx.keyspace, not engine.is_replica)
+    functions = StoredFunctions(engine.scripting)
+    loader = SnapshotLoader(ctx.keyspace, not engine.role.is_replica)
     loader.refuse_existing = b"NOFLUSH" in words and b"MERGE" not in words
     try:
         persistence = engine.parts.find(Persistence)

@@ -18,7 +18,7 @@ def _status(good: bool) -> str:
 
 def provide_info(persistence: Persistence) -> None:
     """Add the persistence fields to INFO."""
-    sources = persistence.engine.info_sources
+    sources = persistence.engine.stats.info_sources
     sources.setdefault(b"persistence", []).append(lambda: persistence_fields(persistence))
     sources.setdefault(b"memory", []).append(lambda: [("mem_aof_buffer", buffered_bytes(persistence))])
 
@@ -37,7 +37,7 @@ def persistence_fields(persistence: Persistence) -> Fields:
     loaded = persistence.last_loading()
     now_s = persistence.now_s()
     child = snapshots.child
-    replication = persistence.engine.replication
+    replication = persistence.engine.role.replication
     rewrite_s = persistence.rewrite_started_s()
     writer = persistence.writer()
     keys = writer.keys() if writer is not None else 0
@@ -48,7 +48,7 @@ def persistence_fields(persistence: Persistence) -> Fields:
     elif isinstance(writer, ForklessWriter):
         total_keys = writer.snapshot.view.total_keys
     fields: Fields = [
-        ("loading", int(loading is not None or bool(persistence.engine.gates & GATE_LOADING))),
+        ("loading", int(loading is not None or bool(persistence.engine.admission.gates & GATE_LOADING))),
         ("async_loading", int(replication is not None and replication.is_async_loading())),
         ("current_cow_peak", sum(max(each.peak_bytes, each.extra_bytes()) for each in forkless.running)),
         ("current_cow_size", forkless.extra_bytes()),

@@ -64,7 +64,7 @@ class Loading:
         self.expired: int = 0
         self.skipped_empty: int = 0
         #: Receives the function libraries of RDB files.
-        self.functions: StoredFunctions = StoredFunctions(engine)
+        self.functions: StoredFunctions = StoredFunctions(engine.scripting)
         #: The aux fields of an RDB file that is not part of a log.
         self.aux: dict[bytes, bytes] = {}
         #: The last position for min-sync-replicas in the log.

@@ -64,13 +64,13 @@ class Persistence(Rewriting):
         self._first_folder: str = os.path.abspath(self._first_dir)
         self._work_folder: str = self._first_folder
         engine.parts.add(self)
-        engine.keep_copy = self.snapshots.keep_copy
+        engine.storage.keep_copy = self.snapshots.keep_copy
         engine.config.on_change("dir", self._dir_changed)  # first: the others may use the new directory
         engine.config.follow(["appendonly"], self._appendonly_changed)
         engine.config.follow(["stop-writes-on-bgsave-error", "save"], self._check_snapshots)
-        engine.on_data_replaced.append(self._data_replaced)
-        engine.on_flush_all.append(self._flushed)
-        engine.on_unlogged_change.append(self._schedule_rewrite)
+        engine.storage.on_data_replaced.append(self._data_replaced)
+        engine.storage.on_flush_all.append(self._flushed)
+        engine.storage.on_unlogged_change.append(self._schedule_rewrite)
 
     # -- start
 
@@ -98,18 +98,18 @@ class Persistence(Rewriting):
         assert loading is not None
         self.loading = None
         self._loaded = loading
-        if not engine.is_replica:
+        if not engine.role.is_replica:
             engine.keyspace.set_expire_policy(EXPIRE_DELETE)
         engine.effects.clear()
-        engine.dirty_at_save = engine.effects.dirty
+        engine.storage.dirty_at_save = engine.effects.dirty
         for file in loading.files:
             self.snapshots.note_known(file.path)
         if loading.files and loading.files[0].is_log and not engine.config.flag("appendonly"):
-            engine.dirty_at_save -= max(loading.keys, 1)  # no RDB file contains these keys
-        if engine.replication is not None and len(loading.files) == 1 and not loading.files[0].is_log:
-            engine.replication.take_origin(loading.aux)
-        elif engine.replication is not None:
-            engine.replication.take_logged_position(loading.sync_position)
+            engine.storage.dirty_at_save -= max(loading.keys, 1)  # no RDB file contains these keys
+        if engine.role.replication is not None and len(loading.files) == 1 and not loading.files[0].is_log:
+            engine.role.replication.take_origin(loading.aux)
+        elif engine.role.replication is not None:
+            engine.role.replication.take_logged_position(loading.sync_position)
         if loading.files:
             seconds = (engine.time.wall_ms() - loading.began_ms) / 1000
             source = "append only file" if loading.files[0].is_log else "disk"
@@ -225,9 +225,9 @@ class Persistence(Rewriting):
 
     def _use_log(self, log: AofLog) -> None:
         self.log = log
-        self.engine.log_buffer = log
-        self.engine.log_sinks.append(log)
-        self.engine.refresh_listening()
+        self.engine.replying.log_buffer = log
+        self.engine.delivery.log_sinks.append(log)
+        self.engine.delivery.refresh_listening()
 
     def _fatal(self, text: str) -> None:
         self.engine.log("warning", text)
@@ -256,11 +256,11 @@ class Persistence(Rewriting):
             raise LoadError(f"{self.files.manifest_path()} names no files")
         loading = Loading(engine, self.disk, self.files.to_load())
         loading.functions = self.snapshots.functions
-        policy = EXPIRE_HIDE if engine.is_replica else EXPIRE_DELETE
+        policy = EXPIRE_HIDE if engine.role.is_replica else EXPIRE_DELETE
         own = SetAside(engine, self.snapshots.functions)
         # Commands that are loaded from the log must not be written to it again.
-        sinks, engine.log_sinks = engine.log_sinks, []
-        engine.refresh_listening()
+        sinks, engine.delivery.log_sinks = engine.delivery.log_sinks, []
+        engine.delivery.refresh_listening()
         engine.keyspace.set_expire_policy(EXPIRE_IGNORE)
         self._is_reloading = True
         try:
@@ -275,8 +275,8 @@ class Persistence(Rewriting):
             self._is_reloading = False
             loading.close()
             engine.keyspace.set_expire_policy(policy)
-            engine.log_sinks = sinks
-            engine.refresh_listening()
+            engine.delivery.log_sinks = sinks
+            engine.delivery.refresh_listening()
 
     # -- periodic tasks
 
@@ -291,7 +291,7 @@ class Persistence(Rewriting):
         """Called ten times per second."""
         if self._is_stopped:
             return  # the process is about to exit, and another server may have the files already
-        if self.loading is not None or self.engine.gates & GATE_LOADING:
+        if self.loading is not None or self.engine.admission.gates & GATE_LOADING:
             return  # data is being loaded, from a file or a primary, and is incomplete
         if self.log is not None:
             self.log.tick()
@@ -317,7 +317,7 @@ class Persistence(Rewriting):
     def _check_snapshots(self) -> None:
         config = self.engine.config
         refused = not self.snapshots.last_ok and config.flag("stop-writes-on-bgsave-error") and config.save_points()
-        refuse_writes(self.engine, SNAPSHOTS, SNAPSHOT_REFUSAL if refused else b"", also_ping=True)
+        refuse_writes(self.engine.admission, SNAPSHOTS, SNAPSHOT_REFUSAL if refused else b"", also_ping=True)
 
     def _trouble_changed(self) -> None:
         log = self.log
@@ -325,7 +325,7 @@ class Persistence(Rewriting):
         if text:
             self.engine.log("warning", f"Error writing to the AOF file: {text}")
         reason = b"MISCONF Errors writing to the AOF file: " + text.encode() if text else b""
-        refuse_writes(self.engine, LOG, reason, also_ping=True)
+        refuse_writes(self.engine.admission, LOG, reason, also_ping=True)
         if log is not None and log.sync_errors:
             self.is_rewrite_scheduled = True
 
@@ -359,7 +359,7 @@ class Persistence(Rewriting):
         log.has_base = False
         self._use_log(log)
         # The log may still get the earlier writes of a transaction, which a base of this moment would contain too.
-        if not self.has_child() and not self.engine.is_in_block():
+        if not self.has_child() and not self.engine.delivery.is_in_block():
             self.begin_rewrite()
         else:
             self.is_rewrite_scheduled = True
@@ -397,9 +397,9 @@ class Persistence(Rewriting):
         self.kill_rewrite()
         log.close()
         self.log = None
-        self.engine.log_buffer = None
-        self.engine.log_sinks.remove(log)
-        self.engine.refresh_listening()
+        self.engine.replying.log_buffer = None
+        self.engine.delivery.log_sinks.remove(log)
+        self.engine.delivery.refresh_listening()
         unsaved = self._unsaved_increment
         if unsaved is not None:
             self._unsaved_increment = None
@@ -419,7 +419,7 @@ class Persistence(Rewriting):
             self.loading.close()
             return True
         is_logged = self._flush_log()
-        if self.engine.gates & GATE_LOADING:
+        if self.engine.admission.gates & GATE_LOADING:
             return is_logged
         config = self.engine.config
         # If the log lacks writes, or was given up, only a snapshot can keep them.
@@ -462,14 +462,18 @@ class Persistence(Rewriting):
         """Put the first base in place if its child has ended, else schedule a child; True if the log is whole."""
         self._poll_rewrite()
         self.settle_files()
-        if self.is_writing_first_base() and not self.is_rewriting() and not self.engine.gates & GATE_LOADING:
+        if self.is_writing_first_base() and not self.is_rewriting() and not self.engine.admission.gates & GATE_LOADING:
             self.is_rewrite_scheduled = True
         return not self.is_writing_first_base()
 
     def finish_first_base(self) -> None:
         """Wait until the first base is written, for a server that cannot refuse to stop; give it up if that fails."""
         try:
-            if self.is_writing_first_base() and not self.is_rewriting() and not self.engine.gates & GATE_LOADING:
+            if (
+                self.is_writing_first_base()
+                and not self.is_rewriting()
+                and not self.engine.admission.gates & GATE_LOADING
+            ):
                 run_stop_steps(self.engine, self.writer_stop_steps())
                 self.begin_rewrite()
             if self.is_writing_first_base():

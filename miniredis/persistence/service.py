@@ -84,7 +84,7 @@ class PersistenceService:
         if not loading.files:
             self._finish()
             return
-        self.engine.gates |= GATE_LOADING
+        self.engine.admission.gates |= GATE_LOADING
         self._next_progress_ns = self.engine.time.monotonic_ns() + PROGRESS_EVERY_NS
         self.reactor.callLater(0, self._slice, loading, LoadDelay(self.engine.config))
 
@@ -104,7 +104,7 @@ class PersistenceService:
             self._failed(str(problem))
             return
         if done and wait_s == 0:
-            self.engine.gates &= ~GATE_LOADING
+            self.engine.admission.gates &= ~GATE_LOADING
             self._finish()
             return
         if now_ns() >= self._next_progress_ns:

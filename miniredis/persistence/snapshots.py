@@ -45,7 +45,7 @@ class Snapshots:
         self.is_scheduled: bool = False
         #: Whether another child is running: only one may write at a time.
         self.is_other_child_active: Callable[[], bool] = _never
-        self.functions: StoredFunctions = StoredFunctions(engine)
+        self.functions: StoredFunctions = StoredFunctions(engine.scripting)
         #: Called after a snapshot succeeded or failed.
         self.on_outcome: Callable[[], None] = _nothing
         self.last_save_s: int = engine.keyspace.now_ms // 1000
@@ -79,12 +79,12 @@ class Snapshots:
 
     def aux(self, is_log_base: bool) -> list[tuple[bytes, bytes]]:
         """Aux fields that describe the origin of the file."""
-        replication = self.engine.replication if self._has_offset else None
+        replication = self.engine.role.replication if self._has_offset else None
         return [
             (b"redis-ver", REDIS_VERSION.encode()),
             (b"redis-bits", b"64"),
             (b"ctime", b"%d" % (self.engine.keyspace.now_ms // 1000)),
-            (b"used-mem", b"%d" % self.engine.used_memory()),
+            (b"used-mem", b"%d" % self.engine.memory.used()),
             (b"aof-base", b"%d" % is_log_base),
             *([(LOG_STATE, self._log_state)] if self._log_state and not is_log_base else []),
             # The replication offset of the data, except in the base of a log, which is not all of the data.
@@ -129,7 +129,7 @@ class Snapshots:
                 while chunk := writer.step():
                     disk.write_all(descriptor, chunk)
                     if delay_us > 0:
-                        self.engine.sleep((writer.keys - keys) * delay_us / 1e6)
+                        self.engine.time.sleep((writer.keys - keys) * delay_us / 1e6)
                         keys = writer.keys
                     if progress is not None:
                         progress.note(writer.keys)
@@ -207,7 +207,7 @@ class Snapshots:
             self.engine.log("warning", f"Error saving DB on disk: {problem.strerror}")
             return False
         except Exception as defect:  # in a module's code
-            self.engine.log_failure("Error saving DB on disk", defect)
+            self.engine.log.failure("Error saving DB on disk", defect)
             return False
         self.engine.log("notice", "DB saved on disk")
         self._note_success(dirty, self.path())
@@ -336,12 +336,12 @@ class Snapshots:
 
     def changes(self) -> int:
         """The number of changes since the last file was written."""
-        return self.engine.effects.dirty - self.engine.dirty_at_save
+        return self.engine.effects.dirty - self.engine.storage.dirty_at_save
 
     def _note_success(self, dirty: int, path: str) -> None:
         self._known.clear()
         self.note_known(path)
-        self.engine.dirty_at_save = dirty
+        self.engine.storage.dirty_at_save = dirty
         self.last_save_s = self.engine.keyspace.now_ms // 1000
         self.last_ok = True
         self.failures = 0

@@ -121,6 +121,6 @@ class Writers:
             child = start_child(work, engine.keyspace.now_ms // 1000)
         except OSError as problem:
             raise OSError(problem.errno, f"fork: {problem.strerror}") from problem
-        engine.counters.note_fork(child.fork_us)
+        engine.stats.counters.note_fork(child.fork_us)
         engine.log("notice", f"{what} started by pid {child.pid}")
         return child

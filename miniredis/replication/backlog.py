@@ -23,8 +23,8 @@ from mypy_extensions import i64
 
 from miniredis import operating_system
 from miniredis.dispatch.clients.session import Session
+from miniredis.dispatch.delivery import Delivery
 from miniredis.dispatch.sinks import FOR_REPLICAS, LogSink, Replay
-from miniredis.dispatch.state import ServerState
 from miniredis.formats.aof import encode_command
 from miniredis.resp.bytework import put_request
 
@@ -46,11 +46,11 @@ class Reader:
 
 
 class Backlog(LogSink):
-    """The backlog of one server.  If `state.gathers`, commands are collected until the turn ends."""
+    """The backlog of one server.  If `delivery.gathers`, commands are collected until the turn ends."""
 
-    def __init__(self, size: int, offset: int, state: ServerState | None = None) -> None:
+    def __init__(self, size: int, offset: int, delivery: Delivery | None = None) -> None:
         self.size: int = size
-        self.state: ServerState | None = state
+        self.delivery: Delivery | None = delivery
         #: Offsets of the first stored byte and after the last one.
         self.start: int = offset
         self.end: int = offset
@@ -122,7 +122,7 @@ class Backlog(LogSink):
     def _added(self) -> None:
         if self.end >= self._next_trim:
             self.trim()
-        elif self.state is None or not self.state.gathers:
+        elif self.delivery is None or not self.delivery.gathers:
             self.send_collected()
 
     def _forward(self, data: bytes) -> None:
@@ -146,7 +146,7 @@ class Backlog(LogSink):
 
     def _wake(self, reader: Reader, offset: int) -> None:
         """Wake a reader's connection, or mark the reader as behind if its last data is still unsent."""
-        port = reader.session.port
+        port = reader.session.connection
         if port.unsent_bytes() > 0:
             reader.offset = offset
             self._leave_step(reader)

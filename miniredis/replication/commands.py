@@ -57,9 +57,9 @@ def replicaof(ctx: Context, argv: list[bytes]) -> object:
         raise error(b"REPLICAOF not allowed in cluster mode.")
     if replication.failover.is_on():
         raise error(b"REPLICAOF not allowed while failing over.")
-    asked = f"(user request from client {session.id} {session.port.peer.decode('latin-1')})"
+    asked = f"(user request from client {session.id} {session.connection.peer.decode('latin-1')})"
     if argv[1].lower() == b"no" and argv[2].lower() == b"one":
-        return _promote(ctx, replication, asked) if engine.is_replica else OK
+        return _promote(ctx, replication, asked) if engine.role.is_replica else OK
     if session.is_replica:
         raise error(b"Command is not valid when client is a replica.")
     port = parse_int64(argv[2])
@@ -173,9 +173,9 @@ def _check_may_follow(ctx: Context, replication: ServerReplication, replication_
         replica = replication.primary.introduce(session)
         replication.group.admit(replica, replication_id)
         is_fetching = replication.group.is_fetching(replica)
-    if engine_of(ctx).is_replica and not replication.is_link_up() and not is_fetching:
+    if engine_of(ctx).role.is_replica and not replication.is_link_up() and not is_fetching:
         raise ReplyError(b"NOMASTERLINK Can't SYNC while not connected with my master")
-    if session.out or session.port.unsent_bytes() > 0:
+    if session.out or session.connection.unsent_bytes() > 0:
         raise error(b"SYNC and PSYNC are invalid with pending output")
 
 
@@ -213,7 +213,7 @@ def psync(ctx: Context, argv: list[bytes]) -> object:
         return NO_REPLY
     if len(argv) > 3 and argv[3].lower() == b"failover":
         engine.log("warning", f"Failover request received for replid {argv[1].decode('latin-1')}.")
-        if not engine.is_replica:
+        if not engine.role.is_replica:
             raise error(b"PSYNC FAILOVER can't be sent to a master.")
         if argv[1].lower() != replication.replication_id():
             raise error(b"PSYNC FAILOVER replid must match my replid.")
@@ -338,7 +338,7 @@ def _version(text: bytes) -> tuple[int, int, int]:
 )
 def wait(ctx: Context, argv: list[bytes]) -> object:
     replication = replication_of(ctx)
-    if engine_of(ctx).is_replica:
+    if engine_of(ctx).role.is_replica:
         raise error(
             b"WAIT cannot be used with replica instances. Please also note that since Redis 4.0 if a replica is "
             b"configured to be writable (which is not the default) writes to replicas are just local and are not "
@@ -382,12 +382,12 @@ def waitaof(ctx: Context, argv: list[bytes]) -> object:
     if count is None or count < 0:
         raise error(b"value is out of range, must be positive")
     timeout_ms = parse_milliseconds(argv[3], ctx.now_ms)
-    if engine.is_replica:
+    if engine.role.is_replica:
         raise error(
             b"WAITAOF cannot be used with replica instances. Please also note that writes to replicas are just local "
             b"and are not propagated."
         )
-    log = engine.log_buffer
+    log = engine.replying.log_buffer
     if locals_wanted and log is None:
         raise error(NO_LOG)
     primary = replication.primary
@@ -395,7 +395,7 @@ def waitaof(ctx: Context, argv: list[bytes]) -> object:
     position = log.appended if log is not None else 0
 
     def look() -> tuple[object, bool]:
-        current = engine.log_buffer
+        current = engine.replying.log_buffer
         if locals_wanted and current is not log:
             return error(NO_LOG), True
         local = int(log is not None and current is log and log.durable() >= position)

@@ -19,8 +19,8 @@ from collections.abc import Callable
 from enum import Enum
 from typing import Final
 
+from miniredis.dispatch.environment import DelayedCall
 from miniredis.dispatch.executor import Engine
-from miniredis.dispatch.port import DelayedCall
 from miniredis.formats.aof import encode_command
 from miniredis.replication.handshake import Handshake
 from miniredis.replication.history import History
@@ -295,7 +295,7 @@ class PrimaryConnection(ConnectionUser):
             try:
                 work()
             except Exception as defect:
-                self.engine.log_failure("replication failed", defect)
+                self.engine.log.failure("replication failed", defect)
                 self.retry("")
 
         self._later = self.engine.time.call_later(delay_s, run)

@@ -53,7 +53,7 @@ class Failover:
     def begin(self, host: str, port: int, is_forced: bool, timeout_ms: int) -> None:
         if self.is_on():
             raise error(b"FAILOVER already in progress.")
-        if self.engine.is_replica:
+        if self.engine.role.is_replica:
             raise error(b"FAILOVER is not valid when server is a replica.")
         if not self.primary.replicas:
             raise error(b"FAILOVER requires connected replicas.")
@@ -138,6 +138,6 @@ class Failover:
         self._target = ("", 0)
         self._deadline_ms = -1
         self.primary.is_paused = False
-        if not self.engine.is_replica:
+        if not self.engine.role.is_replica:
             self.engine.keyspace.set_expire_policy(EXPIRE_DELETE)
         self.engine.pause.end(FOR_FAILOVER)

@@ -129,7 +129,7 @@ class FullSyncs:
         backlog = self.history.backlog
         if backlog is None:
             return False
-        if self.engine.reply_barrier is not None:
+        if self.engine.replying.reply_barrier is not None:
             # min-sync-replicas: an older snapshot may lack writes that this replica has acknowledged.
             return job.offset == backlog.end
         return backlog.holds(job.offset)
@@ -211,7 +211,7 @@ class FullSyncs:
         history = self.history
         # Everything logged so far is included in the snapshot.
         backlog = history.open_backlog()
-        if not engine.is_replica:
+        if not engine.role.is_replica:
             backlog.forget_database()
         aux = self.host.snapshot_origin()
         request = SnapshotRequest(aux, group.version, group.is_streamed, group.has_keys, group.has_functions)
@@ -264,7 +264,7 @@ class FullSyncs:
 
     def _pump_stream(self, job: Job) -> None:
         for replica in job.replicas:
-            if replica.session.out or replica.session.port.unsent_bytes() > 0:
+            if replica.session.out or replica.session.connection.unsent_bytes() > 0:
                 return  # the slowest replica sets the speed, since only one copy exists
         now_ms = self.host.now_ms()
         piece = job.snapshot.read(0, PIECE_BYTES)
@@ -300,7 +300,7 @@ class FullSyncs:
         now_ms = self.host.now_ms()
         for replica in list(job.replicas):
             session = replica.session
-            if session.out or session.port.unsent_bytes() > 0:
+            if session.out or session.connection.unsent_bytes() > 0:
                 continue
             replica.progress_ms = now_ms
             try:

@@ -13,7 +13,7 @@ from enum import Enum, auto
 from typing import Final
 
 from miniredis.config.config import Config
-from miniredis.dispatch.port import Log
+from miniredis.dispatch.environment import Log
 from miniredis.formats.aof import encode_command
 
 

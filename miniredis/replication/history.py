@@ -97,7 +97,7 @@ class History:
         """Return the backlog; create it at the current offset if there is none."""
         backlog = self.backlog
         if backlog is None:
-            backlog = Backlog(self.engine.config.int("repl-backlog-size"), self._offset, self.engine)
+            backlog = Backlog(self.engine.config.int("repl-backlog-size"), self._offset, self.engine.delivery)
             backlog.on_behind = self.on_behind
             self.backlog = backlog
             self.choose_source()
@@ -108,9 +108,9 @@ class History:
         if backlog is not None:
             self._offset = backlog.end
             self.backlog = None
-            if backlog in self.engine.log_sinks:
-                self.engine.log_sinks.remove(backlog)
-            self.engine.refresh_listening()
+            if backlog in self.engine.delivery.log_sinks:
+                self.engine.delivery.log_sinks.remove(backlog)
+            self.engine.delivery.refresh_listening()
 
     def choose_source(self) -> None:
         """Connect the backlog to the commands of a primary, or disconnect it for a replica, which uses the stream."""
@@ -118,14 +118,14 @@ class History:
         backlog = self.backlog
         if backlog is None:
             return
-        wanted = not engine.is_replica
-        if wanted and backlog not in engine.log_sinks:
+        wanted = not engine.role.is_replica
+        if wanted and backlog not in engine.delivery.log_sinks:
             backlog.forget_database()
-            engine.log_sinks.append(backlog)
-        elif not wanted and backlog in engine.log_sinks:
+            engine.delivery.log_sinks.append(backlog)
+        elif not wanted and backlog in engine.delivery.log_sinks:
             backlog.send_collected()
-            engine.log_sinks.remove(backlog)
-        engine.refresh_listening()
+            engine.delivery.log_sinks.remove(backlog)
+        engine.delivery.refresh_listening()
 
     def write(self, data: bytes) -> None:
         """Add encoded bytes to the stream."""

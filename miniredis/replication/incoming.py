@@ -204,7 +204,7 @@ class Incoming:
 
     def _drop_our_data(self) -> None:
         self.has_begun = True
-        self.engine.gates |= GATE_LOADING
+        self.engine.admission.gates |= GATE_LOADING
         self._flush()
 
     def _flush(self) -> None:
@@ -272,7 +272,7 @@ class Incoming:
 
     def _close(self) -> None:
         if self.has_begun:
-            self.engine.gates &= ~GATE_LOADING
+            self.engine.admission.gates &= ~GATE_LOADING
         self._drop_new_data()
         self._pieces = []
         if self._store is not None:

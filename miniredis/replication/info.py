@@ -12,7 +12,7 @@ Fields = list[tuple[str, object]]
 
 def provide_info(replication: ServerReplication) -> None:
     """Add the replication fields to INFO."""
-    sources = replication.engine.info_sources
+    sources = replication.engine.stats.info_sources
     sources[b"replication"] = [lambda: replication_fields(replication)]
     sources.setdefault(b"stats", []).append(lambda: sync_fields(replication))
     sources.setdefault(b"memory", []).append(lambda: backlog_memory_fields(replication))
@@ -23,8 +23,8 @@ def replication_fields(replication: ServerReplication) -> Fields:
     config = engine.config
     primary = replication.primary
     history = replication.history
-    fields: Fields = [("role", "slave" if engine.is_replica else "master")]
-    if engine.is_replica:
+    fields: Fields = [("role", "slave" if engine.role.is_replica else "master")]
+    if engine.role.is_replica:
         fields += _link_fields(replication.primary_link)
         fields += [
             # Sentinels never promote a replica with priority 0.
@@ -112,7 +112,7 @@ def _link_fields(primary_link: PrimaryLink) -> Fields:
 
 
 def sync_fields(replication: ServerReplication) -> Fields:
-    counters = replication.engine.counters
+    counters = replication.engine.stats.counters
     return [
         ("sync_full", counters.full_syncs),
         ("sync_partial_ok", counters.partial_syncs),
@@ -136,7 +136,7 @@ def role_reply(replication: ServerReplication) -> list[object]:
     """The reply of ROLE."""
     primary_link = replication.primary_link
     offset = replication.history.offset()
-    if not replication.engine.is_replica:
+    if not replication.engine.role.is_replica:
         replicas: list[object] = [
             [each.host(), b"%d" % each.announced_port, b"%d" % each.acked_offset]
             for each in replication.primary.replicas

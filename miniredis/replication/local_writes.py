@@ -9,9 +9,9 @@ from collections import OrderedDict
 from typing import Final
 
 from miniredis.datatypes.value import Value
+from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_BUSY, GATE_LOADING
-from miniredis.dispatch.port import Port
 from miniredis.dispatch.sinks import EventSink
 from miniredis.keyspace.effects import Effects
 from miniredis.keyspace.expiry import FIELDS_AT_ONCE
@@ -27,7 +27,7 @@ class LocalWrites(EventSink):
 
     def __init__(self, engine: Engine) -> None:
         self._engine = engine
-        self._session = engine.own_session(Port())
+        self._session = engine.own_session(ClientConnection())
         #: Whether the data may differ from the primary's because of a client's write.
         self.exist: bool = False
         #: (database, key), in the order of the next checks.
@@ -36,17 +36,17 @@ class LocalWrites(EventSink):
     def configure(self) -> None:
         """Follow a change of the role or of `replica-read-only`."""
         engine = self._engine
-        is_writable = engine.is_replica and not engine.config.flag("replica-read-only")
+        is_writable = engine.role.is_replica and not engine.config.flag("replica-read-only")
         engine.keyspace.set_writable_replica(is_writable)
-        if not engine.is_replica:
+        if not engine.role.is_replica:
             self.exist = False
             self._expiring.clear()
         listens = is_writable or bool(self._expiring)
-        if listens and self not in engine.event_sinks:
-            engine.event_sinks.append(self)
-        elif not listens and self in engine.event_sinks:
-            engine.event_sinks.remove(self)
-        engine.refresh_listening()
+        if listens and self not in engine.delivery.event_sinks:
+            engine.delivery.event_sinks.append(self)
+        elif not listens and self in engine.delivery.event_sinks:
+            engine.delivery.event_sinks.remove(self)
+        engine.delivery.refresh_listening()
 
     def forget(self) -> None:
         """The primary's data has replaced ours."""
@@ -54,7 +54,7 @@ class LocalWrites(EventSink):
         self._expiring.clear()
 
     def on_effects(self, effects: Effects, client_id: int) -> None:
-        session = self._engine.sessions.get(client_id)
+        session = self._engine.clients.sessions.get(client_id)
         if session is None:
             return  # the server's own work, such as loading or `expire`
         expiring = self._expiring
@@ -79,7 +79,7 @@ class LocalWrites(EventSink):
     def expire(self) -> None:
         """Delete expired keys, fields and members; called ten times a second."""
         engine = self._engine
-        if not self._expiring or engine.keyspace.is_frozen or engine.gates & (GATE_BUSY | GATE_LOADING):
+        if not self._expiring or engine.keyspace.is_frozen or engine.admission.gates & (GATE_BUSY | GATE_LOADING):
             return
         if not engine.active_expiry.enabled:
             return
@@ -89,7 +89,7 @@ class LocalWrites(EventSink):
             expired = sum([self._check_next() for _ in range(count)])
             if expired * 4 < count or engine.time.monotonic_ns() >= deadline_ns:
                 break
-        engine.deliver_background(self._session)
+        engine.delivery.deliver_background(self._session)
 
     def _check_next(self) -> bool:
         """Check the key whose turn it is; return whether something had expired."""

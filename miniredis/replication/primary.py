@@ -9,9 +9,10 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final
 
+from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.clients.session import Session
+from miniredis.dispatch.environment import DelayedCall
 from miniredis.dispatch.executor import Engine
-from miniredis.dispatch.port import DelayedCall, Port
 from miniredis.dispatch.roles import ReplicaState
 from miniredis.dispatch.write_refusals import refuse_writes
 from miniredis.formats.aof import encode_command
@@ -41,7 +42,7 @@ class Primary(SyncHost):
         self.replicas: list[Replica] = []
         #: Client id -> clients that have sent REPLCONF but no PSYNC yet.
         self.introduced: dict[int, Replica] = {}
-        self.no_port: Port = Port()
+        self.no_port: ClientConnection = ClientConnection()
         self.full_syncs: FullSyncs = FullSyncs(engine, history, snapshots, self)
         self.on_acknowledged: Callable[[], None] = _nothing
         #: Aux fields with the replication ID and offset of our data.
@@ -84,9 +85,9 @@ class Primary(SyncHost):
         self.introduced.pop(replica.session.id, None)
         replica.enlist(self.now_ms())
         # Until now its output was counted as an ordinary client's.
-        self.engine.counters.replication_bytes_out -= replica.session.bytes_out
+        self.engine.stats.counters.replication_bytes_out -= replica.session.bytes_out
         if self.engine.config.flag("repl-disable-tcp-nodelay"):
-            replica.session.port.gather_packets()
+            replica.session.connection.gather_packets()
         self.replicas.append(replica)
 
     def synchronise(self, session: Session, replication_id: bytes, offset: int) -> None:
@@ -98,7 +99,7 @@ class Primary(SyncHost):
         """
         replica = self.introduce(session)
         history = self.history
-        if self.engine.is_replica and replication_id.lower() == history.id and offset > history.offset():
+        if self.engine.role.is_replica and replication_id.lower() == history.id and offset > history.offset():
             self.engine.log(
                 "notice",
                 f"Replica {replica.name()} has more of our history ({offset}) than we have ({history.offset()}).",
@@ -111,8 +112,8 @@ class Primary(SyncHost):
     def begin_full(self, replica: Replica) -> None:
         """Start a full synchronisation: a snapshot, then the stream."""
         self.full_syncs.check(replica)
-        self.engine.counters.full_syncs += 1
-        if not self.replicas and self.history.backlog is None and not self.engine.is_replica:
+        self.engine.stats.counters.full_syncs += 1
+        if not self.replicas and self.history.backlog is None and not self.engine.role.is_replica:
             # Without a backlog, writes were not counted, so the old ID and offset must not be used again.
             self.history.begin_new()
         self.history.open_backlog()
@@ -125,7 +126,7 @@ class Primary(SyncHost):
         log = self.engine.log
         name = replica.name()
         if not history.accepts(replication_id, offset):
-            self.engine.counters.refused_partial_syncs += 1
+            self.engine.stats.counters.refused_partial_syncs += 1
             log(
                 "notice",
                 f"Partial resynchronization not accepted: replica {name} asked for {replication_id.decode('latin-1')} "
@@ -134,13 +135,13 @@ class Primary(SyncHost):
             return False
         backlog = history.backlog
         if backlog is None or not backlog.holds(offset):
-            self.engine.counters.refused_partial_syncs += 1
+            self.engine.stats.counters.refused_partial_syncs += 1
             log(
                 "notice",
                 f"Unable to partial resync with replica {name} for lack of backlog (it asked for {offset + 1}).",
             )
             return False
-        self.engine.counters.partial_syncs += 1
+        self.engine.stats.counters.partial_syncs += 1
         self._enlist(replica)
         replica.state = ReplicaState.ONLINE
         replica.offset = offset
@@ -185,7 +186,7 @@ class Primary(SyncHost):
         """Disconnect a replica; it may connect again."""
         self.left(replica.session)
         replica.session.closing = True
-        replica.session.port.close(abort=True)
+        replica.session.connection.close(abort=True)
 
     def cut_all(self) -> None:
         """Disconnect all replicas, so that they synchronise again."""
@@ -224,7 +225,7 @@ class Primary(SyncHost):
         )
 
     def request_acknowledgements(self) -> None:
-        if self.replicas and not self.engine.is_replica:
+        if self.replicas and not self.engine.role.is_replica:
             self.history.write(GETACK)
 
     # -- periodic checks
@@ -235,7 +236,7 @@ class Primary(SyncHost):
         self._check_replicas(now_ms)
         if self.replicas:
             self.full_syncs.tick()
-            if not self.engine.is_replica and not self.is_paused:
+            if not self.engine.role.is_replica and not self.is_paused:
                 period_ms = self.engine.config.int("repl-ping-replica-period") * 1000
                 if now_ms - self._last_ping_ms >= period_ms:
                     self._last_ping_ms = now_ms
@@ -260,7 +261,7 @@ class Primary(SyncHost):
             if session.bytes_in != replica.heard_bytes:
                 replica.heard_bytes = session.bytes_in
                 replica.heard_ms = now_ms
-            unsent = session.port.unsent_bytes()
+            unsent = session.connection.unsent_bytes()
             backlog = self.history.backlog
             unread = 0 if backlog is None or replica not in backlog.readers else backlog.unread_bytes(replica)
             if self.engine.client_limits.output_exceeded(session, unsent + unread):
@@ -278,9 +279,9 @@ class Primary(SyncHost):
 
     def _forget_unused_backlog(self, now_ms: int) -> None:
         ttl_ms = self.engine.config.int("repl-backlog-ttl") * 1000
-        if self.replicas or self.history.backlog is None or self.engine.is_replica or ttl_ms == 0:
+        if self.replicas or self.history.backlog is None or self.engine.role.is_replica or ttl_ms == 0:
             return
-        if self.engine.reply_barrier is not None:
+        if self.engine.replying.reply_barrier is not None:
             return  # min-sync-replicas needs the offsets
         if now_ms - self._alone_since_ms > ttl_ms:
             self.history.begin_new()
@@ -297,8 +298,10 @@ class Primary(SyncHost):
         """Refuse or allow writes, as min-replicas-to-write requires."""
         config = self.engine.config
         least = config.int("min-replicas-to-write")
-        is_set = least > 0 and config.int("min-replicas-max-lag") > 0 and not self.engine.is_replica
-        refuse_writes(self.engine, "replicas", NO_REPLICAS if is_set and self.good_replicas() < least else b"")
+        is_set = least > 0 and config.int("min-replicas-max-lag") > 0 and not self.engine.role.is_replica
+        refuse_writes(
+            self.engine.admission, "replicas", NO_REPLICAS if is_set and self.good_replicas() < least else b""
+        )
 
     # -- replicas that lag behind
 
@@ -312,7 +315,7 @@ class Primary(SyncHost):
         try:
             again = self.pump()
         except Exception as defect:
-            self.engine.log_failure("feeding replicas failed", defect)
+            self.engine.log.failure("feeding replicas failed", defect)
             again = bool(self.replicas)
         if again:
             self.schedule()
@@ -328,7 +331,7 @@ class Primary(SyncHost):
             if replica.in_step or not replica.is_streaming() or replica.wants_snapshot_only:
                 continue
             again = True
-            port = replica.session.port
+            port = replica.session.connection
             if port.unsent_bytes() == 0 and not replica.session.out:
                 replica.progress_ms = now_ms
                 backlog.fetch(replica, PIECE_BYTES)

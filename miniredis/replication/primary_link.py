@@ -13,7 +13,7 @@ from miniredis.replication.connection import LinkState, PrimaryConnection
 from miniredis.replication.handshake import Outcome, introduce
 from miniredis.replication.incoming import Incoming, announced_payload
 from miniredis.replication.retry_delay import FAILED_COMMAND_PAUSE_MS, UNREADABLE_PAUSE_MS
-from miniredis.replication.stream import PrimaryPort, PrimaryStream
+from miniredis.replication.stream import PrimaryStream, StreamConnection
 from miniredis.resp.errors import ProtocolError
 from miniredis.resp.numbers import parse_int64
 
@@ -52,7 +52,7 @@ class PrimaryLink(PrimaryConnection):
         self.heard_ms = self.now_ms()
         stream = self.stream
         if self.incoming is not None or self.state == LinkState.CONNECTED:
-            self.engine.counters.replication_bytes_in += len(data)
+            self.engine.stats.counters.replication_bytes_in += len(data)
         if self.state == LinkState.CONNECTED and stream is not None:
             stream.session.bytes_in += len(data)
             stream.feed(data)
@@ -165,7 +165,7 @@ class PrimaryLink(PrimaryConnection):
     def _new_session(self) -> Session:
         link = self._link
         assert link is not None
-        port = PrimaryPort(self._cut_by_client)
+        port = StreamConnection(self._cut_by_client)
         port.peer = link.peer
         port.local = link.local
         return self.engine.connect(port)
@@ -268,11 +268,11 @@ class PrimaryLink(PrimaryConnection):
         stream = self.stream
         if stream is None or self.state != LinkState.CONNECTED:
             return
-        if self.engine.gates & GATE_BUSY:
+        if self.engine.admission.gates & GATE_BUSY:
             # The data must not change while a script runs, so the stream waits.
             self._schedule(self._apply, BUSY_WAIT_S)
             return
-        if self.engine.gates & GATE_SNAPSHOT and forkless_snapshots(self.engine).is_full():
+        if self.engine.admission.gates & GATE_SNAPSHOT and forkless_snapshots(self.engine).is_full():
             # As the writes of clients, the stream waits for a snapshot that keeps too much old data.
             self._schedule(self._apply, POLL_S)
             if stream.waiting_bytes() > MAX_WAITING and not self._is_paused:
@@ -300,7 +300,7 @@ class PrimaryLink(PrimaryConnection):
         except ProtocolError as problem:
             self.retry(f"Protocol error in the stream of the MASTER: {problem.message.decode('latin-1')}")
             return
-        log = self.engine.log_buffer
+        log = self.engine.replying.log_buffer
         if log is not None and log.is_behind():
             log.settle()
         self.on_applied()

@@ -62,7 +62,7 @@ class Replica(Reader):
         return self.state == ReplicaState.ONLINE and not self.awaits_ack
 
     def host(self) -> bytes:
-        return self.announced_host or self.session.port.peer.rpartition(b":")[0].strip(b"[]")
+        return self.announced_host or self.session.connection.peer.rpartition(b":")[0].strip(b"[]")
 
     def name(self) -> str:
         """The replica's address for log lines."""

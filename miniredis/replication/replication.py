@@ -33,7 +33,7 @@ MARKS_KEPT: Final = 64
 
 
 class ServerReplication(Replication):
-    """The implementation of `engine.replication` for a server with sockets."""
+    """The implementation of `engine.role.replication` for a server with sockets."""
 
     def __init__(self, engine: Engine, network: Network, snapshots: SnapshotSource, storage: Storage) -> None:
         super().__init__()
@@ -69,9 +69,9 @@ class ServerReplication(Replication):
         primary_link.failover_refused = self.failover.refused
         primary_link.may_differ = self._may_differ
         primary_link.take_libraries = self._take_libraries
-        engine.replication = self
+        engine.role.replication = self
         engine.parts.add(self)
-        engine.on_unlogged_change.append(self._resynchronise_replicas)
+        engine.storage.on_unlogged_change.append(self._resynchronise_replicas)
         config = engine.config
         config.follow(["replica-read-only", "replica-serve-stale-data"], self._choose_gates)
         config.follow(["repl-backlog-size"], self._resize)
@@ -87,7 +87,7 @@ class ServerReplication(Replication):
         self.failover.tick()
         self.shutdown_wait.tick()
         self.local_writes.expire()
-        if self.engine.is_replica:
+        if self.engine.role.is_replica:
             self._mark()
         self.waits.check_all()
 
@@ -103,7 +103,7 @@ class ServerReplication(Replication):
         """Connect to the primary, if there is one, after data was loaded."""
         self._has_begun = True
         self._restore_group()
-        if self.engine.is_replica:
+        if self.engine.role.is_replica:
             self.engine.keyspace.set_expire_policy(EXPIRE_HIDE)
             self.primary_link.connect()
 
@@ -111,7 +111,7 @@ class ServerReplication(Replication):
         self._own_primary = None
         if self.group is not None:
             self.group.before_role_change()
-        was_primary = not self.engine.is_replica
+        was_primary = not self.engine.role.is_replica
         if was_primary and not self.failover.is_on():
             # The new primary may share our history: with a backlog, PSYNC can ask for a partial resynchronisation.
             self.history.open_backlog()
@@ -119,15 +119,15 @@ class ServerReplication(Replication):
         if self.group is not None:
             self.group.following()
         self.primary.cut_all()
-        for waiter in list(self.engine.waiting.waiters.values()):
-            self.engine.release(waiter, ReplyError(UNBLOCKED))
+        for waiter in list(self.engine.clients.waiting.waiters.values()):
+            self.engine.blocking.release(waiter, ReplyError(UNBLOCKED))
         self.primary_link.connect()
         for listener in self.on_role_changed:
             listener()
 
     def _become_replica(self, host: str, port: int) -> None:
         engine = self.engine
-        engine.is_replica = True
+        engine.role.is_replica = True
         self.history.choose_source()
         engine.keyspace.set_expire_policy(EXPIRE_HIDE)
         engine.config.assign("replicaof", f"{host} {port}".encode())
@@ -137,7 +137,7 @@ class ServerReplication(Replication):
 
     def promote(self) -> None:
         engine = self.engine
-        if not engine.is_replica:
+        if not engine.role.is_replica:
             return
         history = self.history
         self._own_primary = None
@@ -150,7 +150,7 @@ class ServerReplication(Replication):
         else:
             history.begin_new()
             history.is_whole = True
-        engine.is_replica = False
+        engine.role.is_replica = False
         engine.config.assign("replicaof", b"no one")
         history.choose_source()
         engine.keyspace.set_expire_policy(EXPIRE_DELETE)
@@ -196,7 +196,7 @@ class ServerReplication(Replication):
             group.ledger.load(position, is_from_log=is_from_log)
         except (OSError, ValueError) as problem:
             self.group = None
-            self.engine.give_up(f"Can't read the state of min-sync-replicas: {problem}")
+            self.engine.process.give_up(f"Can't read the state of min-sync-replicas: {problem}")
             return
         group.start()
 
@@ -212,9 +212,9 @@ class ServerReplication(Replication):
             return
         self._former_group = group.ledger.group, group.ledger.promised
         group.leave()
-        self.group = self.primary_link.guard = engine.reply_barrier = None
-        engine.gates &= ~GATE_SYNC
-        if not engine.is_replica:
+        self.group = self.primary_link.guard = engine.replying.reply_barrier = None
+        engine.admission.gates &= ~GATE_SYNC
+        if not engine.role.is_replica:
             self.history.part()  # the ID tells replicas that commits are no longer announced
 
     def prepare_promotion(self) -> bool:
@@ -243,7 +243,7 @@ class ServerReplication(Replication):
     def leave_group(self) -> None:
         if self.group is not None:
             self.group.leave()
-            if not self.engine.is_replica:
+            if not self.engine.role.is_replica:
                 self.group.promoted()
 
     def borrow(self, host: str, port: int) -> None:
@@ -267,13 +267,13 @@ class ServerReplication(Replication):
     def _choose_gates(self) -> None:
         engine = self.engine
         config = engine.config
-        gates = engine.gates & ~(GATE_REPLICA | GATE_STALE)
-        if engine.is_replica:
+        gates = engine.admission.gates & ~(GATE_REPLICA | GATE_STALE)
+        if engine.role.is_replica:
             if config.flag("replica-read-only"):
                 gates |= GATE_REPLICA
             if not self.primary_link.is_up() and not config.flag("replica-serve-stale-data"):
                 gates |= GATE_STALE
-        engine.gates = gates
+        engine.admission.gates = gates
         self.local_writes.configure()
 
     def _may_differ(self) -> bool:
@@ -293,13 +293,13 @@ class ServerReplication(Replication):
 
     def restart_history(self) -> None:
         """Begin a new history, so that replicas need a full synchronisation."""
-        if self.group is not None and not self.engine.is_replica:
+        if self.group is not None and not self.engine.role.is_replica:
             self.group.restart_history()
         else:
             self.history.begin_new()
 
     def _resynchronise_replicas(self) -> None:
-        if not self.engine.is_replica:
+        if not self.engine.role.is_replica:
             self.restart_history()
             self.primary.cut_all()
 
@@ -310,9 +310,9 @@ class ServerReplication(Replication):
         engine.effects.clear()
         if engine.effects.listening:
             engine.effects.note_reload(len(engine.keyspace.databases))
-            engine.deliver_background(engine.own_session(self.primary.no_port))
+            engine.delivery.deliver_background(engine.own_session(self.primary.no_port))
         engine.effects.dirty += engine.keyspace.total_keys()
-        for listener in engine.on_data_replaced:
+        for listener in engine.storage.on_data_replaced:
             listener(functions)
 
     def _take_libraries(self, functions: list[bytes]) -> None:
@@ -320,7 +320,7 @@ class ServerReplication(Replication):
 
         If one of them cannot be loaded, keep ours and raise FormatError.
         """
-        libraries = self.engine.functions
+        libraries = self.engine.scripting.functions
         if libraries is None:
             if functions:
                 self.engine.log("warning", f"{len(functions)} function libraries of the primary cannot be kept here")
@@ -343,7 +343,7 @@ class ServerReplication(Replication):
     # -- acknowledged and durable offsets
 
     def _acknowledged(self) -> None:
-        if self.engine.gates & GATE_BUSY:
+        if self.engine.admission.gates & GATE_BUSY:
             return  # roles must not change, nor clients be unblocked, while a script runs: the next tick checks
         if self.group is not None and self.group.commits is not None:
             self.group.commits.acknowledged()
@@ -354,9 +354,9 @@ class ServerReplication(Replication):
             listener()
 
     def _mark(self) -> None:
-        log = self.engine.log_buffer
+        log = self.engine.replying.log_buffer
         stream = self.primary_link.stream
-        if log is None or (stream is None and self.engine.is_replica):
+        if log is None or (stream is None and self.engine.role.is_replica):
             return
         if self.group is not None and not self.group.ledger.is_annotated(log):
             return  # after a crash we would have the data with an older position, and a takeover could discard it
@@ -367,7 +367,7 @@ class ServerReplication(Replication):
 
     def durable_offset(self) -> int:
         """The stream's offset up to which our data is on disk; -1 without an append-only file."""
-        log = self.engine.log_buffer
+        log = self.engine.replying.log_buffer
         if log is None:
             return -1
         self._mark()
@@ -380,7 +380,7 @@ class ServerReplication(Replication):
     # -- the interface
 
     def is_following(self) -> bool:
-        return self.engine.is_replica
+        return self.engine.role.is_replica
 
     def primary_address(self) -> tuple[str, int]:
         return self._own_primary or (self.primary_link.host, self.primary_link.port)
@@ -415,7 +415,7 @@ class ServerReplication(Replication):
         history = self.history
         if history.backlog is None or not history.is_whole or self.primary_link.is_loading():
             return []
-        if self.engine.is_replica:
+        if self.engine.role.is_replica:
             stream = self.primary_link.stream
             db_index = stream.db_index() if stream is not None else self.primary_link.db_index
         else:
@@ -437,11 +437,11 @@ class ServerReplication(Replication):
         offset = aux.get(b"repl-offset", b"")
         if len(replication_id) != 40 or not offset.isdigit():
             return
-        if self.engine.is_replica:
+        if self.engine.role.is_replica:
             if is_first_release_file(aux):
                 return  # it does not say which release the primary is; a full synchronisation does
             self.primary_link.follows_first_release = FOLLOWS_FIRST_RELEASE in aux
-        self.history.restore(replication_id, int(offset), not self.engine.is_replica)
+        self.history.restore(replication_id, int(offset), not self.engine.role.is_replica)
         self.history.open_backlog()
         db_index = aux.get(b"repl-stream-db", b"0")
         if db_index.isdigit():

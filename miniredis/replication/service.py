@@ -73,7 +73,7 @@ class _Contents:
             *request.aux,
             (b"aof-base", b"0"),
         ]
-        libraries = engine.functions if request.has_functions else None
+        libraries = engine.scripting.functions if request.has_functions else None
         self.functions = libraries.dump_libraries() if libraries is not None else []
 
 

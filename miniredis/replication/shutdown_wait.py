@@ -29,7 +29,7 @@ class ShutdownWait:
         self._deadline_ms: int = 0
         #: The replicas at the start of the wait; one that has left since is reported too.
         self._awaited: list[Replica] = []
-        engine.info_sources.setdefault(b"server", []).append(self.fields)
+        engine.stats.info_sources.setdefault(b"server", []).append(self.fields)
 
     def fields(self) -> list[tuple[str, object]]:
         """The line of INFO server that exists only during the wait."""
@@ -46,7 +46,7 @@ class ShutdownWait:
     def begin(self, timeout_ms: int, done: Callable[[], None]) -> bool:
         """Pause writes, and call `done` when all replicas have all data; return False if they have it already."""
         self._wanted = self.history.offset()
-        if self.engine.is_replica or timeout_ms <= 0 or self.lagging() == 0:
+        if self.engine.role.is_replica or timeout_ms <= 0 or self.lagging() == 0:
             return False
         self.engine.log("notice", f"Waiting up to {timeout_ms // 1000} seconds for replicas before shutting down.")
         self._done = done

@@ -11,17 +11,17 @@ from collections.abc import Callable
 from typing import Final
 
 from miniredis.commands.declaration import WRITE
+from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.clients.session import REPLY_OFF, Session
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_PRIMARY_LINK, GATE_WRITES_REFUSED
-from miniredis.dispatch.port import Port
 from miniredis.dispatch.write_refusals import disk_refuses_writes
 from miniredis.formats.first_release import with_default_arguments
 from miniredis.keyspace.database import EXPIRE_HIDE, EXPIRE_IGNORE
 from miniredis.resp.errors import ReplyError, internal_error
 
 
-class PrimaryPort(Port):
+class StreamConnection(ClientConnection):
     """The port of the session that applies the stream; it sends no replies."""
 
     def __init__(self, cut: Callable[[str], None]) -> None:
@@ -82,7 +82,7 @@ class PrimaryStream:
             return False
         decoder = session.decoder
         keyspace = engine.keyspace
-        is_replica = engine.is_replica
+        is_replica = engine.role.is_replica
         if is_replica:
             # Only the primary decides when keys expire.
             keyspace.set_expire_policy(EXPIRE_IGNORE)
@@ -108,7 +108,7 @@ class PrimaryStream:
                 block = self._block
                 if block is not None:
                     if length == 4 and name.upper() == b"EXEC":
-                        if engine.gates & GATE_WRITES_REFUSED and self._fails_with_disk(block):
+                        if engine.admission.gates & GATE_WRITES_REFUSED and self._fails_with_disk(block):
                             break
                         self._block = None
                         before = self.applied
@@ -120,7 +120,7 @@ class PrimaryStream:
                     else:
                         block.append(argv)
                     continue
-                if engine.gates & GATE_WRITES_REFUSED and self._fails_with_disk([argv]):
+                if engine.admission.gates & GATE_WRITES_REFUSED and self._fails_with_disk([argv]):
                     break
                 before = self.applied
                 self._mark()
@@ -135,7 +135,7 @@ class PrimaryStream:
                 self.applied = self.received  # including empty lines at the end
         finally:
             timer.end()
-            if is_replica and engine.is_replica:
+            if is_replica and engine.role.is_replica:
                 keyspace.set_expire_policy(EXPIRE_HIDE)
             self._forward()
         return more
@@ -159,7 +159,7 @@ class PrimaryStream:
         With replica-ignore-disk-write-errors they are applied, with a warning in the log.
         """
         engine = self.engine
-        if not disk_refuses_writes(engine) or not any(self._writes(argv) for argv in commands):
+        if not disk_refuses_writes(engine.admission) or not any(self._writes(argv) for argv in commands):
             return False
         if engine.config.flag("replica-ignore-disk-write-errors"):
             now_ms = engine.time.monotonic_ns() // 1_000_000
@@ -168,7 +168,7 @@ class PrimaryStream:
                 engine.log("warning", "Replica is applying a command even though it is unable to write to disk.")
             return False
         self.is_stopped = True
-        engine.give_up("Replica was unable to write command to disk.")
+        engine.process.give_up("Replica was unable to write command to disk.")
         return True
 
     def _writes(self, argv: list[bytes]) -> bool:
@@ -184,14 +184,14 @@ class PrimaryStream:
             self._note_failure(argv, reply, self.engine.effects.dirty != dirty)
 
     def _run_block(self, block: list[list[bytes]]) -> None:
-        self.engine.begin_block()
+        self.engine.delivery.begin_block()
         try:
             for argv in block:
                 self._run(argv)
                 if self.failure:
                     break
         finally:
-            self.engine.end_block()
+            self.engine.delivery.end_block()
             # No outer command exists that would clear the effects of the block.
             self.engine.effects.clear()
 
@@ -206,7 +206,7 @@ class PrimaryStream:
         name = argv[0][:LONGEST_NAME].decode("utf-8", "replace")
         is_defect = reply.message == internal_error().message
         if not is_defect:  # the engine has counted that
-            self.engine.counters.unexpected_errors += 1
+            self.engine.stats.counters.unexpected_errors += 1
         # Earlier releases sent a command that was refused halfway as it was, for the changes before its error.
         if not self._may_fail(argv) and (is_defect or not has_changed):
             self.failure = f"the primary's command {name!r} fails here: {self.last_failure}"

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from miniredis.commands.context import NOT_READY, Context
-from miniredis.dispatch.clients.blocking import Waiter
+from miniredis.dispatch.clients.waiting import Waiter
 from miniredis.dispatch.contexts import session_of
+from miniredis.dispatch.environment import DelayedCall
 from miniredis.dispatch.executor import Engine
-from miniredis.dispatch.port import DelayedCall
 
 
 class Wait:
@@ -33,8 +33,8 @@ class Waits:
         if is_enough or not ctx.may_block:
             return reply
         engine = self.engine
-        deferred = engine.wait_for_keys(ctx, [], 0, _never, reply, on_removal=False)
-        wait = Wait(engine.waiting.waiters[session_of(ctx).id], look)
+        deferred = engine.blocking.wait_for_keys(ctx, [], 0, _never, reply, on_removal=False)
+        wait = Wait(engine.clients.waiting.waiters[session_of(ctx).id], look)
         self._waits.append(wait)
         if timeout_ms > 0:
             wait.timer = engine.time.call_later(timeout_ms / 1000, lambda: self._end(wait))
@@ -55,7 +55,7 @@ class Waits:
     def _end(self, wait: Wait) -> None:
         self._forget(wait)
         reply, _ = wait.look()
-        self.engine.release(wait.waiter, reply)
+        self.engine.blocking.release(wait.waiter, reply)
 
     def _forget(self, wait: Wait) -> None:
         if wait in self._waits:

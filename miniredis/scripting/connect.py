@@ -27,7 +27,7 @@ def provide_scripting(engine: Engine) -> None:
     engine.parts.add(runner)
     libraries = Libraries(runner)
     engine.parts.add(libraries)
-    engine.functions = libraries
+    engine.scripting.functions = libraries
 
     def apply_threshold() -> None:
         threshold_ms = engine.config.int("busy-reply-threshold")
@@ -45,7 +45,7 @@ def provide_scripting(engine: Engine) -> None:
         except ReplyError:
             return False
 
-    engine.only_reads = only_reads
+    engine.scripting.only_reads = only_reads
     engine.config.follow(["busy-reply-threshold"], apply_threshold)
 
     def memory_fields() -> list[tuple[str, object]]:
@@ -77,6 +77,6 @@ def provide_scripting(engine: Engine) -> None:
             ("engine_0", f"name=LUA,used_memory={used}"),
         ]
 
-    engine.info_sources.setdefault(b"memory", []).append(memory_fields)
-    engine.info_sources.setdefault(b"scriptingengines", []).append(engine_fields)
-    engine.info_sources.setdefault(b"stats", []).append(lambda: [("evicted_scripts", runner.cache.evicted)])
+    engine.stats.info_sources.setdefault(b"memory", []).append(memory_fields)
+    engine.stats.info_sources.setdefault(b"scriptingengines", []).append(engine_fields)
+    engine.stats.info_sources.setdefault(b"stats", []).append(lambda: [("evicted_scripts", runner.cache.evicted)])

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from miniredis.dispatch.function_libraries import FunctionLibraries
+from miniredis.dispatch.hooks import FunctionLibraries
 from miniredis.resp.errors import ReplyError, error
 from miniredis.scripting.host import CompileFailure, ScriptFailure
 from miniredis.scripting.runner import ScriptRunner

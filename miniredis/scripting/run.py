@@ -52,7 +52,7 @@ class Run:
     def check_start(self, engine: Engine, read_only: bool) -> None:
         """Raise an error reply if the script may not run now.  `read_only`: the command was one like EVAL_RO."""
         flags = self.flags
-        gates = engine.gates
+        gates = engine.admission.gates
         if not gates or self.caller.gates & GATE_PRIMARY_LINK:
             if read_only and not flags & (UNDECLARED | NO_WRITES):
                 raise error(b"Can not execute a script with write flag using *_ro command.")
@@ -63,7 +63,7 @@ class Run:
             if gates & GATE_STALE:
                 raise ReplyError(b"MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'.")
             return
-        if flags & NO_CLUSTER and engine.mode == b"cluster":
+        if flags & NO_CLUSTER and engine.role.mode == b"cluster":
             raise error(b"Can not run script on cluster, 'no-cluster' flag is set.")
         if gates & GATE_STALE and not flags & ALLOW_STALE:
             raise ReplyError(
@@ -76,7 +76,7 @@ class Run:
             if read_only:
                 raise error(b"Can not execute a script with write flag using *_ro command.")
             if gates & GATE_WRITES_REFUSED:
-                engine.rules[GATE_WRITES_REFUSED].apply(self.caller, engine.commands.find([b"set"]), [b"set"])
+                engine.admission.rules[GATE_WRITES_REFUSED].apply(self.caller, engine.commands.find([b"set"]), [b"set"])
         if self.is_out_of_memory and not flags & (ALLOW_OOM | NO_WRITES):
             raise ReplyError(
                 b"OOM allow-oom flag is not set on the script, can not run it when used memory > 'maxmemory'"
@@ -89,9 +89,11 @@ class Run:
         if not command.min_arguments <= len(argv) <= command.max_arguments:
             raise error(b"Wrong number of args calling Redis command from script")
         flags = command.flags
-        if flags & NOSCRIPT and (not engine.scripts_call_any_command or command.full_name in NEVER_IN_SCRIPTS):
+        if flags & NOSCRIPT and (
+            not engine.scripting.scripts_call_any_command or command.full_name in NEVER_IN_SCRIPTS
+        ):
             raise error(b"This Redis command is not allowed from script")
-        gates = engine.gates | self.caller.gates
+        gates = engine.admission.gates | self.caller.gates
         if gates & (GATE_STALE | GATE_ACL):
             if gates & GATE_STALE and not flags & STALE:
                 raise error(b"Can not execute the command on a stale replica")
@@ -103,7 +105,7 @@ class Run:
         if flags & WRITE and gates & (GATE_REPLICA | GATE_WRITES_REFUSED) and not gates & GATE_PRIMARY_LINK:
             if gates & GATE_REPLICA:
                 raise ReplyError(READ_ONLY_REPLICA)
-            engine.rules[GATE_WRITES_REFUSED].apply(self.caller, command, argv)
+            engine.admission.rules[GATE_WRITES_REFUSED].apply(self.caller, command, argv)
         if self.is_out_of_memory and flags & DENYOOM and not self.flags & ALLOW_OOM and not self.has_written:
             raise ReplyError(OUT_OF_MEMORY)
         if flags & WRITE:
@@ -117,7 +119,7 @@ class Run:
 
         They must belong to this node, and be the same for all commands of the script unless its flags allow otherwise.
         """
-        rule = engine.rules[GATE_CLUSTER]
+        rule = engine.admission.rules[GATE_CLUSTER]
         try:
             rule.apply(session, command, argv)
         except ReplyError as refusal:

@@ -1,8 +1,8 @@
 """Runs scripts and functions: connects the Lua sandbox to the engine.
 
 The effects of a script form one block.  Its commands run in a separate session that represents the client, with the
-same checks as in Redis.  After `busy-reply-threshold`, the runner sets GATE_BUSY, and `engine.while_busy` serves other
-clients while the script continues.
+same checks as in Redis.  After `busy-reply-threshold`, the runner sets GATE_BUSY, and `engine.process.while_busy`
+serves other clients while the script continues.
 """
 
 from __future__ import annotations
@@ -15,11 +15,11 @@ from twisted.internet.defer import Deferred
 from miniredis import REDIS_VERSION
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import Command
+from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.contexts import session_of
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_ACL, GATE_BUSY, GATE_PRIMARY_LINK
-from miniredis.dispatch.port import Port
 from miniredis.dispatch.rules import Rule
 from miniredis.dispatch.sinks import FOR_ALL
 from miniredis.resp.errors import ReplyError, error
@@ -68,7 +68,7 @@ class ScriptRunner(ScriptHost):
     def __init__(self, engine: Engine) -> None:
         self.engine = engine
         self.cache = ScriptCache(engine.keyspace.memory)
-        self.session = engine.own_session(Port())
+        self.session = engine.own_session(ClientConnection())
         self.session.context.may_block = False
         self.threshold_ns = 5_000_000_000
         self.run: Run | None = None
@@ -84,8 +84,8 @@ class ScriptRunner(ScriptHost):
         self._found_name = b""
         self._found: Command | None = None
         engine.commands.on_removal.append(self._forget_found)
-        engine.rules[GATE_BUSY] = BusyRule(self)
-        engine.end_script = self.abandon
+        engine.admission.rules[GATE_BUSY] = BusyRule(self)
+        engine.scripting.end_script = self.abandon
 
     @property
     def sandbox(self) -> Sandbox:
@@ -196,13 +196,13 @@ class ScriptRunner(ScriptHost):
         context.resp = 2
         self.run = run
         self.is_killed = False
-        self.engine.begin_block()
-        run.started_ns = self.engine.block_started_ns()
+        self.engine.delivery.begin_block()
+        run.started_ns = self.engine.delivery.block_started_ns()
 
     def show_to_monitors(self, ctx: Context, argv: list[bytes]) -> None:
         """Show a call of a script or function before its commands, and even if it does not start."""
         caller = session_of(ctx)
-        if caller.port.peer and caller.last_command is not None:
+        if caller.connection.peer and caller.last_command is not None:
             self.engine.monitors.show_script(caller, caller.last_command, argv)
 
     def _end(self) -> None:
@@ -212,8 +212,8 @@ class ScriptRunner(ScriptHost):
         run.caller.access_context = run.outer_context
         self.run = None
         self.is_killed = False
-        engine.gates &= ~GATE_BUSY
-        engine.end_block()
+        engine.admission.gates &= ~GATE_BUSY
+        engine.delivery.end_block()
 
     # -- results of scripts
 
@@ -234,7 +234,7 @@ class ScriptRunner(ScriptHost):
         if isinstance(value, EncodedReply):
             if value.errors:
                 for message in value.errors.split(b"\n"):
-                    self.engine.count_error(message)
+                    self.engine.stats.count_error(message)
             return Preencoded(value.data)
         assert isinstance(value, ErrorReply)
         return self._error(value.message, value.counted)
@@ -276,16 +276,16 @@ class ScriptRunner(ScriptHost):
         spent_ns = engine.time.monotonic_ns() - run.started_ns
         if spent_ns < self.threshold_ns:
             return False
-        if not engine.gates & GATE_BUSY:
-            engine.gates |= GATE_BUSY
+        if not engine.admission.gates & GATE_BUSY:
+            engine.admission.gates |= GATE_BUSY
             engine.log(
                 "warning",
                 f"Slow script detected: still in execution after {spent_ns // 1_000_000} milliseconds. You can try "
                 f"killing the script using the {self._kill_command().decode()} command. "
                 f"Script name is: {run.name.decode('latin-1')}.",
             )
-        if engine.while_busy is not None:
-            engine.while_busy()
+        if engine.process.while_busy is not None:
+            engine.process.while_busy()
         return self.is_killed
 
     def busy_error(self) -> ReplyError:
@@ -316,7 +316,7 @@ class ScriptRunner(ScriptHost):
         """Kill the script for SHUTDOWN NOSAVE, whatever it has written, and do not log its effects."""
         if self.run is not None:
             self.is_killed = True
-            self.engine.forget_block()
+            self.engine.delivery.forget_block()
 
     # -- redis.call and other functions of the redis table
 
@@ -340,7 +340,7 @@ class ScriptRunner(ScriptHost):
         except ReplyError as refusal:
             if found is not None:
                 found.rejected += 1
-            engine.count_error(refusal.message)
+            engine.stats.count_error(refusal.message)
             return refusal.message, FAILURE
         if run.repl_flags == FOR_ALL:
             reply = engine.call(session, command, argv)
@@ -373,11 +373,11 @@ class ScriptRunner(ScriptHost):
         self._found_name, self._found = b"", None
 
     def _call_for(self, audience: int, command: Command, argv: list[bytes]) -> object:
-        self.engine.audience = audience
+        self.engine.delivery.audience = audience
         try:
             return self.engine.call(self.session, command, argv)
         finally:
-            self.engine.audience = FOR_ALL
+            self.engine.delivery.audience = FOR_ALL
 
     def acl_check_cmd(self, arguments: tuple[object, ...]) -> object:
         run = self.run

@@ -39,7 +39,7 @@ class SoonCall:
 
 
 class BusyTurns:
-    """Implements `engine.while_busy`.  `ports` are the listening ports that accept clients in busy turns, too."""
+    """Implements `ProcessHooks.while_busy`.  `ports` are the listening ports that accept clients in busy turns, too."""
 
     def __init__(self, engine: Engine, reactor: Any) -> None:
         self.engine = engine

@@ -15,9 +15,9 @@ from typing import Final
 from mypy_extensions import i64, mypyc_attr
 
 from miniredis import operating_system
+from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
-from miniredis.dispatch.port import Port
 
 EVENTS_A_TURN: Final = 256
 #: How long the hub waits for the next requests of clients, and for how long it may keep the reactor waiting that way.
@@ -97,7 +97,7 @@ class Hub:
         """Run more batches and accept new events: this costs less than another turn of the reactor."""
         engine = self.engine
         assert engine is not None
-        log = engine.log_buffer
+        log = engine.replying.log_buffer
         batches = 1
         while (
             self.has_long_pipeline
@@ -117,10 +117,10 @@ class Hub:
             engine.tracking.broadcast()
         self.send_to_others()
         if engine is not None:
-            log = engine.log_buffer
+            log = engine.replying.log_buffer
             if log is not None and log.is_behind():
                 log.settle()
-            engine.note_turn(self.turn_began_ns)
+            engine.stats.note_turn(self.turn_began_ns)
         while self.closed_sessions:
             self.closed_sessions.pop().break_cycles()
         self.in_turn = False
@@ -131,14 +131,14 @@ class Hub:
         """Send what this turn has written to other connections, such as those of subscribers and replicas."""
         engine = self.engine
         if engine is not None:
-            engine.send_collected()
-            if engine.reply_barrier is not None:
-                engine.reply_barrier.settle()
+            engine.delivery.send_collected()
+            if engine.replying.reply_barrier is not None:
+                engine.replying.reply_barrier.settle()
         self.proceed_pending(with_requests=False)
         if engine is not None:
-            engine.send_collected()  # a client that was unblocked may have run further commands
-            if engine.reply_barrier is not None:
-                engine.reply_barrier.settle()
+            engine.delivery.send_collected()  # a client that was unblocked may have run further commands
+            if engine.replying.reply_barrier is not None:
+                engine.replying.reply_barrier.settle()
 
     def linger(self) -> None:
         """Run further turns while clients send new requests within a millisecond, for at most LINGER_NS.
@@ -151,7 +151,7 @@ class Hub:
             return
         began_ns = engine.timer.mark_ns
         while not self.pending and not self.left_events and not self.is_closed:
-            log = engine.log_buffer
+            log = engine.replying.log_buffer
             if log is not None and log.is_behind():
                 return
             events = self.poll.poll(LINGER_S, EVENTS_A_TURN)
@@ -174,7 +174,7 @@ class Hub:
         self.run_turn()
         began_ns = self.turn_began_ns
         while not self.is_closed and self.turn_began_ns - began_ns < REST_NS:
-            log = engine.log_buffer
+            log = engine.replying.log_buffer
             if log is not None and log.is_behind():
                 log.flush()
             if not self.pending and not self.left_events and not self.poll.poll(REST_WAIT_S, 1):
@@ -215,7 +215,7 @@ class Hub:
         """
         engine = self.engine
         assert engine is not None
-        log = engine.log_buffer
+        log = engine.replying.log_buffer
         if log is not None and log.is_behind():
             log.settle()
         was_in_turn = self.in_turn
@@ -285,7 +285,7 @@ class Hub:
         if self.is_closed:
             return
         if self.engine is not None:
-            self.engine.send_collected()
+            self.engine.delivery.send_collected()
         for connection in list(self.connections.values()):
             connection.flush()
             connection.lose()
@@ -303,7 +303,7 @@ class Hub:
 
 
 @mypyc_attr(allow_interpreted_subclasses=True)
-class HubConnection(Port):
+class HubConnection(ClientConnection):
     """A file descriptor in the epoll set."""
 
     def __init__(self, hub: Hub, fd: int) -> None:

@@ -20,9 +20,9 @@ from twisted.python.failure import Failure
 from zope.interface import implementer
 
 from miniredis import operating_system
+from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
-from miniredis.dispatch.port import Port
 from miniredis.private_names import unsent_bytes
 from miniredis.server.hub import HubReader
 from miniredis.server.interfaces import IDirectSessions
@@ -56,7 +56,7 @@ def address_text(address: IAddress | None) -> bytes:
 
 
 @implementer(IPushProducer)
-class ProtocolPort(Port):
+class ProtocolPort(ClientConnection):
     """The port of a session that uses a Twisted transport."""
 
     def __init__(self, protocol: SessionProtocol) -> None:
@@ -166,7 +166,7 @@ class SessionProtocol(Protocol):
             return
         began_ns = engine.timer.mark_ns
         self.run()
-        engine.note_turn(began_ns)
+        engine.stats.note_turn(began_ns)
 
     def run(self) -> None:
         """Run received requests and send the replies."""
@@ -181,10 +181,10 @@ class SessionProtocol(Protocol):
         elif not session.decoder.is_idle() and self.factory.engine.client_limits.query_exceeded(session):
             self.out.abortConnection()
             return
-        barrier = self.factory.engine.reply_barrier
+        barrier = self.factory.engine.replying.reply_barrier
         if barrier is not None and barrier.take(session, is_in_turn=False):
             return
-        log = self.factory.engine.log_buffer
+        log = self.factory.engine.replying.log_buffer
         if log is not None and log.is_behind() and (session.out or session.closing) and not self.factory.is_busy:
             log.hold(self.port)
             log.settle()
@@ -197,7 +197,7 @@ class SessionProtocol(Protocol):
         if session is None:
             return
         if session.out:
-            self.factory.engine.counters.writes += 1
+            self.factory.engine.stats.counters.writes += 1
             self.out.write(session.take_output())
             unsent = self.unsent_bytes()
             if unsent > 0 and self.factory.engine.client_limits.output_exceeded(session, unsent):
@@ -321,5 +321,5 @@ class SessionFactory(Factory):
             try:
                 protocol.run_scheduled()
             except Exception as defect:
-                self.engine.log_failure("a defect ended a connection", defect)
+                self.engine.log.failure("a defect ended a connection", defect)
                 protocol.abort()

@@ -140,10 +140,10 @@ class SessionConnection(HubConnection):
                 self.lose()
                 return
         if session.out or session.closing:
-            barrier = self.engine.reply_barrier
+            barrier = self.engine.replying.reply_barrier
             if barrier is not None and barrier.take(session, self.hub.in_turn):
                 return
-            log = self.engine.log_buffer
+            log = self.engine.replying.log_buffer
             if log is not None and log.is_behind() and not self.hub.is_busy:
                 log.hold(self)
             else:
@@ -181,7 +181,7 @@ class SessionConnection(HubConnection):
 
     def send(self, data: bytes | memoryview) -> int:
         """The number of bytes that the kernel accepted; -1 if the connection is closed."""
-        self.engine.counters.writes += 1
+        self.engine.stats.counters.writes += 1
         try:
             return self.sock.send(data)
         except BlockingIOError:
@@ -197,7 +197,7 @@ class SessionConnection(HubConnection):
         if self.unsent_size == 0:
             while at < len(pieces) and budget > 0:
                 some = self.first_bytes(pieces, at, budget)
-                self.engine.counters.writes += 1
+                self.engine.stats.counters.writes += 1
                 try:
                     sent = cast(GatheringSocket, self.sock).sendmsg(some)
                 except BlockingIOError:
@@ -278,8 +278,8 @@ class SessionConnection(HubConnection):
         self.lose()
 
     def fail(self, defect: Exception) -> None:
-        self.engine.counters.unexpected_errors += 1
-        self.engine.log_failure("a defect ended a connection", defect)
+        self.engine.stats.counters.unexpected_errors += 1
+        self.engine.log.failure("a defect ended a connection", defect)
         self.is_running = False
         self.lose()
 

@@ -174,8 +174,8 @@ class Handshake(HubConnection):
             self.sock.close()
 
     def fail(self, defect: Exception) -> None:
-        self.handshakes.engine.counters.unexpected_errors += 1
-        self.handshakes.engine.log_failure("a defect ended a handshake", defect)
+        self.handshakes.engine.stats.counters.unexpected_errors += 1
+        self.handshakes.engine.log.failure("a defect ended a handshake", defect)
         self.lose()
 
 
@@ -193,8 +193,8 @@ class TlsSessionPort(SessionPort):
 
     def _enter(self, accepted: socket.socket, peer: bytes, local: bytes) -> None:
         engine = self.handshakes.engine
-        if len(self.handshakes) + len(engine.sessions) >= engine.config.int("maxclients"):
-            engine.counters.rejected_connections += 1
+        if len(self.handshakes) + len(engine.clients.sessions) >= engine.config.int("maxclients"):
+            engine.stats.counters.rejected_connections += 1
             accepted.close()
             return
         self.handshakes.begin(self.reader.hub, accepted, peer, local)

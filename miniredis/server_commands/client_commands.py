@@ -132,7 +132,7 @@ def is_on(argument: bytes) -> bool:
     tips="nondeterministic_output",
 )
 def client_info(ctx: Context, argv: list[bytes]) -> object:
-    return Verbatim(b"txt", describe(session_of(ctx), engine_of(ctx)) + b"\n")
+    return Verbatim(b"txt", describe(session_of(ctx), engine_of(ctx).clients) + b"\n")
 
 
 @group.command(
@@ -146,10 +146,10 @@ def client_info(ctx: Context, argv: list[bytes]) -> object:
 )
 def client_list(ctx: Context, argv: list[bytes]) -> object:
     engine = engine_of(ctx)
-    filters, skip_me = parse_filters(engine, engine.acl.users, argv, 2, is_list=True)
+    filters, skip_me = parse_filters(engine.clients, engine.acl.users, argv, 2, is_list=True)
     lines = [
-        describe(session, engine) + b"\n"
-        for session in matching(engine, filters)
+        describe(session, engine.clients) + b"\n"
+        for session in matching(engine.clients, filters)
         if not (skip_me and session is ctx.client)
     ]
     return Verbatim(b"txt", b"".join(lines))
@@ -168,15 +168,15 @@ def client_list(ctx: Context, argv: list[bytes]) -> object:
 def client_kill(ctx: Context, argv: list[bytes]) -> object:
     engine = engine_of(ctx)
     if len(argv) == 3:
-        end_session(find_by_address(engine, argv[2]), ctx)
+        end_session(find_by_address(engine.clients, argv[2]), ctx)
         return OK
-    filters, skip_me = parse_filters(engine, engine.acl.users, argv, 2, is_list=False)
+    filters, skip_me = parse_filters(engine.clients, engine.acl.users, argv, 2, is_list=False)
     return kill_matching(ctx, filters, skip_me is not False)
 
 
 def kill_matching(ctx: Context, filters: list[Filter], skip_me: bool) -> int:
     killed = 0
-    for session in matching(engine_of(ctx), filters):
+    for session in matching(engine_of(ctx).clients, filters):
         if not (skip_me and session is ctx.client):
             end_session(session, ctx)
             killed += 1
@@ -189,7 +189,7 @@ def end_session(session: Session, ctx: Context) -> None:
         session.close_after_output()
     else:
         session.closing = True
-        session.port.close(abort=True)
+        session.connection.close(abort=True)
 
 
 @group.command(
@@ -260,13 +260,13 @@ def client_unblock(ctx: Context, argv: list[bytes]) -> object:
     if number is None:
         raise not_an_integer()
     engine = engine_of(ctx)
-    waiter = engine.waiting.waiters.get(number)
+    waiter = engine.clients.waiting.waiters.get(number)
     if waiter is None:
         return 0
     if with_error:
-        engine.release(waiter, ReplyError(b"UNBLOCKED client unblocked via CLIENT UNBLOCK"))
+        engine.blocking.release(waiter, ReplyError(b"UNBLOCKED client unblocked via CLIENT UNBLOCK"))
     else:
-        engine.release(waiter, waiter.timeout_reply)
+        engine.blocking.release(waiter, waiter.timeout_reply)
     return 1
 
 

@@ -24,7 +24,8 @@ def commandstats_section(engine: Engine) -> list[tuple[str, object]]:
 
 def errorstats_section(engine: Engine) -> list[tuple[str, object]]:
     return [
-        (f"errorstat_{code.decode('latin-1')}", f"count={count}") for code, count in sorted(engine.error_counts.items())
+        (f"errorstat_{code.decode('latin-1')}", f"count={count}")
+        for code, count in sorted(engine.stats.error_counts.items())
     ]
 
 

@@ -54,7 +54,7 @@ def config_set(ctx: Context, argv: list[bytes]) -> object:
         raise syntax_error()
     pairs = [(argv[at], argv[at + 1]) for at in range(2, len(argv), 2)]
     try:
-        ctx.server.config.set_many(pairs, is_local(session_of(ctx).port))
+        ctx.server.config.set_many(pairs, is_local(session_of(ctx).connection))
     except SetFailed as failed:
         raise error(failed.message) from failed
     return OK
@@ -69,8 +69,8 @@ def config_set(ctx: Context, argv: list[bytes]) -> object:
     tips=ON_ALL_NODES,
 )
 def config_resetstat(ctx: Context, argv: list[bytes]) -> object:
-    engine_of(ctx).reset_statistics()
-    engine_of(ctx).command_log.reset_statistics()
+    engine_of(ctx).stats.reset()
+    engine_of(ctx).stats.command_log.reset_statistics()
     ctx.keyspace.statistics.freed_before = ctx.keyspace.discarded.freed
     return OK
 
@@ -89,7 +89,7 @@ def config_rewrite(ctx: Context, argv: list[bytes]) -> object:
 
 def write_configuration(engine: Engine, with_defaults: bool = False) -> object:
     """Write the configuration file."""
-    rewrite = engine.rewrite_config
+    rewrite = engine.process.rewrite_config
     if rewrite is None:
         raise error(b"The server is running without a config file")
     engine.config.assign_lines("role", engine.acl.role_lines())

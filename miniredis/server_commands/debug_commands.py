@@ -92,7 +92,7 @@ def unknown_debug(word: bytes) -> ReplyError:
 
 def debug_sleep(ctx: Context, argv: list[bytes]) -> object:
     # As in Redis, an invalid number counts as 0.
-    engine_of(ctx).sleep(max(parse_double(argv[2]) or 0.0, 0.0))
+    engine_of(ctx).time.sleep(max(parse_double(argv[2]) or 0.0, 0.0))
     return OK
 
 

@@ -27,7 +27,7 @@ def crash(why: str) -> Callable[[Context, list[bytes]], object]:
     """A subcommand that ends the process at once, with an error status and without saving."""
 
     def debug_crash(ctx: Context, argv: list[bytes]) -> object:
-        engine_of(ctx).give_up(f"{why}, as asked by DEBUG {argv[1].upper().decode()}")
+        engine_of(ctx).process.give_up(f"{why}, as asked by DEBUG {argv[1].upper().decode()}")
         return OK  # an embedded server has stopped, but the process goes on
 
     return debug_crash
@@ -36,7 +36,7 @@ def crash(why: str) -> Callable[[Context, list[bytes]], object]:
 def debug_restart(ctx: Context, argv: list[bytes]) -> object:
     """Restart the process after some milliseconds: RESTART saves first, CRASH-AND-RECOVER does not."""
     delay_ms = parse_int(argv[2]) if len(argv) > 2 else 0
-    restart = engine_of(ctx).restart
+    restart = engine_of(ctx).process.restart
     if restart is None:
         raise error(b"The process belongs to another program and cannot be restarted")
     restart(argv[1].lower() == b"restart", max(delay_ms, 0))
@@ -44,12 +44,12 @@ def debug_restart(ctx: Context, argv: list[bytes]) -> object:
 
 
 def debug_pause_cron(ctx: Context, argv: list[bytes]) -> object:
-    engine_of(ctx).periodic_work_is_paused = parse_int64(argv[2]) not in (0, None)
+    engine_of(ctx).process.periodic_work_is_paused = parse_int64(argv[2]) not in (0, None)
     return OK
 
 
 def debug_scripts(ctx: Context, argv: list[bytes]) -> object:
-    engine_of(ctx).scripts_call_any_command = parse_int64(argv[2]) not in (0, None)
+    engine_of(ctx).scripting.scripts_call_any_command = parse_int64(argv[2]) not in (0, None)
     return OK
 
 
@@ -66,12 +66,12 @@ def debug_stringmatch(ctx: Context, argv: list[bytes]) -> object:
 def debug_client_eviction(ctx: Context, argv: list[bytes]) -> object:
     """Show the number of clients and their total memory for each group."""
     engine = engine_of(ctx)
-    if engine.client_memory.limit == 0:
+    if engine.clients.memory.limit == 0:
         raise error(b"maxmemory-clients is disabled.")
     totals, counts = [0] * (HIGHEST_GROUP + 1), [0] * (HIGHEST_GROUP + 1)
-    for session in engine.sessions.values():
+    for session in engine.clients.sessions.values():
         if not (session.is_replica or session.is_primary or session.no_evict):
-            cost = memory_of(session, engine)
+            cost = memory_of(session, engine.clients)
             group = min(max(cost.bit_length() - 1, LOWEST_GROUP - 1), HIGHEST_GROUP)
             totals[group] += cost
             counts[group] += 1

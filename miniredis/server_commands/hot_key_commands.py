@@ -45,7 +45,7 @@ def _metrics(words: list[bytes]) -> set[bytes]:
 
 def _slot_states(engine: Engine) -> bytearray:
     """The state of each slot; outside of cluster mode this server owns all slots."""
-    rule = engine.slot_rule
+    rule = engine.admission.slot_rule
     return rule.states if isinstance(rule, Routing) else bytearray([OURS]) * SLOTS
 
 
@@ -105,7 +105,7 @@ def hotkeys_start(ctx: Context, argv: list[bytes]) -> object:
         elif option == b"SAMPLE":
             ratio = _between(value, 1, INT32_MAX, b"SAMPLE ratio must be positive")
         elif option == b"SLOTS":
-            if engine.mode != b"cluster":
+            if engine.role.mode != b"cluster":
                 raise error(b"SLOTS parameter cannot be used in non-cluster mode")
             if slots is not None:
                 raise error(b"SLOTS parameter already specified")

@@ -10,8 +10,8 @@ from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.dispatch.contexts import engine_of
 from miniredis.dispatch.executor import Engine
-from miniredis.dispatch.state import Rate
 from miniredis.dispatch.stats.hot_keys import HotKeys
+from miniredis.dispatch.stats.statistics import Rate
 from miniredis.resp.replies import Verbatim
 from miniredis.server_commands.command_statistics import commandstats_section, errorstats_section, latencystats_section
 from miniredis.server_commands.info_lines import fixed, info_line, info_lines
@@ -55,14 +55,14 @@ def human(size: int) -> str:
 def server_section(engine: Engine) -> Fields:
     platform = engine.platform
     now_ms = engine.keyspace.clock.now_ms
-    uptime_s = max(now_ms - engine.started_ms, 0) // 1000
+    uptime_s = max(now_ms - engine.stats.started_ms, 0) // 1000
     return [
         ("redis_version", REDIS_VERSION),
         ("redis_git_sha1", "00000000"),
         ("redis_git_dirty", 0),
         ("redis_build_id", "0"),
-        ("redis_mode", engine.mode),
-        ("server_mode", engine.mode),
+        ("redis_mode", engine.role.mode),
+        ("server_mode", engine.role.mode),
         ("miniredis_version", __version__),
         ("miniredis_build", "compiled" if platform.is_compiled else "interpreted"),
         ("miniredis_endpoint", platform.endpoint),
@@ -74,7 +74,7 @@ def server_section(engine: Engine) -> Fields:
         ("process_supervised", platform.supervised),
         ("run_id", engine.run_id),
         ("tcp_port", engine.config.int("port")),
-        ("server_time_usec", engine.wall_us()),
+        ("server_time_usec", engine.time.wall_us()),
         ("uptime_in_seconds", uptime_s),
         ("uptime_in_days", uptime_s // 86400),
         ("hz", engine.config.int("hz")),
@@ -82,7 +82,7 @@ def server_section(engine: Engine) -> Fields:
         ("clients_hz", engine.config.int("hz")),
         ("lru_clock", now_ms // 1000 & 0xFFFFFF),
         ("executable", platform.executable),
-        ("config_file", engine.config_file),
+        ("config_file", engine.process.config_file),
         ("io_threads_active", 0),
         ("availability_zone", engine.config.text("availability-zone")),
         *listener_fields(engine),
@@ -105,7 +105,7 @@ def listener_fields(engine: Engine) -> Fields:
 
 
 def tls_section(engine: Engine) -> Fields:
-    if b"tls" in engine.info_sources:
+    if b"tls" in engine.stats.info_sources:
         return []
     fields: Fields = []
     for kind in ("server", "client", "ca"):
@@ -114,20 +114,20 @@ def tls_section(engine: Engine) -> Fields:
 
 
 def _outside_cluster(engine: Engine, fields: Fields) -> Fields:
-    return [] if engine.mode == b"cluster" else fields
+    return [] if engine.role.mode == b"cluster" else fields
 
 
 def clients_section(engine: Engine) -> Fields:
     is_paused = engine.pause.is_on()
     now_ms = engine.keyspace.clock.now_ms
     connected = blocked = watching = active = most_input = most_output = 0
-    for session in engine.sessions.values():
+    for session in engine.clients.sessions.values():
         connected += not session.is_replica
         blocked += session.waiting is not None
         watching += len(session.watched) > 0
         active += now_ms - session.active_ms < ACTIVE_MS
         most_input = max(most_input, session.decoder.pending_bytes())
-        most_output = max(most_output, session.port.unsent_bytes())
+        most_output = max(most_output, session.connection.unsent_bytes())
     return [
         ("connected_clients", connected),
         *_outside_cluster(engine, CLUSTER_CLIENTS),
@@ -138,11 +138,14 @@ def clients_section(engine: Engine) -> Fields:
         ("tracking_clients", len(engine.tracking.clients)),
         ("pubsub_clients", engine.pubsub.clients()),
         ("watching_clients", watching),
-        ("clients_in_timeout_table", sum(1 for each in engine.waiting.waiters.values() if each.timeout is not None)),
+        (
+            "clients_in_timeout_table",
+            sum(1 for each in engine.clients.waiting.waiters.values() if each.timeout is not None),
+        ),
         ("active_clients", active),
-        ("total_watched_keys", engine.watching.count()),
-        ("total_blocking_keys", engine.waiting.keys_waited_for()),
-        ("total_blocking_keys_on_nokey", engine.waiting.removal_keys_waited_for()),
+        ("total_watched_keys", engine.delivery.watching.count()),
+        ("total_blocking_keys", engine.clients.waiting.keys_waited_for()),
+        ("total_blocking_keys_on_nokey", engine.clients.waiting.removal_keys_waited_for()),
         ("paused_reason", engine.pause.reason if is_paused else "none"),
         ("paused_actions", ("write" if engine.pause.writes_only else "all") if is_paused else "none"),
         ("paused_timeout_milliseconds", engine.pause.left_ms()),
@@ -160,7 +163,7 @@ def memory_section(engine: Engine) -> Fields:
         ("used_memory_rss_human", human(report.rss)),
         ("used_memory_peak", report.peak),
         ("used_memory_peak_human", human(report.peak)),
-        ("used_memory_peak_time", engine.counters.peak_memory_ms // 1000),
+        ("used_memory_peak_time", engine.stats.counters.peak_memory_ms // 1000),
         ("used_memory_peak_perc", f"{fixed(report.used * 100 / report.peak, 2)}%"),
         ("used_memory_overhead", report.overhead),
         ("used_memory_startup", report.startup),
@@ -226,21 +229,21 @@ def kilobytes(rate: Rate) -> str:
 
 
 def stats_section(engine: Engine) -> Fields:
-    counters = engine.counters
+    counters = engine.stats.counters
     statistics = engine.keyspace.statistics
-    rates = engine.rates
+    rates = engine.stats.rates
     since_ms = counters.exceeded_since_ms
     exceeded_ms = engine.keyspace.clock.now_ms - since_ms if since_ms != 0 else 0
     turns_per_second = rates.turns.per_second()
-    commands, reads, logs = engine.total_commands(), engine.total_reads(), engine.command_log
+    commands, reads, logs = engine.stats.counters.commands, engine.stats.total_reads(), engine.stats.command_log
     return [
         ("total_connections_received", counters.connections),
         ("total_commands_processed", commands),
         ("instantaneous_ops_per_sec", round(rates.commands.per_second())),
-        ("total_net_input_bytes", engine.total_bytes_in()),
-        ("total_net_output_bytes", engine.total_bytes_out()),
+        ("total_net_input_bytes", engine.stats.total_bytes_in()),
+        ("total_net_output_bytes", engine.stats.total_bytes_out()),
         ("total_net_repl_input_bytes", counters.replication_bytes_in),
-        ("total_net_repl_output_bytes", engine.replication_bytes_out()),
+        ("total_net_repl_output_bytes", engine.stats.replication_bytes_out()),
         ("instantaneous_input_kbps", kilobytes(rates.bytes_in)),
         ("instantaneous_output_kbps", kilobytes(rates.bytes_out)),
         ("instantaneous_input_repl_kbps", kilobytes(rates.replication_bytes_in)),
@@ -300,13 +303,13 @@ def stats_section(engine: Engine) -> Fields:
 
 def persistence_section(engine: Engine) -> Fields:
     return [
-        ("rdb_changes_since_last_save", engine.effects.dirty - engine.dirty_at_save),
+        ("rdb_changes_since_last_save", engine.effects.dirty - engine.storage.dirty_at_save),
         ("slot_migration_fork_in_progress", 0),  # migration does not use a fork
     ]
 
 
 def replication_section(engine: Engine) -> Fields:
-    if b"replication" in engine.info_sources:
+    if b"replication" in engine.stats.info_sources:
         return []
     return [
         ("role", b"master"),
@@ -334,7 +337,7 @@ def cpu_section(engine: Engine) -> Fields:
         ("used_cpu_user_children", fixed(child_user, 6)),
         ("used_cpu_sys_main_thread", fixed(thread_system, 6)),
         ("used_cpu_user_main_thread", fixed(thread_user, 6)),
-        ("used_active_time_main_thread", fixed(engine.counters.turn_ns / 1e9, 6)),
+        ("used_active_time_main_thread", fixed(engine.stats.counters.turn_ns / 1e9, 6)),
     ]
 
 
@@ -344,8 +347,13 @@ def cluster_section(engine: Engine) -> Fields:
 
 def threads_section(engine: Engine) -> Fields:
     """All commands run in one thread."""
-    counters = engine.counters
-    return [("io_thread_0", f"clients={len(engine.sessions)},reads={engine.total_reads()},writes={counters.writes}")]
+    counters = engine.stats.counters
+    return [
+        (
+            "io_thread_0",
+            f"clients={len(engine.clients.sessions)},reads={engine.stats.total_reads()},writes={counters.writes}",
+        )
+    ]
 
 
 def hotkeys_section(engine: Engine) -> Fields:
@@ -360,11 +368,11 @@ def hotkeys_section(engine: Engine) -> Fields:
 
 def keysizes_section(engine: Engine) -> Fields:
     with_memory = engine.config.flag("key-memory-histograms")
-    return size_fields(engine.keyspace.databases, engine.memory_estimate.samples, with_memory=with_memory)
+    return size_fields(engine.keyspace.databases, engine.memory.estimate.samples, with_memory=with_memory)
 
 
 def debug_section(engine: Engine) -> Fields:
-    counters = engine.counters
+    counters = engine.stats.counters
     return [
         ("eventloop_duration_cron_sum", counters.periodic_ns // 1000),
         ("eventloop_duration_max", counters.longest_turn_ns // 1000),
@@ -441,7 +449,7 @@ def render_info(engine: Engine, words: list[bytes]) -> bytes:
         if name not in chosen:
             continue
         fields = section(engine)
-        sources = engine.info_sources.get(name)
+        sources = engine.stats.info_sources.get(name)
         if sources is not None and name != b"memory":  # that section has read its sources for its own figures
             for source in sources:
                 fields += source()
@@ -457,7 +465,7 @@ def _module_sections(engine: Engine, wanted: set[bytes]) -> list[bytes]:
         engine.commands.import_commands(b"ft.info")  # the module starts when it is first used
     own = {name for name, _, _ in SECTIONS}
     blocks: list[bytes] = []
-    for name, sources in engine.info_sources.items():
+    for name, sources in engine.stats.info_sources.items():
         if name not in own and wanted & {name, name.partition(b"_")[0], b"modules", b"everything"}:
             lines = [info_line(field, value) for source in sources for field, value in source()]
             if lines:

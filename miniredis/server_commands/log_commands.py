@@ -55,7 +55,7 @@ def _kind(argument: bytes) -> int:
 def slowlog_get(ctx: Context, argv: list[bytes]) -> object:
     if len(argv) > 3:
         raise subcommand_syntax_error(argv[1], b"SLOWLOG")
-    return _entries(engine_of(ctx).command_log, SLOW, argv[2] if len(argv) > 2 else b"10")
+    return _entries(engine_of(ctx).stats.command_log, SLOW, argv[2] if len(argv) > 2 else b"10")
 
 
 @group.command(
@@ -66,7 +66,7 @@ def slowlog_get(ctx: Context, argv: list[bytes]) -> object:
     tips=ALL_NODES + " response_policy:agg_sum nondeterministic_output",
 )
 def slowlog_len(ctx: Context, argv: list[bytes]) -> object:
-    return len(engine_of(ctx).command_log.entries[SLOW])
+    return len(engine_of(ctx).stats.command_log.entries[SLOW])
 
 
 @group.command(
@@ -78,7 +78,7 @@ def slowlog_len(ctx: Context, argv: list[bytes]) -> object:
     tips=ON_ALL_NODES,
 )
 def slowlog_reset(ctx: Context, argv: list[bytes]) -> object:
-    engine_of(ctx).command_log.reset(SLOW)
+    engine_of(ctx).stats.command_log.reset(SLOW)
     return OK
 
 
@@ -95,7 +95,7 @@ group.help("SLOWLOG", since="6.2.0")
     tips=ALL_NODES + " nondeterministic_output",
 )
 def commandlog_get(ctx: Context, argv: list[bytes]) -> object:
-    return _entries(engine_of(ctx).command_log, _kind(argv[3]), argv[2])
+    return _entries(engine_of(ctx).stats.command_log, _kind(argv[3]), argv[2])
 
 
 @group.command(
@@ -107,7 +107,7 @@ def commandlog_get(ctx: Context, argv: list[bytes]) -> object:
     tips=ALL_NODES + " response_policy:agg_sum nondeterministic_output",
 )
 def commandlog_len(ctx: Context, argv: list[bytes]) -> object:
-    return len(engine_of(ctx).command_log.entries[_kind(argv[2])])
+    return len(engine_of(ctx).stats.command_log.entries[_kind(argv[2])])
 
 
 @group.command(
@@ -120,7 +120,7 @@ def commandlog_len(ctx: Context, argv: list[bytes]) -> object:
     tips=ON_ALL_NODES,
 )
 def commandlog_reset(ctx: Context, argv: list[bytes]) -> object:
-    engine_of(ctx).command_log.reset(_kind(argv[2]))
+    engine_of(ctx).stats.command_log.reset(_kind(argv[2]))
     return OK
 
 
@@ -140,7 +140,7 @@ group.help("COMMANDLOG", since="8.1.0")
 def latency_latest(ctx: Context, argv: list[bytes]) -> object:
     return [
         [name, event.samples[-1][0], event.samples[-1][1], event.worst_ms]
-        for name, event in engine_of(ctx).latency.events.items()
+        for name, event in engine_of(ctx).stats.latency.events.items()
     ]
 
 
@@ -153,7 +153,7 @@ def latency_latest(ctx: Context, argv: list[bytes]) -> object:
     tips=ALL_NODES + " response_policy:special nondeterministic_output",
 )
 def latency_history(ctx: Context, argv: list[bytes]) -> object:
-    event = engine_of(ctx).latency.events.get(argv[2])
+    event = engine_of(ctx).stats.latency.events.get(argv[2])
     return [] if event is None else [[second, spent_ms] for second, spent_ms in event.samples]
 
 
@@ -166,11 +166,11 @@ def latency_history(ctx: Context, argv: list[bytes]) -> object:
     tips=ALL_NODES + " response_policy:agg_sum",
 )
 def latency_reset(ctx: Context, argv: list[bytes]) -> object:
-    return engine_of(ctx).latency.reset(argv[2:])
+    return engine_of(ctx).stats.latency.reset(argv[2:])
 
 
 def _event(ctx: Context, name: bytes) -> LatencyEvent:
-    event = engine_of(ctx).latency.events.get(name)
+    event = engine_of(ctx).stats.latency.events.get(name)
     if event is None:
         raise error(b"No samples available for event '" + printed(name) + b"'")
     return event
@@ -204,7 +204,7 @@ def latency_graph(ctx: Context, argv: list[bytes]) -> object:
     tips=ALL_NODES + " response_policy:special nondeterministic_output",
 )
 def latency_doctor(ctx: Context, argv: list[bytes]) -> object:
-    monitor = engine_of(ctx).latency
+    monitor = engine_of(ctx).stats.latency
     if monitor.threshold_ms == 0:
         text = "The latency monitor is off. CONFIG SET latency-monitor-threshold <milliseconds> turns it on.\n"
     elif not monitor.events:

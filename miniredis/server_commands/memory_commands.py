@@ -137,9 +137,11 @@ def memory_stats(ctx: Context, argv: list[bytes]) -> object:
 @group.command("MEMORY DOCTOR", since="4.0.0", summary="Returns a report about memory usage in words.", tips=ALL_SHARDS)
 def memory_doctor(ctx: Context, argv: list[bytes]) -> object:
     engine = engine_of(ctx)
-    used = engine.used_memory()
+    used = engine.memory.used()
     limit = engine.memory_limit.limit
-    lines = [f"{ctx.keyspace.total_keys()} keys; {used} bytes in use, at most {engine.counters.peak_memory} so far."]
+    lines = [
+        f"{ctx.keyspace.total_keys()} keys; {used} bytes in use, at most {engine.stats.counters.peak_memory} so far."
+    ]
     if limit > 0:
         lines.append(f"The limit is {limit} bytes: {used * 100 // limit}% of it are in use.")
     else:

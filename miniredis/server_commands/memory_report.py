@@ -7,37 +7,38 @@ tables of keys, the clients, and what scripts, indexes and modules hold outside 
 from __future__ import annotations
 
 from miniredis.dispatch.clients.clients import memory_of
-from miniredis.dispatch.state import EMPTY_BYTES, ServerState
+from miniredis.dispatch.executor import Engine
+from miniredis.dispatch.stats.memory_usage import EMPTY_BYTES
 from miniredis.keyspace.database import KEY_OVERHEAD
 
 
 class MemoryReport:
     """Memory sizes in bytes at one moment."""
 
-    def __init__(self, state: ServerState) -> None:
-        memory = state.keyspace.memory
+    def __init__(self, engine: Engine) -> None:
+        memory = engine.keyspace.memory
         self.clients: int = 0
         self.unsent_to_replicas: int = 0
-        for session in state.sessions.values():
-            size = memory_of(session, state)
+        for session in engine.clients.sessions.values():
+            size = memory_of(session, engine.clients)
             if session.is_replica:
-                self.unsent_to_replicas += session.port.unsent_bytes()
+                self.unsent_to_replicas += session.connection.unsent_bytes()
             else:
                 self.clients += size
-        self.used: int = state.used_memory()
-        self.peak: int = state.counters.peak_memory
-        self.rss: int = state.platform.rss_bytes()
+        self.used: int = engine.memory.used()
+        self.peak: int = engine.stats.counters.peak_memory
+        self.rss: int = engine.platform.rss_bytes()
         #: The fields that subsystems add to INFO memory, among them the sizes of their buffers.
         self.added_fields: list[tuple[str, object]] = []
-        for source in state.info_sources.get(b"memory", []):
+        for source in engine.stats.info_sources.get(b"memory", []):
             self.added_fields += source()
-        self.keys: int = state.keyspace.total_keys()
+        self.keys: int = engine.keyspace.total_keys()
         self.tables: int = self.keys * KEY_OVERHEAD + memory.tables
         self.startup: int = EMPTY_BYTES
-        self.overhead: int = self.startup + self.tables + state.client_memory.total + memory.reported()
+        self.overhead: int = self.startup + self.tables + engine.clients.memory.total + memory.reported()
         self.dataset: int = self.used - self.overhead
         unlimited = self.buffer("mem_replication_backlog") + self.buffer("mem_aof_buffer") + self.unsent_to_replicas
-        unlimited += state.start_memory + self.buffer("used_memory_vm_total")
+        unlimited += engine.memory.at_start + self.buffer("used_memory_vm_total")
         #: Memory in use, including what maxmemory does not limit: the program itself, Lua and the buffers of the logs.
         self.allocated: int = min(self.used + unlimited, max(self.rss, self.used))
 

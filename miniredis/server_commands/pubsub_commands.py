@@ -141,7 +141,7 @@ def publish(ctx: Context, argv: list[bytes]) -> object:
     receivers = pubsub.publish(argv[1], argv[2])
     for carry in pubsub.on_publish:
         carry(argv[1], argv[2], False)  # noqa: FBT003
-    if engine_of(ctx).mode != b"cluster":  # in a cluster, the bus sends the message to the replicas
+    if engine_of(ctx).role.mode != b"cluster":  # in a cluster, the bus sends the message to the replicas
         ctx.replay_message(argv)
     return receivers
 
@@ -160,7 +160,7 @@ def spublish(ctx: Context, argv: list[bytes]) -> object:
     receivers = pubsub.publish_shard(argv[1], argv[2])
     for carry in pubsub.on_publish:
         carry(argv[1], argv[2], True)  # noqa: FBT003
-    if engine_of(ctx).mode != b"cluster":  # in a cluster, the bus sends the message to the replicas
+    if engine_of(ctx).role.mode != b"cluster":  # in a cluster, the bus sends the message to the replicas
         ctx.replay_message(argv)
     return receivers
 

@@ -6,7 +6,7 @@ from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.dispatch.contexts import engine_of, session_of
 from miniredis.dispatch.gates import GATE_BUSY
-from miniredis.dispatch.port import ShutdownRequest
+from miniredis.dispatch.hooks import ShutdownRequest
 from miniredis.resp.errors import error, syntax_error
 from miniredis.resp.replies import NO_REPLY, OK
 
@@ -39,18 +39,18 @@ def shutdown(ctx: Context, argv: list[bytes]) -> object:
         raise syntax_error()
     engine = engine_of(ctx)
     if abort:
-        if engine.abort_shutdown is None or not engine.abort_shutdown():
+        if engine.process.abort_shutdown is None or not engine.process.abort_shutdown():
             raise error(b"No shutdown in progress.")
         return OK
-    if engine.gates & GATE_BUSY and save is not False:
-        engine.rules[GATE_BUSY].apply(session_of(ctx), engine.commands.find([b"shutdown"]), argv)
-    if engine.shutdown is None:
+    if engine.admission.gates & GATE_BUSY and save is not False:
+        engine.admission.rules[GATE_BUSY].apply(session_of(ctx), engine.commands.find([b"shutdown"]), argv)
+    if engine.process.shutdown is None:
         raise error(b"Errors trying to SHUTDOWN. Check logs.")
     client_id = session_of(ctx).id
-    engine.log_client("warning", f"User requested shutdown by client {client_id}...", client_id)
-    waiting = engine.shutdown(ShutdownRequest(save, now, force))
+    engine.log.about_client("warning", f"User requested shutdown by client {client_id}...", client_id)
+    waiting = engine.process.shutdown(ShutdownRequest(save, now, force))
     if waiting is not None:
         return waiting  # the shutdown waits for replicas
-    if engine.end_script is not None:
-        engine.end_script()
+    if engine.scripting.end_script is not None:
+        engine.scripting.end_script()
     return NO_REPLY

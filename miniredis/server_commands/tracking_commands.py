@@ -34,7 +34,7 @@ def read_options(engine: Engine, words: list[bytes]) -> tuple[TrackingOptions, l
             number = parse_int64(words[at])
             if number is None:
                 raise not_an_integer()
-            if number not in engine.sessions:
+            if number not in engine.clients.sessions:
                 raise error(b"The client ID you want redirect to does not exist")
             options.redirect = number
         elif word == b"prefix" and has_value:

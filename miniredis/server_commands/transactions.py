@@ -40,7 +40,7 @@ def discard(ctx: Context, argv: list[bytes]) -> object:
     if not session.gates & GATE_MULTI:
         raise ReplyError(b"ERR DISCARD without MULTI")
     session.end_queue()
-    engine_of(ctx).unwatch(session)
+    engine_of(ctx).delivery.unwatch(session)
     return OK
 
 
@@ -61,9 +61,9 @@ def execute(ctx: Context, argv: list[bytes]) -> object:
         raise ReplyError(b"ERR EXEC without MULTI")
     queued = session.queued
     is_bad = session.queue_is_bad
-    is_broken = session.watch_is_broken or engine.watching.expired_since(session)
+    is_broken = session.watch_is_broken or engine.delivery.watching.expired_since(session)
     session.end_queue()
-    engine.unwatch(session)
+    engine.delivery.unwatch(session)
     if is_bad:
         raise ReplyError(b"EXECABORT Transaction discarded because of previous errors.")
     if is_broken or (len(argv) > 1 and not _conditions_hold(ctx, argv)):
@@ -71,14 +71,14 @@ def execute(ctx: Context, argv: list[bytes]) -> object:
     ctx.may_block = False
     session.access_context = b"multi"
     own = session.last_command
-    engine.begin_block()
+    engine.delivery.begin_block()
     try:
         return [engine.call_queued(session, each) for each in queued]
     finally:
         ctx.may_block = True
         session.access_context = b""
         session.last_command = own
-        engine.end_block()
+        engine.delivery.end_block()
 
 
 def _conditions_hold(ctx: Context, argv: list[bytes]) -> bool:
@@ -103,8 +103,8 @@ def watch(ctx: Context, argv: list[bytes]) -> object:
     if not session.watch_is_broken:
         engine = engine_of(ctx)
         for key in argv[1:]:
-            engine.watching.watch(session, key)
-        engine.refresh_listening()
+            engine.delivery.watching.watch(session, key)
+        engine.delivery.refresh_listening()
     return OK
 
 
@@ -115,5 +115,5 @@ def watch(ctx: Context, argv: list[bytes]) -> object:
     summary="Stops watching all keys.",
 )
 def unwatch(ctx: Context, argv: list[bytes]) -> object:
-    engine_of(ctx).unwatch(session_of(ctx))
+    engine_of(ctx).delivery.unwatch(session_of(ctx))
     return OK

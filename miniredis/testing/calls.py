@@ -41,7 +41,7 @@ class Recorder:
     def __init__(self, engine: Engine) -> None:
         self.noted: deque[Noted] = deque(maxlen=MAX_CALLS)
         self._clock = engine.keyspace.clock
-        engine.on_call.append(self.note)
+        engine.timer.on_call.append(self.note)
 
     def note(self, session: Session, command: Command, argv: list[bytes]) -> None:
         if session.id != 0:

@@ -20,7 +20,7 @@ from twisted.logger import Logger
 from zope.interface import directlyProvides, implementer, providedBy
 
 from miniredis import real_time
-from miniredis.dispatch.port import TimeSource
+from miniredis.dispatch.environment import TimeSource
 
 MAX_CALLS_PER_ADVANCE: Final = 1000
 #: The limit for servers that monitor others: a skipped period looks like a failure to them, and a sentinel enters TILT

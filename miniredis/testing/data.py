@@ -11,8 +11,8 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Mapping, MutableMapping
 from typing import Any
 
+from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.executor import Engine
-from miniredis.dispatch.port import Port
 from miniredis.resp.drawn import DrawnReply
 from miniredis.resp.encoder import append_reply
 from miniredis.resp.errors import ReplyError
@@ -35,7 +35,7 @@ class Direct:
 
     def __init__(self, engine: Engine) -> None:
         self.engine = engine
-        self.session = engine.own_session(Port())
+        self.session = engine.own_session(ClientConnection())
         self.session.context.resp = 3
         self.session.context.may_block = False
 
@@ -150,12 +150,12 @@ class Database(MutableMapping[Text, Any]):
     def _run_all(self, commands: list[list[bytes]]) -> None:
         """Run all commands atomically, like a transaction."""
         engine = self._direct.engine
-        engine.begin_block()
+        engine.delivery.begin_block()
         try:
             for argv in commands:
                 self._direct.run(self.index, argv)
         finally:
-            engine.end_block()
+            engine.delivery.end_block()
             # The end of a command usually does this, but no command surrounds the block.
             engine.effects.clear()
 

@@ -32,7 +32,7 @@ SYNTAX = b"ERR syntax error"
     syntax="ADD kind [argument] [COMMAND name] [CLIENT client] [NTH n] [TIMES n] | DEL number | LIST | CLEAR",
 )
 def fault(ctx: Context, argv: list[bytes]) -> object:
-    rule = engine_of(ctx).rules[GATE_INTERCEPTED]
+    rule = engine_of(ctx).admission.rules[GATE_INTERCEPTED]
     assert isinstance(rule, FaultRule)
     what = argv[1].lower()
     if what == b"add" and len(argv) > 2:

@@ -17,7 +17,7 @@ def start(server: ModuleServer) -> None:
 
 
 def stop(server: ModuleServer) -> None:
-    rule = server.engine.rules[GATE_INTERCEPTED]
+    rule = server.engine.admission.rules[GATE_INTERCEPTED]
     assert isinstance(rule, FaultRule)
     rule.clear()
 

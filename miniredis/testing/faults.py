@@ -105,7 +105,7 @@ class FaultRule(Rule):
         self.faults: list[Fault] = []
         self._next_number = 1
         self._is_running_command = False
-        engine.rules[GATE_INTERCEPTED] = self
+        engine.admission.rules[GATE_INTERCEPTED] = self
 
     def add(
         self,
@@ -123,14 +123,14 @@ class FaultRule(Rule):
         fault = Fault(self._next_number, kind, argument, command, client, nth, times)
         self._next_number += 1
         self.faults.append(fault)
-        self.engine.gates |= GATE_INTERCEPTED
+        self.engine.admission.gates |= GATE_INTERCEPTED
         return fault
 
     def remove(self, fault: Fault) -> None:
         if fault in self.faults:
             self.faults.remove(fault)
         if not self.faults:
-            self.engine.gates &= ~GATE_INTERCEPTED
+            self.engine.admission.gates &= ~GATE_INTERCEPTED
 
     def clear(self) -> None:
         for fault in list(self.faults):
@@ -161,7 +161,7 @@ class FaultRule(Rule):
             return self._truncated(session, self._run_command(session, argv), argument)
         if fault.kind == RESET:
             session.closing = True
-            session.port.close(abort=True)
+            session.connection.close(abort=True)
             return Preencoded(b"")
         if fault.kind == LOSE:
             self._run_command(session, argv)

@@ -6,8 +6,9 @@ from collections.abc import Callable
 from random import Random
 
 from miniredis.config.config import Config
+from miniredis.dispatch.clients.connection import ClientConnection
+from miniredis.dispatch.environment import DelayedCall, Log, TimeSource
 from miniredis.dispatch.executor import Engine
-from miniredis.dispatch.port import DelayedCall, Log, Port, TimeSource
 from miniredis.resp.encoder import encode_command
 from miniredis.testing.in_memory.memory_clock import MemoryClock
 
@@ -22,7 +23,7 @@ WORD_BYTES = 6
 Build = Callable[[Config, TimeSource, Random, Log], Engine]
 
 
-class MemoryClient(Port):
+class MemoryClient(ClientConnection):
     """A connection to a MemoryServer."""
 
     def __init__(self, server: MemoryServer) -> None:
@@ -103,10 +104,10 @@ class MemoryClient(Port):
             return
         while self._server.engine.proceed(session, COMMANDS_A_TURN):
             pass
-        barrier = self._server.engine.reply_barrier
+        barrier = self._server.engine.replying.reply_barrier
         if barrier is not None and barrier.take(session, is_in_turn=False):
             return
-        log = self._server.engine.log_buffer
+        log = self._server.engine.replying.log_buffer
         if log is not None and log.is_behind() and (session.out or session.closing):
             log.hold(self)
             log.settle()
@@ -152,7 +153,7 @@ class MemoryServer:
         )
 
         #: The gates that are set in a new server.
-        self.first_gates = self.engine.gates
+        self.first_gates = self.engine.admission.gates
 
     def _call_later(self, delay: float, call: Callable[[], None]) -> DelayedCall:
         def due() -> None:

@@ -15,7 +15,7 @@ from miniredis.app.service import ListenFailed
 from miniredis.config.arguments import UsageError, parse_arguments
 from miniredis.config.config import Config
 from miniredis.config.reader import ConfigError, printable
-from miniredis.dispatch.port import ShutdownRequest
+from miniredis.dispatch.hooks import ShutdownRequest
 from miniredis.testing.clock_commands import ClockControl, clock_group
 from miniredis.testing.in_memory.memory_stage import StartFailed
 from miniredis.testing.server import MiniRedis
@@ -89,8 +89,8 @@ def _add_commands(server: MiniRedis, stopped: threading.Event) -> None:
     assert isinstance(stage, ReactorStage)
     server.engine.parts.add(ClockControl(stage.clock, stage.reactor))
     server.engine.commands.add_module_command(clock_group.commands[0], b"testing")
-    server.engine.shutdown = shut_down
-    server.engine.on_call.clear()  # nobody could read `server.calls`, which keeps all arguments
+    server.engine.process.shutdown = shut_down
+    server.engine.timer.on_call.clear()  # nobody could read `server.calls`, which keeps all arguments
 
 
 def _await_end_of_input(stopped: threading.Event) -> None:

@@ -233,9 +233,9 @@ class MiniRedis:
         """Close all connections, like a network failure."""
 
         def cut() -> None:
-            for session in list(self.engine.sessions.values()):
+            for session in list(self.engine.clients.sessions.values()):
                 session.closing = True
-                session.port.close(abort=True)
+                session.connection.close(abort=True)
 
         self.call(cut)
 
@@ -298,8 +298,8 @@ class MiniRedis:
     @staticmethod
     def _reached(engine: Engine) -> int:
         """The replication offset of this server; -1 for a replica whose link is down."""
-        replication = engine.replication
-        is_apart = replication is None or (engine.is_replica and not replication.is_link_up())
+        replication = engine.role.replication
+        is_apart = replication is None or (engine.role.is_replica and not replication.is_link_up())
         return -1 if is_apart or replication is None else replication.offset()
 
     def command(self, *words: object) -> Any:

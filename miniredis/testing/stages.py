@@ -98,7 +98,7 @@ class ReactorStage(Stage):
         service.on_fatal = self._failed
         service.startService()
         # A test expects the data, or the error, when `start` returns.  Only key-load-delay postpones a step.
-        while self.engine.gates & GATE_LOADING and not self._failure and self.clock.run_due():
+        while self.engine.admission.gates & GATE_LOADING and not self._failure and self.clock.run_due():
             pass
         if self._failure:
             raise StartFailed(self._failure)

@@ -116,7 +116,7 @@ class Console:
         return self.logins.find(cookie.decode("latin-1")) if cookie else None
 
     def has_no_password(self) -> bool:
-        return not self.engine.has_default_password()
+        return not self.engine.acl.needs_authentication()
 
     def is_here(self, request: Request) -> bool:
         """Whether the request comes from the server's machine."""
@@ -451,5 +451,5 @@ def finish(request: HTTPRequest, body: bytes) -> None:
 
 def broken(failure: Any, request: Request, engine: Engine) -> None:
     """Log an internal error and answer 500, without details for the browser."""
-    engine.log_failure("the console failed", failure.value)
+    engine.log.failure("the console failed", failure.value)
     finish(request, refuse(request, HTTPStatus.INTERNAL_SERVER_ERROR, "Internal error; the log has the reason."))

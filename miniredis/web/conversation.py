@@ -214,7 +214,7 @@ class Conversation:
 
     async def _command(self, router: Router, argv: list[bytes], db: int | None, node_id: str) -> dict[str, object]:
         if argv[0].lower() in CHANGE_USER and not (
-            self._is_at_this_machine or self._factory.engine.has_default_password()
+            self._is_at_this_machine or self._factory.engine.acl.needs_authentication()
         ):
             return {"reply": KEEPS_USER}
         place = self._nodes.named(node_id) if node_id else HERE
@@ -237,7 +237,7 @@ class Conversation:
 
     def _failed(self, failure: Failure) -> dict[str, object]:
         assert failure.value is not None
-        self._factory.engine.log_failure("the console failed", failure.value)
+        self._factory.engine.log.failure("the console failed", failure.value)
         return {"reply": {"error": "ERR internal error; the log has the reason"}}
 
     def _replied(self, message: dict[str, object], number: int) -> None:

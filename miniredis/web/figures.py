@@ -25,7 +25,7 @@ def info_fields(engine: Engine) -> dict[str, str]:
         if name in OTHER_SECTIONS:
             continue
         fields = section(engine)
-        for source in engine.info_sources.get(name, []):
+        for source in engine.stats.info_sources.get(name, []):
             fields = fields + source()
         for field, value in fields:
             found[field] = value.decode("utf-8", "replace") if isinstance(value, bytes) else str(value)

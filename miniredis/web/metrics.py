@@ -14,8 +14,8 @@ from prometheus_client.registry import Collector, CollectorRegistry
 
 from miniredis import __version__
 from miniredis.config.structured import CLIENT_CLASSES
+from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.executor import Engine
-from miniredis.dispatch.port import Port
 from miniredis.dispatch.stats.command_log import SLOW
 from miniredis.resp.replies import Verbatim
 from miniredis.web.figures import ProcessFigures, info_fields, subfields
@@ -30,7 +30,7 @@ class ServerCollector(Collector):
     def __init__(self, engine: Engine, edge: ProcessFigures) -> None:
         self.engine = engine
         self.edge = edge
-        self._context = engine.own_session(Port()).context
+        self._context = engine.own_session(ClientConnection()).context
         self._scrapes = 0
 
     def collect(self) -> Iterator[Metric]:
@@ -76,7 +76,7 @@ class ServerCollector(Collector):
         """Fields that only a command returns: CLUSTER INFO for a cluster node, INFO for a sentinel."""
         if fields.get("cluster_enabled") == "1":
             return self._fields_of_reply(b"cluster|info", [b"CLUSTER", b"INFO"])
-        if self.engine.mode == b"sentinel":
+        if self.engine.role.mode == b"sentinel":
             return self._fields_of_reply(b"info", [b"INFO", b"sentinel"])
         return {}
 
@@ -92,7 +92,7 @@ class ServerCollector(Collector):
         labels = {name: fields.get(name, "") for name in INSTANCE_LABELS}
         yield self._one("redis_instance_info", "Role, version and mode of the server.", labels, 1)
         started = GaugeMetricFamily("redis_start_time_seconds", "When the server started, Unix time.")
-        started.add_metric([], self.engine.started_ms / 1000)
+        started.add_metric([], self.engine.stats.started_ms / 1000)
         yield started
         config = self.engine.config
         yield GaugeMetricFamily("redis_config_maxclients", "maxclients", value=config.int("maxclients"))
@@ -160,12 +160,12 @@ class ServerCollector(Collector):
             rejected.add_metric(label, command.rejected)
             failed.add_metric(label, command.failed)
         errors = CounterMetricFamily("redis_errors", "Error replies by their code.", labels=["err"])
-        for code, count in self.engine.error_counts.items():
+        for code, count in self.engine.stats.error_counts.items():
             errors.add_metric([code.decode("latin-1")], count)
         yield from (calls, seconds, rejected, failed, errors)
 
     def _logs(self) -> Iterator[Metric]:
-        slow = self.engine.command_log.entries[SLOW]
+        slow = self.engine.stats.command_log.entries[SLOW]
         yield GaugeMetricFamily("redis_slowlog_length", "Entries of the slow log.", value=len(slow))
         yield GaugeMetricFamily(
             "redis_slowlog_last_id", "ID of the newest entry of the slow log.", value=slow[0].number if slow else 0
@@ -181,7 +181,7 @@ class ServerCollector(Collector):
         spent = GaugeMetricFamily(
             "redis_latency_spike_duration_seconds", "Duration of the last latency spike.", labels=["event_name"]
         )
-        for name, event in self.engine.latency.events.items():
+        for name, event in self.engine.stats.latency.events.items():
             when_s, spent_ms = event.samples[-1]
             last.add_metric([name.decode()], when_s)
             spent.add_metric([name.decode()], spent_ms / 1000)

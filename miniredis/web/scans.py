@@ -97,9 +97,9 @@ class Scanner:
 
     async def give_way(self) -> None:
         """Let the reactor serve others.  If there are any, rest, or each of their requests would wait for a batch."""
-        replies = self.engine.counters.writes
+        replies = self.engine.stats.counters.writes
         await deferLater(self.router.reactor, 0)
-        if self.engine.counters.writes != replies:
+        if self.engine.stats.counters.writes != replies:
             await deferLater(self.router.reactor, REST_S)
 
 

@@ -33,7 +33,7 @@ def test_the_slow_log_and_latencies_are_copied_unchanged(monkeypatch: pytest.Mon
     client.call(b"CONFIG", b"SET", b"slowlog-log-slower-than", b"-1")
     questions = [(b"SLOWLOG", b"GET"), (b"LATENCY", b"HISTOGRAM", b"set")]
     before = [client.call(*question) for question in questions]
-    old = server.engine.command_log.entries[0][0].argv[-1]
+    old = server.engine.stats.command_log.entries[0][0].argv[-1]
     release_arenas(server.engine)
     assert [client.call(*question) for question in questions] == before
-    assert server.engine.command_log.entries[0][0].argv[-1] is not old
+    assert server.engine.stats.command_log.entries[0][0].argv[-1] is not old

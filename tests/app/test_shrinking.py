@@ -5,12 +5,12 @@ from __future__ import annotations
 import pytest
 
 from miniredis.app.upkeep import Upkeep
-from miniredis.dispatch.port import Port
+from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.testing.memory import MemoryServer
 
 
 def upkeep_of(server: MemoryServer) -> Upkeep:
-    return Upkeep(server.engine, server.engine.own_session(Port()))
+    return Upkeep(server.engine, server.engine.own_session(ClientConnection()))
 
 
 def filled(keys: int) -> MemoryServer:

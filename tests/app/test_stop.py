@@ -14,7 +14,8 @@ from twisted.internet.defer import fail
 
 from app.test_process import Start, log_of, start  # noqa: F401 (a fixture)
 from miniredis.app.process import ServerProcess
-from miniredis.dispatch.port import Port, ShutdownRequest
+from miniredis.dispatch.clients.connection import ClientConnection
+from miniredis.dispatch.hooks import ShutdownRequest
 from persistence.harness import DiskServer
 
 STORES = {"snapshot": {"save": "3600 1", "appendonly": "no"}, "log": {"save": "", "appendonly": "yes"}}
@@ -36,7 +37,7 @@ def disk_is_full(*_: object) -> None:
 
 def call(process: ServerProcess, *words: bytes) -> object:
     engine = process.server.engine
-    return engine.execute(engine.own_session(Port()), list(words))
+    return engine.execute(engine.own_session(ClientConnection()), list(words))
 
 
 def serving(start: Start, store: str) -> ServerProcess:  # noqa: F811
@@ -143,7 +144,7 @@ def test_no_thread_is_left_if_the_snapshot_fails(
     process = serving(start, "snapshot")
     process.server.persistence.persistence.disk.write = broken
     if is_forced:
-        process.server.engine.shutdown(ShutdownRequest(save=None, now=True, force=True))
+        process.server.engine.process.shutdown(ShutdownRequest(save=None, now=True, force=True))
     process.stopService()
     assert "Error saving DB on disk" in log_of(process)
     assert threads() == before and os.listdir(tmp_path) == ["log"]

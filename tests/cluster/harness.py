@@ -101,7 +101,7 @@ class MemoryNode:
         self.server.clock.advance(1000)
         self.engine = self.server.engine
         self.replication = MemoryReplication()
-        self.engine.replication = self.replication
+        self.engine.role.replication = self.replication
         self.saved: list[bytes] = []
         self.disk_fails = False
         self.sent: list[Message] = []

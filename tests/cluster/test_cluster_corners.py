@@ -259,10 +259,10 @@ def test_the_role_changes_on_a_server_without_replication() -> None:
     cluster.view.add(other)
     cluster.view.follow(other)
     world.keep_following(other)
-    assert server.engine.is_replica
+    assert server.engine.role.is_replica
     assert world.offset() == world.data_age_ms() == 0
     world.promote()
-    assert not server.engine.is_replica
+    assert not server.engine.role.is_replica
 
 
 def test_a_node_claims_or_imports_the_slots_of_keys_it_already_has() -> None:

@@ -40,9 +40,9 @@ class Recorder:
     def __init__(self, server: CommandServer) -> None:
         self._log = RecordedLog()
         self._events = RecordedEvents()
-        server.engine.log_sinks.append(self._log)
-        server.engine.event_sinks.append(self._events)
-        server.engine.refresh_listening()
+        server.engine.delivery.log_sinks.append(self._log)
+        server.engine.delivery.event_sinks.append(self._events)
+        server.engine.delivery.refresh_listening()
 
     @property
     def replayed(self) -> list[list[bytes]]:

@@ -51,9 +51,9 @@ class Record:
         self._events = _Events()
         self._effects = server.engine.keyspace.effects
         self._dirty = 0
-        server.engine.log_sinks.append(self._log)
-        server.engine.event_sinks.append(self._events)
-        server.engine.refresh_listening()
+        server.engine.delivery.log_sinks.append(self._log)
+        server.engine.delivery.event_sinks.append(self._events)
+        server.engine.delivery.refresh_listening()
 
     def replayed(self) -> list[str]:
         found, self._log.lines = self._log.lines, []

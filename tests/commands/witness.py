@@ -29,9 +29,9 @@ class Witness(EventSink):
         self._modified: list[bytes] = []
         self._log = _Log()
         self._replayed = self._log.commands
-        server.engine.event_sinks.append(self)
-        server.engine.log_sinks.append(self._log)
-        server.engine.refresh_listening()
+        server.engine.delivery.event_sinks.append(self)
+        server.engine.delivery.log_sinks.append(self._log)
+        server.engine.delivery.refresh_listening()
 
     def on_effects(self, effects: Effects, client_id: int) -> None:
         for event in effects.events:

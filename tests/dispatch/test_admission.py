@@ -41,7 +41,7 @@ class Redirection(Rule):
 def test_each_gate_refuses_only_its_commands(gate: int, stopped: bytes, reply: bytes, passing: bytes) -> None:
     server = MemoryServer()
     client = server.connect()
-    server.engine.gates |= gate
+    server.engine.admission.gates |= gate
     assert client.call(*stopped.split()).startswith(reply)
     assert not client.call(*passing.split()).startswith(reply)
 
@@ -50,15 +50,15 @@ def test_each_gate_refuses_only_its_commands(gate: int, stopped: bytes, reply: b
 def test_the_rule_of_a_set_gate_can_refuse_a_command(gate: int) -> None:
     server = MemoryServer()
     client = server.connect()
-    server.engine.rules[gate] = server.engine.acl_rule = Refusal(b"NOPE not today")
-    server.engine.gates |= gate
+    server.engine.admission.rules[gate] = server.engine.admission.acl_rule = Refusal(b"NOPE not today")
+    server.engine.admission.gates |= gate
     assert client.call(b"SET", b"k", b"v") == b"-NOPE not today\r\n"
 
 
 def test_a_rule_without_a_reply_lets_the_command_run() -> None:
     server = MemoryServer()
-    server.engine.acl_rule = Rule()
-    server.engine.gates |= gates.GATE_ACL
+    server.engine.admission.acl_rule = Rule()
+    server.engine.admission.gates |= gates.GATE_ACL
     assert server.connect().call(b"PING") == b"+PONG\r\n"
 
 
@@ -66,20 +66,20 @@ def test_the_cluster_rule_can_reply_instead_of_the_command() -> None:
     server = MemoryServer()
     client = server.connect()
     for rule, reply in ((Redirection(), b"-MOVED 1 127.0.0.1:7000\r\n"), (Rule(), b"$-1\r\n")):
-        server.engine.rules[gates.GATE_CLUSTER] = server.engine.slot_rule = rule
-        server.engine.gates |= gates.GATE_CLUSTER
+        server.engine.admission.rules[gates.GATE_CLUSTER] = server.engine.admission.slot_rule = rule
+        server.engine.admission.gates |= gates.GATE_CLUSTER
         assert client.call(b"GET", b"k") == reply
         # The same when another gate is set too.
-        server.engine.gates |= gates.GATE_REPLICA
+        server.engine.admission.gates |= gates.GATE_REPLICA
         assert client.call(b"GET", b"k") == reply
-        server.engine.gates &= ~gates.GATE_REPLICA
+        server.engine.admission.gates &= ~gates.GATE_REPLICA
 
 
 def test_writes_from_the_primary_pass_the_replica_gate() -> None:
     server = MemoryServer()
     link = server.connect()
     link.session.gates |= gates.GATE_PRIMARY_LINK
-    server.engine.gates |= gates.GATE_REPLICA
+    server.engine.admission.gates |= gates.GATE_REPLICA
     assert link.call(b"SET", b"k", b"v") == b"+OK\r\n"
 
 
@@ -96,7 +96,7 @@ def test_exec_is_refused_when_a_queued_command_would_be() -> None:
     client.call(b"MULTI")
     client.call(b"SET", b"k", b"v")
     client.call(b"GET", b"k")
-    server.engine.gates |= gates.GATE_REPLICA
+    server.engine.admission.gates |= gates.GATE_REPLICA
     assert client.call(b"EXEC").startswith(b"-EXECABORT Transaction discarded because of: READONLY ")
 
 
@@ -105,10 +105,10 @@ def test_the_cluster_rule_can_reply_instead_of_a_queued_command() -> None:
     client = server.connect()
     client.call(b"MULTI")
     client.call(b"GET", b"k")
-    server.engine.rules[gates.GATE_CLUSTER] = Redirection()
+    server.engine.admission.rules[gates.GATE_CLUSTER] = Redirection()
     session = client.session
     queued = session.queued[0]
-    server.engine.gates |= gates.GATE_CLUSTER
+    server.engine.admission.gates |= gates.GATE_CLUSTER
     reply = server.engine.call_queued(session, queued)
     assert isinstance(reply, ReplyError)
 
@@ -130,7 +130,7 @@ def test_eviction_keeps_memory_below_maxmemory_under_every_policy(policy: str) -
     assert server.engine.keyspace.memory.used < 51_300
     assert server.engine.keyspace.statistics.evicted > 500
     client.call(b"CONFIG", b"SET", b"maxmemory", b"0")
-    assert not server.engine.gates & gates.GATE_MEMORY
+    assert not server.engine.admission.gates & gates.GATE_MEMORY
 
 
 @pytest.mark.parametrize("policy", [b"allkeys-lrm", b"volatile-lrm"])
@@ -149,7 +149,7 @@ def test_lrm_policies_evict_by_last_modification_not_by_last_read(policy: bytes)
     client.call(b"LRANGE", b"k0", b"0", b"-1")
     assert client.call(b"OBJECT", b"IDLETIME", b"k0") == b":20\r\n"
     assert client.call(b"OBJECT", b"IDLETIME", b"k1") == b":10\r\n"
-    client.call(b"CONFIG", b"SET", b"maxmemory", b"%d" % (server.engine.used_memory() - 1))
+    client.call(b"CONFIG", b"SET", b"maxmemory", b"%d" % (server.engine.memory.used() - 1))
     client.call(b"PING")
     assert client.call(b"EXISTS", *[b"k%d" % number for number in range(1, 8)]) == b":7\r\n"
     assert client.call(b"EXISTS", b"k0") == b":0\r\n"
@@ -164,7 +164,7 @@ def test_leaving_an_lrm_policy_counts_reads_as_use_again() -> None:
     server.advance(10)
     client.call(b"GET", b"k")
     assert client.call(b"OBJECT", b"IDLETIME", b"k") == b":0\r\n"
-    assert not server.engine.event_sinks
+    assert not server.engine.delivery.event_sinks
 
 
 def test_nothing_is_evicted_while_data_is_loaded() -> None:
@@ -172,11 +172,11 @@ def test_nothing_is_evicted_while_data_is_loaded() -> None:
     server = MemoryServer()
     client = server.connect()
     client.call(b"CONFIG", b"SET", b"maxmemory", b"1kb", b"maxmemory-policy", b"allkeys-lru")
-    server.engine.gates |= gates.GATE_LOADING
+    server.engine.admission.gates |= gates.GATE_LOADING
     server.engine.keyspace.databases[0].put(b"k", b"x" * 5000)
     assert client.call(b"SET", b"other", b"v").startswith(b"-LOADING ")
     assert b"evicted_keys:0\r\n" in client.call(b"INFO", b"stats")
-    server.engine.gates &= ~gates.GATE_LOADING
+    server.engine.admission.gates &= ~gates.GATE_LOADING
     assert b"evicted_keys:1\r\n" in client.call(b"INFO", b"stats")
 
 

@@ -10,7 +10,7 @@ from miniredis.commands.context import Context
 from miniredis.config.config import Config
 from miniredis.config.reader import ConfigError, read_lines
 from miniredis.dispatch.gates import GATE_SLOT_READS
-from miniredis.dispatch.port import ShutdownRequest
+from miniredis.dispatch.hooks import ShutdownRequest
 from miniredis.dispatch.routing import read_from_replica
 from miniredis.dispatch.rules import Rule
 from miniredis.server_commands.info import human
@@ -46,7 +46,7 @@ def test_an_exception_in_a_command_is_replied_as_internal_error_and_logged() -> 
     replace_code(server, b"get", broken)
     assert client.call(b"get", b"k") == b"-ERR internal error\r\n"
     assert any("oh dear" in text for _, text in server.logged)
-    assert server.engine.counters.unexpected_errors == 1
+    assert server.engine.stats.counters.unexpected_errors == 1
     assert client.call(b"PING") == b"+PONG\r\n"
 
 
@@ -55,7 +55,7 @@ def test_log_event_receives_the_client_id_and_the_exception() -> None:
     server = MemoryServer()
     client = server.connect()
     events: list[tuple[str, str, int, BaseException | None]] = []
-    server.engine.log_event = lambda *event: events.append(event)
+    server.engine.log.write_event = lambda *event: events.append(event)
     defect = ValueError("oh dear")
 
     def broken(ctx: Context, argv: list[bytes]) -> object:
@@ -117,8 +117,8 @@ def test_a_disconnected_client_no_longer_waits_or_watches() -> None:
     client.call(b"WATCH", b"w")
     client.call(b"BLPOP", b"l", b"5")
     client.disconnect()
-    assert server.engine.waiting.is_empty()
-    assert server.engine.watching.is_empty()
+    assert server.engine.clients.waiting.is_empty()
+    assert server.engine.delivery.watching.is_empty()
     assert other.call(b"RPUSH", b"l", b"a") == b":1\r\n"
     server.advance(10)
     assert other.call(b"LLEN", b"l") == b":1\r\n"
@@ -128,9 +128,9 @@ def test_releasing_a_waiter_twice_replies_once() -> None:
     server = MemoryServer()
     client = server.connect()
     client.call(b"BLPOP", b"l", b"0")
-    waiter = server.engine.waiting.waiters[1]
-    server.engine.release(waiter, None)
-    server.engine.release(waiter, None)
+    waiter = server.engine.clients.waiting.waiters[1]
+    server.engine.blocking.release(waiter, None)
+    server.engine.blocking.release(waiter, None)
     server.run_woken()
     assert client.received() == b"$-1\r\n"
 
@@ -237,7 +237,7 @@ def test_shutdown_passes_its_options_on() -> None:
     client = server.connect()
     assert client.call(b"SHUTDOWN") == b"-ERR Errors trying to SHUTDOWN. Check logs.\r\n"
     asked: list[object] = []
-    server.engine.shutdown = asked.append
+    server.engine.process.shutdown = asked.append
     assert client.call(b"SHUTDOWN", b"NOSAVE", b"NOW", b"FORCE") == b""
     request = asked[0]
     assert isinstance(request, ShutdownRequest)
@@ -245,7 +245,7 @@ def test_shutdown_passes_its_options_on() -> None:
     assert client.call(b"SHUTDOWN", b"SAVE", b"NOSAVE") == b"-ERR syntax error\r\n"
     assert client.call(b"SHUTDOWN", b"ABORT", b"NOW") == b"-ERR syntax error\r\n"
     assert client.call(b"SHUTDOWN", b"ABORT") == b"-ERR No shutdown in progress.\r\n"
-    server.engine.abort_shutdown = lambda: True
+    server.engine.process.abort_shutdown = lambda: True
     assert client.call(b"SHUTDOWN", b"ABORT") == b"+OK\r\n"
 
 
@@ -253,7 +253,7 @@ def test_config_rewrite_reports_errors() -> None:
     server = MemoryServer()
     client = server.connect()
     assert client.call(b"CONFIG", b"REWRITE") == b"-ERR The server is running without a config file\r\n"
-    server.engine.rewrite_config = lambda: None
+    server.engine.process.rewrite_config = lambda: None
     assert client.call(b"CONFIG", b"REWRITE") == b"+OK\r\n"
 
     def no_space() -> None:
@@ -262,9 +262,9 @@ def test_config_rewrite_reports_errors() -> None:
     def bad_file() -> None:
         raise ConfigError("x.conf", 3, b"nope", b"Bad directive")
 
-    server.engine.rewrite_config = no_space
+    server.engine.process.rewrite_config = no_space
     assert client.call(b"CONFIG", b"REWRITE") == b"-ERR Rewriting config file: No space left on device\r\n"
-    server.engine.rewrite_config = bad_file
+    server.engine.process.rewrite_config = bad_file
     assert client.call(b"CONFIG", b"REWRITE") == b"-ERR Rewriting config file: Bad directive\r\n"
     assert b"CONFIG" in client.call(b"CONFIG", b"HELP")
 
@@ -346,7 +346,7 @@ def test_enable_debug_command_restricts_debug_to_local_clients() -> None:
     assert client.call(b"DEBUG", b"DIGEST").startswith(b"-ERR DEBUG command not allowed")
     server.engine.config.assign("enable-debug-command", b"local")
     assert client.call(b"DEBUG", b"DIGEST").startswith(b"+")
-    client.session.port.peer = b"10.0.0.1:5"
+    client.session.connection.peer = b"10.0.0.1:5"
     assert client.call(b"DEBUG", b"DIGEST").startswith(b"-ERR DEBUG command not allowed")
 
 
@@ -424,7 +424,7 @@ def test_client_list_flags_show_the_state_of_a_client() -> None:
     assert flags() == b"OM"
     session.is_primary = False
     client.call(b"RESET")
-    session.port.is_unix = True
+    session.connection.is_unix = True
     session.tracking_letters = b"t"
     client.call(b"SUBSCRIBE", b"c")
     session.closing = True
@@ -450,7 +450,7 @@ def test_client_list_and_kill_filter_by_type_and_by_negation() -> None:
 def test_client_kill_with_only_an_address_closes_that_client() -> None:
     server = MemoryServer()
     killer, victim = server.connect(), server.connect()
-    killer.session.port.peer = b"127.0.0.1:1"
+    killer.session.connection.peer = b"127.0.0.1:1"
     assert killer.call(b"CLIENT", b"KILL", b"127.0.0.1:50000") == b"+OK\r\n"
     assert victim.is_closed
 
@@ -520,7 +520,7 @@ def test_build_engine_uses_the_configuration() -> None:
     server = MemoryServer()
     engine = build_engine(Config(), server.engine.time, server.engine.random, server.engine.log)
     assert len(engine.keyspace.databases) == 16
-    assert engine.role() == b"master"
+    assert engine.role.name() == b"master"
 
 
 def test_replies_and_flags_of_further_client_subcommands() -> None:
@@ -541,7 +541,7 @@ def test_replies_and_flags_of_further_client_subcommands() -> None:
     assert b"pubsub_clients:1" in client.call(b"INFO", b"clients")
     client.call(b"FLUSHALL", b"ASYNC")
     assert client.call(b"MEMORY", b"PURGE") == b"+OK\r\n"
-    server.engine.info_sources[b"replication"] = [lambda: [("role", b"master")]]
+    server.engine.stats.info_sources[b"replication"] = [lambda: [("role", b"master")]]
     assert client.call(b"INFO", b"replication") == b"$28\r\n# Replication\r\nrole:master\r\n\r\n"
     assert b"# Commandstats" in client.call(b"INFO", b"all")
     assert b"# Commandstats" not in client.call(b"INFO")
@@ -551,10 +551,10 @@ def test_nested_blocks_end_with_the_outermost() -> None:
     server = MemoryServer()
     engine = server.engine
     engine.effects.replaying = True
-    engine.begin_block()
-    engine.begin_block()
-    engine.end_block()
-    engine.end_block()
+    engine.delivery.begin_block()
+    engine.delivery.begin_block()
+    engine.delivery.end_block()
+    engine.delivery.end_block()
     assert server.connect().call(b"PING") == b"+PONG\r\n"
 
 

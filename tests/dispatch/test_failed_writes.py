@@ -13,8 +13,8 @@ from miniredis.commands.context import Context
 from miniredis.commands.declaration import WRITE, CommandGroup
 from miniredis.commands.key_specs import CHANGE_KEY
 from miniredis.config.config import Config
+from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.log_buffer import LogBuffer
-from miniredis.dispatch.port import Port
 from miniredis.dispatch.registry import with_subcommands
 from miniredis.formats.aof import encode_command
 from miniredis.replication.stream import PrimaryStream
@@ -36,13 +36,15 @@ class Pair:
         self.client.session.context.may_block = False
         self._reader = self.replica.connect()
         self._log = LogBuffer()
-        self.primary.engine.log_sinks.append(self._log)
-        self.primary.engine.refresh_listening()
+        self.primary.engine.delivery.log_sinks.append(self._log)
+        self.primary.engine.delivery.refresh_listening()
         self.resyncs = 0
-        self.primary.engine.on_unlogged_change.append(self._count_resync)
+        self.primary.engine.storage.on_unlogged_change.append(self._count_resync)
         engine = self.replica.engine
-        engine.is_replica = True
-        self.stream = PrimaryStream(engine, engine.connect(Port()), 0, lambda data: None, lambda *request: None)
+        engine.role.is_replica = True
+        self.stream = PrimaryStream(
+            engine, engine.connect(ClientConnection()), 0, lambda data: None, lambda *request: None
+        )
 
     @staticmethod
     def _server() -> MemoryServer:
@@ -190,8 +192,8 @@ def test_a_defect_counts_as_a_change_and_leaves_no_empty_collection() -> None:
 
 def test_a_defect_without_a_log_keeps_the_value() -> None:
     pair = Pair()
-    pair.primary.engine.log_sinks.clear()
-    pair.primary.engine.refresh_listening()
+    pair.primary.engine.delivery.log_sinks.clear()
+    pair.primary.engine.delivery.refresh_listening()
     pair.add_command(failing_after(pair, "SET k v", KeyError()))
     assert b"internal error" in pair.call("BREAK k") and pair.call("GET k") == b"$1\r\nv\r\n"
 
@@ -220,7 +222,7 @@ def test_all_data_is_sent_again_if_the_keys_cannot_describe_the_change(reason: s
         raise KeyError
 
     pair = Pair()
-    pair.primary.engine.max_bulk = 1000
+    pair.primary.engine.clients.max_bulk = 1000
     pair.add_command(code, **({"keys": ""} if reason == "no keys" else {}))
     pair.call("BREAK k")
     assert pair.resyncs == 1
@@ -234,7 +236,7 @@ def test_a_change_that_was_not_logged_leads_to_a_full_sync_and_a_rewrite(tmp_pat
     stored = DiskServer(tmp_path, appendonly="yes").load()
     for server in (primary, stored):
         server.engine.keyspace.databases[0].put(b"k", b"v")
-        for listener in server.engine.on_unlogged_change:
+        for listener in server.engine.storage.on_unlogged_change:
             listener()
     world.run_until(lambda: replica.call("EXISTS", "k") == b":1\r\n")
     stored.poll()

@@ -120,7 +120,9 @@ def test_a_value_that_cannot_be_saved_fails_the_snapshot_and_no_command(
     run_all(server.connect(), commands)
     server.advance(POLL_S)
     assert stepped.snapshot.failure == "ValueError: no items"
-    assert not server.engine.gates & GATE_SNAPSHOT and server.engine.keyspace.databases[0].table.guards is None
+    assert (
+        not server.engine.admission.gates & GATE_SNAPSHOT and server.engine.keyspace.databases[0].table.guards is None
+    )
 
 
 def test_a_defect_of_a_reader_is_logged() -> None:

@@ -2,8 +2,8 @@
 
 import pytest
 
+from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.log_buffer import LogBuffer
-from miniredis.dispatch.port import Port
 from miniredis.dispatch.sinks import Replay
 from miniredis.formats.aof import encode_command
 from miniredis.testing.memory import MemoryServer
@@ -16,7 +16,7 @@ class UnheldLog(LogBuffer):
         self.release(self.appended)
 
 
-class NotedPort(Port):
+class NotedPort(ClientConnection):
     def __init__(self) -> None:
         super().__init__()
         self.woken = 0
@@ -97,8 +97,8 @@ def test_long_and_short_commands_are_logged_in_order() -> None:
 def test_publish_is_not_logged() -> None:
     server = MemoryServer()
     log = UnheldLog()
-    server.engine.log_sinks.append(log)
-    server.engine.refresh_listening()
+    server.engine.delivery.log_sinks.append(log)
+    server.engine.delivery.refresh_listening()
     client = server.connect()
     for line in (b"PUBLISH c m", b"MULTI", b"SET k v", b"PUBLISH c m", b"EXEC"):
         client.call(*line.split())
@@ -108,8 +108,8 @@ def test_publish_is_not_logged() -> None:
 def test_serving_a_blocked_client_after_exec_logs_only_its_pop() -> None:
     server = MemoryServer()
     log = UnheldLog()
-    server.engine.log_sinks.append(log)
-    server.engine.refresh_listening()
+    server.engine.delivery.log_sinks.append(log)
+    server.engine.delivery.refresh_listening()
     waiting, client = server.connect(), server.connect()
     waiting.send(b"BLPOP l 0\r\n")
     for line in (b"MULTI", b"RPUSH l a", b"EXEC"):

@@ -8,9 +8,9 @@ from twisted.internet.task import Clock
 from miniredis.config.config import Config
 from miniredis.datatypes.discarded import DISCARDED
 from miniredis.datatypes.shards import new_shard
+from miniredis.dispatch.environment import TimeSource
 from miniredis.dispatch.freeing import PAUSE_SECONDS, Freeing
 from miniredis.dispatch.gates import GATE_BUSY
-from miniredis.dispatch.port import TimeSource
 from miniredis.dispatch.registry import CommandTable
 from miniredis.dispatch.rules import Rule
 from miniredis.resp.errors import ReplyError
@@ -68,8 +68,8 @@ class Busy(Rule):
 def test_shutdown_with_saving_is_refused_while_a_script_runs():
     server = MemoryServer()
     client = server.connect()
-    server.engine.rules[GATE_BUSY] = Busy()
-    server.engine.gates |= GATE_BUSY
+    server.engine.admission.rules[GATE_BUSY] = Busy()
+    server.engine.admission.gates |= GATE_BUSY
     assert client.call(b"SHUTDOWN").startswith(b"-BUSY ")
 
 
@@ -77,7 +77,7 @@ def test_shutdown_can_reply_later_with_an_error():
     server = MemoryServer()
     client = server.connect()
     waiting: Deferred[object] = Deferred()
-    server.engine.shutdown = lambda request: waiting
+    server.engine.process.shutdown = lambda request: waiting
     assert client.call(b"SHUTDOWN", b"NOSAVE") == b""
     waiting.callback(ReplyError(b"ERR the stop was given up"))
     server.end_turn()
@@ -149,7 +149,7 @@ def test_a_client_that_disconnects_between_two_rounds_is_skipped():
     assert clients[0].call(b"CONFIG", b"SET", b"timeout", b"10") == b"+OK\r\n"
     server.advance(11)
     said: list[str] = []
-    server.engine.log = lambda level, text: said.append(text)
+    server.engine.log.write = lambda level, text: said.append(text)
     limits.check_clients()
     clients[0].disconnect()
     for _ in range(2):
@@ -163,29 +163,29 @@ def test_rates_are_sampled_at_most_ten_times_a_second():
     for number in range(500):
         if number % 50 == 0:
             client.call(b"PING")
-        server.engine.sample_rates()
+        server.engine.stats.sample_rates()
         server.advance(0.002)
-    assert 8 < server.engine.rates.commands.per_second() < 12
+    assert 8 < server.engine.stats.rates.commands.per_second() < 12
 
 
 def test_rates_are_sampled_less_often_with_thousands_of_clients():
     server = MemoryServer()
     clients = [server.connect() for _ in range(3000)]
-    server.engine.sample_rates()
+    server.engine.stats.sample_rates()
     for _ in range(30):
         clients[0].call(b"PING")
     rates = []
     for _ in range(3):
         server.advance(0.125)
-        server.engine.sample_rates()
-        rates.append(server.engine.rates.commands.per_second())
+        server.engine.stats.sample_rates()
+        rates.append(server.engine.stats.rates.commands.per_second())
     assert rates == [0, 0, 80]
 
 
 def test_cluster_reset_empties_a_replica_that_has_no_files():
     replica = nodes_of(formed(1, 1))[1]
     replica.engine.keyspace.databases[0].set_key(b"last", b"copy")
-    replica.engine.replication.link_up = False
+    replica.engine.role.replication.link_up = False
     assert replica.call("CLUSTER", "RESET") == b"+OK\r\n"
     assert replica.engine.keyspace.total_keys() == 0
 

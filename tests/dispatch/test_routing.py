@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from miniredis.dispatch.port import Port
+from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.routing import Directory
 from miniredis.keyspace.slots import KeysBySlot, key_slot
 
@@ -196,7 +196,7 @@ def test_keys_by_slot_counts_and_lists_the_keys_of_each_slot() -> None:
 
 
 def test_the_base_directory_knows_no_nodes() -> None:
-    session = alone().engine.own_session(Port())
+    session = alone().engine.own_session(ClientConnection())
     with pytest.raises(AssertionError):
         Directory().owner(0, session)
     with pytest.raises(AssertionError):

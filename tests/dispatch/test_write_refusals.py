@@ -8,14 +8,14 @@ from miniredis.testing.memory import MemoryServer
 def test_writes_are_refused_until_every_reason_is_withdrawn() -> None:
     server = MemoryServer()
     call = server.connect().call
-    refuse_writes(server.engine, "replicas", b"")
+    refuse_writes(server.engine.admission, "replicas", b"")
     assert call(b"SET", b"a", b"1") == b"+OK\r\n"
-    refuse_writes(server.engine, "replicas", b"NOREPLICAS Not enough good replicas to write.")
+    refuse_writes(server.engine.admission, "replicas", b"NOREPLICAS Not enough good replicas to write.")
     assert call(b"SET", b"a", b"1") == b"-NOREPLICAS Not enough good replicas to write.\r\n"
     assert call(b"PING") == b"+PONG\r\n" and call(b"GET", b"a") == b"$1\r\n1\r\n"
-    refuse_writes(server.engine, "log", b"MISCONF full", also_ping=True)
+    refuse_writes(server.engine.admission, "log", b"MISCONF full", also_ping=True)
     assert call(b"PING") == b"-MISCONF full\r\n"
-    refuse_writes(server.engine, "replicas", b"")
+    refuse_writes(server.engine.admission, "replicas", b"")
     assert call(b"SET", b"a", b"1") == b"-MISCONF full\r\n"
-    refuse_writes(server.engine, "log", b"")
-    assert call(b"SET", b"a", b"1") == b"+OK\r\n" and not server.engine.gates & GATE_WRITES_REFUSED
+    refuse_writes(server.engine.admission, "log", b"")
+    assert call(b"SET", b"a", b"1") == b"+OK\r\n" and not server.engine.admission.gates & GATE_WRITES_REFUSED

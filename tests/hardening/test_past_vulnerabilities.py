@@ -22,7 +22,7 @@ def client() -> Iterator[MemoryClient]:
     client = server.connect()
     yield client
     assert client.call(b"PING") == b"+PONG\r\n"
-    assert server.engine.counters.unexpected_errors == 0
+    assert server.engine.stats.counters.unexpected_errors == 0
 
 
 def fill(client: MemoryClient) -> None:
@@ -140,7 +140,7 @@ def test_a_payload_with_flipped_bits_is_an_error_or_a_value(data: st.DataObject)
     for words in ([b"ZRANGE", b"new", b"0", b"-1"], [b"XRANGE", b"new", b"-", b"+"], [b"LRANGE", b"new", b"0", b"-1"]):
         client.call(*words)
     assert client.call(b"PING") == b"+PONG\r\n"
-    assert server.engine.counters.unexpected_errors == 0
+    assert server.engine.stats.counters.unexpected_errors == 0
 
 
 @settings(max_examples=400)
@@ -161,7 +161,7 @@ def test_a_forged_hyperloglog_is_an_error_or_counts(registers: bytes, encoding: 
     ):
         reply = client.call(*words)
         assert reply[:1] in b":+*$-", reply
-    assert server.engine.counters.unexpected_errors == 0
+    assert server.engine.stats.counters.unexpected_errors == 0
 
 
 @pytest.mark.parametrize(
@@ -236,4 +236,4 @@ def test_any_acl_rule_is_accepted_or_refused(words: list[str]) -> None:
     reply = client.call(b"ACL", b"SETUSER", b"u", *(word.encode() for word in words))
     assert reply == b"+OK\r\n" or reply.startswith(b"-ERR")
     assert client.call(b"ACL", b"LIST")[:1] == b"*"
-    assert server.engine.counters.unexpected_errors == 0
+    assert server.engine.stats.counters.unexpected_errors == 0

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from miniredis.app.upkeep import Upkeep
-from miniredis.dispatch.port import Port
+from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.keyspace.database import EXPIRE_HIDE
 from miniredis.testing.memory import MemoryServer
 
@@ -61,7 +61,7 @@ def test_expired_hash_fields_are_deleted() -> None:
 
 def test_an_exception_in_one_periodic_task_does_not_stop_the_others() -> None:
     server = with_volatile_keys(10)
-    upkeep = Upkeep(server.engine, server.engine.own_session(Port()))
+    upkeep = Upkeep(server.engine, server.engine.own_session(ClientConnection()))
     done: list[str] = []
 
     def broken() -> None:
@@ -79,7 +79,7 @@ def test_flushall_async_frees_memory_between_other_work() -> None:
     assert client.call(b"FLUSHALL", b"ASYNC") == b"+OK\r\n"
     assert server.engine.keyspace.total_keys() == 0
     assert server.engine.keyspace.discarded.pending >= 3000
-    Upkeep(server.engine, server.engine.own_session(Port())).run()
+    Upkeep(server.engine, server.engine.own_session(ClientConnection())).run()
     assert server.engine.keyspace.discarded.pending >= 3000
     server.advance(1)
     assert server.engine.keyspace.discarded.pending == 0

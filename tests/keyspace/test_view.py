@@ -94,11 +94,11 @@ def drawn(random: Random, template: str) -> Words:
 
 
 def assert_no_trace(server: MemoryServer) -> None:
-    assert not server.engine.gates & GATE_SNAPSHOT
-    assert server.engine.on_call == []
+    assert not server.engine.admission.gates & GATE_SNAPSHOT
+    assert server.engine.timer.on_call == []
     for database in server.engine.keyspace.databases:
         assert database.table.guards is database.expires.guards is database.kept.guards is None
-    assert server.engine.counters.unexpected_errors == 0
+    assert server.engine.stats.counters.unexpected_errors == 0
 
 
 @pytest.mark.parametrize("kind", LARGE)
@@ -269,7 +269,7 @@ def test_snapshots_equal_blocking_saves_under_random_commands_of_all_families(se
             for line in making:
                 server.connect().call(*line)
             policy = [b"maxmemory-policy", random.choice([b"allkeys-lru", b"allkeys-lfu"])]
-            limit = server.engine.used_memory() if random.random() < 0.3 else 0
+            limit = server.engine.memory.used() if random.random() < 0.3 else 0
             server.connect().call(b"CONFIG", b"SET", b"maxmemory", b"%d" % limit, *policy)
             running = [Stepped(server)]
         client.call(*words)
@@ -277,7 +277,7 @@ def test_snapshots_equal_blocking_saves_under_random_commands_of_all_families(se
         if turn % 10 == 0:
             server.advance(0.003)
             server.engine.active_expiry.run(lambda: True)
-            server.engine.deliver_background(server.connect().session)
+            server.engine.delivery.deliver_background(server.connect().session)
     for each in running:
         each.check()
     assert_no_trace(server)

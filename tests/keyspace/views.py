@@ -37,7 +37,7 @@ def run_all(client: MemoryClient, commands: Iterable[Words | str]) -> None:
 def contents(server: MemoryServer) -> dict[object, object]:
     """All that a snapshot stores, also what DEBUG DIGEST leaves out."""
     keyspace = server.engine.keyspace
-    found: dict[object, object] = {"functions": sorted(StoredFunctions(server.engine).sources())}
+    found: dict[object, object] = {"functions": sorted(StoredFunctions(server.engine.scripting).sources())}
     found.update({name: items for name, aux in keyspace.values.module_aux.items() if (items := aux.save())})
     for database in keyspace.databases:
         for key, value in database.table.items():
@@ -59,7 +59,7 @@ def load_rdb(data: bytes, now_ms: int) -> MemoryServer:
     loader.reader.finish()
     while loader.run() != LOADED:
         pass
-    StoredFunctions(server.engine).load(loader.functions)
+    StoredFunctions(server.engine.scripting).load(loader.functions)
     loader.replace_module_data()
     return server
 
@@ -67,7 +67,7 @@ def load_rdb(data: bytes, now_ms: int) -> MemoryServer:
 def load_commands(data: bytes, now_ms: int) -> MemoryServer:
     server = new_server(now_ms)
     server.connect().send(data)
-    assert server.engine.error_counts == {}
+    assert server.engine.stats.error_counts == {}
     return server
 
 
@@ -106,7 +106,7 @@ class Stepped:
         self, server: MemoryServer, as_commands: bool = False, version: int = 0, compress: bool = False
     ) -> None:
         keyspace = server.engine.keyspace
-        functions = StoredFunctions(server.engine).sources()
+        functions = StoredFunctions(server.engine.scripting).sources()
         self._now_ms = server.wall_ms()
         self._load: Callable[[bytes, int], MemoryServer] = load_commands if as_commands else load_rdb
         if as_commands:

@@ -19,8 +19,8 @@ CANNOT_WAIT = b"-ERR a command that waits is not allowed here\r\n"
 
 def recorded(server: MemoryServer) -> list[list[bytes]]:
     sink = Recorded()
-    server.engine.log_sinks.append(sink)
-    server.engine.refresh_listening()
+    server.engine.delivery.log_sinks.append(sink)
+    server.engine.delivery.refresh_listening()
     return sink.commands
 
 
@@ -163,7 +163,7 @@ def test_a_disconnect_ends_the_command_and_runs_its_finally_blocks():
     server.advance(10)
     assert not lock.locked
     assert call(server.connect(), "KEYS *") == replayed(log, "KEYS *") == b"*1\r\n$1\r\nk\r\n"
-    assert server.engine.counters.unexpected_errors == 0
+    assert server.engine.stats.counters.unexpected_errors == 0
 
 
 @pytest.mark.parametrize(
@@ -231,7 +231,7 @@ def test_it_does_not_write_during_a_pause():
 def test_it_ends_if_the_server_has_become_a_replica():
     server, client = serving_code(twice=twice)
     call(client, "TWICE k")
-    server.engine.gates |= GATE_REPLICA
+    server.engine.admission.gates |= GATE_REPLICA
     server.advance(1)
     assert client.received().startswith(b"-READONLY")
     assert call(client, "GET k") == b"$1\r\n1\r\n"

@@ -66,8 +66,8 @@ def test_a_module_command_can_block_on_keys():
 def test_commands_run_by_a_module_command_are_logged_as_one_transaction():
     server, client = serving(SAMPLE)
     log = Recorded()
-    server.engine.log_sinks.append(log)
-    server.engine.refresh_listening()
+    server.engine.delivery.log_sinks.append(log)
+    server.engine.delivery.refresh_listening()
     assert call(client, "TALLY.TWICE k 7") == b"*2\r\n:1\r\n:2\r\n"
     assert log.commands == [[b"MULTI"], [b"INCR", b"k"], [b"APPEND", b"k", b"7"], [b"EXEC"]]
     assert call(client, "GET k") == b"$2\r\n17\r\n"

@@ -149,7 +149,7 @@ def run_alone(server: MemoryServer, argv: list[bytes], resp: int) -> None:
     client.session.context.resp = resp
     client.call(*argv)
     client.disconnect()
-    assert not server.engine.counters.unexpected_errors, ([word[:40] for word in argv], server.logged[-1][1])
+    assert not server.engine.stats.counters.unexpected_errors, ([word[:40] for word in argv], server.logged[-1][1])
 
 
 def walk_commands(seed: int, rounds: int) -> None:
@@ -170,13 +170,13 @@ def walk_commands(seed: int, rounds: int) -> None:
                 assert_restorable(client, b"X:new", argv)
                 call(client, "DEL X:new")
         if keyspace.effects.dirty != dirty:
-            server.engine.counted_memory()
+            server.engine.memory.counted()
             assert keyspace.memory.used == sum(database.count_all() for database in keyspace.databases), name
             for each in (key, b"X:string"):
                 assert_restorable(client, each, name)
             client.call(b"DEL", key, b"X:string")
             fill(client)
-    assert server.engine.client_memory.total == client.session.counted_bytes
+    assert server.engine.clients.memory.total == client.session.counted_bytes
 
 
 def dumped(client: MemoryClient, key: bytes) -> bytes:
@@ -228,10 +228,15 @@ def test_a_restored_value_with_an_extreme_number_is_refused_or_works(start: str)
             if client.call(b"RESTORE", key, b"0", changed, b"REPLACE") == b"+OK\r\n":
                 for argv in uses:
                     client.call(*argv)
-                    assert not server.engine.counters.unexpected_errors, (place, number, argv, server.logged[-1][1])
+                    assert not server.engine.stats.counters.unexpected_errors, (
+                        place,
+                        number,
+                        argv,
+                        server.logged[-1][1],
+                    )
                     if start != "ts." or argv is uses[-1]:  # a series has no counter that a later command could undo
                         assert client.call(b"DUMP", key).startswith(b"$"), (place, number, argv)
-    assert not server.engine.counters.unexpected_errors
+    assert not server.engine.stats.counters.unexpected_errors
 
 
 @pytest.mark.parametrize(("place", "number"), [(5, 0), (5, 65536), (6, 32769)])

@@ -243,7 +243,7 @@ def test_a_module_receives_keyspace_events_until_it_is_unloaded():
     sample.events.clear()
     call(client, "SET k v")
     assert sample.events == []
-    assert not server.engine.event_sinks
+    assert not server.engine.delivery.event_sinks
 
 
 def test_a_module_timer_survives_exceptions_and_stops_when_unloaded():

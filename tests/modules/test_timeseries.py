@@ -362,8 +362,8 @@ class Recorded(LogSink):
 def test_replicated_commands_create_the_same_series():
     server, client = serving(TIMESERIES)
     log = Recorded()
-    server.engine.log_sinks.append(log)
-    server.engine.refresh_listening()
+    server.engine.delivery.log_sinks.append(log)
+    server.engine.delivery.refresh_listening()
     for words in (
         "TS.CREATE t LABELS a b", "TS.CREATE u", "TS.CREATERULE t u AGGREGATION twa 1000", "TS.ADD t * 1.1",
         "TS.MADD t 5 1 none 1 1 t 5 2", "TS.ADD t 5 9", "TS.INCRBY t 0.1", "TS.ADD new * 5 RETENTION 77",

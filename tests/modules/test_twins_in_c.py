@@ -43,13 +43,13 @@ def use_c(built: dict[str, ModuleType], monkeypatch: pytest.MonkeyPatch) -> None
 def outcomes(kind: str, seed: int) -> Iterator[tuple[str, bytes]]:
     server, client = serving()
     log = LogBuffer()
-    server.engine.log_sinks.append(log)
-    server.engine.refresh_listening()
+    server.engine.delivery.log_sinks.append(log)
+    server.engine.delivery.refresh_listening()
     call(client, f"HELLO {2 + seed % 2}")
     for text in CALLS[kind](Random(seed)):
         yield text, call(client, text)
     yield "the log", log.take()
-    assert not server.engine.counters.unexpected_errors, server.logged[-1]
+    assert not server.engine.stats.counters.unexpected_errors, server.logged[-1]
 
 
 @pytest.mark.parametrize("seed", range(8))

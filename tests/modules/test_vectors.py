@@ -162,8 +162,8 @@ def test_copy_is_replicated_as_the_elements_of_the_set() -> None:
     """
     server, client = serving()
     log = RecordedLog()
-    server.engine.log_sinks.append(log)
-    server.engine.refresh_listening()
+    server.engine.delivery.log_sinks.append(log)
+    server.engine.delivery.refresh_listening()
     call(client, "VADD k VALUES 2 1 0 a")
     call(client, "PEXPIREAT k 99999999999999")
     for copy, database in (("COPY k twin", 0), ("COPY k twin DB 3", 3)):
@@ -255,8 +255,8 @@ class Recorded(LogSink):
 def test_replicated_commands_create_the_same_vector_set() -> None:
     server, client = serving()
     log = Recorded()
-    server.engine.log_sinks.append(log)
-    server.engine.refresh_listening()
+    server.engine.delivery.log_sinks.append(log)
+    server.engine.delivery.refresh_listening()
     changes = [
         "VADD k REDUCE 2 VALUES 3 1 2 3 a NOQUANT",
         "VADD k REDUCE 2 VALUES 3 1 2 4 b NOQUANT CAS",

@@ -167,12 +167,12 @@ class DiskServer(MemoryServer):
     def load(self) -> DiskServer:
         """Load all files; raise LoadError as the loader does."""
         loading = self.persistence.plan_load()
-        self.engine.gates |= GATE_LOADING
+        self.engine.admission.gates |= GATE_LOADING
         try:
             while not loading.step():
                 pass
         finally:
-            self.engine.gates &= ~GATE_LOADING
+            self.engine.admission.gates &= ~GATE_LOADING
         self.persistence.finish_load()
         return self
 
@@ -186,7 +186,7 @@ class DiskServer(MemoryServer):
         deadline = time.monotonic() + 20
         while self.persistence.has_child():
             assert time.monotonic() < deadline
-            if self.engine.gates & GATE_SNAPSHOT:
+            if self.engine.admission.gates & GATE_SNAPSHOT:
                 self.advance(POLL_S)
             else:
                 time.sleep(0.002)

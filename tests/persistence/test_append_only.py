@@ -472,7 +472,7 @@ def test_a_rewritten_log_is_short_and_complete(start: Start, folder: Path, pream
 
 def test_a_base_of_commands_contains_functions(start: Start, folder: Path) -> None:
     server = start(appendonly="yes", aof_use_rdb_preamble="no", aof_checksum="no")
-    server.engine.functions = None
+    server.engine.scripting.functions = None
     server.persistence.snapshots.functions.load([b"#!lua name=l"])
     server.client().run("BGREWRITEAOF")
     server.wait_for_child()
@@ -778,7 +778,7 @@ def test_a_replica_hides_expired_keys_after_debug_loadaof(start: Start) -> None:
     server = start(appendonly="yes")
     client = server.client()
     client.run("SET a 1 PX 1000")
-    server.engine.is_replica = True
+    server.engine.role.is_replica = True
     assert client.run("DEBUG LOADAOF") == b"+OK\r\n"
     server.clock.advance(2)
     assert client.run("GET a") == b"$-1\r\n"

@@ -138,7 +138,7 @@ def test_backup_abort_removes_the_files(start: Start, tmp_path: Path) -> None:
     assert client.run("BACKUP ABORT") == OK
     shown = status(client)
     assert (shown[b"state"], shown[b"error"]) == (b"failed", b"Aborted by the user")
-    assert os.listdir(tmp_path / "backupdir") == [] and not server.engine.log_sinks
+    assert os.listdir(tmp_path / "backupdir") == [] and not server.engine.delivery.log_sinks
     assert client.run("BACKUP START") == OK
     server.wait_for_child()
     assert status(client)[b"error"] == b""

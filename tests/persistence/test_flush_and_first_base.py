@@ -101,8 +101,8 @@ def test_writes_before_a_delayed_first_base_are_not_applied_twice(start: Start) 
 
 def test_writes_of_the_transaction_that_turns_the_log_on_are_not_applied_twice(start: Start) -> None:
     server = start()
-    server.engine.log_sinks.append(LogBuffer())  # as the backlog of a primary
-    server.engine.refresh_listening()
+    server.engine.delivery.log_sinks.append(LogBuffer())  # as the backlog of a primary
+    server.engine.delivery.refresh_listening()
     client = server.client()
     for command in ("MULTI", "RPUSH list once", "CONFIG SET appendonly yes", "EXEC"):
         client.run(command)

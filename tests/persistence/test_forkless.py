@@ -70,7 +70,7 @@ def test_a_rewrite_and_its_increment_have_each_write_once(start: Start, preamble
     client.run("BGREWRITEAOF")
     for line in ("SELECT 3", "INCR elsewhere", "SELECT 0", "RPUSH list d", "INCR number"):
         client.run(line)
-    assert server.engine.gates & GATE_SNAPSHOT
+    assert server.engine.admission.gates & GATE_SNAPSHOT
     server.wait_for_child()
     assert info(server)["aof_rewrites"] == "1"
     assert start(**options).digest() == server.digest()
@@ -97,7 +97,7 @@ def test_a_cancelled_snapshot_leaves_no_file(start: Start, tmp_path: Path, comma
     work()
     done(None)
     server.client().run(ending)
-    assert not server.engine.gates & GATE_SNAPSHOT
+    assert not server.engine.admission.gates & GATE_SNAPSHOT
     finish(server)
     assert [path for path in tmp_path.rglob("*") if path.is_file()] == []
 
@@ -159,7 +159,7 @@ def test_writers_wait_for_a_stalled_disk_and_others_do_not(start: Start) -> None
 
 def test_a_server_that_stops_finishes_the_first_base_and_its_copies(start: Start) -> None:
     server = stalled(start, "CONFIG SET appendonly yes")
-    assert server.engine.keep_copy() and server.engine.keep_copy()
+    assert server.engine.storage.keep_copy() and server.engine.storage.keep_copy()
     digest = server.digest()
     server.persistence.finish_first_base()
     assert server.persistence.stop(False)

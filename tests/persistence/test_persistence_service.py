@@ -77,7 +77,7 @@ def test_loading_runs_in_time_slices_and_clients_receive_loading_errors(
     assert b"loading:1" in client.run("INFO persistence")
     while not server.outcome:
         server.turn()
-    assert server.outcome == ["ready"] and not server.engine.gates & GATE_LOADING
+    assert server.outcome == ["ready"] and not server.engine.admission.gates & GATE_LOADING
     assert server.said("Loading: 100% of")
     assert client.run("GET string") == b"$5\r\nvalue\r\n"
     server.edge.stop(False)

@@ -291,7 +291,7 @@ class FewLibraries:
 def test_function_libraries_are_kept_without_lua(tmp_path: Path) -> None:
     def start_without_lua() -> DiskServer:
         server = DiskServer(tmp_path)
-        server.engine.functions = None
+        server.engine.scripting.functions = None
         server.load()
         return server
 
@@ -308,7 +308,7 @@ def test_function_libraries_are_saved_and_loaded(start: Start, tmp_path: Path) -
     (tmp_path / "dump.rdb").write_bytes(b"REDIS0003\xf5\x0c#!lua name=l\xff")
     libraries = FewLibraries()
     server = DiskServer(tmp_path)
-    setattr(server.engine, "functions", libraries)  # noqa: B010
+    server.engine.scripting.functions = libraries
     server.load()
     assert libraries.codes == [b"#!lua name=l"]
     libraries.codes.append(b"#!lua name=m")
@@ -340,31 +340,31 @@ class Position(Replication):
 def test_the_last_position_in_the_log_survives_a_rewrite(start: Start, tmp_path: Path) -> None:
     server = start(appendonly="yes")
     for position in (b"000001:5:10", b"000001:5:20"):
-        server.engine.log_buffer.annotate(position_line(position))
+        server.engine.replying.log_buffer.annotate(position_line(position))
         server.client().run("INCR n")
     server.client().run("BGREWRITEAOF")
     server.wait_for_child()
     server.client().run("INCR n")
     restarted = DiskServer(tmp_path, appendonly="yes")
-    restarted.engine.replication = Position()
+    restarted.engine.role.replication = Position()
     restarted.load()
-    assert restarted.engine.replication.logged == b"000001:5:20"
+    assert restarted.engine.role.replication.logged == b"000001:5:20"
     assert restarted.client().run("GET n") == b"$1\r\n3\r\n"
 
 
 def test_the_replication_offset_is_saved_and_restored(start: Start, tmp_path: Path) -> None:
     server = start()
-    server.engine.replication = Position()
+    server.engine.role.replication = Position()
     server.client().run("SET a 1")
     server.client().run("SAVE")
     position = Position()
     other = DiskServer(tmp_path)
-    other.engine.replication = position
+    other.engine.role.replication = position
     other.load()
     assert position.taken[0][b"repl-id"] == b"a" * 40 and position.taken[0][b"repl-offset"] == b"17"
     for _ in range(2):  # first the file, which becomes the base of a log; then that log, which has no offset
         logged = DiskServer(tmp_path, appendonly="yes")
-        logged.engine.replication = position
+        logged.engine.role.replication = position
         logged.load()
     assert len(position.taken) == 2
     logged.client().run("BGREWRITEAOF")
@@ -399,7 +399,7 @@ def test_rdb_key_save_delay_slows_saving(start: Start, monkeypatch: pytest.Monke
     server = start(rdb_key_save_delay="1000")
     fill(server)
     slept: list[float] = []
-    monkeypatch.setattr(server.engine, "sleep", slept.append)
+    monkeypatch.setattr(server.engine.time, "sleep", slept.append)
     assert server.client().run("SAVE") == b"+OK\r\n"
     assert sum(slept) == pytest.approx(0.009)
 
@@ -508,7 +508,7 @@ def test_data_about_to_be_replaced_is_copied_to_its_own_file(start: Start, tmp_p
     fill(server)
     digest = server.digest()
     for _ in range(2):
-        assert server.engine.keep_copy()
+        assert server.engine.storage.keep_copy()
         server.persistence.snapshots.end_copies(True)
     server.client().run("FLUSHALL")
     assert server.persistence.stop(False)
@@ -519,7 +519,7 @@ def test_data_about_to_be_replaced_is_copied_to_its_own_file(start: Start, tmp_p
 def test_a_server_without_save_points_copies_no_replaced_data(start: Start, tmp_path: Path) -> None:
     server = start()
     fill(server)
-    assert server.engine.keep_copy()
+    assert server.engine.storage.keep_copy()
     assert list(tmp_path.iterdir()) == []
 
 
@@ -529,12 +529,12 @@ def test_a_failed_copy_of_replaced_data_is_logged(
     server = start(FaultyDisk(), save="3600 1")
     fill(server)
     server.disk.fails = lambda number, name: True
-    assert server.engine.keep_copy()
+    assert server.engine.storage.keep_copy()
     server.persistence.snapshots.end_copies(True)
     assert server.said("could not be kept in")
     server.engine.config.assign("forkless-policy", b"require-fork")
     monkeypatch.setattr("miniredis.persistence.writers.may_fork", lambda resident: False)
-    assert not server.engine.keep_copy()
+    assert not server.engine.storage.keep_copy()
     server.disk.fails = lambda number, name: False
-    assert server.engine.keep_copy()
+    assert server.engine.storage.keep_copy()
     assert start(dbfilename="dump.rdb.unread-1").digest() == server.digest()

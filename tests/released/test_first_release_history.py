@@ -87,8 +87,8 @@ def replica_of_the_recording(world: World) -> tuple[Node, LogBuffer]:
     primary, replica = world.add(7001).start(), world.add(7002).start()
     log = LogBuffer()
     primary_link = replica.replication.primary_link
-    replica.engine.log_sinks.append(log)
-    replica.engine.refresh_listening()
+    replica.engine.delivery.log_sinks.append(log)
+    replica.engine.delivery.refresh_listening()
     world.delay = lambda: 0.1  # type: ignore[method-assign]
     replica.follow(primary)
     world.run_until(lambda: primary_link.handshake is not None)

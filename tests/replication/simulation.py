@@ -72,7 +72,7 @@ class Simulation(World):
     def write(self) -> None:
         self.clock.callLater(WRITE_EVERY_S, self.write)
         for server in self.servers:
-            if server.is_up and not server.is_paused and not server.engine.is_replica:
+            if server.is_up and not server.is_paused and not server.engine.role.is_replica:
                 self.write_to(server)
 
     def write_to(self, server: Node) -> None:
@@ -107,7 +107,7 @@ class Simulation(World):
         self.steps += 1
         whole = [server for server in self.servers if server.is_up and server.is_whole()]
         for server in whole:
-            if not server.engine.is_replica:
+            if not server.engine.role.is_replica:
                 self.check_primary(server)
         for server in whole:
             self.check(server)
@@ -207,8 +207,8 @@ class Simulation(World):
 
     def note(self, server: Node) -> None:
         """Add the counters of a server that ends to the outcome."""
-        self.full += server.engine.counters.full_syncs
-        self.partial += server.engine.counters.partial_syncs
+        self.full += server.engine.stats.counters.full_syncs
+        self.partial += server.engine.stats.counters.partial_syncs
 
     def promote(self) -> None:
         """Promote another server and let the others follow it, as an operator would."""
@@ -242,10 +242,10 @@ class Simulation(World):
             below.is_paused
             or below.replication.failover.is_on()
             or below is self.primary
-            or not below.engine.is_replica
+            or not below.engine.role.is_replica
         ):
             return
-        if above.engine.is_replica and above.replication.primary_address()[1] == below.number:
+        if above.engine.role.is_replica and above.replication.primary_address()[1] == below.number:
             return  # this would form a ring
         below.follow(above)
 

@@ -80,18 +80,18 @@ def test_a_reader_in_step_receives_the_same_bytes_without_a_copy():
 
 
 def test_commands_of_one_turn_are_sent_to_readers_together():
-    state = MemoryServer().engine
-    backlog = Backlog(1000, 0, state)
+    delivery = MemoryServer().engine.delivery
+    backlog = Backlog(1000, 0, delivery)
     reader, port = reader_at(backlog, 0)
     backlog.fetch(reader, 100)
     backlog._db_index = 0
-    state.gathers = True
+    delivery.gathers = True
     backlog.append(0, [b"SET", b"a", b"1"], None)
     backlog.append_block([Replay(0, [b"DEL", b"a"], None), Replay(0, [b"DEL", b"b"], None)])
     assert (reader.session.out, port.woken) == ([], 0)
     assert backlog.end == 27 + 15 + 2 * 20 + 14
     backlog._check()
-    state.gathers = False
+    delivery.gathers = False
     backlog.send_collected()
     assert len(reader.session.out) == port.woken == 1
     backlog.append(0, [b"DEL", b"c"], None)
@@ -100,12 +100,12 @@ def test_commands_of_one_turn_are_sent_to_readers_together():
 
 
 def test_long_and_short_commands_are_sent_in_order():
-    state = MemoryServer().engine
-    backlog = Backlog(1000, 0, state)
+    delivery = MemoryServer().engine.delivery
+    backlog = Backlog(1000, 0, delivery)
     reader, _ = reader_at(backlog, 0)
     backlog.fetch(reader, 100)
     backlog._db_index = 0
-    state.gathers = True
+    delivery.gathers = True
     commands = [[b"SET", b"a", b"1"], [b"SET", b"b", b"x" * 20_000], [b"SET", b"c", b"3"]]
     for argv in commands:
         backlog.append(0, argv, None)
@@ -114,12 +114,12 @@ def test_long_and_short_commands_are_sent_in_order():
 
 
 def test_a_reader_that_falls_behind_within_a_turn_misses_nothing():
-    state = MemoryServer().engine
-    backlog = Backlog(1000, 0, state)
+    delivery = MemoryServer().engine.delivery
+    backlog = Backlog(1000, 0, delivery)
     reader, port = reader_at(backlog, 0)
     backlog.fetch(reader, 100)
     port.unread = 1
-    state.gathers = True
+    delivery.gathers = True
     backlog.append(0, [b"SET", b"a", b"1"], None)
     backlog.append(0, [b"SET", b"b", b"2"], None)
     backlog.send_collected()
@@ -191,15 +191,15 @@ def test_reading_at_the_end_returns_nothing():
 )
 @pytest.mark.slow
 def test_every_reader_receives_the_whole_stream_in_order(steps: list[tuple[int, int, bool]], size: int):
-    state = MemoryServer().engine
-    backlog = Backlog(size, 0, state)
+    delivery = MemoryServer().engine.delivery
+    backlog = Backlog(size, 0, delivery)
     backlog._db_index = 0
     readers = [reader_at(backlog, 0) for _ in range(2)]
     stream = b""
     for action, amount, stuck in steps:
         if action == 3:
             stream += encode_command([b"x" * amount])
-            state.gathers = stuck
+            delivery.gathers = stuck
             backlog.append(0, [b"x" * amount], None)
         elif action == 4:
             backlog.send_collected()

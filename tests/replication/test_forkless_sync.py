@@ -63,7 +63,7 @@ def test_a_sync_of_functions_has_no_keys(server: DiskServer) -> None:
 @pytest.mark.parametrize("is_streamed", [True, False])
 def test_a_closed_snapshot_leaves_nothing(server: DiskServer, is_streamed: bool, tmp_path: Path) -> None:
     begin(server, is_streamed).close()
-    assert os.listdir(tmp_path) == [] and server.engine.gates == server.first_gates
+    assert os.listdir(tmp_path) == [] and server.engine.admission.gates == server.first_gates
 
 
 def test_a_stalled_replica_loses_its_sync_only_when_writes_wait_for_it(server: DiskServer) -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from miniredis.dispatch.forkless import forkless_snapshots
-from miniredis.dispatch.function_libraries import FunctionLibraries
+from miniredis.dispatch.hooks import FunctionLibraries
 from miniredis.dispatch.roles import Replication
 from miniredis.keyspace.snapshot import LOADED, SnapshotLoader
 from miniredis.keyspace.snapshot_forms import RdbForm
@@ -157,10 +157,10 @@ class Libraries(FunctionLibraries):
 def test_function_libraries_are_replicated(world: World):
     primary, replica = world.add(7001).start(), world.add(7002).start()
     libraries = Libraries()
-    replica.engine.functions = libraries
+    replica.engine.scripting.functions = libraries
     primary.source.functions = [b"one", b"two"]
     replaced: list[list[bytes]] = []
-    replica.engine.on_data_replaced.append(replaced.append)
+    replica.engine.storage.on_data_replaced.append(replaced.append)
     replica.follow(primary)
     world.run_until(replica.is_in_step)
     assert libraries.loaded == [b"one", b"two"]
@@ -171,7 +171,7 @@ def test_an_invalid_function_library_leaves_the_old_data(world: World):
     primary, replica = world.add(7001).start(), world.add(7002).start()
     libraries = Libraries()
     libraries.loaded = [b"own"]
-    replica.engine.functions = libraries
+    replica.engine.scripting.functions = libraries
     replica.call("SET", "own", "1")
     primary.source.functions = [b"one", b"bad", b"two"]
     replica.follow(primary)
@@ -185,7 +185,7 @@ def test_an_invalid_function_library_leaves_the_old_data(world: World):
 
 def test_a_replica_without_functions_logs_the_libraries_it_drops(world: World):
     primary, replica = world.add(7001).start(), world.add(7002).start()
-    replica.engine.functions = None
+    replica.engine.scripting.functions = None
     primary.source.functions = [b"one"]
     replica.follow(primary)
     world.run_until(replica.is_in_step)

@@ -46,7 +46,7 @@ def test_a_full_sync_copies_all_data_in_every_mode(world: World, diskless: str, 
     assert replica.digest() == primary.digest()
     assert replica.call("EXISTS", "old") == b":0\r\n"
     assert replica.info("master_repl_offset") == primary.info("master_repl_offset")
-    assert not replica.engine.gates & GATE_LOADING
+    assert not replica.engine.admission.gates & GATE_LOADING
     assert all(store.is_closed for store in replica.storage.stores)
 
 
@@ -139,7 +139,7 @@ def test_a_sync_interrupted_while_loading_leaves_no_partial_data(world: World):
         primary.call("SET", f"key{number}", "x" * 50)
     replica.follow(primary)
     world.run_until(lambda: replica.engine.keyspace.total_keys() > 0)
-    assert replica.engine.gates & GATE_LOADING
+    assert replica.engine.admission.gates & GATE_LOADING
     assert replica.call("GET", "key1").startswith(b"-LOADING")
     assert replica.info("master_sync_in_progress") == "1"
     for connection in list(world.connections):

@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from miniredis.dispatch.port import Port
+from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.write_refusals import SNAPSHOTS, refuse_writes
 from miniredis.replication.connection import LinkState
 from miniredis.replication.handshake import Handshake, Outcome
@@ -135,7 +135,7 @@ def stream() -> tuple[MemoryServer, PrimaryStream, list[bytes], list[int]]:
     asked: list[int] = []
     applying = PrimaryStream(
         server.engine,
-        server.engine.connect(Port()),
+        server.engine.connect(ClientConnection()),
         100,
         passed.append,
         lambda *request: asked.append(applying.applied),
@@ -286,11 +286,11 @@ def test_a_protocol_error_in_the_stream_ends_the_link_and_the_replica_syncs_agai
 def failing_replica() -> tuple[MemoryServer, PrimaryStream, list[str]]:
     server = MemoryServer()
     ended: list[str] = []
-    server.engine.on_fatal = ended.append
+    server.engine.process.on_fatal = ended.append
     stream = PrimaryStream(
-        server.engine, server.engine.own_session(Port()), 100, lambda data: None, lambda *request: None
+        server.engine, server.engine.own_session(ClientConnection()), 100, lambda data: None, lambda *request: None
     )
-    refuse_writes(server.engine, SNAPSHOTS, b"MISCONF the disk fails")
+    refuse_writes(server.engine.admission, SNAPSHOTS, b"MISCONF the disk fails")
     return server, stream, ended
 
 
@@ -331,9 +331,9 @@ def test_replica_ignore_disk_write_errors_applies_writes_without_a_disk() -> Non
 def test_a_replica_applies_the_stream_when_its_own_writes_are_refused() -> None:
     server = MemoryServer()
     stream = PrimaryStream(
-        server.engine, server.engine.own_session(Port()), 0, lambda data: None, lambda *request: None
+        server.engine, server.engine.own_session(ClientConnection()), 0, lambda data: None, lambda *request: None
     )
-    refuse_writes(server.engine, "replicas", b"NOREPLICAS too few")
+    refuse_writes(server.engine.admission, "replicas", b"NOREPLICAS too few")
     stream.feed(encode_command([b"SET", b"k", b"v"]))
     stream.proceed(10)
     assert server.connect().call(b"GET", b"k") == b"$1\r\nv\r\n"

@@ -44,9 +44,9 @@ class Log(LogBuffer):
 
 def open_log(node: Node) -> Log:
     log = Log()
-    node.engine.log_buffer = log
-    node.engine.log_sinks.append(log)
-    node.engine.refresh_listening()
+    node.engine.replying.log_buffer = log
+    node.engine.delivery.log_sinks.append(log)
+    node.engine.delivery.refresh_listening()
     return log
 
 
@@ -84,7 +84,7 @@ def test_wait_ends_at_its_timeout(world: World, pair: tuple[Node, Node]):
 def test_a_wait_that_timed_out_is_freed_without_the_garbage_collector(world: World, pair: tuple[Node, Node]):
     primary, _ = pair
     assert primary.connect().call(b"WAIT", b"2", b"500") == b""
-    [reference] = map(weakref.ref, primary.engine.waiting.waiters.values())
+    [reference] = map(weakref.ref, primary.engine.clients.waiting.waiters.values())
     gc.collect(1)  # makes it old
     world.run(1)
     assert reference() is None
@@ -102,7 +102,7 @@ def test_wait_ends_by_client_unblock_and_by_disconnection(world: World, pair: tu
     assert primary.call("CLIENT", "UNBLOCK", client.session.id) == b":1\r\n"
     assert client.received() == b":0\r\n"
     world.run(0.2)
-    assert primary.engine.waiting.is_empty()
+    assert primary.engine.clients.waiting.is_empty()
 
 
 def test_wait_within_a_transaction_replies_at_once(pair: tuple[Node, Node]):
@@ -323,7 +323,7 @@ def test_a_waiting_waitaof_fails_when_the_log_is_turned_off(world: World, pair: 
     primary.call("SET", "k", "v")
     client = primary.connect()
     assert client.call(b"WAITAOF", b"1", b"0", b"0") == b""
-    primary.engine.log_buffer = None
+    primary.engine.replying.log_buffer = None
     world.run(0.2)
     assert client.received().startswith(b"-ERR WAITAOF cannot be used when numlocal is set")
 
@@ -514,7 +514,7 @@ def test_replication_reports_roles_links_and_acknowledgements_to_listeners(world
     replica.replication.on_role_changed.append(lambda: reported.append("role"))
     replica.replication.on_link_changed.append(lambda: reported.append("link"))
     primary.replication.on_acknowledged.append(lambda: reported.append("ack"))
-    assert replica.engine.replication is replica.replication
+    assert replica.engine.role.replication is replica.replication
     assert replica.replication.is_following()
     assert replica.replication.link_down_since_ms() == -1
     assert 0 <= replica.wall_ms() - replica.replication.heard_ms() < 11_000
@@ -541,13 +541,13 @@ def test_replication_reports_roles_links_and_acknowledgements_to_listeners(world
 def test_the_stream_waits_while_a_script_runs_on_the_replica(world: World, pair: tuple[Node, Node]):
     """As in Redis, the stream is buffered meanwhile: the data must not change while a script runs."""
     primary, replica = pair
-    replica.engine.gates |= GATE_BUSY
+    replica.engine.admission.gates |= GATE_BUSY
     for number in range(100):
         primary.call("SET", f"key{number}", "v")
     world.run(1)
     assert replica.engine.keyspace.databases[0].table.get(b"key0") is None
     assert replica.is_in_step()
-    replica.engine.gates &= ~GATE_BUSY
+    replica.engine.admission.gates &= ~GATE_BUSY
     world.run(0.2)
     assert replica.digest() == primary.digest()
     assert replica.replication.offset() == primary.replication.offset()
@@ -558,10 +558,10 @@ def test_a_failover_waits_while_a_script_runs_on_the_primary(world: World, pair:
     replica.is_paused = True
     primary.call("SET", "k", "v")
     assert primary.call("FAILOVER") == b"+OK\r\n"
-    primary.engine.gates |= GATE_BUSY
+    primary.engine.admission.gates |= GATE_BUSY
     connected = primary.replication.primary.replicas[0]
     primary.replication.primary.acknowledge(connected, primary.replication.offset(), -1)
-    assert not primary.engine.is_replica
-    primary.engine.gates &= ~GATE_BUSY
+    assert not primary.engine.role.is_replica
+    primary.engine.admission.gates &= ~GATE_BUSY
     world.run(0.2)
     assert primary.info("role") == "slave"

@@ -13,9 +13,9 @@ from random import Random
 
 from event_clock import EventClock
 from miniredis.config.config import Config
+from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_LOADING
-from miniredis.dispatch.port import Port
 from miniredis.keyspace.keyspace import Keyspace
 from miniredis.keyspace.snapshot import LOADED, SnapshotLoader, SnapshotWriter
 from miniredis.replication.info import provide_info
@@ -314,7 +314,7 @@ class Node(MemoryServer):
         self.engine.begin_turn()
         self.replication.tick()
         self.engine.active_expiry.run(lambda: True)
-        self.engine.deliver_background(self.client.session)
+        self.engine.delivery.deliver_background(self.client.session)
         self.run_woken()
 
     def call(self, *words: object) -> bytes:
@@ -373,7 +373,7 @@ class Node(MemoryServer):
 
     def is_whole(self) -> bool:
         """Whether the data is a prefix of the history that the server names."""
-        return self.replication.history.is_whole and not self.engine.gates & GATE_LOADING
+        return self.replication.history.is_whole and not self.engine.admission.gates & GATE_LOADING
 
     def story(self) -> str:
         return "\n".join(text for _, text in self.logged[-30:])
@@ -493,7 +493,7 @@ class MemoryStorage(Storage):
         return self.is_short
 
 
-class SilentPort(Port):
+class SilentPort(ClientConnection):
     """A connection whose peer reads nothing while `unread` is not 0."""
 
     def __init__(self) -> None:

@@ -25,7 +25,7 @@ class BusyServer(CommandServer):
         self.engine.time.monotonic_ns = self._tick
         self.turns = 0
         self.act: Callable[[], object] = lambda: None
-        self.engine.while_busy = self._turn
+        self.engine.process.while_busy = self._turn
 
     def _tick(self) -> int:
         self.now_ns += 1_000_000_000
@@ -58,7 +58,7 @@ def test_other_clients_get_busy_and_can_kill_the_script(client: CommandClient, s
     reply = client(b"EVAL", LOOP, b"0")
     assert replies == [BUSY] * 7 + [b"+OK\r\n"] * 3
     assert reply.startswith(KILLED) and reply.endswith(b", on @user_script:1.\r\n")
-    assert server.turns == 1 and not server.engine.gates & GATE_BUSY
+    assert server.turns == 1 and not server.engine.admission.gates & GATE_BUSY
     assert client(b"PING") == b"+PONG\r\n"
     assert server.logged[-1][1].startswith("Slow script detected: still in execution after")
 
@@ -91,7 +91,7 @@ def test_busy_replies_begin_after_the_configured_threshold(client: CommandClient
 
 
 def test_a_long_script_runs_without_a_network_loop(client: CommandClient, server: BusyServer) -> None:
-    server.engine.while_busy = None
+    server.engine.process.while_busy = None
     assert client(b"EVAL", b"for i = 1, 2e6 do end return 1", b"0") == b":1\r\n"
 
 
@@ -116,7 +116,7 @@ def test_shutdown_nosave_ends_a_script_that_has_written(
     client: CommandClient, server: BusyServer, record: Record
 ) -> None:
     asked: list[object] = []
-    server.engine.shutdown = asked.append
+    server.engine.process.shutdown = asked.append
     other = server.client()
     server.act = lambda: other.run("SHUTDOWN NOSAVE")
     reply = client(b"EVAL", b"redis.call('set', 'k', 1) while true do end", b"0")

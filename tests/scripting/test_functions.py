@@ -126,7 +126,7 @@ def test_function_restore_loads_a_dump(client: CommandClient, server: CommandSer
 
 def test_libraries_can_be_dumped_loaded_and_flushed_for_snapshots(client: CommandClient, server: CommandServer) -> None:
     client(b"FUNCTION", b"LOAD", LIBRARY)
-    libraries = server.engine.functions
+    libraries = server.engine.scripting.functions
     assert isinstance(libraries, Libraries)
     assert libraries.dump_libraries() == [LIBRARY]
     libraries.load_library(LIBRARY, True)
@@ -136,7 +136,7 @@ def test_libraries_can_be_dumped_loaded_and_flushed_for_snapshots(client: Comman
 
 
 def test_register_function_is_refused_outside_of_function_load(server: CommandServer) -> None:
-    libraries = server.engine.functions
+    libraries = server.engine.scripting.functions
     assert isinstance(libraries, Libraries)
     assert libraries.register(1, b"f", None, b"") == (
         b"redis.register_function can only be called on FUNCTION LOAD command"

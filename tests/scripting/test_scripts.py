@@ -176,7 +176,7 @@ def test_read_only_scripts_cannot_write(client: CommandClient) -> None:
 
 
 def test_a_replica_refuses_writes_of_scripts(client: CommandClient, server: CommandServer) -> None:
-    server.engine.gates |= GATE_REPLICA
+    server.engine.admission.gates |= GATE_REPLICA
     write = b"return redis.call('set', 'k', 1)"
     assert client(b"EVAL", write, b"0").startswith(b"-READONLY You can't write against a read only replica. script: ")
     assert client(b"EVAL", b"#!lua\n" + write, b"0").startswith(b"-READONLY You can not run script with write flag")
@@ -187,7 +187,7 @@ def test_a_replica_refuses_writes_of_scripts(client: CommandClient, server: Comm
 
 
 def test_a_stale_replica_runs_only_scripts_with_allow_stale(client: CommandClient, server: CommandServer) -> None:
-    server.engine.gates |= GATE_STALE
+    server.engine.admission.gates |= GATE_STALE
     assert client(b"EVAL", b"return 1", b"0").startswith(b"-MASTERDOWN Link with MASTER is down and")
     assert client(b"EVAL", b"#!lua flags=no-writes\nreturn 1", b"0").startswith(
         b"-MASTERDOWN Link with MASTER is down, replica-serve-stale-data is set to 'no' and 'allow-stale'"
@@ -201,7 +201,7 @@ def test_a_stale_replica_runs_only_scripts_with_allow_stale(client: CommandClien
 
 
 def test_scripts_cannot_write_while_saving_fails(client: CommandClient, server: CommandServer) -> None:
-    refuse_writes(server.engine, "disk", b"MISCONF no room")
+    refuse_writes(server.engine.admission, "disk", b"MISCONF no room")
     assert client(b"EVAL", b"return redis.call('get', 'x')", b"0") == b"$-1\r\n"
     assert client(b"EVAL", b"return redis.call('set', 'x', 1)", b"0").startswith(b"-MISCONF no room script: ")
     assert client(b"EVAL", b"#!lua\nreturn 1", b"0") == b"-MISCONF no room\r\n"
@@ -273,11 +273,11 @@ def test_database_permissions_apply_to_the_database_of_the_script(client: Comman
 def test_scripts_in_a_cluster_access_only_local_keys(
     client: CommandClient, server: CommandServer, redirection: bytes, said: bytes
 ) -> None:
-    server.engine.rules[GATE_CLUSTER] = Refusal(ReplyError(redirection))
-    server.engine.gates |= GATE_CLUSTER
+    server.engine.admission.rules[GATE_CLUSTER] = Refusal(ReplyError(redirection))
+    server.engine.admission.gates |= GATE_CLUSTER
     assert client(b"EVAL", b"return redis.call('get', 'k')", b"0").startswith(b"-ERR " + said)
     assert client(b"EVAL", b"return redis.call('echo', 'k')", b"0") == bulk(b"k")
-    server.engine.mode = b"cluster"
+    server.engine.role.mode = b"cluster"
     assert client(b"EVAL", b"#!lua flags=no-cluster\nreturn 1", b"0") == (
         b"-ERR Can not run script on cluster, 'no-cluster' flag is set.\r\n"
     )

@@ -17,7 +17,8 @@ from twisted.internet.testing import MemoryReactorClock, StringTransport
 from miniredis.app.assembly import build_engine
 from miniredis.config.config import Config
 from miniredis.config.reader import ConfigError, read_lines
-from miniredis.dispatch.port import Port, TimeSource
+from miniredis.dispatch.clients.connection import ClientConnection
+from miniredis.dispatch.environment import TimeSource
 from miniredis.resp.encoder import encode_command
 from miniredis.sentinel import failover, watch
 from miniredis.sentinel.scripts import LONGEST_QUEUE, MAX_RUNNING, MAX_TRIES, ScriptQueue
@@ -43,7 +44,7 @@ class Reactor(MemoryReactorClock):
         return succeed(self.names[name]) if name in self.names else fail(DNSLookupError(name))
 
 
-class Client(Port):
+class Client(ClientConnection):
     """One connection to the sentinel."""
 
     def __init__(self, edge: SentinelService) -> None:
@@ -426,12 +427,12 @@ def test_a_file_that_cannot_be_written_is_reported(edge, client):
     def refuse() -> None:
         raise OSError(28, "No space left on device")
 
-    edge.engine.rewrite_config = refuse
+    edge.engine.process.rewrite_config = refuse
     assert client("SENTINEL FLUSHCONFIG").startswith(b"-ERR Failed to save config file")
     assert any("No space left on device" in line for line in edge.logged)
     edge.start()
     assert any("not writable" in line for line in edge.logged)
-    edge.engine.rewrite_config = None
+    edge.engine.process.rewrite_config = None
     assert client("SENTINEL FLUSHCONFIG") == b"+OK\r\n"
     edge.stop()
 

@@ -44,8 +44,8 @@ class Edge:
         self.memory = MemoryServer()
         self.engine = self.memory.engine
         self.busy = BusyTurns(self.engine, self.reactor)
-        self.engine.while_busy = self.busy.run
-        self.engine.rules[GATE_BUSY] = RefuseAll()
+        self.engine.process.while_busy = self.busy.run
+        self.engine.admission.rules[GATE_BUSY] = RefuseAll()
         self.factory = SessionFactory(self.engine, partial(self.reactor.callLater, 0))
         self.busy.factories.append(self.factory)
         self.listening: list[Any] = []
@@ -62,17 +62,17 @@ class Edge:
         return port
 
     def _script(self, ctx: Context, argv: list[bytes]) -> object:
-        self.engine.gates |= GATE_BUSY
+        self.engine.admission.gates |= GATE_BUSY
         for step in self.steps:
             step()
-        self.engine.gates &= ~GATE_BUSY
+        self.engine.admission.gates &= ~GATE_BUSY
         return b"done"
 
     def poll(self, count: int = 8) -> None:
         """Serve other clients, as the count hook of a script does."""
-        assert self.engine.while_busy is not None
+        assert self.engine.process.while_busy is not None
         for _ in range(count):
-            self.engine.while_busy()
+            self.engine.process.while_busy()
 
     def tcp(self) -> socket.socket:
         return self._keep(socket.create_connection(("127.0.0.1", self.listening[0].getHost().port)))
@@ -210,7 +210,7 @@ def test_clients_that_disconnect_while_a_script_runs_are_removed(
 ) -> None:
     edge.run_script(scripter, other.close, edge.poll, edge.poll)
     assert received(scripter) == b"$4\r\ndone\r\n"
-    assert len(edge.engine.sessions) == 1
+    assert len(edge.engine.clients.sessions) == 1
 
 
 def test_the_calling_client_may_disconnect_while_its_script_runs(
@@ -218,7 +218,7 @@ def test_the_calling_client_may_disconnect_while_its_script_runs(
 ) -> None:
     edge.run_script(scripter, scripter.close, edge.poll)
     edge.turn()
-    assert len(edge.engine.sessions) == 1
+    assert len(edge.engine.clients.sessions) == 1
     other.send(b"PING\r\n")
     edge.turn()
     assert received(other) == b"+PONG\r\n"
@@ -295,9 +295,9 @@ class SlowLog(LogBuffer):
 def test_replies_that_wait_for_the_log_stay_held_while_a_script_runs(
     edge: Edge, scripter: socket.socket, kind: str
 ) -> None:
-    log = edge.engine.log_buffer = SlowLog()
-    edge.engine.log_sinks.append(log)
-    edge.engine.refresh_listening()
+    log = edge.engine.replying.log_buffer = SlowLog()
+    edge.engine.delivery.log_sinks.append(log)
+    edge.engine.delivery.refresh_listening()
     writer, late = getattr(edge, kind)(), getattr(edge, kind)()
     edge.turn()
     writer.send(b"SET k v\r\n")

@@ -448,7 +448,7 @@ def test_redis_sessions_run_without_twisted_protocols(edge: Edge, server: Server
     client.send(b"PING\r\n")
     assert edge.read(client, 7) == b"+PONG\r\n"
     assert not server.factory.protocols
-    assert len(server.memory.engine.sessions) == 1
+    assert len(server.memory.engine.clients.sessions) == 1
     assert server.hosts == ["127.0.0.1"]
     assert port.logPrefix() == "sessions" and server.factory.hub is not None
     assert server.factory.hub.logPrefix() == "hub"
@@ -479,7 +479,7 @@ def test_a_refused_connection_receives_the_reason(edge: Edge, server: Server, mo
     client = edge.connect(edge.listen(server.factory))
     client.send(b"PING\r\n")
     assert edge.read(client, 1 << 30) == b"-ERR full\r\n"
-    assert not server.memory.engine.sessions
+    assert not server.memory.engine.clients.sessions
 
 
 def test_accepting_pauses_when_no_descriptor_is_free(edge: Edge, server: Server) -> None:
@@ -525,7 +525,7 @@ def test_a_client_that_disconnects_before_accept_gets_no_session(edge: Edge, ser
     gone = Gone()
     port._take(gone, ("127.0.0.1", 1))
     assert gone.fileno() == -1
-    assert not server.memory.engine.sessions
+    assert not server.memory.engine.clients.sessions
 
 
 def test_a_reactor_shutdown_closes_ports_and_sessions(edge: Edge, server: Server) -> None:
@@ -536,7 +536,7 @@ def test_a_reactor_shutdown_closes_ports_and_sessions(edge: Edge, server: Server
         descriptor.connectionLost(Failure(ConnectionLost()))
     assert port.fileno() == -1
     port.stopListening()
-    assert not server.memory.engine.sessions
+    assert not server.memory.engine.clients.sessions
     client.setblocking(True)
     assert client.recv(1) == b""
 
@@ -548,11 +548,13 @@ def test_gather_packets_disables_tcp_nodelay(edge: Edge, by_hub: bool) -> None:
     kind = HubEndpoint if by_hub else ordinary_endpoint
     client = edge.connect(edge.listen_on(kind(edge.reactor, 0, "127.0.0.1", 5), factory))
     edge.turn()
-    (session,) = memory.engine.sessions.values()
-    with socket.socket(fileno=os.dup(session.port.fd if session.port.fd >= 0 else fd_of(session.port))) as ours:
+    (session,) = memory.engine.clients.sessions.values()
+    with socket.socket(
+        fileno=os.dup(session.connection.fd if session.connection.fd >= 0 else fd_of(session.connection))
+    ) as ours:
         assert ours.getsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY) != 0
         assert ours.getsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE) != 0
-        session.port.gather_packets()
+        session.connection.gather_packets()
         assert ours.getsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY) == 0
     assert client.fileno() >= 0
 

@@ -171,4 +171,4 @@ def test_a_client_that_disconnects_before_its_turn_is_skipped(crowd: Crowd) -> N
     for _ in range(20):
         crowd.hub.run_turn()
     assert not crowd.hub.connections
-    assert not crowd.memory.engine.sessions
+    assert not crowd.memory.engine.clients.sessions

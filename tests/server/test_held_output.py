@@ -21,10 +21,10 @@ class Replicas:
     def __init__(self, engine: Engine) -> None:
         self.rounds = 0
         self.barrier = ReplyBarrier(
-            lambda has_used_data: self.rounds + 1, self._ask, lambda call: call(), engine.count_error
+            lambda has_used_data: self.rounds + 1, self._ask, lambda call: call(), engine.stats.count_error
         )
-        engine.reply_barrier = engine.rules[GATE_SYNC] = self.barrier
-        engine.gates |= GATE_SYNC
+        engine.replying.reply_barrier = engine.admission.rules[GATE_SYNC] = self.barrier
+        engine.admission.gates |= GATE_SYNC
 
     def _ask(self) -> None:
         self.rounds += 1

@@ -151,7 +151,7 @@ def test_a_subscriber_over_its_hard_limit_is_disconnected_and_logged(wire: Wire)
         speaker.call(b"PUBLISH", b"c", b"x" * 50_000)
         wire.turns(1)
     assert connection.is_lost
-    assert wire.engine.counters.output_limit_disconnections == 1
+    assert wire.engine.stats.counters.output_limit_disconnections == 1
     assert any("output buffer limits" in text for _, text in wire.memory.logged)
 
 
@@ -171,12 +171,12 @@ def test_a_reply_above_the_hard_limit_is_not_sent_even_if_the_kernel_would_take_
 def test_unsent_output_counts_as_memory_until_it_is_sent(wire: Wire) -> None:
     client, _ = wire.connect()
     wire.memory.connect().call(b"SET", b"k", bytes(2_000_000))
-    before = wire.engine.client_memory.total
+    before = wire.engine.clients.memory.total
     client.send(b"GET k\r\n")
     wire.turns(1)
-    assert wire.engine.client_memory.total > before + 1_000_000
+    assert wire.engine.clients.memory.total > before + 1_000_000
     wire.read(client)
-    assert wire.engine.client_memory.total == before
+    assert wire.engine.clients.memory.total == before
 
 
 def test_disconnecting_a_slow_subscriber_does_not_affect_others(wire: Wire) -> None:
@@ -220,7 +220,7 @@ def test_an_incomplete_request_over_the_query_limit_closes_the_connection(wire: 
     while not connection.is_lost:
         client.send(b"x" * 50_000)
         wire.turns(1)
-    assert wire.engine.counters.query_limit_disconnections == 1
+    assert wire.engine.stats.counters.query_limit_disconnections == 1
     assert wire.is_closed(client)
 
 
@@ -262,7 +262,7 @@ def test_a_client_that_disconnects_is_removed(wire: Wire) -> None:
     wire.turns()
     assert connection.is_lost
     assert connection.fd not in wire.hub.connections
-    assert not wire.engine.sessions
+    assert not wire.engine.clients.sessions
 
 
 def test_a_client_that_disconnects_with_unsent_output_is_removed(wire: Wire) -> None:
@@ -368,26 +368,26 @@ def test_linger_does_not_wait_while_the_reactor_has_work(wire: Wire) -> None:
     wire.hub.linger()
     assert connection.has_more
     wire.turns()
-    log = wire.engine.log_buffer = SlowLog()
-    wire.engine.log_sinks.append(log)
-    wire.engine.refresh_listening()
+    log = wire.engine.replying.log_buffer = SlowLog()
+    wire.engine.delivery.log_sinks.append(log)
+    wire.engine.delivery.refresh_listening()
     client.send(b"SET k v\r\n")
     wire.hub.run_turn()
     client.send(b"PING\r\n")
     wire.hub.linger()
     assert log.settled == 1
-    wire.engine.log_buffer = None
+    wire.engine.replying.log_buffer = None
     log.release(log.appended)
 
 
 def test_the_writes_of_all_clients_reach_a_replica_at_the_end_of_their_turn(wire: Wire) -> None:
     replica, link = wire.connect()
     assert link.session is not None
-    backlog, reader = Backlog(1000, 0, wire.engine), Reader(link.session, 0)
+    backlog, reader = Backlog(1000, 0, wire.engine.delivery), Reader(link.session, 0)
     backlog.add(reader)
     backlog.fetch(reader, 100)
-    wire.engine.log_sinks.append(backlog)
-    wire.engine.refresh_listening()
+    wire.engine.delivery.log_sinks.append(backlog)
+    wire.engine.delivery.refresh_listening()
     for key in (b"a", b"b"):
         wire.connect()[0].send(b"SET %b 1\r\nGET %b\r\n" % (key, key))
     wire.turns(1)
@@ -409,9 +409,9 @@ class SlowLog(LogBuffer):
 
 
 def test_held_output_of_a_closed_client_does_not_reach_a_reused_descriptor(wire: Wire) -> None:
-    log = wire.engine.log_buffer = SlowLog()
-    wire.engine.log_sinks.append(log)
-    wire.engine.refresh_listening()
+    log = wire.engine.replying.log_buffer = SlowLog()
+    wire.engine.delivery.log_sinks.append(log)
+    wire.engine.delivery.refresh_listening()
     (writer, gone), (other, _) = wire.connect(), wire.connect()
     for each in (writer, other):
         each.send(b"SET k v\r\n")
@@ -460,9 +460,9 @@ def test_received_requests_are_answered_before_shutdown(wire: Wire) -> None:
 
 
 def test_replies_held_for_the_log_are_sent_before_shutdown(wire: Wire) -> None:
-    log = wire.engine.log_buffer = SlowLog()
-    wire.engine.log_sinks.append(log)
-    wire.engine.refresh_listening()
+    log = wire.engine.replying.log_buffer = SlowLog()
+    wire.engine.delivery.log_sinks.append(log)
+    wire.engine.delivery.refresh_listening()
     count = COMMANDS_AT_ONCE * BATCHES_A_TURN * 2
     client, _ = wire.connect()
     client.send(b"INCR n\r\n" * count)
@@ -585,7 +585,7 @@ def test_a_blocked_command_that_timed_out_is_freed_without_the_garbage_collector
     client, _ = wire.connect()
     client.send(b"BLPOP jobs 1\r\n")
     wire.turns()
-    [reference] = map(weakref.ref, wire.engine.waiting.waiters.values())
+    [reference] = map(weakref.ref, wire.engine.clients.waiting.waiters.values())
     gc.collect(1)  # makes it old
     wire.memory.advance(1)
     assert wire.read(client) == b"*-1\r\n"

@@ -122,7 +122,7 @@ def test_quit_closes_after_its_reply(wire: Wire) -> None:
     assert transport.value() == b"+OK\r\n"
     assert transport.disconnecting
     protocol.connectionLost(Failure(ConnectionDone()))
-    assert not wire.memory.engine.sessions
+    assert not wire.memory.engine.clients.sessions
     protocol.connectionLost(Failure(ConnectionDone()))
     protocol.abort()
     protocol.send()
@@ -158,9 +158,9 @@ class SlowLog(LogBuffer):
 
 def test_replies_wait_in_order_until_the_log_is_written(wire: Wire) -> None:
     engine = wire.memory.engine
-    log = engine.log_buffer = SlowLog()
-    engine.log_sinks.append(log)
-    engine.refresh_listening()
+    log = engine.replying.log_buffer = SlowLog()
+    engine.delivery.log_sinks.append(log)
+    engine.delivery.refresh_listening()
     protocol, transport = wire.connect()
     protocol.dataReceived(b"SET k v\r\n")
     protocol.dataReceived(b"GET k\r\n")

@@ -66,7 +66,7 @@ def test_each_tls_version_is_served(edge: Edge, files: Path, version: ssl.TLSVer
     context.minimum_version = context.maximum_version = version
     client = Client(edge, context).shake_hands()
     assert client.ask(PING) == PONG
-    assert [session.port.is_tls for session in edge.engine.sessions.values()] == [True]
+    assert [session.connection.is_tls for session in edge.engine.clients.sessions.values()] == [True]
 
 
 def test_records_that_arrive_together_are_all_answered(edge: Edge, files: Path) -> None:
@@ -106,8 +106,8 @@ def test_a_client_that_reads_late_gets_all_replies_in_order(start: Start, files:
     while client.outgoing.pending:
         client.sock.send(client.outgoing.read())
     edge.turn(10)
-    session = next(iter(edge.engine.sessions.values()))
-    assert session.port.unsent_bytes() > 0
+    session = next(iter(edge.engine.clients.sessions.values()))
+    assert session.connection.unsent_bytes() > 0
     expected = b"".join(b"$1000003\r\n%s\r\n" % (b"%d" % number * 1_000_003) for number in range(8))
     assert client.await_bytes(len(expected)) == expected
 
@@ -122,14 +122,14 @@ def test_close_notify_closes_the_connection_after_pending_replies(edge: Edge, fi
         client.tls.unwrap()
     assert client.await_bytes(7) == PONG
     client.move()
-    assert not edge.engine.sessions
+    assert not edge.engine.clients.sessions
 
 
 def test_a_half_closed_tls_connection_is_closed(edge: Edge, files: Path) -> None:
     client = hello(edge, files)
     client.sock.shutdown(socket.SHUT_WR)
     edge.turn(4)
-    assert not edge.engine.sessions
+    assert not edge.engine.clients.sessions
 
 
 def test_a_request_in_a_full_record_before_close_notify_is_run(start: Start, files: Path) -> None:
@@ -144,7 +144,7 @@ def test_a_request_in_a_full_record_before_close_notify_is_run(start: Start, fil
     client.await_bytes(5)
     edge.turn(4)
     assert edge.engine.keyspace.databases[0].lookup(b"k") == value
-    assert not edge.engine.sessions
+    assert not edge.engine.clients.sessions
 
 
 def test_quit_sends_close_notify(edge: Edge, files: Path) -> None:
@@ -159,9 +159,9 @@ def test_a_broken_record_closes_only_its_connection(start: Start, files: Path) -
     client, other = hello(edge, files), hello(edge, files)
     client.sock.send(b"\x17\x03\x03\x00\x20" + bytes(32))
     edge.turn(4)
-    assert len(edge.engine.sessions) == 1
+    assert len(edge.engine.clients.sessions) == 1
     assert other.ask(PING) == PONG
-    assert edge.engine.counters.unexpected_errors == 0
+    assert edge.engine.stats.counters.unexpected_errors == 0
 
 
 def test_renegotiation_is_refused(start: Start, files: Path) -> None:
@@ -197,7 +197,7 @@ def test_a_client_without_tls_is_disconnected(edge: Edge) -> None:
     edge.turn(6)
     with suppress(ConnectionResetError):  # the server closed with unread data
         assert plain.recv(100)[:1] in (b"", b"\x15")  # an alert
-    assert not edge.engine.sessions
+    assert not edge.engine.clients.sessions
 
 
 def test_an_unfinished_handshake_times_out(start: Start, files: Path) -> None:
@@ -230,7 +230,7 @@ def test_a_thousand_idle_handshakes_use_little_memory_and_delay_no_client(start:
     assert all(handshake.connection is None for handshake in edge.tls.handshakes._deadlines)
     assert client.ask(PING) == PONG
     assert hello(edge, files).ask(PING) == PONG
-    assert len(edge.engine.sessions) == 2
+    assert len(edge.engine.clients.sessions) == 2
     edge.memory.advance(HANDSHAKE_SECONDS + 1)
     edge.tls.tick()
     assert len(edge.tls.handshakes) == 0
@@ -243,7 +243,7 @@ def test_handshakes_count_towards_maxclients(start: Start, files: Path) -> None:
     late = edge.connect()
     edge.turn(2)
     assert late.recv(1) == b""
-    assert edge.engine.counters.rejected_connections == 1
+    assert edge.engine.stats.counters.rejected_connections == 1
     waiting[0].close()
     edge.turn(2)
     assert hello(edge, files).ask(PING) == PONG
@@ -271,7 +271,7 @@ def test_an_exception_in_a_handshake_closes_the_connection(start: Start, files: 
     client = Client(edge, trusting(files))
     with pytest.raises(AssertionError, match="refused"):
         client.shake_hands()
-    assert edge.engine.counters.unexpected_errors == 1
+    assert edge.engine.stats.counters.unexpected_errors == 1
 
 
 def test_tls_clients_connect_and_are_answered_while_a_script_runs(start: Start, files: Path) -> None:
@@ -311,7 +311,7 @@ def test_tls_auth_clients_decides_on_clients_without_a_certificate(
     else:
         with pytest.raises((ssl.SSLError, AssertionError)):
             client.shake_hands()
-        assert not edge.engine.sessions
+        assert not edge.engine.clients.sessions
 
 
 @pytest.mark.parametrize("asked", ["yes", "optional"])
@@ -325,7 +325,7 @@ def test_a_client_certificate_of_another_authority_is_refused(
     with suppress(ssl.SSLError, AssertionError):
         client.shake_hands()
     assert client.is_ended or client.await_bytes(100) == b""
-    assert not edge.engine.sessions
+    assert not edge.engine.clients.sessions
 
 
 def test_a_server_certificate_is_refused_from_a_client(start: Start, files: Path) -> None:

@@ -37,7 +37,7 @@ class Edge:
         self.memory = MemoryServer(config)
         self.engine = self.memory.engine
         self.busy = BusyTurns(self.engine, self.reactor)
-        self.engine.while_busy = self.busy.run
+        self.engine.process.while_busy = self.busy.run
         self.refusal = b""
         self.sessions = SessionFactory(self.engine, partial(self.reactor.callLater, 0), lambda host: self.refusal)
         self.busy.factories.append(self.sessions)

@@ -23,7 +23,7 @@ def client(server: MemoryServer) -> MemoryClient:
 @pytest.mark.parametrize("name", ["SEGFAULT", "PANIC", "ASSERT", "OOM"])
 def test_debug_ends_the_process_without_saving(server: MemoryServer, client: MemoryClient, name: str) -> None:
     reasons: list[str] = []
-    server.engine.on_fatal = reasons.append
+    server.engine.process.on_fatal = reasons.append
     client.call(b"DEBUG", name.lower().encode())
     assert [reason.split(", ")[1] for reason in reasons] == [f"as asked by DEBUG {name}"]
 
@@ -35,7 +35,7 @@ def test_debug_restart_saves_and_crash_and_recover_does_not(server: MemoryServer
         asked.append((save, delay_ms))
         return False
 
-    server.engine.restart = refuse
+    server.engine.process.restart = refuse
     for words in ([b"RESTART"], [b"CRASH-AND-RECOVER", b"20"], [b"RESTART", b"-5"]):
         assert client.call(b"DEBUG", *words) == b"-ERR failed to restart the server. Check server logs.\r\n"
     assert asked == [(True, 0), (False, 20), (True, 0)]
@@ -81,7 +81,7 @@ def test_debug_script_logs_the_text_of_scripts(server: MemoryServer, client: Mem
 def test_debug_writes_the_configuration_with_all_defaults(server: MemoryServer, client: MemoryClient) -> None:
     asked: list[tuple[bool, ...]] = []
     assert client.call(b"DEBUG", b"CONFIG-REWRITE-FORCE-ALL").startswith(b"-ERR The server is running without")
-    server.engine.rewrite_config = lambda *options: asked.append(options)
+    server.engine.process.rewrite_config = lambda *options: asked.append(options)
     assert client.call(b"DEBUG", b"CONFIG-REWRITE-FORCE-ALL") == b"+OK\r\n"
     assert client.call(b"CONFIG", b"REWRITE") == b"+OK\r\n"
     assert asked == [(True,), ()]

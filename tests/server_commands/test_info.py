@@ -8,7 +8,7 @@ from miniredis.app.upkeep import Upkeep
 from miniredis.config.config import Config
 from miniredis.datatypes.shards import POSITION_BITS
 from miniredis.datatypes.table import position_of
-from miniredis.dispatch.port import Port
+from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.keyspace.samples import Purpose, Sample
 from miniredis.server_commands import key_sizes
 from miniredis.testing.memory import MemoryClient, MemoryServer
@@ -94,12 +94,12 @@ def test_info_shows_rate_and_mean_duration_of_event_loop_turns() -> None:
     server = MemoryServer()
     engine = server.engine
     for _ in range(5):
-        engine.sample_rates()
+        engine.stats.sample_rates()
         for _ in range(100):
             began_ns = engine.time.monotonic_ns()
-            engine.note_turn(began_ns - 20_000)
+            engine.stats.note_turn(began_ns - 20_000)
         server.advance(1)
-    engine.sample_rates()
+    engine.stats.sample_rates()
     shown = fields(server.connect(), "stats")
     assert shown["eventloop_cycles"] == "500"
     assert shown["eventloop_duration_sum"] == "10000"
@@ -110,10 +110,10 @@ def test_info_shows_rate_and_mean_duration_of_event_loop_turns() -> None:
 def test_turns_with_clients_exclude_those_of_periodic_tasks() -> None:
     server = MemoryServer()
     client = server.connect()
-    upkeep = Upkeep(server.engine, server.engine.own_session(Port()))
+    upkeep = Upkeep(server.engine, server.engine.own_session(ClientConnection()))
     for _ in range(3):
         upkeep.run()
-    server.engine.note_turn(server.engine.time.monotonic_ns())
+    server.engine.stats.note_turn(server.engine.time.monotonic_ns())
     shown = fields(client, "stats")
     assert (shown["eventloop_cycles"], shown["eventloop_cycles_with_clients_processing"]) == ("4", "1")
 
@@ -138,12 +138,12 @@ def test_output_to_replicas_is_counted_separately_once_they_are_replicas() -> No
     server = MemoryServer()
     client, replica = server.connect(), server.connect()
     replica.call(b"PING")
-    before = server.engine.total_bytes_out()
-    server.engine.counters.replication_bytes_out -= replica.session.bytes_out
+    before = server.engine.stats.total_bytes_out()
+    server.engine.stats.counters.replication_bytes_out -= replica.session.bytes_out
     replica.session.is_replica = True
     replica.call(b"PING")
     assert fields(client, "stats")["total_net_repl_output_bytes"] == "7"
-    assert server.engine.total_bytes_out() >= before + 7
+    assert server.engine.stats.total_bytes_out() >= before + 7
     assert fields(client, "clients")["connected_clients"] == "1"
     client.call(b"CONFIG", b"RESETSTAT")
     assert fields(client, "stats")["total_net_repl_output_bytes"] == "0"
@@ -236,7 +236,7 @@ def test_the_section_hotkeys_shows_whether_keys_are_tracked() -> None:
 
 def test_every_line_of_info_is_a_value_or_a_list_of_pairs() -> None:
     server = configured(availability_zone="a,b=c,d\ne:f=,g", unixsocket="/run/a,b/redis.sock")
-    server.engine.config_file = "/etc/one,two=2/\udcff.conf"
+    server.engine.process.config_file = "/etc/one,two=2/\udcff.conf"
     client = server.connect()
     client.call(b"SET", b"k", b"v")
     client.call(b"EVAL", b"return redis.error_reply(ARGV[1])", b"0", b"A:b,c#\x0b\x85 text")

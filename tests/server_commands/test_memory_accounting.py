@@ -13,7 +13,7 @@ from miniredis.app.upkeep import Upkeep
 from miniredis.config.config import Config
 from miniredis.datatypes.table import Table
 from miniredis.datatypes.value import Value
-from miniredis.dispatch.port import Port
+from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.testing.memory import MemoryClient, MemoryServer
 
 COUNT = 150
@@ -105,20 +105,20 @@ def test_a_structure_counts_with_about_its_size_until_it_is_deleted(name: str) -
     engine = server.engine
     for commands in (first, each, last):  # loads the module and fills caches
         run(client, commands)
-    empty = engine.counted_memory()
+    empty = engine.memory.counted()
     assert engine.keyspace.memory.used == engine.keyspace.memory.tables == 0
     run(client, first)
-    before = engine.counted_memory()
+    before = engine.memory.counted()
     tracemalloc.start()
     for number in range(1, COUNT):
         run(client, each, number)
     gc.collect()
-    taken, counted = tracemalloc.get_traced_memory()[0], engine.counted_memory() - before
+    taken, counted = tracemalloc.get_traced_memory()[0], engine.memory.counted() - before
     tracemalloc.stop()
     assert taken / 2 < counted < taken * 3
-    assert engine.used_memory() == engine.counted_memory() == before + counted
+    assert engine.memory.used() == engine.memory.counted() == before + counted
     run(client, last)
-    assert engine.counted_memory() == empty
+    assert engine.memory.counted() == empty
 
 
 @pytest.mark.parametrize("name", ["strings", "expiries", "small hashes", "document", "scripts", "tracked keys"])
@@ -128,11 +128,11 @@ def test_used_memory_is_the_same_with_and_without_a_limit(name: str) -> None:
     run(client, first)
     for number in range(1500 if name == "strings" else 100):
         run(client, each, number)
-    without = server.engine.used_memory()
+    without = server.engine.memory.used()
     run(client, "CONFIG SET maxmemory 1gb")
-    assert server.engine.used_memory() == pytest.approx(without, rel=0.02)
+    assert server.engine.memory.used() == pytest.approx(without, rel=0.02)
     run(client, "CONFIG SET maxmemory 0")
-    assert server.engine.used_memory() == pytest.approx(without, rel=0.02)
+    assert server.engine.memory.used() == pytest.approx(without, rel=0.02)
 
 
 @pytest.mark.parametrize("command", ["SET k v", f"FUNCTION LOAD {LIBRARY}"])
@@ -157,32 +157,32 @@ def test_an_estimate_measures_only_a_sample() -> None:
     for number in range(10_000):
         server.engine.keyspace.databases[number % 2].put(b"%d" % number, Measured())
     before = Measured.times
-    assert server.engine.used_memory() > 10_000 * 140
+    assert server.engine.memory.used() > 10_000 * 140
     assert Measured.times - before < 1200
 
 
 def test_large_values_among_many_keys_are_found_in_the_background() -> None:
     server, client = limited(b"0")
     run(client, "SELECT 3|DEBUG POPULATE 12000")
-    small = server.engine.used_memory()
+    small = server.engine.memory.used()
     for number in range(20):
         run(client, "SETRANGE large{n} 1000000 x", number)
-    upkeep = Upkeep(server.engine, server.engine.own_session(Port()))
+    upkeep = Upkeep(server.engine, server.engine.own_session(ClientConnection()))
     for _ in range(30):
         upkeep.run()
-    assert server.engine.used_memory() - small == pytest.approx(20_000_000, rel=0.02)
-    assert not server.engine.memory_estimate.walk()  # nothing has changed since
+    assert server.engine.memory.used() - small == pytest.approx(20_000_000, rel=0.02)
+    assert not server.engine.memory.estimate.walk()  # nothing has changed since
     run(client, "SWAPDB 3 4|SELECT 4|DEL large0 large1")
-    assert server.engine.used_memory() - small == pytest.approx(18_000_000, rel=0.02)
+    assert server.engine.memory.used() - small == pytest.approx(18_000_000, rel=0.02)
 
 
 def test_a_large_value_that_a_client_sends_counts_at_once() -> None:
     server, client = limited(b"0")
     run(client, "DEBUG POPULATE 12000")
-    small = server.engine.used_memory()
+    small = server.engine.memory.used()
     client.send(b"*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$5000000\r\n")
     client.send(bytes(5_000_000) + b"\r\n")
-    assert server.engine.used_memory() - small == pytest.approx(5_000_000, rel=0.02)
+    assert server.engine.memory.used() - small == pytest.approx(5_000_000, rel=0.02)
 
 
 @pytest.mark.parametrize(
@@ -197,11 +197,11 @@ def test_one_large_element_among_many_counts_exactly(many: str, add: bytes, remo
     server, client = limited()
     for number in range(600):
         run(client, many, number)
-    before = server.engine.counted_memory()
+    before = server.engine.memory.counted()
     client.call(*(add % (b"x" * 1_000_000)).split())
-    assert server.engine.counted_memory() - before == pytest.approx(1_000_000, abs=1000)
+    assert server.engine.memory.counted() - before == pytest.approx(1_000_000, abs=1000)
     client.call(*(remove % (b"x" * 1_000_000)).split())
-    assert server.engine.counted_memory() == pytest.approx(before, abs=1000)
+    assert server.engine.memory.counted() == pytest.approx(before, abs=1000)
 
 
 @pytest.mark.parametrize(
@@ -213,9 +213,9 @@ def test_one_large_element_between_many_blocks_counts_once(add: bytes, trim: str
     server, client = limited()
     for size in [5000] * 71 + [10_000_000] + [5000] * 70:
         client.call(*(add % (b"x" * size)).split())
-    assert server.engine.counted_memory() == pytest.approx(10_750_000, rel=0.01)
+    assert server.engine.memory.counted() == pytest.approx(10_750_000, rel=0.01)
     run(client, trim)
-    assert server.engine.counted_memory() < 400_000
+    assert server.engine.memory.counted() < 400_000
 
 
 def test_a_table_keeps_the_length_of_its_texts_through_all_changes() -> None:

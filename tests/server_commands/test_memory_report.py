@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from miniredis.config.config import Config
-from miniredis.dispatch.state import EMPTY_BYTES
+from miniredis.dispatch.stats.memory_usage import EMPTY_BYTES
 from miniredis.testing.memory import MemoryServer
 
 MB = 1 << 20
@@ -24,7 +24,7 @@ def memory_figures(server: MemoryServer) -> dict[str, float]:
 @pytest.mark.parametrize("keys", [0, 4215])
 def test_used_memory_is_the_sum_of_dataset_and_overhead(rss: int, keys: int) -> None:
     server = MemoryServer()
-    server.engine.start_memory = 50 * MB
+    server.engine.memory.at_start = 50 * MB
     server.engine.platform.rss_bytes = lambda: rss
     client = server.connect()
     for number in range(keys):
@@ -42,7 +42,7 @@ def test_used_memory_leaves_out_the_program_itself() -> None:
     config = Config()
     config.assign("maxmemory", b"100mb")
     server = MemoryServer(config)
-    server.engine.start_memory = 50 * MB
+    server.engine.memory.at_start = 50 * MB
     server.engine.platform.rss_bytes = lambda: 52 * MB
     server.connect().call(b"SET", b"k", bytes(MB))
     fields = memory_figures(server)
@@ -54,7 +54,7 @@ def test_used_memory_leaves_out_the_program_itself() -> None:
 
 def test_memory_stats_agrees_with_info() -> None:
     server = MemoryServer()
-    server.engine.start_memory = 50 * MB
+    server.engine.memory.at_start = 50 * MB
     server.engine.platform.rss_bytes = lambda: 60 * MB
     client = server.connect()
     client.call(b"SET", b"k", b"v")

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from miniredis.app.upkeep import Upkeep
-from miniredis.dispatch.port import Port
+from miniredis.dispatch.clients.connection import ClientConnection
 
 from commands.conftest import CommandServer
 
@@ -71,7 +71,7 @@ def test_a_long_round_of_expiry_appears_in_latency_and_in_info_debug(server):
     client, engine = server.client(), server.engine
     client.run("CONFIG SET latency-monitor-threshold 5")
     client.run("SET k v PX 1")
-    upkeep = Upkeep(engine, engine.own_session(Port()))
+    upkeep = Upkeep(engine, engine.own_session(ClientConnection()))
     upkeep.run()
     assert client.run("LATENCY LATEST") == b"*0\r\n"
     steady, readings = engine.time.monotonic_ns, iter(range(1_000_000))

@@ -94,7 +94,7 @@ def test_blocked_clients_are_served_in_order_with_one_element_each() -> None:
     assert waiting[0].received() == b"*2\r\n$1\r\nl\r\n$1\r\na\r\n"
     assert waiting[1].received() == b"*2\r\n$1\r\nl\r\n$1\r\nb\r\n"
     assert waiting[2].received() == b""
-    server.engine.waiting._check()
+    server.engine.clients.waiting._check()
 
 
 def test_xgroup_destroy_wakes_consumers_but_does_not_modify_the_key() -> None:

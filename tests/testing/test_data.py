@@ -137,7 +137,7 @@ def test_a_direct_write_unblocks_a_waiting_client(start: Any):
     got: list[Any] = []
     waiting = threading.Thread(target=lambda: got.append(client.blpop("queue", timeout=0)))
     waiting.start()
-    while not server.call(lambda: server.engine.waiting.waiters):
+    while not server.call(lambda: server.engine.clients.waiting.waiters):
         pass
     server.db[0]["queue"] = ["job"]
     waiting.join(10)
@@ -174,8 +174,8 @@ def test_direct_writes_and_later_commands_are_logged() -> None:
 
     server = MemoryServer()
     log = Log()
-    server.engine.log_sinks.append(log)
-    server.engine.refresh_listening()
+    server.engine.delivery.log_sinks.append(log)
+    server.engine.delivery.refresh_listening()
     database = Database(Direct(server.engine), 0, lambda work: work(), True)
     database["l"] = ["a"]
     server.connect().call(b"SET", b"after", b"1")

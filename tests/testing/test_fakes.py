@@ -130,7 +130,7 @@ def test_blocking_commands_wait_for_other_threads(client: Any):
     waiting = threading.Thread(target=lambda: got.append(client.blpop("queue", timeout=60)))
     waiting.start()
     server = client.connection_pool.connection_kwargs["server"]
-    while not server.call(lambda: server.engine.waiting.waiters):
+    while not server.call(lambda: server.engine.clients.waiting.waiters):
         time.sleep(0.001)
     client.rpush("queue", "job")
     waiting.join(30)

@@ -74,7 +74,7 @@ def test_a_client_that_is_never_closed_causes_no_warning():
         asyncio.run(FakeAsyncRedis(server=server).ping())
         gc.collect()
     assert caught == []
-    assert not server.engine.sessions
+    assert not server.engine.clients.sessions
 
 
 def test_a_waiting_task_can_be_cancelled_after_its_client_was_closed():
@@ -82,7 +82,7 @@ def test_a_waiting_task_can_be_cancelled_after_its_client_was_closed():
         server = FakeServer()
         client = FakeAsyncRedis(server=server)
         task = asyncio.create_task(client.blpop("queue"))
-        while server.engine.waiting.is_empty():
+        while server.engine.clients.waiting.is_empty():
             await asyncio.sleep(0)
         await asyncio.sleep(0)
         await client.aclose()
@@ -98,8 +98,8 @@ def test_a_waiting_task_can_be_cancelled_after_its_client_was_closed():
 def test_a_connection_can_be_collected_while_a_command_runs():
     server = FakeServer()
     client = FakeRedis(server=server, single_connection_client=True)
-    server.call(lambda: [client.connection.disconnect() for _ in server.engine.sessions.values()])
-    assert server.call(lambda: len(server.engine.sessions)) == 0
+    server.call(lambda: [client.connection.disconnect() for _ in server.engine.clients.sessions.values()])
+    assert server.call(lambda: len(server.engine.clients.sessions)) == 0
 
 
 # -- outages

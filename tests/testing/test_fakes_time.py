@@ -131,7 +131,7 @@ def test_a_thread_that_waits_itself_may_still_send_something():
     client = FakeRedis(server=server)
     thread = threading.Thread(target=lambda: (client.blpop("other", timeout=0.1), client.rpush("queue", "job")))
     thread.start()
-    while thread.is_alive() and server.call(server.engine.waiting.is_empty):
+    while thread.is_alive() and server.call(server.engine.clients.waiting.is_empty):
         time.sleep(0.001)
     assert client.blpop("queue", timeout=60)[1] == b"job"
     thread.join()

@@ -83,7 +83,7 @@ def test_blocking_clients_may_have_a_thread(miniredis):
 @pytest_twisted.inlineCallbacks
 def client_is_waiting(server):
     from twisted.internet import reactor, task
-    while not server.engine.waiting.waiters:
+    while not server.engine.clients.waiting.waiters:
         yield task.deferLater(reactor, 0)
 """
 

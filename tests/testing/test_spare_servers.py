@@ -100,8 +100,8 @@ def use(client: Any) -> None:
 
 
 def log_slow_call(server: Any) -> None:
-    (session,) = server.engine.sessions.values()
-    server.engine.command_log.note(SLOW, session, session.last_command, [b"GET", b"key"], 20_000)
+    (session,) = server.engine.clients.sessions.values()
+    server.engine.stats.command_log.note(SLOW, session, session.last_command, [b"GET", b"key"], 20_000)
 
 
 def test_a_reused_server_equals_a_new_one():

@@ -91,7 +91,7 @@ def test_fast_forward_times_out_a_blocked_client(start: Start):
     got: list[Any] = []
     waiting = threading.Thread(target=lambda: got.append(client.blpop("queue", timeout=3600)))
     waiting.start()
-    while not server.call(lambda: server.engine.waiting.waiters):
+    while not server.call(lambda: server.engine.clients.waiting.waiters):
         pass
     server.fast_forward(3601)
     waiting.join(10)

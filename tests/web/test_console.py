@@ -302,9 +302,9 @@ def test_disconnecting_ends_a_blocked_command(guarded: ConsoleUnderTest) -> None
     body = json.dumps({"argv": ["BLPOP", "list", "0"]}).encode()
     visit.send("POST", "/api/command", body, cookie=cookie, x_token=guarded.token(cookie))
     assert visit.received() == b""
-    assert len(guarded.server.engine.sessions) == 1
+    assert len(guarded.server.engine.clients.sessions) == 1
     visit.lose()
-    assert len(guarded.server.engine.sessions) == 0
+    assert len(guarded.server.engine.clients.sessions) == 0
 
 
 def test_unsupported_http_methods_are_refused(guarded: ConsoleUnderTest) -> None:

@@ -53,10 +53,10 @@ def test_each_lane_has_its_own_connection_state(page: WebSocket) -> None:
 
 def test_each_lane_is_an_ordinary_client_of_the_server(console: ConsoleUnderTest, page: WebSocket) -> None:
     page.call("PING")
-    (session,) = console.server.engine.sessions.values()
-    assert (session.name, session.user_name, session.port.peer) == (b"console", b"default", b"127.0.0.1:50001")
+    (session,) = console.server.engine.clients.sessions.values()
+    assert (session.name, session.user_name, session.connection.peer) == (b"console", b"default", b"127.0.0.1:50001")
     page.lose()
-    assert console.server.engine.sessions == {}
+    assert console.server.engine.clients.sessions == {}
 
 
 def test_a_blocked_command_does_not_delay_other_lanes(console: ConsoleUnderTest, page: WebSocket) -> None:
@@ -130,7 +130,7 @@ def test_disconnecting_stops_the_samples(console: ConsoleUnderTest, page: WebSoc
     page.send({"watch": True})
     page.lose()
     assert not console.console.live.is_running()
-    assert console.server.engine.sessions == {}
+    assert console.server.engine.clients.sessions == {}
 
 
 def test_a_user_without_permission_for_info_gets_no_samples(console: ConsoleUnderTest, page: WebSocket) -> None:
@@ -164,7 +164,7 @@ def test_a_killed_connection_is_reopened(console: ConsoleUnderTest, page: WebSoc
     client.call(b"CLIENT", b"KILL", b"TYPE", b"normal", b"SKIPME", b"yes")
     console.advance(1)
     assert page.received() == []
-    assert [session.name for session in console.server.engine.sessions.values()] == [b"", b"console"]
+    assert [session.name for session in console.server.engine.clients.sessions.values()] == [b"", b"console"]
     client.call(b"CLIENT", b"KILL", b"TYPE", b"normal", b"SKIPME", b"yes")
     console.advance(0.1)
     page.lose()

@@ -49,7 +49,7 @@ def test_an_edit_applies_if_what_was_shown_is_still_there(console: ConsoleUnderT
     page.call("RPUSH", "list", "d")
     assert edit(page, REMOVE_SECOND) == 1
     assert elements(page) == ["a", "c", "d"]
-    assert len(console.server.engine.sessions) == 1
+    assert len(console.server.engine.clients.sessions) == 1
 
 
 @pytest.mark.parametrize("change", [["LPOP", "list"], ["DEL", "list"], ["SET", "list", "text"]])
@@ -87,7 +87,7 @@ def test_a_waiting_edit_ends_with_its_page(console: ConsoleUnderTest, page: WebS
     begin(page, REMOVE_SECOND)
     page.lose()
     console.advance(1.5)
-    assert console.server.engine.sessions == {}
+    assert console.server.engine.clients.sessions == {}
     assert elements(console.open(console.cookie("secret"))) == ["a", "b", "c"]
 
 

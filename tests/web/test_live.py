@@ -94,7 +94,7 @@ def test_commands_without_a_histogram_are_counted(watched: Watched) -> None:
 
 
 def test_samples_include_replicas_and_the_primary(watched: Watched) -> None:
-    watched.server.engine.info_sources[b"replication"] = [
+    watched.server.engine.stats.info_sources[b"replication"] = [
         lambda: [
             ("master_repl_offset", 500),
             ("slave0", "ip=10.0.0.1,port=6380,state=online,offset=420,lag=1"),
@@ -110,11 +110,11 @@ def test_samples_include_replicas_and_the_primary(watched: Watched) -> None:
 
 
 def test_a_failed_sample_is_logged_and_sampling_continues(watched: Watched) -> None:
-    watched.server.engine.info_sources[b"memory"] = [lambda: [("used_memory", "?")]]
+    watched.server.engine.stats.info_sources[b"memory"] = [lambda: [("used_memory", "?")]]
     watched.server.advance(1)
     assert watched.samples == []
     assert any("no sample" in text for _, text in watched.server.logged)
-    del watched.server.engine.info_sources[b"memory"]
+    del watched.server.engine.stats.info_sources[b"memory"]
     watched.next()
     assert len(watched.samples) == 1
 

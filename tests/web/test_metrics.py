@@ -155,7 +155,7 @@ def test_all_metrics_of_redis_exporter_exist(scraped: Scraped) -> None:
 
 
 def test_the_fork_time_is_shown_in_seconds_and_microseconds(scraped: Scraped) -> None:
-    scraped.server.engine.counters.note_fork(1500)
+    scraped.server.engine.stats.counters.note_fork(1500)
     assert scraped.value("redis_latest_fork_seconds") == 0.0015
     assert scraped.value("redis_latest_fork_usec") == 1500
 
@@ -227,14 +227,14 @@ def test_label_values_are_escaped() -> None:
 def test_slow_log_and_latency_spikes_are_shown(scraped: Scraped) -> None:
     scraped.client.call(b"CONFIG", b"SET", b"latency-monitor-threshold", b"10", b"slowlog-log-slower-than", b"0")
     scraped.client.call(b"DEBUG", b"SLEEP", b"0.25")
-    scraped.server.engine.latency.note(b"command", 1234, 250)
+    scraped.server.engine.stats.latency.note(b"command", 1234, 250)
     assert scraped.value("redis_slowlog_length") >= 1
     assert scraped.value("redis_latency_spike_last", event_name="command") == 1234
     assert scraped.value("redis_latency_spike_duration_seconds", event_name="command") == 0.25
 
 
 def test_replication_metrics_show_replicas_and_the_primary(scraped: Scraped) -> None:
-    scraped.server.engine.info_sources[b"replication"] = [
+    scraped.server.engine.stats.info_sources[b"replication"] = [
         lambda: [
             ("role", b"slave"),
             ("slave0", "ip=10.0.0.1,port=6380,state=online,offset=420,lag=1"),
@@ -261,7 +261,7 @@ def test_sentinel_metrics_show_the_monitored_primaries(scraped: Scraped) -> None
         text = b"sentinel_masters:1\r\nmaster0:name=mymaster,status=ok,address=10.0.0.2:6379,slaves=2,sentinels=3\r\n"
         return Verbatim(b"txt", b"# Sentinel\r\n" + text)
 
-    scraped.server.engine.mode = b"sentinel"
+    scraped.server.engine.role.mode = b"sentinel"
     scraped.server.engine.commands.by_name[b"info"].run = info
     names = {"master_name": "mymaster", "master_address": "10.0.0.2:6379"}
     assert scraped.value("redis_sentinel_masters") == 1
@@ -345,7 +345,7 @@ def test_the_start_page_links_to_the_metrics(scraped: Scraped) -> None:
 
 
 def test_status_words_of_info_become_numbers(scraped: Scraped) -> None:
-    scraped.server.engine.info_sources[b"persistence"] = [
+    scraped.server.engine.stats.info_sources[b"persistence"] = [
         lambda: [("rdb_last_bgsave_status", "ok"), ("aof_last_write_status", "err"), ("loading", "?")]
     ]
     assert scraped.value("redis_rdb_last_bgsave_status") == 1
@@ -356,10 +356,10 @@ def test_status_words_of_info_become_numbers(scraped: Scraped) -> None:
 def test_recommended_alerts_use_metrics_that_exist_and_can_change(scraped: Scraped) -> None:
     (rules,) = (block for block in blocks_of(ROOT / "docs" / "monitoring.rst") if block.caption == "alerts.yml")
     queries = [rule["expr"] for group in yaml.safe_load(rules.text)["groups"] for rule in group["rules"]]
-    scraped.server.engine.info_sources[b"replication"] = [
+    scraped.server.engine.stats.info_sources[b"replication"] = [
         lambda: [("slave0", "ip=10.0.0.1,state=online,lag=1"), ("master_host", "a"), ("master_link_status", "down")]
     ]
-    scraped.server.engine.info_sources[b"persistence"] = [
+    scraped.server.engine.stats.info_sources[b"persistence"] = [
         lambda: [(f"{name}_status", "ok") for name in ("rdb_last_bgsave", "aof_last_write", "aof_last_bgrewrite")]
     ]
     # A server that exports them is up, so these never change.

@@ -73,7 +73,7 @@ def test_a_command_runs_on_the_node_of_its_key(cluster: ClusterConsole, page: We
     assert "wrong number" in typed(page, "GET")["error"]
     page.lose()
     cluster.advance(0)
-    assert [len(node.engine.sessions) for node in cluster.nodes] == [1, 1, 1]
+    assert [len(node.engine.clients.sessions) for node in cluster.nodes] == [1, 1, 1]
 
 
 def test_a_command_without_keys_runs_on_the_chosen_node(cluster: ClusterConsole, page: WebSocket) -> None:

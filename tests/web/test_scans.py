@@ -112,7 +112,7 @@ def test_a_scan_ends_with_its_page(console: ConsoleUnderTest, page: WebSocket) -
     page.send({"id": 0, "remove": {"name": 1, "pattern": "*"}})
     page.lose()
     console.advance(1)
-    assert console.server.engine.sessions == {}
+    assert console.server.engine.clients.sessions == {}
     assert int(console.server.connect().call(b"DBSIZE")[1:]) > 800
 
 

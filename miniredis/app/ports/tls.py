@@ -47,7 +47,7 @@ class TlsService:
         self._stamps: list[tuple[str, int, int, int]] = []
         self._next_look_ns = 0
         self._facts: dict[str, Any] = {}
-        engine.info_sources.setdefault(b"tls", []).append(self._fields)
+        engine.stats.info_sources.setdefault(b"tls", []).append(self._fields)
         for name in NAMES:
             self.config.on_change(name, self.changed)
 

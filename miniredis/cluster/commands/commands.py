@@ -65,7 +65,9 @@ def _lines(ctx: Context, nodes: Iterable[ClusterNode]) -> list[bytes]:
     """The lines of CLUSTER NODES for some nodes, with the addresses for this client."""
     cluster = cluster_of(ctx)
     session = session_of(ctx)
-    return describe(cluster.view, nodes, cluster.world.wall_offset_ms(), session.port.is_tls, came_by_ipv6(session))
+    return describe(
+        cluster.view, nodes, cluster.world.wall_offset_ms(), session.connection.is_tls, came_by_ipv6(session)
+    )
 
 
 @group.command(
@@ -211,7 +213,7 @@ def slots(ctx: Context, argv: list[bytes]) -> object:
     engine = engine_of(ctx)
 
     def shown(node: ClusterNode) -> list[object]:
-        port = node.client_port(session.port.is_tls)
+        port = node.client_port(session.connection.is_tls)
         return [preferred_endpoint(engine, node, session), port, node.id, _names_besides(ctx, node)]
 
     rows: list[tuple[int, list[object]]] = []

@@ -104,9 +104,9 @@ def replicate(ctx: Context, argv: list[bytes]) -> object:
 def _keep_last_copy(ctx: Context) -> None:
     """Save a copy of the data on disk before this replica deletes it: without its primary it may be the last copy."""
     engine = engine_of(ctx)
-    replication = engine.replication
+    replication = engine.role.replication
     is_apart = replication is None or not replication.is_link_up()
-    if is_apart and ctx.keyspace.total_keys() and not engine.keep_copy():
+    if is_apart and ctx.keyspace.total_keys() and not engine.storage.keep_copy():
         raise error(b"This replica's data may be the last copy, and could not be kept on disk: see the server's log")
 
 

@@ -25,7 +25,7 @@ from miniredis.cluster.migration.slot_migration import Migrations
 from miniredis.cluster.migration.target_format import QUESTIONS, kind_of
 from miniredis.cluster.protocol.node import ClusterNode
 from miniredis.cluster.protocol.ranges import Ranges
-from miniredis.dispatch.port import DelayedCall
+from miniredis.dispatch.environment import DelayedCall
 from miniredis.resp.errors import ReplyError, error
 
 RETRY_S: Final = 1.0

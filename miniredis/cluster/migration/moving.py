@@ -16,9 +16,9 @@ from miniredis.cluster.migration.target_format import QUESTIONS, format_of
 from miniredis.commands.arguments import parse_int
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
+from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.contexts import engine_of
 from miniredis.dispatch.executor import Engine
-from miniredis.dispatch.port import Port
 from miniredis.formats.dump import dump_value
 from miniredis.formats.errors import FormatError
 from miniredis.formats.rdb_file import shown_key
@@ -253,7 +253,7 @@ class Move:
         """
         engine = self.engine
         db = engine.keyspace.databases[self.db_index]
-        verb = b"RESTORE-ASKING" if engine.mode == b"cluster" else b"RESTORE"
+        verb = b"RESTORE-ASKING" if engine.role.mode == b"cluster" else b"RESTORE"
         compressed = engine.config.flag("rdbcompression")
         now_ms = engine.keyspace.clock.now_ms
         commands: list[list[bytes]] = []
@@ -324,7 +324,7 @@ class Move:
         """Delete the keys like a client's DEL, with effects for the log and the replicas."""
         engine = self.engine
         engine.begin_turn()
-        session = engine.own_session(Port())
+        session = engine.own_session(ClientConnection())
         session.context.db = engine.keyspace.databases[self.db_index]
         engine.call(session, engine.commands.commands[b"del"], [b"DEL", *keys])
 

@@ -15,9 +15,10 @@ from miniredis.cluster.migration.migration import ANSWER_S, SYNCSLOTS
 from miniredis.cluster.migration.moving import Listener, NotConnected, NotSent, Replies, Target, TargetLinks
 from miniredis.cluster.migration.slot_import import Import, ImportRequest
 from miniredis.cluster.migration.slot_migration import Migrations
+from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.clients.session import Session
+from miniredis.dispatch.environment import DelayedCall
 from miniredis.dispatch.gates import GATE_SLOT_READS
-from miniredis.dispatch.port import DelayedCall, Port
 from miniredis.resp.encoder import command_size
 from miniredis.resp.errors import ReplyError
 
@@ -79,7 +80,7 @@ class RedisFetch:
         self._applied = 0
         self._timer: DelayedCall | None = None
         self._is_over = False
-        self._session = session = self.engine.own_session(Port())
+        self._session = session = self.engine.own_session(ClientConnection())
         session.is_primary = True  # no limit or pause delays it
         session.context.may_block = False
         take_slots(session)

@@ -116,7 +116,7 @@ class Export(Migration):
     def _ask(self, commands: list[list[bytes]]) -> None:
         assert self.target is not None
         answered = self.target.ask(commands, ANSWER_S)
-        self.engine.counters.slot_export_bytes += self.target.asked_bytes
+        self.engine.stats.counters.slot_export_bytes += self.target.asked_bytes
         answered.addCallbacks(self._answered, self._broken)
 
     def unanswered_bytes(self) -> int:

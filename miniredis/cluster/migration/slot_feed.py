@@ -57,13 +57,13 @@ class SlotFeed(EventSink):
     def begin(self) -> None:
         """Record changes from now on."""
         self._untouched = sorted(self.slots, reverse=True)
-        self.engine.event_sinks.append(self)
-        self.engine.refresh_listening()
+        self.engine.delivery.event_sinks.append(self)
+        self.engine.delivery.refresh_listening()
 
     def end(self) -> None:
-        if self in self.engine.event_sinks:
-            self.engine.event_sinks.remove(self)
-            self.engine.refresh_listening()
+        if self in self.engine.delivery.event_sinks:
+            self.engine.delivery.event_sinks.remove(self)
+            self.engine.delivery.refresh_listening()
 
     def is_empty(self) -> bool:
         return not self._pending and not self._untouched

@@ -74,7 +74,7 @@ class Import(Migration):
     def _end(self, state: MigrationState, message: bytes = b"") -> None:
         self.is_over = True
         self.enter(state, message)
-        self.cluster.engine.counters.slot_import_bytes += self.received_bytes()
+        self.cluster.engine.stats.counters.slot_import_bytes += self.received_bytes()
         self.cluster.world.importing -= self.slots
         self.cluster.world.routes_changed()
         if self.session.takes_slots:

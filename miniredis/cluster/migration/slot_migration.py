@@ -38,7 +38,7 @@ class Migrations(Exports):
         self.announced: dict[bytes, set[int]] = {}
         #: The import task that waits for a migration with this name or these slots.
         self.find_request: Callable[[bytes, set[int]], ImportRequest | None] = lambda name, slots: None
-        cluster.engine.node_secret = lambda: cluster.view.internal_secret
+        cluster.engine.role.node_secret = lambda: cluster.view.internal_secret
 
     def add(self, migration: Migration) -> None:
         self.log.insert(0, migration)

@@ -18,7 +18,7 @@ from miniredis.cluster.migration.migration import SYNCSLOTS, MigrationState
 from miniredis.cluster.migration.moving import Listener, Target
 from miniredis.cluster.migration.slot_export import Delivery, Export
 from miniredis.dispatch.clients.session import Session
-from miniredis.dispatch.port import DelayedCall
+from miniredis.dispatch.environment import DelayedCall
 from miniredis.formats.errors import FormatError
 from miniredis.resp.encoder import encode_command
 from miniredis.resp.errors import ReplyError
@@ -86,7 +86,7 @@ class SlotSender(Delivery):
         commands = feed.take(is_asking=False, selected=self._selected)
         if commands:
             self._select(commands)
-            self.engine.counters.slot_export_bytes += self.send(commands)
+            self.engine.stats.counters.slot_export_bytes += self.send(commands)
         if not self._is_snapshot_sent and feed.has_sent_all_once():
             self._is_snapshot_sent = True
             self._selected = -1
@@ -217,7 +217,7 @@ class RedisSender(SlotSender):
         self.engine.time.call_later(0, self.export.choose_format)
 
     def is_full(self) -> bool:
-        return bool(self.session.out) or self.session.port.unsent_bytes() > MAX_UNSENT
+        return bool(self.session.out) or self.session.connection.unsent_bytes() > MAX_UNSENT
 
     def send(self, commands: list[list[bytes]]) -> int:
         data = b"".join([encode_command(argv) for argv in commands])

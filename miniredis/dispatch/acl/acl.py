@@ -12,6 +12,7 @@ from hmac import compare_digest
 from typing import Final
 
 from miniredis.commands.declaration import Command
+from miniredis.config.config import Config
 from miniredis.dispatch.acl.acl_log import AclLog
 from miniredis.dispatch.acl.acl_rules import UNKNOWN, RuleError, apply_role_rules, apply_rules, has_blanks
 from miniredis.dispatch.acl.acl_users import (
@@ -27,11 +28,12 @@ from miniredis.dispatch.acl.acl_users import (
     User,
     hash_password,
 )
-from miniredis.dispatch.clients.clients import describe
+from miniredis.dispatch.clients.clients import ClientTable, describe
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.gates import GATE_ACL, GATE_MULTI, GATE_NO_AUTH
+from miniredis.dispatch.registry import CommandTable
+from miniredis.dispatch.roles import ServerRole
 from miniredis.dispatch.rules import Rule
-from miniredis.dispatch.state import ServerState
 from miniredis.resp.errors import ReplyError
 
 DEFAULT: Final = b"default"
@@ -71,8 +73,11 @@ class AclError(Exception):
 class AccessControl(Rule):
     """The users of one server."""
 
-    def __init__(self, state: ServerState) -> None:
-        self.state = state
+    def __init__(self, clients: ClientTable, commands: CommandTable, config: Config, role: ServerRole) -> None:
+        self._clients = clients
+        self._commands = commands
+        self._config = config
+        self._role = role
         self.log = AclLog()
         #: How often access was denied since the start, by reason; tls_cert counts certificates that name no user.
         self.denied: dict[bytes, int] = dict.fromkeys(
@@ -89,10 +94,9 @@ class AccessControl(Rule):
         self.file_name = b""
         self.default: User = self._new_default()
         self.users[DEFAULT] = self.default
-        state.acl_rule = self
 
     def _new_default(self) -> User:
-        user = User(DEFAULT, self.state.commands, all_channels=True)
+        user = User(DEFAULT, self._commands, all_channels=True)
         apply_rules(user, EVERYTHING, all_channels=True)
         return user
 
@@ -139,7 +143,7 @@ class AccessControl(Rule):
 
     def _is_node(self, password: bytes) -> bool:
         """Whether `password` is the secret that the nodes of this cluster share."""
-        secret = self.state.node_secret()
+        secret = self._role.node_secret()
         return len(secret) > 0 and compare_digest(secret, password)
 
     def _set_gates(self, session: Session) -> None:
@@ -164,7 +168,7 @@ class AccessControl(Rule):
         """
         if session.user is None:
             return ALLOWED
-        return session.user.check(command, argv, database, len(self.state.keyspace.databases))
+        return session.user.check(command, argv, database, len(self._clients.keyspace.databases))
 
     def apply(self, session: Session, command: Command, argv: list[bytes]) -> object:
         self.demand(session, command, argv, session.context.db.index)
@@ -223,7 +227,7 @@ class AccessControl(Rule):
         user, command = session.user, session.last_command
         assert user is not None
         assert command is not None
-        database, count = session.context.db.index, len(self.state.keyspace.databases)
+        database, count = session.context.db.index, len(self._clients.keyspace.databases)
         return [
             selector for selector in user.all_selectors() if selector.check(command, argv, database, count) == ALLOWED
         ]
@@ -257,15 +261,15 @@ class AccessControl(Rule):
 
     def _note(self, session: Session, reason: bytes, context: bytes, shown: bytes, name: bytes) -> None:
         self.denied[reason] += 1
-        client = describe(session, self.state)
-        self.log.note(reason, context, shown, name, client, self.state.keyspace.clock.now_ms)
+        client = describe(session, self._clients)
+        self.log.note(reason, context, shown, name, client, self._clients.keyspace.clock.now_ms)
 
     # -- changes of users
 
     def set_user(self, name: bytes, words: list[bytes]) -> None:
         """Create or change a user by applying all `words`, or none if one is invalid.  Raises `RuleError`."""
         known = self.users.get(name)
-        changed = known.copy() if known is not None else User(name, self.state.commands, self.all_channels)
+        changed = known.copy() if known is not None else User(name, self._commands, self.all_channels)
         apply_rules(changed, words, self.all_channels, self.roles)
         if known is None:
             self.users[name] = changed
@@ -276,7 +280,7 @@ class AccessControl(Rule):
     def set_role(self, name: bytes, words: list[bytes]) -> None:
         """As `set_user`, for a role."""
         known = self.roles.get(name)
-        changed = known.copy() if known is not None else User(name, self.state.commands, self.all_channels)
+        changed = known.copy() if known is not None else User(name, self._commands, self.all_channels)
         apply_role_rules(changed, words, self.all_channels)
         if known is None:
             self.roles[name] = changed
@@ -299,7 +303,7 @@ class AccessControl(Rule):
         user = self.users.pop(name, None)
         if user is None:
             return False
-        for session in list(self.state.sessions.values()):
+        for session in list(self._clients.sessions.values()):
             if session.user is user:
                 self._disconnect(session)
         return True
@@ -311,7 +315,7 @@ class AccessControl(Rule):
 
     def _act_on_clients(self, user: User) -> None:
         """Update the gates of a changed user's clients; disconnect those whose subscriptions are no longer allowed."""
-        for session in list(self.state.sessions.values()):
+        for session in list(self._clients.sessions.values()):
             if session.user is user:
                 self._set_gates(session)
                 channels = [*session.channels, *session.shard_channels]
@@ -320,11 +324,11 @@ class AccessControl(Rule):
 
     def _disconnect(self, session: Session) -> None:
         """Close a connection; the client whose command is running gets its reply first."""
-        if session is self.state.running:
+        if session is self._clients.running:
             session.close_after_output()
         else:
             session.closing = True
-            session.port.close(abort=True)
+            session.connection.close(abort=True)
 
     # -- rules as text
 
@@ -347,7 +351,7 @@ class AccessControl(Rule):
         if self.read_file is not None:
             return []
         expected = self._new_default()
-        password = self.state.config.text("requirepass")
+        password = self._config.text("requirepass")
         if password:
             apply_rules(expected, [b"resetpass", b">" + password], all_channels=True)
         if len(self.users) == 1 and self.default.describe() == expected.describe():
@@ -368,7 +372,7 @@ class AccessControl(Rule):
                     at,
                 )
             seen.add(name)
-            user = self.users.setdefault(name, User(name, self.state.commands, self.all_channels))
+            user = self.users.setdefault(name, User(name, self._commands, self.all_channels))
             try:
                 apply_rules(
                     user, [b"reset", *words[1:]] if user is self.default else words[1:], self.all_channels, self.roles
@@ -404,7 +408,7 @@ class AccessControl(Rule):
             if name in of_its_kind:
                 errors.append(b"WARNING: Duplicate %b '%b' found on line %d. " % (words[0].lower(), name, number))
                 continue
-            user = User(name, self.state.commands, self.all_channels)
+            user = User(name, self._commands, self.all_channels)
             of_its_kind[name] = user
             try:
                 if is_role:

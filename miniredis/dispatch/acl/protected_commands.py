@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from typing import Final
 
+from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.clients.session import Session
-from miniredis.dispatch.port import Port
 from miniredis.resp.errors import error
 
 DIRECTIVES: Final = {"debug": "enable-debug-command", "module": "enable-module-command"}
@@ -20,15 +20,15 @@ def is_loopback(host: str) -> bool:
     return host.startswith(("127.", "::ffff:127.")) or host == "::1"
 
 
-def is_local(port: Port) -> bool:
+def is_local(connection: ClientConnection) -> bool:
     """Whether a connection comes from this machine."""
-    return port.is_unix or is_loopback(port.peer.decode("latin-1").rpartition(":")[0].strip("[]"))
+    return connection.is_unix or is_loopback(connection.peer.decode("latin-1").rpartition(":")[0].strip("[]"))
 
 
 def allows(session: Session, directive: str) -> bool:
     """Whether the directive, whose value is `yes`, `no` or `local`, allows its commands to this client."""
     setting = session.context.server.config.text(directive)
-    return setting == b"yes" or (setting == b"local" and is_local(session.port))
+    return setting == b"yes" or (setting == b"local" and is_local(session.connection))
 
 
 def demand_permission(session: Session, name: str) -> None:

@@ -22,11 +22,11 @@ PROTECTED: Final = (
 def refusal(engine: Engine, host: str) -> bytes:
     """The error for a new connection, or an empty string to accept it.  `host`: its IP address, empty without one."""
     config = engine.config
-    if len(engine.sessions) >= config.int("maxclients"):
+    if len(engine.clients.sessions) >= config.int("maxclients"):
         error = TOO_MANY_CLIENTS
-    elif host and not is_loopback(host) and config.flag("protected-mode") and not engine.has_default_password():
+    elif host and not is_loopback(host) and config.flag("protected-mode") and not engine.acl.needs_authentication():
         error = PROTECTED
     else:
         return b""
-    engine.counters.rejected_connections += 1
+    engine.stats.counters.rejected_connections += 1
     return encode_error(error)

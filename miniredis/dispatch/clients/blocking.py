@@ -1,131 +1,141 @@
-"""Clients blocked on keys, in the order in which they blocked.
-
-This module only stores them; unblocking.py retries their commands and ends their time-outs.
-"""
+"""Blocks clients, and unblocks them when a key has changed or their time is up; waiting.py stores them."""
 
 from __future__ import annotations
 
-from collections import OrderedDict
+from itertools import islice
 
 from twisted.internet.defer import Deferred
 
-from miniredis.commands.context import Serve
-from miniredis.commands.declaration import Command
+from miniredis.commands.context import NOT_READY, Context, RetryAfter, Serve
+from miniredis.dispatch.admission import Admission
+from miniredis.dispatch.clients.clients import ClientTable
 from miniredis.dispatch.clients.session import Session
-from miniredis.dispatch.port import DelayedCall
+from miniredis.dispatch.clients.waiting import Waiter
+from miniredis.dispatch.delivery import Delivery
+from miniredis.dispatch.environment import ServerLog, TimeSource
+from miniredis.dispatch.failed_writes import FailedWrites
+from miniredis.dispatch.gates import GATE_ACL
+from miniredis.dispatch.stats.call_timer import CallTimer
+from miniredis.dispatch.stats.statistics import ServerStatistics
+from miniredis.resp.errors import ReplyError, internal_error
 
 
-class Waiter:
-    """A blocked client, the keys of one database that it waits for, and the function that builds its reply."""
+class Blocking:
+    """Serves the blocked clients of one server."""
 
     def __init__(
-        self, session: Session, db_index: int, keys: list[bytes], serve: Serve, timeout_reply: object, on_removal: bool
-    ) -> None:
-        self.session = session
-        self.db_index = db_index
-        self.keys = keys
-        self.serve = serve
-        self.timeout_reply = timeout_reply
-        self.on_removal = on_removal
-        self.argv: list[bytes] = []
-        #: The command that blocked and its time until then, which are counted when it ends.
-        self.command: Command | None = None
-        self.spent_ns: int = 0
-        self.deferred: Deferred[object] = Deferred()
-        self.timeout: DelayedCall | None = None
-        #: The timer that retries the client's command even if no key has changed.
-        self.next_retry: DelayedCall | None = None
-        self.done = False
-        #: Whether its user has lost the permission for the command.
-        self.is_refused = False
+        self, clients: ClientTable, admission: Admission, delivery: Delivery, failed_writes: FailedWrites,
+        stats: ServerStatistics, timer: CallTimer, time: TimeSource, log: ServerLog,
+    ) -> None:  # fmt: skip
+        self._keyspace = clients.keyspace
+        self._sessions = clients.sessions
+        self._waiting = clients.waiting
+        self._admission = admission
+        self._delivery = delivery
+        self._failed_writes = failed_writes
+        self._stats = stats
+        self._timer = timer
+        self._time = time
+        self._log = log
+        delivery.serve_waiting = self._serve_waiting
 
+    def wait_for_keys(
+        self, ctx: Context, keys: list[bytes], timeout_ms: int, serve: Serve, timeout_reply: object, on_removal: bool,
+        retry_after: RetryAfter | None = None,
+    ) -> Deferred[object]:  # fmt: skip
+        session = self._sessions[ctx.client.id]
+        waiter = Waiter(session, ctx.db.index, keys, serve, timeout_reply, on_removal)
+        self._waiting.add(waiter)
+        self._timer.blocked = waiter
+        if timeout_ms > 0:
+            waiter.timeout = self._time.call_later(timeout_ms / 1000, lambda: self.release(waiter, timeout_reply))
+        if retry_after is not None:
+            self._retry_later(waiter, retry_after)
+        self._delivery.refresh_listening()
+        return waiter.deferred
 
-class WaitingClients:
-    """(database, key) -> waiters, oldest first; and the keys that changed since they were last checked."""
+    def _retry_later(self, waiter: Waiter, retry_after: RetryAfter) -> None:
+        """Retry the client after the time that `retry_after` returns, until it is served."""
+        wait_ms = retry_after(waiter.session.context)
+        if wait_ms >= 0:
+            waiter.next_retry = self._time.call_later(wait_ms / 1000, lambda: self._retry(waiter, retry_after))
 
-    def __init__(self) -> None:
-        # OrderedDict: finding the first entry of a plain dict takes time for every entry deleted before it.
-        self._by_key: dict[tuple[int, bytes], OrderedDict[Waiter, None]] = {}
-        self._removal_keys: dict[tuple[int, bytes], int] = {}
-        self._ready: dict[tuple[int, bytes], None] = {}
-        self.waiters: dict[int, Waiter] = {}  # client id -> what it waits for
+    def _retry(self, waiter: Waiter, retry_after: RetryAfter) -> None:
+        if self._delivery.nesting == 0:  # not while a script or transaction runs
+            for key in waiter.keys:
+                self._waiting.key_changed(waiter.db_index, key)
+            self._serve_waiting()
+        if not waiter.done:
+            self._retry_later(waiter, retry_after)
 
-    def is_empty(self) -> bool:
-        return len(self.waiters) == 0
+    def release(self, waiter: Waiter, reply: object) -> None:
+        """Unblock a client with this reply, because of its timeout or CLIENT UNBLOCK."""
+        if waiter.done:
+            return
+        self._waiting.remove(waiter)
+        self._delivery.refresh_listening()
+        if isinstance(reply, ReplyError):
+            self._stats.count_error(reply.message)
+        self._timer.unblocked(waiter, reply)
+        waiter.deferred.callback(reply)
 
-    def keys_waited_for(self) -> int:
-        return len(self._by_key)
+    def forget(self, session: Session) -> None:
+        """Stop waiting for a client that has disconnected."""
+        waiter = self._waiting.waiters.get(session.id)
+        if waiter is not None:
+            self._waiting.remove(waiter)
+            self._delivery.refresh_listening()
 
-    def removal_keys_waited_for(self) -> int:
-        """Number of keys whose deletion unblocks a client."""
-        return len(self._removal_keys)
+    def _serve_waiting(self) -> None:
+        """Retry the clients blocked on changed keys, longest waiting first, until no more keys change."""
+        self._keyspace.clock.now_ms = self._time.wall_ms()  # a key may have expired while a transaction or script ran
+        while self._waiting.has_ready():
+            for db_index, key in self._waiting.take_ready():
+                self._serve_key(db_index, key)
+        self._delivery.refresh_listening()
 
-    def add(self, waiter: Waiter) -> None:
-        self.waiters[waiter.session.id] = waiter
-        for key in waiter.keys:
-            place = (waiter.db_index, key)
-            self._by_key.setdefault(place, OrderedDict())[waiter] = None
-            if waiter.on_removal:
-                self._removal_keys[place] = self._removal_keys.get(place, 0) + 1
+    def _serve_key(self, db_index: int, key: bytes) -> None:
+        db = self._keyspace.databases[db_index]
+        passed_over = 0  # clients at the front of the queue that this key cannot serve
+        while True:
+            waiters = self._waiting.at(db_index, key)
+            if waiters is None or not (db.exists(key) or self._waiting.wants_removal(db_index, key)):
+                return
+            waiter = next(islice(waiters, passed_over, None), None)
+            if waiter is None:
+                return
+            reply = self._try_to_serve(waiter, key)
+            if reply is NOT_READY:
+                passed_over += 1
+            else:
+                self._waiting.remove(waiter)
+                self._timer.unblocked(waiter, reply)
+                waiter.deferred.callback(reply)
 
-    def remove(self, waiter: Waiter) -> None:
-        if self.waiters.get(waiter.session.id) is waiter:
-            del self.waiters[waiter.session.id]
-        for key in waiter.keys:
-            place = (waiter.db_index, key)
-            at_key = self._by_key.get(place)
-            if at_key is None or waiter not in at_key:
-                continue
-            del at_key[waiter]
-            if not at_key:
-                del self._by_key[place]
-            if waiter.on_removal:
-                left = self._removal_keys[place] - 1
-                if left == 0:
-                    del self._removal_keys[place]
-                else:
-                    self._removal_keys[place] = left
-        waiter.done = True
-        if waiter.timeout is not None and waiter.timeout.active():
-            waiter.timeout.cancel()
-        if waiter.next_retry is not None and waiter.next_retry.active():
-            waiter.next_retry.cancel()
-        waiter.timeout = waiter.next_retry = None  # a timer that has fired still refers to the waiter
-
-    def key_changed(self, db_index: int, key: bytes) -> None:
-        """Mark a key as changed if a client waits for it."""
-        place = (db_index, key)
-        if place in self._by_key:
-            self._ready[place] = None
-
-    def database_changed(self, db_index: int) -> None:
-        """Mark all keys of a database as changed, after SWAPDB or FLUSHDB."""
-        for place in self._by_key:
-            if place[0] == db_index:
-                self._ready[place] = None
-
-    def has_ready(self) -> bool:
-        return len(self._ready) > 0
-
-    def take_ready(self) -> list[tuple[int, bytes]]:
-        """Return and forget the changed keys, in the order of their changes."""
-        ready = list(self._ready)
-        self._ready.clear()
-        return ready
-
-    def at(self, db_index: int, key: bytes) -> OrderedDict[Waiter, None] | None:
-        """The clients that wait for a key, the longest waiting first; None if there are none."""
-        return self._by_key.get((db_index, key))
-
-    def wants_removal(self, db_index: int, key: bytes) -> bool:
-        return (db_index, key) in self._removal_keys
-
-    def _check(self) -> None:
-        for place, waiters in self._by_key.items():
-            assert waiters
-            for waiter in waiters:
-                assert waiter.db_index == place[0]
-                assert place[1] in waiter.keys
-                assert self.waiters[waiter.session.id] is waiter
-            removals = sum(waiter.on_removal for waiter in waiters)
-            assert removals == self._removal_keys.get(place, 0)
+    def _try_to_serve(self, waiter: Waiter, key: bytes) -> object:
+        session = waiter.session
+        effects = self._keyspace.effects
+        dirty = effects.dirty
+        # No recursion: the loop in _serve_waiting() also serves the keys that this command changes.
+        self._delivery.nesting += 1
+        try:
+            if session.gates & GATE_ACL and session.last_command is not None:
+                # The user's permissions may have changed since the client blocked.
+                waiter.is_refused = True
+                self._admission.acl_rule.apply(session, session.last_command, waiter.argv)
+                waiter.is_refused = False
+            reply = waiter.serve(session.context, key)
+        except ReplyError as problem:
+            self._stats.count_error(problem.message)
+            reply = problem
+        except Exception as defect:
+            self._stats.counters.unexpected_errors += 1
+            self._log.failure("a command that waited failed", defect, session.id)
+            if session.last_command is not None:
+                self._failed_writes.after_defect(
+                    session.context, session.last_command, waiter.argv, effects.dirty != dirty
+                )
+            reply = internal_error()
+        self._delivery.deliver(session, waiter.argv, effects.dirty != dirty)
+        self._delivery.nesting -= 1
+        return reply

@@ -10,9 +10,11 @@ from __future__ import annotations
 
 from typing import Final
 
-from miniredis.dispatch.clients.clients import describe, memory_of, output_bytes
+from miniredis.config.config import Config
+from miniredis.dispatch.clients.clients import ClientTable, describe, memory_of, output_bytes
 from miniredis.dispatch.clients.session import Session
-from miniredis.dispatch.state import ServerState
+from miniredis.dispatch.environment import ServerLog, TimeSource
+from miniredis.dispatch.stats.statistics import ServerStatistics
 
 NORMAL: Final = 0
 REPLICA: Final = 1
@@ -29,8 +31,14 @@ LONG_REPLY_BYTES: Final = 16 * 1024 * 1024
 class ClientLimits:
     """The client limits of one server; 0 means no limit."""
 
-    def __init__(self, state: ServerState) -> None:
-        self.state = state
+    def __init__(
+        self, clients: ClientTable, config: Config, stats: ServerStatistics, time: TimeSource, log: ServerLog
+    ) -> None:
+        self._clients = clients
+        self._config = config
+        self._stats = stats
+        self._time = time
+        self._log = log
         #: (hard bytes, soft bytes, soft seconds) of normal clients, replicas and subscribers.
         self.output: list[tuple[int, int, int]] = [(0, 0, 0), (0, 0, 0), (0, 0, 0)]
         self.query_bytes: int = 1 << 30
@@ -38,7 +46,7 @@ class ClientLimits:
         #: Whether a hard limit is so low that `reply_exceeded` must be called before output is sent.
         self.checks_replies = False
         self._is_eviction_due = False
-        state.client_memory.on_excess = self._evict_soon
+        clients.memory.on_excess = self._evict_soon
         #: Clients that are still to be checked in this second.
         self._unchecked: list[Session] = []
         self._at_once: int = MIN_CHECKED
@@ -55,7 +63,7 @@ class ClientLimits:
 
     def recount(self, session: Session) -> None:
         """Count a client's buffers again, after they have grown or shrunk."""
-        memory_of(session, self.state)
+        memory_of(session, self._clients)
 
     def output_exceeded(self, session: Session, unsent: int) -> bool:
         """Whether a client with `unsent` bytes of output exceeds its limit; if so, log it."""
@@ -64,9 +72,9 @@ class ClientLimits:
         if kind == REPLICA and hard > 0:
             # A smaller limit would disconnect replicas during partial resynchronisation, which sends up to the whole
             # backlog.
-            hard = max(hard, self.state.config.int("repl-backlog-size"))
+            hard = max(hard, self._config.int("repl-backlog-size"))
         self.recount(session)
-        now_ms = self.state.keyspace.clock.now_ms
+        now_ms = self._clients.keyspace.clock.now_ms
         is_over = 0 < hard <= unsent
         if soft == 0 or unsent < soft:
             session.over_soft_since_ms = -1
@@ -75,7 +83,7 @@ class ClientLimits:
         elif now_ms - session.over_soft_since_ms > soft_s * 1000:
             is_over = True
         if is_over:
-            self.state.counters.output_limit_disconnections += 1
+            self._stats.counters.output_limit_disconnections += 1
             self._log_disconnection("overcoming of output buffer limits", session)
         return is_over
 
@@ -88,10 +96,10 @@ class ClientLimits:
             return False
         self.recount(session)
         if complete + session.decoder.pending_bytes() + session.queued_bytes > self.query_bytes:
-            self.state.counters.query_limit_disconnections += 1
+            self._stats.counters.query_limit_disconnections += 1
             self._log_disconnection("reaching the max query buffer length", session)
             return True
-        memory = self.state.client_memory
+        memory = self._clients.memory
         if 0 < memory.limit < memory.total + complete:
             self._evict(session, complete)
             return session.closing
@@ -105,25 +113,25 @@ class ClientLimits:
         return False
 
     def _log_disconnection(self, why: str, session: Session) -> None:
-        text = describe(session, self.state).decode("utf-8", "replace")
-        self.state.log("warning", f"Client {text} closed for {why}.")
+        text = describe(session, self._clients).decode("utf-8", "replace")
+        self._log("warning", f"Client {text} closed for {why}.")
 
     def check_clients(self) -> None:
         """Disconnect clients that were idle, or above a soft limit, for too long; called periodically.
 
         Each call checks only a part of many clients, so that thousands of idle ones do not delay the others.
         """
-        now_ms = self.state.keyspace.clock.now_ms
+        now_ms = self._clients.keyspace.clock.now_ms
         if not self._unchecked:
-            self._unchecked = list(self.state.sessions.values())
-            self._at_once = max(MIN_CHECKED, len(self._unchecked) // self.state.config.int("hz") + 1)
+            self._unchecked = list(self._clients.sessions.values())
+            self._at_once = max(MIN_CHECKED, len(self._unchecked) // self._config.int("hz") + 1)
         looked_at = self._unchecked[-self._at_once :]
         del self._unchecked[-self._at_once :]
         for session in looked_at:
-            if session.id not in self.state.sessions:
+            if session.id not in self._clients.sessions:
                 continue
             self.recount(session)
-            unsent = session.port.unsent_bytes()
+            unsent = session.connection.unsent_bytes()
             # The replication feed checks replicas itself, since it has more output to count.
             if unsent > 0 and not session.is_replica and self.output_exceeded(session, unsent):
                 self._disconnect(session)
@@ -134,7 +142,7 @@ class ClientLimits:
                 and not (session.is_replica or session.is_primary or session.waiting is not None)
                 and session.subscriptions() == 0
             ):
-                self.state.log("verbose", "Closing idle client")
+                self._log("verbose", "Closing idle client")
                 self._disconnect(session)
         self._evict_if_exceeded()
 
@@ -142,33 +150,33 @@ class ClientLimits:
         """Evict clients after the running command, which may be using them."""
         if not self._is_eviction_due:
             self._is_eviction_due = True
-            self.state.time.call_later(0, self._evict_if_exceeded)
+            self._time.call_later(0, self._evict_if_exceeded)
 
     def _evict_if_exceeded(self) -> None:
         self._is_eviction_due = False
-        if self.state.client_memory.is_exceeded():
+        if self._clients.memory.is_exceeded():
             self._evict(None, 0)
 
     def _evict(self, sender: Session | None, request_bytes: int) -> None:
         """Disconnect the largest clients until the rest is below `maxmemory-clients`; `sender` has a request more."""
         costs: list[tuple[int, Session]] = []
         total = 0
-        for session in self.state.sessions.values():
+        for session in self._clients.sessions.values():
             if session.all_memory is not None and not (session.is_replica or session.is_primary):
-                cost = memory_of(session, self.state) + (request_bytes if session is sender else 0)
+                cost = memory_of(session, self._clients) + (request_bytes if session is sender else 0)
                 total += cost
                 if not session.no_evict:
                     costs.append((cost, session))
         costs.sort(key=lambda entry: entry[0])
-        while costs and total > self.state.client_memory.limit:
+        while costs and total > self._clients.memory.limit:
             cost, session = costs.pop()
             total -= cost
             session.join_memory(None)  # some transports close only in a later turn
-            self.state.counters.evicted_clients += 1
-            text = describe(session, self.state).decode("utf-8", "replace")
-            self.state.log("notice", f"Evicting client: {text}")
+            self._stats.counters.evicted_clients += 1
+            text = describe(session, self._clients).decode("utf-8", "replace")
+            self._log("notice", f"Evicting client: {text}")
             self._disconnect(session)
 
     def _disconnect(self, session: Session) -> None:
         session.closing = True
-        session.port.close(abort=True)
+        session.connection.close(abort=True)

@@ -1,14 +1,15 @@
-"""The descriptions and filters of clients for CLIENT LIST and CLIENT KILL."""
+"""The connected clients, and their descriptions and filters for CLIENT LIST and CLIENT KILL."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Container
 from typing import Final
 
-from miniredis.dispatch.clients.client_memory import REGISTRATION_BYTES, words_bytes
+from miniredis.dispatch.clients.client_memory import REGISTRATION_BYTES, ClientMemory, words_bytes
 from miniredis.dispatch.clients.session import Session
+from miniredis.dispatch.clients.waiting import WaitingClients
 from miniredis.dispatch.gates import GATE_IMPORT, GATE_MULTI
-from miniredis.dispatch.state import ServerState
+from miniredis.keyspace.keyspace import Keyspace
 from miniredis.resp.errors import ReplyError, error, syntax_error
 from miniredis.resp.numbers import parse_int64
 
@@ -27,6 +28,33 @@ FIRST_PRINTABLE: Final = 33
 LAST_PRINTABLE: Final = 126
 
 
+class ClientTable:
+    """The connected clients of one server."""
+
+    def __init__(self, keyspace: Keyspace) -> None:
+        self.keyspace = keyspace
+        self.sessions: dict[int, Session] = {}
+        self.waiting = WaitingClients()
+        self.memory = ClientMemory()
+        #: The client whose requests are running, or ran last.
+        self.running: Session | None = None
+        #: Maximum size of an argument in bytes (proto-max-bulk-len).
+        self.max_bulk: int = 512 * 1024 * 1024
+        #: Called when a client connection is reset, so that features can remove its state.
+        self.on_reset: list[Callable[[Session], None]] = []
+        self._next_id: int = 1
+
+    def next_id(self) -> int:
+        client_id = self._next_id
+        self._next_id += 1
+        return client_id
+
+    def renew(self) -> None:
+        """Begin the ids anew, for a server that restarts without connections."""
+        self.running = None
+        self._next_id = 1
+
+
 def is_printable(text: bytes) -> bool:
     return all(FIRST_PRINTABLE <= byte <= LAST_PRINTABLE for byte in text)
 
@@ -40,7 +68,7 @@ def type_of(session: Session) -> bytes:
     return b"pubsub" if session.subscriptions() > 0 else b"normal"
 
 
-def flags_of(session: Session, state: ServerState) -> bytes:
+def flags_of(session: Session, clients: ClientTable) -> bytes:
     """The client's flags, one letter each; N if it has none."""
     letters = b""
     if session.is_monitor:
@@ -61,7 +89,7 @@ def flags_of(session: Session, state: ServerState) -> bytes:
         letters += b"d"
     if session.closing:
         letters += b"c"
-    if session.port.is_unix:
+    if session.connection.is_unix:
         letters += b"U"
     if session.no_evict:
         letters += b"e"
@@ -74,7 +102,7 @@ def flags_of(session: Session, state: ServerState) -> bytes:
 
 def output_bytes(session: Session) -> int:
     """Bytes of output that were not sent yet."""
-    return sum(len(chunk) for chunk in session.out) + session.port.unsent_bytes()
+    return sum(len(chunk) for chunk in session.out) + session.connection.unsent_bytes()
 
 
 def bytes_queued(session: Session) -> int:
@@ -82,13 +110,13 @@ def bytes_queued(session: Session) -> int:
     return sum(len(argument) for each in session.queued for argument in each.argv)
 
 
-def memory_of(session: Session, state: ServerState) -> int:
+def memory_of(session: Session, clients: ClientTable) -> int:
     """Count the parts of a client's memory that are not counted at each change, and return all of its bytes."""
     size = 0
     # As in Redis, the stream to and from replicas does not count: evictions would only make it longer.
     if not (session.is_replica or session.is_primary):
         size = session.decoder.pending_bytes() + output_bytes(session)
-    waiter = state.waiting.waiters.get(session.id)
+    waiter = clients.waiting.waiters.get(session.id)
     if waiter is not None:
         size += words_bytes(waiter.argv) + REGISTRATION_BYTES * len(waiter.keys)
     fieldsets = session.context.fieldsets
@@ -99,10 +127,10 @@ def memory_of(session: Session, state: ServerState) -> int:
     return session.counted_bytes
 
 
-def describe(session: Session, state: ServerState) -> bytes:
+def describe(session: Session, clients: ClientTable) -> bytes:
     """The client's line in CLIENT LIST, without the line end."""
-    now_ms = state.keyspace.clock.now_ms
-    port = session.port
+    now_ms = clients.keyspace.clock.now_ms
+    port = session.connection
     pending = session.decoder.pending_bytes()
     out_bytes = output_bytes(session)
     command = session.last_command
@@ -116,7 +144,7 @@ def describe(session: Session, state: ServerState) -> bytes:
         ("name", session.name),
         ("age", (now_ms - session.connected_ms) // 1000),
         ("idle", (now_ms - session.active_ms) // 1000),
-        ("flags", flags_of(session, state)),
+        ("flags", flags_of(session, clients)),
         ("capa", session.capabilities),
         ("db", session.context.db.index),
         ("sub", len(session.channels)),
@@ -135,7 +163,7 @@ def describe(session: Session, state: ServerState) -> bytes:
         ("omem", out_bytes),
         ("omem-shared", 0),
         ("omem-unshared", out_bytes),
-        ("tot-mem", memory_of(session, state) + (pending + out_bytes if is_link else 0)),
+        ("tot-mem", memory_of(session, clients) + (pending + out_bytes if is_link else 0)),
         ("events", "rw" if port.unsent_bytes() else "r"),
         ("cmd", command.full_name if command is not None else b"NULL"),
         ("user", session.user_name),
@@ -171,7 +199,7 @@ def _id_filter(argv: list[bytes], at: int, is_list: bool) -> tuple[Filter, int]:
 
 
 def parse_filters(
-    state: ServerState, known_users: Container[bytes], argv: list[bytes], at: int, is_list: bool
+    clients: ClientTable, known_users: Container[bytes], argv: list[bytes], at: int, is_list: bool
 ) -> tuple[list[Filter], bool | None]:
     """Parse the options of CLIENT LIST and CLIENT KILL from argv[at] on; return the filters and SKIPME, None if absent.
 
@@ -199,7 +227,7 @@ def parse_filters(
         else:
             if kind == b"user" and value not in known_users:
                 raise error(b"No such user '" + value + b"'")
-            chosen = _filter(state, kind, value, argv[at])
+            chosen = _filter(clients, kind, value, argv[at])
             at += 2
         filters[option] = _negated(chosen) if is_negated else chosen
     return list(filters.values()), skip_me
@@ -209,7 +237,7 @@ def _negated(accepts: Filter) -> Filter:
     return lambda session: not accepts(session)
 
 
-def _filter(state: ServerState, option: bytes, value: bytes, written: bytes) -> Filter:
+def _filter(clients: ClientTable, option: bytes, value: bytes, written: bytes) -> Filter:
     """The filter for one option.  `written` is the option's name as the client sent it, for errors."""
     if option == b"type":
         wanted = value.lower()
@@ -218,9 +246,9 @@ def _filter(state: ServerState, option: bytes, value: bytes, written: bytes) -> 
         wanted = {b"primary": b"master", b"replica": b"slave"}.get(wanted, wanted)
         return lambda session: type_of(session) == wanted
     if option == b"addr":
-        return lambda session: session.port.peer == value
+        return lambda session: session.connection.peer == value
     if option == b"laddr":
-        return lambda session: session.port.local == value
+        return lambda session: session.connection.local == value
     if option == b"user":
         return lambda session: session.user_name == value
     if option == b"name":
@@ -230,14 +258,14 @@ def _filter(state: ServerState, option: bytes, value: bytes, written: bytes) -> 
     if option == b"lib-ver":
         return lambda session: session.library_version == value
     if option == b"ip":
-        return lambda session: session.port.peer.rpartition(b":")[0].strip(b"[]") == value
+        return lambda session: session.connection.peer.rpartition(b":")[0].strip(b"[]") == value
     if option == b"capa":
         if any(letter not in CAPABILITIES for letter in value):
             raise error(b"Unknown capa found in the provided filter: " + value)
         return lambda session: all(letter in session.capabilities for letter in value)
     if option == b"db":
         number = _number(value, written)
-        highest = len(state.keyspace.databases) - 1
+        highest = len(clients.keyspace.databases) - 1
         if not 0 <= number <= highest:
             raise error(written.upper() + b" number should be between 0 and %d" % highest)
         return lambda session: session.context.db.index == number
@@ -250,7 +278,7 @@ def _filter(state: ServerState, option: bytes, value: bytes, written: bytes) -> 
     if option == b"flags":
         if any(letter not in FLAG_LETTERS for letter in value):
             raise error(b"Unknown flags found in the provided filter: " + value)
-        return lambda session: all(letter in flags_of(session, state) for letter in value)
+        return lambda session: all(letter in flags_of(session, clients) for letter in value)
     raise syntax_error()
 
 
@@ -268,13 +296,13 @@ def _positive(value: bytes, written: bytes) -> int:
     return number
 
 
-def matching(state: ServerState, filters: list[Filter]) -> list[Session]:
+def matching(clients: ClientTable, filters: list[Filter]) -> list[Session]:
     """The clients that match all filters, oldest first."""
-    return [session for session in state.sessions.values() if all(accepts(session) for accepts in filters)]
+    return [session for session in clients.sessions.values() if all(accepts(session) for accepts in filters)]
 
 
-def find_by_address(state: ServerState, address: bytes) -> Session:
-    for session in state.sessions.values():
-        if session.port.peer == address:
+def find_by_address(clients: ClientTable, address: bytes) -> Session:
+    for session in clients.sessions.values():
+        if session.connection.peer == address:
             return session
     raise ReplyError(b"ERR No such client")

@@ -9,10 +9,12 @@ from typing import Final
 
 from miniredis.datatypes.streams.stream_ids import MAX_ID, format_id
 from miniredis.datatypes.streams.streams import StreamValue
+from miniredis.dispatch.admission import Admission
+from miniredis.dispatch.environment import ServerLog
 from miniredis.dispatch.sinks import Replay
-from miniredis.dispatch.state import ServerState
 from miniredis.keyspace.database import Database
 from miniredis.keyspace.effects import NOTIFY_KEY_MISS, NOTIFY_STREAM, Event
+from miniredis.keyspace.keyspace import Keyspace
 from miniredis.resp.glob import Glob
 
 #: The stream takes at most this part of maxmemory: otherwise evicting a key, whose value it keeps, would free nothing.
@@ -31,9 +33,19 @@ def entries_of(event: Event) -> list[list[bytes]]:
 
 class EventStream:
     def __init__(
-        self, state: ServerState, classes: int, key: bytes, pattern: bytes, max_length: int, maxmemory: int
+        self,
+        keyspace: Keyspace,
+        admission: Admission,
+        log: ServerLog,
+        classes: int,
+        key: bytes,
+        pattern: bytes,
+        max_length: int,
+        maxmemory: int,
     ) -> None:
-        self._state = state
+        self._keyspace = keyspace
+        self._admission = admission
+        self._log = log
         #: A read must not become a write: it may run while writes are paused.
         self.classes = classes & ~NOTIFY_KEY_MISS
         self._key = key
@@ -47,12 +59,12 @@ class EventStream:
         commands: list[Replay] = []
         for event in events:
             if event.kind & self.classes and event.key != self._key and self._pattern.matches(event.key):
-                database = self._state.keyspace.databases[event.db_index]
+                database = self._keyspace.databases[event.db_index]
                 for entry in entries_of(event):
                     self._add(database, entry, commands)
         for db_index in dict.fromkeys([command.db_index for command in commands]):
-            self._state.effects.changed_event(db_index, NOTIFY_STREAM, b"xadd", self._key)
-        self._state.effects.dirty += len(commands)
+            self._keyspace.effects.changed_event(db_index, NOTIFY_STREAM, b"xadd", self._key)
+        self._keyspace.effects.dirty += len(commands)
         return commands
 
     def _add(self, database: Database, entry: list[bytes], commands: list[Replay]) -> None:
@@ -72,12 +84,12 @@ class EventStream:
     def _stream_in(self, database: Database) -> StreamValue | None:
         """The stream, which is created if need be; None, with one warning, while this server cannot write it."""
         key = self._key
-        if not self._state.owns_slot_of(key):
+        if not self._admission.owns_slot_of(key):
             self._warn("is in a slot that this node does not serve")
             return None
         stream = database.table.get(key)
         if stream is None:
-            stream = StreamValue(self._state.keyspace.limits)
+            stream = StreamValue(self._keyspace.limits)
             database.put(key, stream)
         if not isinstance(stream, StreamValue) or stream.last_id == MAX_ID:
             self._warn("is not a stream that can take entries")
@@ -89,4 +101,4 @@ class EventStream:
     def _warn(self, reason: str) -> None:
         if not self._has_warned:
             self._has_warned = True
-            self._state.log("warning", f"Keyspace events are dropped: stream-keyspace-events-key {reason}.")
+            self._log("warning", f"Keyspace events are dropped: stream-keyspace-events-key {reason}.")

@@ -13,11 +13,13 @@ from typing import Final
 from twisted.internet.defer import Deferred
 
 from miniredis.commands.declaration import MAY_REPLICATE, WRITE, Command
+from miniredis.dispatch.admission import Admission
 from miniredis.dispatch.clients.session import Session
+from miniredis.dispatch.environment import DelayedCall, TimeSource
 from miniredis.dispatch.gates import GATE_MULTI, GATE_PAUSED
-from miniredis.dispatch.port import DelayedCall
+from miniredis.dispatch.hooks import ScriptHooks
 from miniredis.dispatch.rules import Rule
-from miniredis.dispatch.state import ServerState
+from miniredis.keyspace.keyspace import Keyspace
 
 Execute = Callable[[Session, list[bytes]], object]
 
@@ -43,8 +45,19 @@ class Pause(Rule):
     own reason.  During a pause no key is expired or evicted: expired keys are invisible, but not deleted.
     """
 
-    def __init__(self, state: ServerState, execute: Execute, begin_turn: Callable[[], None]) -> None:
-        self.state = state
+    def __init__(
+        self,
+        keyspace: Keyspace,
+        admission: Admission,
+        scripting: ScriptHooks,
+        time: TimeSource,
+        execute: Execute,
+        begin_turn: Callable[[], None],
+    ) -> None:
+        self._keyspace = keyspace
+        self._admission = admission
+        self._scripting = scripting
+        self._time = time
         self.execute = execute
         self._begin_turn = begin_turn
         self.writes_only = False
@@ -53,19 +66,19 @@ class Pause(Rule):
         self._requests: dict[str, PauseRequest] = {}
         self._held: list[tuple[Session, list[bytes], Deferred[object]]] = []
         self._timer: DelayedCall | None = None
-        state.rules[GATE_PAUSED] = self
+        admission.rules[GATE_PAUSED] = self
 
     def is_on(self) -> bool:
-        return bool(self.state.gates & GATE_PAUSED)
+        return bool(self._admission.gates & GATE_PAUSED)
 
     def left_ms(self) -> int:
         """The remaining time in milliseconds; 0 without a pause."""
         if not self.is_on():
             return 0
-        return max(self._requests[self.reason].until_ns - self.state.time.monotonic_ns(), 0) // 1_000_000
+        return max(self._requests[self.reason].until_ns - self._time.monotonic_ns(), 0) // 1_000_000
 
     def begin(self, timeout_ms: int, writes_only: bool, reason: str = BY_CLIENT) -> None:
-        request = PauseRequest(self.state.time.monotonic_ns() + timeout_ms * 1_000_000, writes_only)
+        request = PauseRequest(self._time.monotonic_ns() + timeout_ms * 1_000_000, writes_only)
         known = self._requests.get(reason)
         if known is not None:
             request.until_ns = max(request.until_ns, known.until_ns)
@@ -82,7 +95,7 @@ class Pause(Rule):
 
     def _end_expired(self) -> None:
         self._begin_turn()  # the delayed commands need the present time
-        now_ns = self.state.time.monotonic_ns()
+        now_ns = self._time.monotonic_ns()
         for reason, request in list(self._requests.items()):
             if request.until_ns <= now_ns:
                 del self._requests[reason]
@@ -95,11 +108,11 @@ class Pause(Rule):
             self._timer.cancel()
         self._timer = None
         requests = self._requests
-        self.state.keyspace.set_frozen(len(requests) > 0)
+        self._keyspace.set_frozen(len(requests) > 0)
         if not requests:
-            self.state.gates &= ~GATE_PAUSED
+            self._admission.gates &= ~GATE_PAUSED
             return
-        self.state.gates |= GATE_PAUSED
+        self._admission.gates |= GATE_PAUSED
         self.writes_only = True
         longest_ns = -1
         next_ns = -1
@@ -110,8 +123,8 @@ class Pause(Rule):
                 self.reason = reason
             if next_ns < 0 or request.until_ns < next_ns:
                 next_ns = request.until_ns
-        left_s = max(next_ns - self.state.time.monotonic_ns(), 0) / 1e9
-        self._timer = self.state.time.call_later(left_s, self._end_expired)
+        left_s = max(next_ns - self._time.monotonic_ns(), 0) / 1e9
+        self._timer = self._time.call_later(left_s, self._end_expired)
 
     def _release(self) -> None:
         """Run the delayed commands; `apply` delays them again if the pause continues."""
@@ -146,5 +159,5 @@ class Pause(Rule):
     def _writes(self, command: Command, argv: list[bytes]) -> bool:
         if command.flags & WRITE:
             return True
-        only_reads = self.state.only_reads
+        only_reads = self._scripting.only_reads
         return bool(command.flags & MAY_REPLICATE) and (only_reads is None or not only_reads(command, argv))

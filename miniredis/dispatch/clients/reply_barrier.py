@@ -72,11 +72,11 @@ class ReplyBarrier(Rule):
         if _uses_data(session, command, argv):
             if self.refusal:
                 raise ReplyError(self.refusal)
-            session.port.has_used_data = True
+            session.connection.has_used_data = True
         elif self.ping_refusal and command.name == b"ping":
             raise ReplyError(self.ping_refusal)
         elif session.out and _receives_pushes(session):
-            session.port.has_used_data = True  # this command may end the subscription that the output came from
+            session.connection.has_used_data = True  # this command may end the subscription that the output came from
         return None
 
     def take(self, session: Session, is_in_turn: bool) -> bool:
@@ -84,7 +84,7 @@ class ReplyBarrier(Rule):
 
         `is_in_turn`: the caller calls `settle` at the end of its turn.
         """
-        port = session.port
+        port = session.connection
         has_used_data = port.has_used_data
         if not session.out:
             return False
@@ -153,8 +153,8 @@ class ReplyBarrier(Rule):
         session.out.clear()
         if session.gates & RECEIVES_PUSHES or held.is_partial or session.drawn is not None:
             session.closing = True
-            session.port.is_held = False
-            session.port.close(abort=True)
+            session.connection.is_held = False
+            session.connection.close(abort=True)
             return
         frames = _frames(data)
         for at in range(len(frames)):
@@ -189,7 +189,7 @@ def _release(held: HeldOutput) -> None:
     if session.closed:
         return
     out = session.out
-    port = session.port
+    port = session.connection
     port.is_held = False
     if len(out) == held.chunks:
         port.release()

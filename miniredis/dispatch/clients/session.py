@@ -1,6 +1,7 @@
 """The state of one client: its requests, its output, its transaction and subscriptions.
 
-The engine runs its commands, and the port transfers its bytes.  `out` collects the output until the port sends it.
+The engine runs its commands, and the connection transfers its bytes.  `out` collects the output until the
+connection sends it.
 """
 
 from __future__ import annotations
@@ -15,6 +16,7 @@ from miniredis.commands.context import Client, Context, Server
 from miniredis.commands.declaration import Command
 from miniredis.dispatch.acl.acl_users import User
 from miniredis.dispatch.clients.client_memory import SESSION_BYTES, ClientMemory, words_bytes
+from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.clients.tracking_options import TrackingOptions
 from miniredis.dispatch.gates import (
     GATE_ACL,
@@ -24,7 +26,6 @@ from miniredis.dispatch.gates import (
     GATE_REPLY,
     GATE_TRACKING,
 )
-from miniredis.dispatch.port import Port
 from miniredis.resp.decoder import RequestDecoder
 from miniredis.resp.drawn import DrawnReply
 
@@ -58,9 +59,9 @@ class QueuedCommand:
 class Session(Client):
     """A connected client."""
 
-    def __init__(self, client_id: int, server: Server, port: Port, max_bulk: int) -> None:
+    def __init__(self, client_id: int, server: Server, connection: ClientConnection, max_bulk: int) -> None:
         super().__init__(client_id)
-        self.port = port
+        self.connection = connection
         self.context = Context(server.keyspace, self, server)
         self.decoder = RequestDecoder(max_bulk)
         self.out: list[bytes] = []
@@ -173,9 +174,9 @@ class Session(Client):
 
         None of its commands may be running.  A command that finishes later has the old context, which stays valid.
         """
-        port, context = self.port, self.context
-        self.port = Port()
-        self.port.peer, self.port.local = port.peer, port.local
+        connection, context = self.connection, self.context
+        self.connection = ClientConnection()
+        self.connection.peer, self.connection.local = connection.peer, connection.local
         self.context = Context(context.keyspace, Client(self.id), context.server)
         self.on_closed = []
         self.waiting = None
@@ -203,7 +204,7 @@ class Session(Client):
             self._pushed_meanwhile.append(data)  # must not interrupt the reply
         elif not self.closed:
             self.out.append(data)
-            self.port.wake()
+            self.connection.wake()
 
     def append_drawn(self, drawn: DrawnReply) -> bool:
         """Append the next part of a reply that is created while it is sent; return whether there is more."""
@@ -270,7 +271,7 @@ class Session(Client):
 
     def close_after_output(self) -> None:
         self.closing = True
-        self.port.close(abort=False)
+        self.connection.close(abort=False)
 
     def end_queue(self) -> None:
         """Leave MULTI and drop the queued commands."""

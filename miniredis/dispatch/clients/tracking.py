@@ -16,11 +16,13 @@ from typing import Final
 from miniredis.commands.declaration import PUBSUB, READONLY, Command
 from miniredis.datatypes.table import Table
 from miniredis.dispatch.clients.client_memory import REGISTRATION_BYTES
+from miniredis.dispatch.clients.clients import ClientTable
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.clients.tracking_options import TrackingOptions
+from miniredis.dispatch.delivery import Delivery
+from miniredis.dispatch.environment import TimeSource
 from miniredis.dispatch.gates import GATE_MULTI, GATE_TRACKING
 from miniredis.dispatch.sinks import EventSink
-from miniredis.dispatch.state import ServerState
 from miniredis.keyspace.effects import Effects
 from miniredis.resp.encoder import encode_command, encode_reply
 from miniredis.resp.replies import Push
@@ -43,8 +45,10 @@ class Prefix:
 class Tracking(EventSink):
     """The clients of one server that use tracking, and the keys they have read."""
 
-    def __init__(self, state: ServerState) -> None:
-        self.state = state
+    def __init__(self, table: ClientTable, delivery: Delivery, time: TimeSource) -> None:
+        self._table = table
+        self._delivery = delivery
+        self._time = time
         #: Maximum number of keys (tracking-table-max-keys); 0 for no limit.
         self.most_keys: int = 1_000_000
         self.clients: dict[int, Session] = {}
@@ -83,9 +87,9 @@ class Tracking(EventSink):
             session.on_closed.append(self.stop)
             self.clients[session.id] = session
             if len(self.clients) == 1:
-                self.state.keyspace.memory.reporters.append(self._reporter)
-                self.state.event_sinks.append(self)
-                self.state.refresh_listening()
+                self._table.keyspace.memory.reporters.append(self._reporter)
+                self._delivery.event_sinks.append(self)
+                self._delivery.refresh_listening()
         session.tracking = options
         session.redirect = options.redirect
         session.tracking_letters = options.letters()
@@ -111,9 +115,9 @@ class Tracking(EventSink):
         if not self.clients:
             # It contains only ids of clients that no longer use tracking.
             self._clear_readers()
-            self.state.keyspace.memory.reporters.remove(self._reporter)
-            self.state.event_sinks.remove(self)
-            self.state.refresh_listening()
+            self._table.keyspace.memory.reporters.remove(self._reporter)
+            self._delivery.event_sinks.remove(self)
+            self._delivery.refresh_listening()
 
     def _leave_prefixes(self, session: Session) -> None:
         options = session.tracking
@@ -152,7 +156,7 @@ class Tracking(EventSink):
             count -= 1
 
     def _forget_one(self, client_id: int) -> None:
-        victim = self.readers.random_key(self.state.keyspace.random)
+        victim = self.readers.random_key(self._table.keyspace.random)
         assert victim is not None
         self._invalidate(victim, client_id, by_change=False)
 
@@ -231,7 +235,7 @@ class Tracking(EventSink):
                 self.is_due = True
                 if not self._is_scheduled:
                     self._is_scheduled = True
-                    self.state.time.call_later(0, self._run_scheduled)
+                    self._time.call_later(0, self._run_scheduled)
 
     def _run_scheduled(self) -> None:
         self._is_scheduled = False
@@ -291,7 +295,7 @@ class Tracking(EventSink):
         options = session.tracking
         if options is None or options.redirect == 0:
             return session
-        receiver = self.state.sessions.get(options.redirect)
+        receiver = self._table.sessions.get(options.redirect)
         if receiver is None:
             options.redirect_is_broken = True
             session.tracking_letters = options.letters()

@@ -9,53 +9,66 @@ anew.
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from mypy_extensions import i64
 
-from miniredis.commands.declaration import Command
+from miniredis.commands.declaration import FAST, Command
+from miniredis.dispatch.clients.session import Session
+from miniredis.dispatch.clients.waiting import Waiter
+from miniredis.dispatch.environment import TimeSource
+from miniredis.dispatch.stats.command_log import SLOW
 from miniredis.dispatch.stats.latency import BUCKETS, FINE_BUCKETS, FINE_SHIFT, coarse_bucket
-
-if TYPE_CHECKING:
-    from miniredis.dispatch.clients.session import Session
+from miniredis.dispatch.stats.statistics import ServerStatistics
+from miniredis.resp.errors import ReplyError
 
 #: After a command of this duration, its reply or its arguments may take long to encode and to free.
 LONG_NS: Final = 50_000
+#: Longer than any command takes, so none is logged as slow.
+NEVER_NS: Final = 1 << 62
 
-
-class CallCount:
-    """The calls of all commands together."""
-
-    def __init__(self) -> None:
-        self.total: i64 = 0
+#: Gets a command that has run, its time in nanoseconds and its reply.
+TimeListener = Callable[[Session, Command, list[bytes], int, object], None]
 
 
 class CallTimer:
-    """Calls `note_slow` for each command that took at least `slow_ns`.
+    """Counts and times the calls of commands, and reports them to the slow log and to listeners."""
 
-    A command that has blocked its client is not counted here, but passed to `note_blocked`.
-    """
-
-    def __init__(
-        self,
-        calls: CallCount,
-        monotonic_ns: Callable[[], int],
-        note_slow: Callable[[Session, Command, list[bytes], int, object], None],
-        note_blocked: Callable[[Session, Command, list[bytes], int, object], None],
-    ) -> None:
-        self._calls = calls
-        self._monotonic_ns = monotonic_ns
-        self._note_slow = note_slow
-        self._note_blocked = note_blocked
-        self.slow_ns: i64 = 1 << 62
+    def __init__(self, stats: ServerStatistics, time: TimeSource) -> None:
+        self._stats = stats
+        self._monotonic_ns = time.monotonic_ns
+        #: Called after every command, for MONITOR.
+        self.on_call: list[Callable[[Session, Command, list[bytes]], None]] = []
+        self.on_timed: list[TimeListener] = []
+        #: Shorter calls concern neither the slow log nor the latency monitor nor `on_timed`.
+        self.slow_ns: i64 = NEVER_NS
         self.tracks_latency = True
         #: The last reading of the clock.
         self.mark_ns: i64 = 0
         #: The client whose requests run one after the other.
         self._pipeline: Session | None = None
         self._is_interrupted = False
-        #: Whether the running command has blocked its client.
-        self.has_blocked = False
+        #: Set by the running command if it blocks its client.
+        self.blocked: Waiter | None = None
+
+    def refresh_threshold(self) -> None:
+        """Call this when the threshold of the slow log or of the latency monitor has changed."""
+        stats = self._stats
+        slow_ns = NEVER_NS
+        if stats.command_log.slower_ns >= 0:
+            slow_ns = stats.command_log.slower_ns
+        if stats.latency.threshold_ms > 0:
+            slow_ns = min(slow_ns, stats.latency.threshold_ms * 1_000_000)
+        self.slow_ns = 0 if self.on_timed else slow_ns
+
+    def listen(self, listener: TimeListener) -> None:
+        """Call `listener` after each command."""
+        self.on_timed.append(listener)
+        self.refresh_threshold()
+
+    def stop_listening(self, listener: TimeListener) -> None:
+        self.on_timed.remove(listener)
+        self.refresh_threshold()
 
     def begin(self, session: Session) -> None:
         """Begin the turn of a client, which `end` ends."""
@@ -84,17 +97,55 @@ class CallTimer:
         self.mark_ns = now_ns
         if spent_ns >= LONG_NS:
             self._is_interrupted = True
-        if self.has_blocked:
-            self.has_blocked = False
-            self._note_blocked(session, command, argv, spent_ns, reply)
-            return
-        self.account(command, spent_ns)
-        if spent_ns >= self.slow_ns:
-            self._note_slow(session, command, argv, spent_ns, reply)
+        if self.blocked is not None and self._count_later(session, command, argv, spent_ns):
+            self._report(session, command, argv, spent_ns, reply)
+        else:
+            self._count(command, spent_ns)
+            if spent_ns >= self.slow_ns:
+                self._log_slow(session, command, argv, spent_ns)
+                self._report(session, command, argv, spent_ns, reply)
+        if self.on_call:
+            self._announce(session, command, argv)
 
-    def account(self, command: Command, spent_ns: i64) -> None:
+    def _count_later(self, session: Session, command: Command, argv: list[bytes], spent_ns: int) -> bool:
+        """Whether this command has blocked its client: then it is counted and logged when it ends, as in Redis."""
+        waiter, self.blocked = self.blocked, None
+        if waiter is None or waiter.done or waiter.session is not session:
+            return False
+        waiter.command, waiter.argv, waiter.spent_ns = command, argv, spent_ns
+        return True
+
+    def unblocked(self, waiter: Waiter, reply: object) -> None:
+        """Record a blocked command that ends with this reply."""
+        command = waiter.command
+        if command is None:
+            return
+        if waiter.is_refused:
+            command.rejected += 1
+            return
+        if isinstance(reply, ReplyError):
+            command.failed += 1
+        self._count(command, waiter.spent_ns)
+        self._log_slow(waiter.session, command, waiter.argv, waiter.spent_ns)
+
+    def _log_slow(self, session: Session, command: Command, argv: list[bytes], spent_ns: int) -> None:
+        command_log = self._stats.command_log
+        if 0 <= command_log.slower_ns <= spent_ns and not session.is_console:
+            command_log.note(SLOW, session, command, argv, spent_ns // 1000)
+        self._stats.note_latency(b"fast-command" if command.flags & FAST else b"command", spent_ns)
+
+    def _report(self, session: Session, command: Command, argv: list[bytes], spent_ns: int, reply: object) -> None:
+        for listener in self.on_timed:
+            listener(session, command, argv, spent_ns, reply)
+
+    def _announce(self, session: Session, command: Command, argv: list[bytes]) -> None:
+        self._is_interrupted = True
+        for listener in self.on_call:
+            listener(session, command, argv)
+
+    def _count(self, command: Command, spent_ns: i64) -> None:
         """Add a call and its time to the statistics of a command."""
-        self._calls.total += 1
+        self._stats.counters.commands += 1
         command.calls += 1
         command.nanoseconds += spent_ns
         latencies = command.latencies

@@ -83,6 +83,9 @@ class CommandLog:
     def __init__(self) -> None:
         self.entries: list[list[LoggedCommand]] = [[], [], []]
         self.longest: list[int] = [128, 128, 128]
+        #: The thresholds for slow commands and large requests; -1: off.
+        self.slower_ns: int = -1
+        self.larger_bytes: int = -1
         #: How many arguments an entry keeps, and how many bytes of each.
         self.most_arguments: int = 32
         self.longest_argument: int = 128
@@ -103,7 +106,7 @@ class CommandLog:
             session.context.now_ms // 1000,
             amount,
             shortened(without_secrets(command, argv), self.most_arguments, self.longest_argument),
-            session.port.peer or NO_ADDRESS,
+            session.connection.peer or NO_ADDRESS,
             session.name,
         )
         self._next[kind] += 1

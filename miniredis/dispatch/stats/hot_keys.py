@@ -14,8 +14,8 @@ from twisted.internet.defer import Deferred
 
 from miniredis.commands.declaration import Command
 from miniredis.dispatch.clients.session import Session
+from miniredis.dispatch.environment import DelayedCall
 from miniredis.dispatch.executor import Engine
-from miniredis.dispatch.port import DelayedCall
 from miniredis.dispatch.routing import positions
 from miniredis.keyspace.slots import key_slot
 from miniredis.resp.drawn import DrawnReply
@@ -99,7 +99,7 @@ class HotKeys:
         self.is_active = True
         self.started_ms = self.engine.keyspace.clock.now_ms
         self._cpu_seconds = self.engine.platform.cpu_seconds()
-        self.engine.listen_to_times(self.note)
+        self.engine.timer.listen(self.note)
         if duration_s:
             self._end = self.engine.time.call_later(duration_s, self.stop)
 
@@ -107,7 +107,7 @@ class HotKeys:
         """Stop measuring; the results remain."""
         self.is_active = False
         self._ended_ms = self.engine.time.wall_ms()
-        self.engine.stop_listening_to_times(self.note)
+        self.engine.timer.stop_listening(self.note)
         if self._end is not None and self._end.active():
             self._end.cancel()
         self._end = None
@@ -123,7 +123,7 @@ class HotKeys:
 
     def note(self, session: Session, command: Command, argv: list[bytes], spent_ns: int, reply: object) -> None:
         """Record a command; the commands within a script count as the script's."""
-        if session is not self.engine.running:
+        if session is not self.engine.clients.running:
             return
         found = positions(command, argv)
         if not found:

@@ -5,16 +5,18 @@ from __future__ import annotations
 from miniredis.commands.declaration import ADMIN, SKIP_MONITOR, Command
 from miniredis.dispatch.acl.secrets import without_secrets
 from miniredis.dispatch.clients.session import REPLY_OFF, Session
+from miniredis.dispatch.environment import TimeSource
 from miniredis.dispatch.gates import GATE_MONITOR
-from miniredis.dispatch.state import ServerState
+from miniredis.dispatch.stats.call_timer import CallTimer
 from miniredis.resp.quoting import quote
 
 
 class Monitors:
     """The clients that use MONITOR."""
 
-    def __init__(self, state: ServerState) -> None:
-        self.state = state
+    def __init__(self, timer: CallTimer, time: TimeSource) -> None:
+        self._timer = timer
+        self._time = time
         self.sessions: list[Session] = []
 
     def add(self, session: Session) -> None:
@@ -25,7 +27,7 @@ class Monitors:
         session.on_closed.append(self.remove)
         self.sessions.append(session)
         if len(self.sessions) == 1:
-            self.state.on_call.append(self.show)
+            self._timer.on_call.append(self.show)
 
     def remove(self, session: Session) -> None:
         if session.is_monitor:
@@ -35,7 +37,7 @@ class Monitors:
             self.sessions.remove(session)
             session.on_closed.remove(self.remove)
             if not self.sessions:
-                self.state.on_call.remove(self.show)
+                self._timer.on_call.remove(self.show)
 
     def show(self, session: Session, command: Command, argv: list[bytes]) -> None:
         if not command.flags & (SKIP_MONITOR | ADMIN):
@@ -49,8 +51,8 @@ class Monitors:
             self._show(session, command, argv)
 
     def _show(self, session: Session, command: Command, argv: list[bytes]) -> None:
-        now_us = self.state.wall_us()
-        peer = session.port.peer or b"lua"
+        now_us = self._time.wall_us()
+        peer = session.connection.peer or b"lua"
         line = b"+%d.%06d [%d %b]" % (now_us // 1_000_000, now_us % 1_000_000, session.context.db.index, peer)
         data = b" ".join([line, *[quote(argument) for argument in without_secrets(command, argv)]]) + b"\r\n"
         for monitor in self.sessions:

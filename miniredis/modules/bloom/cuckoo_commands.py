@@ -141,7 +141,7 @@ def cf_compact(ctx: Context, argv: list[bytes]) -> object:
         raise plain_error(b"Cuckoo filter was not found")
     found.compact(goes_on=True)
     ctx.db.put(argv[1], found)
-    if not engine_of(ctx).is_replica or ctx.client.is_replaying:
+    if not engine_of(ctx).role.is_replica or ctx.client.is_replaying:
         ctx.dirty(1)  # later items find room, or none, by the same layers everywhere
     return OK
 

@@ -88,7 +88,7 @@ class Commits:
             self._data_end = offset
         ticket = self._data_end
         # A running script has changed data that is not in the stream yet.
-        if (has_used_data and self._may_be_stale) or self.engine.gates & GATE_BUSY:
+        if (has_used_data and self._may_be_stale) or self.engine.admission.gates & GATE_BUSY:
             ticket = offset + 1
         if ticket > self._wanted:
             self._wanted = ticket
@@ -105,7 +105,7 @@ class Commits:
             self._round()
 
     def _may_write(self) -> bool:
-        return not (self.is_over or self.primary.is_paused or self.engine.gates & GATE_BUSY)
+        return not (self.is_over or self.primary.is_paused or self.engine.admission.gates & GATE_BUSY)
 
     def _round(self) -> None:
         if not self._may_write():
@@ -122,7 +122,7 @@ class Commits:
         self._round_end = backlog.end
         self._asked = self._wanted = max(self._wanted, self._data_end)
         self._round_ms = self.barrier.now_ms
-        log = self.engine.log_buffer
+        log = self.engine.replying.log_buffer
         if log is None:
             return
         if self._is_durable:
@@ -169,7 +169,7 @@ class Commits:
         self._plan_follow_up()
 
     def _may_commit(self) -> bool:
-        return not self.is_over and not self.engine.gates & GATE_BUSY
+        return not self.is_over and not self.engine.admission.gates & GATE_BUSY
 
     def _offsets(self) -> dict[bytes, int]:
         """The offset of each replica that counts, by its name."""
@@ -239,7 +239,7 @@ class Commits:
             return
         if roster is None:
             if len(present) >= self._needed:
-                ledger.name = own_name(self.engine.config, next(iter(self._counted)).session.port.local)
+                ledger.name = own_name(self.engine.config, next(iter(self._counted)).session.connection.local)
                 names = frozenset([*present, ledger.name])
                 if is_name(ledger.name):
                     self._install(Roster((self.term, 0), self._needed, names, names))

@@ -88,7 +88,7 @@ class Group:
         self.history = self.primary.history
         self.ledger = Ledger(engine, self.history, storage)
         self.barrier = ReplyBarrier(
-            self._ticket, self._ask_replicas, lambda call: engine.time.call_later(0, call), engine.count_error
+            self._ticket, self._ask_replicas, lambda call: engine.time.call_later(0, call), engine.stats.count_error
         )
         self.barrier.now_ms = self.primary.now_ms()
         self.member_link = MemberLink(self.link, self.ledger, self.barrier)
@@ -110,13 +110,13 @@ class Group:
     def start(self, former_group: int = 0, former_term: int = 0) -> None:
         """Begin after the ledger is loaded.  A primary without a group founds one, or renews the former one."""
         engine = self.engine
-        engine.rules[GATE_SYNC] = engine.reply_barrier = self.barrier
-        engine.gates |= GATE_SYNC
+        engine.admission.rules[GATE_SYNC] = engine.replying.reply_barrier = self.barrier
+        engine.admission.gates |= GATE_SYNC
         self.history.open_backlog()
         self.link.guard = self.member_link
         if self.ledger.group:
             self.ledger.mark()
-        elif not engine.is_replica:
+        elif not engine.role.is_replica:
             self._found(former_group, former_term)
         self._choose_refusal()
 
@@ -135,7 +135,7 @@ class Group:
 
     def tick(self) -> None:
         now_ms = self.primary.now_ms()
-        if self.engine.gates & GATE_BUSY:
+        if self.engine.admission.gates & GATE_BUSY:
             return
         self.barrier.expire(now_ms, self.engine.config.int("sync-replication-timeout"))
         if self.commits is not None:
@@ -147,7 +147,7 @@ class Group:
                 self._cancel("nobody has asked for it any more")
             else:
                 self.takeover.advance()
-        elif self.engine.is_replica and now_ms > self._wanted_until_ms:
+        elif self.engine.role.is_replica and now_ms > self._wanted_until_ms:
             self._end_promotion(self.problem)
         elif now_ms >= self._next_attempt_ms and not any(map(self.is_fetching, self.primary.replicas)):
             self._attempt()
@@ -155,7 +155,7 @@ class Group:
 
     def _ticket(self, has_used_data: bool) -> int:
         """The ticket while we do not lead; `Commits.ticket` takes its place for a term."""
-        return self.member_link.ticket() if self.engine.is_replica else NEVER
+        return self.member_link.ticket() if self.engine.role.is_replica else NEVER
 
     def _ask_replicas(self) -> None:
         if self.commits is not None:
@@ -164,7 +164,7 @@ class Group:
     def _choose_refusal(self) -> None:
         if self.commits is not None:
             return
-        is_replica = self.engine.is_replica
+        is_replica = self.engine.role.is_replica
         self.barrier.refusal = self.member_link.refusal() if is_replica else NOT_CONFIRMED
         # Sentinels take MASTERDOWN for a sign of life, and must replace a primary that cannot take over.
         is_stuck = not is_replica and self.problem
@@ -281,7 +281,7 @@ class Group:
     # -- taking over
 
     def _attempt(self) -> None:
-        is_requested = self.engine.is_replica
+        is_requested = self.engine.role.is_replica
         self.takeover = Takeover(
             self, lambda: self._attempt_ended(is_requested=is_requested), is_requested=is_requested
         )
@@ -297,7 +297,7 @@ class Group:
             self._drop_takeover()
             if is_requested and self.primary.now_ms() > self._wanted_until_ms:
                 self._end_promotion(self.problem)
-        elif not self.engine.is_replica:
+        elif not self.engine.role.is_replica:
             self.promoted()
         elif self._on_promotion or not is_requested:
             self.roles.promote()
@@ -318,7 +318,7 @@ class Group:
 
     def fence(self, term: int) -> bool:
         is_saved = self.ledger.promise(term)
-        if self.engine.is_replica and self.link.host:
+        if self.engine.role.is_replica and self.link.host:
             self.link.retry("")
         self._step_down()
         return is_saved
@@ -338,7 +338,7 @@ class Group:
     def testify(self, group: int, term: int) -> Testimony:
         """Answer REPLCONF fence.  Raises `ReplyError`."""
         ledger = self.ledger
-        if group != ledger.group or self.engine.gates & GATE_BUSY:
+        if group != ledger.group or self.engine.admission.gates & GATE_BUSY:
             raise error(b"This server is busy or belongs to another group.")
         if term > ledger.promised:
             self.engine.log("notice", f"Fenced for term {term}: no earlier primary gets acknowledgements any more")
@@ -370,7 +370,7 @@ class Group:
         claim = parse_claim(replica.claim)
         if claim is not None and claim.is_fetching:
             raise _later(b"this server has not testified in that term")
-        if self.engine.is_replica:
+        if self.engine.role.is_replica:
             # We may lag behind what a member has acknowledged to the primary.
             if ledger.group and (self.takeover is not None or ledger.roster is None or name in ledger.roster.members):
                 raise _later(b"members of the group follow only its primary")
@@ -401,7 +401,7 @@ class Group:
         self.engine.log("warning", f"Replica {replica.name()} shows that this server has lost its data")
         ledger = self.ledger
         ledger.join(group, term)
-        ledger.name = own_name(self.engine.config, replica.session.port.local)
+        ledger.name = own_name(self.engine.config, replica.session.connection.local)
         ledger.learn(Roster((0, 0), 0, frozenset([name]), frozenset()))
         self._step_down()
         self._next_attempt_ms = 0
@@ -427,7 +427,7 @@ class Group:
         roster = ledger.roster
         if self.commits is not None:
             state = "primary" if roster is not None else "founding"
-        elif self.takeover is not None or not self.engine.is_replica:
+        elif self.takeover is not None or not self.engine.role.is_replica:
             state = "candidate"
         else:
             state = "replica" if ledger.group else "none"

@@ -73,7 +73,7 @@ class Ledger:
 
     def is_durable(self) -> bool:
         """Whether acknowledgements mean "on disk"."""
-        return self.engine.log_buffer is not None and self.engine.config.text("appendfsync") == b"always"
+        return self.engine.replying.log_buffer is not None and self.engine.config.text("appendfsync") == b"always"
 
     def is_annotated(self, log: LogBuffer) -> bool:
         """Whether the log names the position of all its data, or we have none to name."""
@@ -83,7 +83,7 @@ class Ledger:
     def mark(self) -> bool:
         """Record the position where a restart finds it; call this before the data counts for a commit."""
         position = self.position()
-        log = self.engine.log_buffer
+        log = self.engine.replying.log_buffer
         changes = self.engine.effects.dirty if log is None else log.appended
         if position is not None and self._marked_at != (log, changes, position.term):
             if log is not None:

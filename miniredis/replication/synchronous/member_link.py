@@ -113,7 +113,7 @@ class MemberLink(LinkGuard):
                 self.barrier.commit(int(argument))
         elif self.ledger.group and (roster := parse_roster(argument)) is not None:
             self.ledger.learn(roster)
-        log = self.engine.log_buffer
+        log = self.engine.replying.log_buffer
         if log is None or not self.ledger.group or not self.ledger.is_durable():
             self.link.acknowledge()
         elif self.ledger.mark():

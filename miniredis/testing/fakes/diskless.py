@@ -21,7 +21,7 @@ class NoDisk:
         self._saved_ms: int | None = None
 
     def last_save_s(self) -> int:
-        return (self._engine.started_ms if self._saved_ms is None else self._saved_ms) // 1000
+        return (self._engine.stats.started_ms if self._saved_ms is None else self._saved_ms) // 1000
 
     def save(self, ctx: Context, argv: list[bytes]) -> object:
         self._saved_ms = ctx.now_ms
@@ -75,4 +75,4 @@ def answer_without_disk(engine: Engine) -> None:
         command = engine.commands.named(name)
         if command is not None:
             command.run = code
-    engine.info_sources.setdefault(b"persistence", []).append(disk.info_fields)
+    engine.stats.info_sources.setdefault(b"persistence", []).append(disk.info_fields)

@@ -21,8 +21,8 @@ from miniredis import operating_system, real_time
 from miniredis.commands.declaration import BLOCKING
 from miniredis.config.config import Config
 from miniredis.datatypes.streams.streams import StreamValue
+from miniredis.dispatch.environment import Log, TimeSource
 from miniredis.dispatch.executor import Engine
-from miniredis.dispatch.port import Log, TimeSource
 from miniredis.testing.fakes.fake_replies import Variant, adapt_commands, show_variant
 from miniredis.testing.fakes.sorted_scan import sort_scans
 from miniredis.testing.in_memory.memory_clock import MemoryClock
@@ -76,7 +76,7 @@ class FakeStage(MemoryStage):
     def outlasts_socket_timeout(self, client: MemoryClient) -> bool:
         command = client.session.last_command
         is_blocked = client.session.waiting is not None and command is not None and command.flags & BLOCKING != 0
-        return is_blocked and not self.engine.waiting.is_empty() and bool(self.server.clock.calls)
+        return is_blocked and not self.engine.clients.waiting.is_empty() and bool(self.server.clock.calls)
 
     def others_may_act(self) -> bool:
         """Whether another thread or greenlet exists; one that waits now may send something afterwards."""

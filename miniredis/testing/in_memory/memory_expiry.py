@@ -8,8 +8,8 @@ from __future__ import annotations
 from typing import Final, NamedTuple
 
 from miniredis.datatypes.value import Value
+from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.executor import Engine
-from miniredis.dispatch.port import Port
 from miniredis.keyspace.database import EXPIRE_DELETE
 from miniredis.keyspace.field_expiry import ALL_DUE, delete_due_fields
 
@@ -31,13 +31,13 @@ class Expiry:
 
     def __init__(self, engine: Engine) -> None:
         self._engine = engine
-        self._session = engine.own_session(Port())
+        self._session = engine.own_session(ClientConnection())
         self._resting = range(0)
 
     def deadlines(self, until_ms: int) -> list[Deadline]:
         """The deadlines up to this time, the earliest first."""
         engine = self._engine
-        if not engine.active_expiry.enabled or engine.periodic_work_is_paused:
+        if not engine.active_expiry.enabled or engine.process.periodic_work_is_paused:
             return []
         found: list[Deadline] = []
         examined = 0
@@ -70,7 +70,7 @@ class Expiry:
         elif isinstance(value, Value):
             delete_due_fields(database, deadline.key, value, ALL_DUE)
         keyspace.clock.now_ms = now_ms
-        self._engine.deliver_background(self._session)
+        self._engine.delivery.deliver_background(self._session)
 
     def delete_expired(self) -> None:
         """Delete everything that has expired."""

@@ -15,8 +15,8 @@ from typing import TYPE_CHECKING, Any, Final
 from miniredis import real_time
 from miniredis.app.upkeep import Upkeep
 from miniredis.config.config import Config
+from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.executor import Engine
-from miniredis.dispatch.port import Port
 from miniredis.private_names import is_held_by_this_thread
 from miniredis.testing.in_memory.memory_expiry import Expiry
 from miniredis.testing.in_memory.plain_engine import build_plain_engine
@@ -102,12 +102,12 @@ class MemoryStage(Stage):
 
     @cached_property
     def _upkeep(self) -> Upkeep:
-        return Upkeep(self.engine, self.engine.own_session(Port()))
+        return Upkeep(self.engine, self.engine.own_session(ClientConnection()))
 
     def stop(self) -> None:
         with self.lock:
-            for session in list(self.engine.sessions.values()):
-                session.port.close(abort=True)
+            for session in list(self.engine.clients.sessions.values()):
+                session.connection.close(abort=True)
                 self.engine.disconnect(session)
 
     def call(self, function: Callable[[], Any]) -> Any:
@@ -167,9 +167,9 @@ class MemoryStage(Stage):
         """Let all connections fail, also those that wait for a reply or a message; or let them work again."""
         with self.lock:
             self.is_cut = is_cut
-            for session in list(self.engine.sessions.values()):
-                if isinstance(session.port, MemoryClient):
-                    session.port.notify()
+            for session in list(self.engine.clients.sessions.values()):
+                if isinstance(session.connection, MemoryClient):
+                    session.connection.notify()
             self.wake_waiting()
 
     # -- waiting for replies

@@ -20,8 +20,8 @@ from miniredis.commands.sorted_sets import geo, sorted_set_algebra, sorted_set_p
 from miniredis.commands.streams import stream_reading, streams
 from miniredis.commands.strings import bitfields, bitmaps, counters, hyperloglog, string_edits, strings
 from miniredis.config.config import Config
+from miniredis.dispatch.environment import Log, TimeSource
 from miniredis.dispatch.executor import Engine
-from miniredis.dispatch.port import Log, TimeSource
 from miniredis.dispatch.registry import CommandTable
 from miniredis.keyspace.keyspace import Keyspace
 from miniredis.server_commands import authentication, connection, pubsub_commands, transactions
@@ -97,7 +97,7 @@ def complete(engine: Engine) -> None:
     from miniredis.modules.loading import LoadedModules
     from miniredis.scripting.connect import provide_scripting
 
-    if engine.functions is not None:
+    if engine.scripting.functions is not None:
         return
     # A copy, whose subcommands are marked as shared: otherwise all servers would count their calls together.
     engine.commands.take_rest(declared_commands().copy())

@@ -62,11 +62,11 @@ def keep_spare(server: MemoryServer, variant: Variant) -> None:
     engine = server.engine
     if server.logged or server.clock.calls or server.clock.moved_s or server.start_ms:
         return
-    if engine.gates != server.first_gates or engine.commands.by_name[b"fault"].calls:
+    if engine.admission.gates != server.first_gates or engine.commands.by_name[b"fault"].calls:
         return
     used = {command.name for command in engine.commands.by_name.values() if command.calls or command.subcommands}
     if used - SCRIPTS <= plain_commands():
-        spare = _spare if engine.functions is None else _spare_with_lua
+        spare = _spare if engine.scripting.functions is None else _spare_with_lua
         spare.append((variant, server))
         del spare[:-MOST]
 
@@ -102,11 +102,11 @@ def take_spare(seed: int, variant: Variant) -> MemoryServer | None:
     if server is None:
         return None
     engine = server.engine
-    for session in list(engine.sessions.values()):
+    for session in list(engine.clients.sessions.values()):
         engine.disconnect(session)
     server.woken.clear()
-    engine.on_call.clear()
-    if engine.functions is not None:
+    engine.timer.on_call.clear()
+    if engine.scripting.functions is not None:
         _forget_scripts(engine)
     keyspace = engine.keyspace
     for database in keyspace.databases:
@@ -115,8 +115,9 @@ def take_spare(seed: int, variant: Variant) -> MemoryServer | None:
     keyspace.random.seed(Random(seed).getrandbits(64))
     keyspace.statistics.reset()
     keyspace.effects.dirty = 0
-    engine.command_log.renew()
-    engine.renew(engine.time.wall_ms())
+    engine.stats.command_log.renew()
+    engine.clients.renew()
+    engine.stats.renew(engine.time.wall_ms())
     server.clock.start_anew()
     engine.begin_turn()
     return server

@@ -21,8 +21,9 @@ from miniredis.cluster.cluster import Cluster
 from miniredis.cluster.protocol.messages import Gossip, Header, Message, Ping, PingKind, Publish
 from miniredis.cluster.service import ClusterFailed, ClusterService
 from miniredis.config.config import Config, SetFailed
+from miniredis.dispatch.clients.connection import ClientConnection
+from miniredis.dispatch.environment import TimeSource
 from miniredis.dispatch.executor import Engine
-from miniredis.dispatch.port import Port, TimeSource
 
 from cluster.wires import Wires
 
@@ -65,7 +66,7 @@ class Server:
 
     def call(self, *words: str) -> object:
         self.engine.begin_turn()
-        return self.engine.execute(self.engine.own_session(Port()), [word.encode() for word in words])
+        return self.engine.execute(self.engine.own_session(ClientConnection()), [word.encode() for word in words])
 
 
 @pytest.fixture

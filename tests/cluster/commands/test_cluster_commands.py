@@ -93,10 +93,10 @@ def test_cluster_preferred_endpoint_type_selects_the_endpoint_in_cluster_slots()
     node.call("CONFIG", "SET", "cluster-preferred-endpoint-type", "unknown-endpoint")
     assert b"*4\r\n$-1\r\n:7001" in node.call("CLUSTER", "SLOTS")
     assert b"tls-port\r\n:7443" in node.call("CLUSTER", "SHARDS")
-    node.client.session.port.is_tls = True
+    node.client.session.connection.is_tls = True
     assert b":7443" in node.call("CLUSTER", "SLOTS")
     assert b":7443@17001,here.example" in node.call("CLUSTER", "NODES")
-    node.client.session.port.is_tls = False
+    node.client.session.connection.is_tls = False
     assert b":7001@17001,here.example" in node.call("CLUSTER", "NODES")
 
 
@@ -404,7 +404,7 @@ def test_cluster_slot_stats_enabled_counts_time_and_traffic(node: MemoryNode) ->
     assert b"*1\r\n*2\r\n:12182\r\n" in ranked
     node.call("CONFIG", "SET", "cluster-slot-stats-enabled", "no")
     assert b"cpu-usec" not in node.call("CLUSTER", "SLOT-STATS", "SLOTSRANGE", 12182, 12182)
-    assert node.engine.on_timed == []
+    assert node.engine.timer.on_timed == []
 
 
 @pytest.mark.parametrize("words", [("RESET",), ("RESET", "HARD"), ("REPLICATE", "NO", "ONE")])
@@ -418,8 +418,8 @@ def test_a_replica_without_its_primary_saves_its_data_before_it_is_emptied(words
         kept.append(replica.engine.keyspace.total_keys())
         return len(kept) > 1
 
-    replica.engine.keep_copy = keep_copy
-    replica.engine.replication.link_up = False
+    replica.engine.storage.keep_copy = keep_copy
+    replica.engine.role.replication.link_up = False
     assert replica.call("CLUSTER", *words).startswith(b"-ERR This replica's data may be the last copy")
     assert replica.engine.keyspace.total_keys() == 1 and replica.view.myself.is_replica
     assert replica.call("CLUSTER", *words) == b"+OK\r\n"

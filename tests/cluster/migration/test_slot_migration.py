@@ -61,7 +61,7 @@ def test_migrateslots_moves_slots_with_their_keys() -> None:
     assert moving.source.call("DBSIZE") == b":0\r\n"
     assert moving.third.call("GET", KEY % 1) == b"-MOVED 0 127.0.0.1:7002\r\n"
     assert not moving.source.engine.pause.is_on()
-    assert moving.source.engine.event_sinks == []
+    assert moving.source.engine.delivery.event_sinks == []
     shown = moving.source.call("CLUSTER", "GETSLOTMIGRATIONS")
     assert b"$6\r\nEXPORT\r\n$11\r\nslot_ranges\r\n$4\r\n0-99\r\n" in shown
     assert b"$6\r\nIMPORT\r\n" in moving.target.call("CLUSTER", "GETSLOTMIGRATIONS")

@@ -529,7 +529,7 @@ def test_replicated_hash_commands_give_the_same_data(steps: list[str]) -> None:
             server.advance(0.7)
         elif step == "EXPIRE":
             ActiveExpiry(server.engine.keyspace).run(lambda: True)
-            server.engine.deliver_background(client.session)
+            server.engine.delivery.deliver_background(client.session)
         else:
             client.run(step)
     # Read every hash once, so that the primary deletes expired fields and replicates the deletions.

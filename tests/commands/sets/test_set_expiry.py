@@ -45,7 +45,7 @@ def test_active_expiry_deletes_expired_members(
     clock.advance(11)
     client.run("PING")  # the server reads the clock once in a turn
     server.engine.active_expiry.run(lambda: True)
-    server.engine.deliver_background(client.session)
+    server.engine.delivery.deliver_background(client.session)
     assert sorted(witness.replayed()) == ["SREM gone a", "SREM s a b"]
     assert client.run("DBSIZE") == b":1\r\n"
 

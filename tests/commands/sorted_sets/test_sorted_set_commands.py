@@ -29,8 +29,8 @@ class ReplayLog(LogSink):
 @pytest.fixture
 def log(server: CommandServer) -> ReplayLog:
     made = ReplayLog()
-    server.engine.log_sinks.append(made)
-    server.engine.refresh_listening()
+    server.engine.delivery.log_sinks.append(made)
+    server.engine.delivery.refresh_listening()
     return made
 
 

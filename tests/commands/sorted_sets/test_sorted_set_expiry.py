@@ -102,7 +102,7 @@ def test_active_expiry_deletes_expired_members(server, client, clock, witness) -
     clock.advance(11)
     client.run("PING")  # the server reads the clock once in a turn
     server.engine.active_expiry.run(lambda: True)
-    server.engine.deliver_background(client.session)
+    server.engine.delivery.deliver_background(client.session)
     assert witness.replayed() == ["ZREM y a"]
 
 

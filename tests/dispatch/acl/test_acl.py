@@ -406,7 +406,7 @@ def test_invalid_user_lines_stop_the_start(lines: list[bytes], problem: bytes) -
 def test_config_rewrite_keeps_the_users() -> None:
     server = MemoryServer()
     written: list[list[list[bytes]]] = []
-    server.engine.rewrite_config = lambda: written.append(server.engine.config.lines("user"))
+    server.engine.process.rewrite_config = lambda: written.append(server.engine.config.lines("user"))
     admin = server.connect()
     admin.call(b"CONFIG", b"REWRITE")
     set_user(server, b"on", b"+get")
@@ -534,4 +534,4 @@ def test_resetchannels_disconnects_the_subscriber_of_a_removed_channel() -> None
     client.call(b"SUBSCRIBE", b"a")
     set_user(server, b"resetchannels", b"&b")
     assert client.is_closed
-    assert not server.engine.has_default_password()
+    assert not server.engine.acl.needs_authentication()

@@ -20,7 +20,7 @@ def test_without_a_password_other_machines_are_refused(host: str):
     engine = MemoryServer().engine
     assert not is_loopback(host)
     assert refusal(engine, host).startswith(b"-DENIED Redis is running in protected mode")
-    assert engine.counters.rejected_connections == 1
+    assert engine.stats.counters.rejected_connections == 1
     engine.config.assign("protected-mode", b"no")
     assert refusal(engine, host) == b""
 
@@ -37,7 +37,7 @@ def test_connections_above_maxclients_are_refused():
     assert refusal(server.engine, "") == b""
     server.connect()
     assert refusal(server.engine, "") == b"-ERR max number of clients reached\r\n"
-    assert server.engine.counters.rejected_connections == 1
+    assert server.engine.stats.counters.rejected_connections == 1
 
 
 @pytest.mark.parametrize(
@@ -53,7 +53,7 @@ def test_connections_above_maxclients_are_refused():
 def test_local_allows_commands_to_clients_of_this_machine(peer: bytes, is_unix: bool, is_allowed: bool):
     server = MemoryServer()
     session = server.connect().session
-    session.port.peer, session.port.is_unix = peer, is_unix
+    session.connection.peer, session.connection.is_unix = peer, is_unix
     server.engine.config.assign("enable-debug-command", b"local")
     assert allows(session, "enable-debug-command") == is_allowed
     server.engine.config.assign("enable-debug-command", b"yes")

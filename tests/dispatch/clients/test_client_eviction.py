@@ -6,8 +6,8 @@ import pytest
 
 from miniredis.app.upkeep import Upkeep
 from miniredis.config.config import Config
+from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.gates import GATE_BUSY
-from miniredis.dispatch.port import Port
 from miniredis.resp.encoder import encode_command
 from miniredis.testing.memory import MemoryClient, MemoryServer
 
@@ -77,7 +77,7 @@ def test_what_a_client_registers_counts_at_once(words: bytes) -> None:
     for number in range(200):
         client.call(*(words % number).split())
     assert client.is_closed and not other.is_closed
-    assert server.engine.client_memory.total == other.session.counted_bytes
+    assert server.engine.clients.memory.total == other.session.counted_bytes
 
 
 def test_keys_that_a_client_waits_for_and_its_fieldsets_count() -> None:
@@ -114,7 +114,7 @@ def test_queued_commands_count_toward_the_limit_of_the_query_buffer() -> None:
         client.call(b"ECHO", bytes(100_000))
     server.engine.client_limits.check_clients()
     server.run_woken()
-    assert client.is_closed and server.engine.counters.query_limit_disconnections == 1
+    assert client.is_closed and server.engine.stats.counters.query_limit_disconnections == 1
 
 
 def test_buffers_count_toward_maxmemory_while_they_are_held() -> None:
@@ -142,7 +142,7 @@ def test_no_key_is_evicted_while_a_script_is_busy() -> None:
     client = server.connect()
     client.call(b"SET", b"k", b"v")
     client.call(b"CONFIG", b"SET", b"maxmemory", b"1", b"maxmemory-policy", b"allkeys-random")
-    server.engine.gates |= GATE_BUSY
+    server.engine.admission.gates |= GATE_BUSY
     assert server.engine.memory_limit.make_room() and server.engine.keyspace.total_keys() == 1
 
 
@@ -150,7 +150,7 @@ def test_the_first_idle_time_counts_from_the_last_use_of_any_key() -> None:
     server = MemoryServer()
     client = server.connect()
     client.call(b"SET", b"k", b"v")
-    Upkeep(server.engine, server.engine.own_session(Port())).run()
+    Upkeep(server.engine, server.engine.own_session(ClientConnection())).run()
     server.advance(3)
     assert client.call(b"OBJECT", b"IDLETIME", b"k") == b":3\r\n"
 

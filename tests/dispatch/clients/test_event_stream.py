@@ -42,8 +42,8 @@ def client(server):
 @pytest.fixture
 def log(server):
     sink = Transactions()
-    server.engine.log_sinks.append(sink)
-    server.engine.refresh_listening()
+    server.engine.delivery.log_sinks.append(sink)
+    server.engine.delivery.refresh_listening()
     return sink
 
 
@@ -61,7 +61,7 @@ def expire_actively(server, client):
     server.advance(2)
     client.run("PING")  # the server reads the clock once in a turn
     server.engine.active_expiry.run(lambda: True)
-    server.engine.deliver_background(client.session)
+    server.engine.delivery.deliver_background(client.session)
 
 
 def test_an_expired_string_is_logged_with_its_value_in_one_transaction(server, client, log):
@@ -126,7 +126,7 @@ def test_each_database_has_its_own_stream_until_the_directive_is_emptied(client)
 
 
 def test_evicted_values_do_not_crowd_out_the_other_keys(server, client):
-    limit = server.engine.counted_memory() + 400_000
+    limit = server.engine.memory.counted() + 400_000
     client.run(f"CONFIG SET maxmemory {limit} maxmemory-policy allkeys-random")
     for number in range(1000):
         assert client.run(f"SET k{number} {'x' * 1000}") == b"+OK\r\n"
@@ -140,16 +140,16 @@ def test_evicted_values_do_not_crowd_out_the_other_keys(server, client):
 @pytest.mark.parametrize("is_in_cluster", [False, True])
 def test_events_are_dropped_with_one_warning_while_the_stream_cannot_be_written(server, client, is_in_cluster):
     lines = []
-    server.engine.log = lambda level, text: lines.append(text)
+    server.engine.log.write = lambda level, text: lines.append(text)
     client.run("MSET a 1 b 2" if is_in_cluster else "MSET __events__ text a 1 b 2")
     client.run("EXPIRE a 1")
     client.run("EXPIRE b 1")
     server.advance(2)
     client.run("PING")
     if is_in_cluster:
-        server.engine.gates |= GATE_CLUSTER
+        server.engine.admission.gates |= GATE_CLUSTER
     server.engine.active_expiry.run(lambda: True)
-    server.engine.deliver_background(client.session)
+    server.engine.delivery.deliver_background(client.session)
     assert len(lines) == 1
     assert ("slot" if is_in_cluster else "not a stream") in lines[0]
     assert server.engine.keyspace.databases[0].size() == (0 if is_in_cluster else 1)

@@ -39,7 +39,7 @@ class Timed:
 
     def logged(self) -> list[list[bytes]]:
         """The commands in the slow log."""
-        return [entry.argv for entry in self.server.engine.command_log.entries[0]]
+        return [entry.argv for entry in self.server.engine.stats.command_log.entries[0]]
 
     def slow(self) -> list[bytes]:
         """The reply to SLOWLOG GET, split into lines."""
@@ -88,8 +88,8 @@ class SlowListener(EventSink):
 @pytest.mark.parametrize("lines", [["SET k v", "PING"], ["MULTI", "SET k v", "PING", "EXEC", "PING"]])
 def test_the_time_of_listeners_is_not_that_of_the_next_command(timed: Timed, lines: list[str]) -> None:
     engine = timed.server.engine
-    engine.event_sinks.append(SlowListener(timed.server))
-    engine.refresh_listening()
+    engine.delivery.event_sinks.append(SlowListener(timed.server))
+    engine.delivery.refresh_listening()
     timed.run(*lines)
     assert timed.logged() == []
 
@@ -113,7 +113,7 @@ def test_the_time_of_a_long_reply_is_not_that_of_a_later_command(timed: Timed) -
 
 
 def test_the_time_of_a_script_is_not_that_of_its_commands(timed: Timed) -> None:
-    timed.server.engine.log = lambda level, text: timed.server.clock.advance(0.02)
+    timed.server.engine.log.write = lambda level, text: timed.server.clock.advance(0.02)
     script = b"redis.log(redis.LOG_WARNING, 'work') return redis.call('PING')"
     assert timed.client.call(b"EVAL", script, b"0") == b"+PONG\r\n"
     assert timed.logged() == [[b"EVAL", script, b"0"]]

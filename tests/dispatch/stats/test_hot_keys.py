@@ -60,7 +60,7 @@ def test_hot_keys_are_ranked_by_cpu_time() -> None:
     engine = server.engine
     session = client.session
     for key, spent_us in ((b"a", 5), (b"b", 700), (b"a", 10)):
-        for listener in engine.on_timed:
+        for listener in engine.timer.on_timed:
             listener(session, engine.commands.commands[b"get"], [b"GET", key], spent_us * 1000, None)
     found = facts(client)
     assert found[b"by-cpu-time-us"] == [b"b", 700, b"a", 15]
@@ -71,9 +71,9 @@ def test_hotkeys_measures_only_between_start_and_stop(server: MemoryServer, clie
     engine = server.engine
     usual_ns = engine.timer.slow_ns
     client.call(b"HOTKEYS", b"START", b"METRICS", b"1", b"CPU")
-    assert engine.timer.slow_ns == 0 and engine.on_timed
+    assert engine.timer.slow_ns == 0 and engine.timer.on_timed
     assert client.call(b"HOTKEYS", b"STOP") == b"+OK\r\n"
-    assert engine.timer.slow_ns == usual_ns and not engine.on_timed
+    assert engine.timer.slow_ns == usual_ns and not engine.timer.on_timed
     assert client.call(b"HOTKEYS", b"STOP") == b"$-1\r\n"
     assert facts(client)[b"tracking-active"] == 0
     assert client.call(b"HOTKEYS", b"RESET") == b"+OK\r\n"
@@ -162,7 +162,7 @@ def test_invalid_hotkeys_arguments_are_refused(
 ) -> None:
     refusal = client.call(b"HOTKEYS", b"START", *words.encode().split())
     assert refusal == f"-ERR {problem}\r\n".encode()
-    assert not server.engine.on_timed
+    assert not server.engine.timer.on_timed
 
 
 def test_hotkeys_slots_measures_only_the_chosen_slots() -> None:
@@ -215,7 +215,7 @@ def test_a_command_within_which_other_clients_were_served_is_measured(server: Me
     engine = server.engine
     ticks = iter(range(0, 1 << 62, 1_000_000_000))  # each look at the clock takes a second
     engine.time.monotonic_ns = ticks.__next__
-    engine.while_busy = lambda: engine.run_interlude(lambda: other.call(b"GET", b"short"))
+    engine.process.while_busy = lambda: engine.run_interlude(lambda: other.call(b"GET", b"short"))
     client.call(b"HOTKEYS", b"START", b"METRICS", b"1", b"NET")
     script = [b"EVAL", b"for i = 1, 1e6 do end return 1", b"1", b"long"]
     assert client.call(*script) == b":1\r\n"

@@ -219,7 +219,7 @@ def test_large_replies_are_logged_with_their_encoded_size() -> None:
     client.call(b"OBJECT", b"ENCODING", b"l")
     client.call(b"CONFIG", b"SET", b"commandlog-reply-larger-than", b"-1")
     client.call(b"ECHO", b"x" * 5000)
-    entries = server.engine.command_log.entries[LARGE_REPLY]
+    entries = server.engine.stats.command_log.entries[LARGE_REPLY]
     assert [(entry.argv[0], entry.amount) for entry in reversed(entries)] == [
         (b"ECHO", 12),
         (b"LRANGE", 28),
@@ -235,7 +235,7 @@ def test_large_resp3_replies_are_logged_and_unknown_commands_are_not() -> None:
     client.call(b"HELLO", b"3")
     client.call(b"CONFIG", b"GET", b"maxmemory")
     client.call(b"NOSUCH", b"x" * 100)
-    names = [entry.argv[0] for entry in server.engine.command_log.entries[LARGE_REPLY]]
+    names = [entry.argv[0] for entry in server.engine.stats.command_log.entries[LARGE_REPLY]]
     assert names == [b"CONFIG", b"HELLO"]
 
 
@@ -257,10 +257,10 @@ def test_small_requests_are_logged_when_the_limit_is_low() -> None:
     client.send(b"*2\r\n$4\r\nEC")
     client.send(b"HO\r\n$6\r\n123456\r\n*1\r\n$12\r\nNOSUCHNOS")
     client.send(b"UCH\r\n")
-    log = server.engine.command_log.entries[LARGE_REQUEST]
+    log = server.engine.stats.command_log.entries[LARGE_REQUEST]
     assert [(entry.argv[0], entry.amount) for entry in log] == [(b"ECHO", 26), (b"ECHO", 26)]
     client.call(b"CONFIG", b"SET", b"commandlog-request-larger-than", b"-1")
-    assert server.engine.gates == 0
+    assert server.engine.admission.gates == 0
     client.send(b"*2\r\n$4\r\nEC")
     client.send(b"HO\r\n$6\r\n123456\r\n")
     assert len(log) == 3

@@ -111,7 +111,7 @@ class Operator(Elector):
         servers = self.world.running()
         chosen = self.chosen
         self.waited_s += 1
-        if chosen is None or chosen.engine.is_replica or self.waited_s >= SETTLING_S:
+        if chosen is None or chosen.engine.role.is_replica or self.waited_s >= SETTLING_S:
             chosen, self.waited_s = self.chance.choice(servers), 0
         self.chosen = chosen = next((each for each in servers if each.is_leading()), chosen)
         for each in servers:

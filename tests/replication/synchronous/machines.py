@@ -5,8 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from enum import Enum, auto
 
+from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.log_buffer import LogBuffer
-from miniredis.dispatch.port import Port
 from miniredis.formats import aof
 from miniredis.keyspace.snapshot import LOADED, SnapshotLoader, SnapshotWriter
 from miniredis.resp.encoder import encode_command
@@ -48,7 +48,7 @@ class SlowLog(LogBuffer):
             server.clock.callLater(server.world.delay() * 10, self._base_written, base)
 
     def _is_current(self) -> bool:
-        return self.server.is_up and self.server.engine.log_buffer is self
+        return self.server.is_up and self.server.engine.replying.log_buffer is self
 
     def _base_written(self, base: bytes) -> None:
         if self._is_current():
@@ -85,12 +85,12 @@ class Server(Node):
         self.files = files
         self.options = {name: value for name, value in options.items() if name != "replicaof"}
         self.storage.state = files.state
-        self.engine.rewrite_config = self._rewrite_config
+        self.engine.process.rewrite_config = self._rewrite_config
         self.replication.prepare()
         if options.get("appendfsync") == "always":
             self._load_log()
             self._open_log(None)
-            self.engine.on_data_replaced.append(lambda functions: self._open_log(self._dump()))
+            self.engine.storage.on_data_replaced.append(lambda functions: self._open_log(self._dump()))
         elif files.snapshot:
             self.load(files.snapshot)
         self.replication.begin()
@@ -106,13 +106,13 @@ class Server(Node):
 
     def _open_log(self, base: bytes | None) -> None:
         engine = self.engine
-        old = engine.log_buffer
+        old = engine.replying.log_buffer
         if old is not None:
-            engine.log_sinks.remove(old)
+            engine.delivery.log_sinks.remove(old)
             old.release(old.appended)
-        engine.log_buffer = SlowLog(self, base)
-        engine.log_sinks.append(engine.log_buffer)
-        engine.refresh_listening()
+        engine.replying.log_buffer = SlowLog(self, base)
+        engine.delivery.log_sinks.append(engine.replying.log_buffer)
+        engine.delivery.refresh_listening()
 
     def _load_log(self) -> None:
         engine = self.engine
@@ -125,7 +125,7 @@ class Server(Node):
         reader = aof.AofReader()
         reader.feed(self.files.log)
         reader.finish()
-        session = engine.own_session(Port())
+        session = engine.own_session(ClientConnection())
         while (event := reader.next_event()) != aof.END:
             command = engine.commands.look_up(reader.argv) if event == aof.COMMAND else None
             if command is not None and command.name not in (b"multi", b"exec"):
@@ -138,7 +138,7 @@ class Server(Node):
         if how == Restart.STOP:
             self.replication.stop()
             self.files.snapshot = self.save()
-            log = self.engine.log_buffer
+            log = self.engine.replying.log_buffer
             if isinstance(log, SlowLog):
                 self.files.base, self.files.log = self._dump(), log.annotation
         self.crash()
@@ -191,7 +191,7 @@ def formed(world: World, count: int, **options: str) -> list[Server]:
 
 def is_settled(servers: list[Server]) -> bool:
     """Whether all servers follow one primary, and know each other as voters."""
-    if not all(each.replication.is_link_up() or not each.engine.is_replica for each in servers):
+    if not all(each.replication.is_link_up() or not each.engine.role.is_replica for each in servers):
         return False
     groups = [each.replication.group for each in servers if each.replication.group is not None]
     rosters = {group.ledger.roster for group in groups}

@@ -57,7 +57,7 @@ class Worker:
         world.clock.callLater(self.chance.uniform(0.05, 0.35), self.begin)
         servers = world.running()
         on_replica = self.chance.random() < 0.15
-        servers = [each for each in servers if each.engine.is_replica == on_replica]
+        servers = [each for each in servers if each.engine.role.is_replica == on_replica]
         if not servers:
             return
         server = self.chance.choice(servers)
@@ -83,7 +83,7 @@ class Worker:
 
     def read(self, server: Server) -> None:
         world = self.world
-        began = -NEVER if server.engine.is_replica else world.now()
+        began = -NEVER if server.engine.role.is_replica else world.now()
 
         def take(reply: object) -> None:
             if isinstance(reply, list):
@@ -200,7 +200,7 @@ class Simulation(World):
     def depose(self) -> None:
         """Cut a primary off, alone or with some replicas, for long enough that the others replace it."""
         self.heal()
-        primaries = [each for each in self.running() if not each.engine.is_replica][:1]
+        primaries = [each for each in self.running() if not each.engine.role.is_replica][:1]
         side = {each.number for each in primaries}
         side.update(self.faults.sample(list(self.servers), self.faults.randrange(self.needed + 1)))
         self.cut = {(a, b) for a in side for b in (*self.servers, *self.elector.ports) if b not in side}
@@ -245,7 +245,7 @@ class Simulation(World):
     def lacks_data(self, server: Server) -> bool:
         if not server.is_up:
             return self.stopped[server.number][1]
-        log = server.engine.log_buffer
+        log = server.engine.replying.log_buffer
         group = server.replication.group
         is_new = group is None or group.ledger.roster is None or (log is not None and log.durable() < 0)
         return is_new or not server.is_witness() or server.replication.primary_link.is_loading()
@@ -301,7 +301,7 @@ class Simulation(World):
 
     def final_read(self) -> Seen | None:
         for server in self.running():
-            if not server.engine.is_replica and (server.is_leading() or not self.is_on):
+            if not server.engine.role.is_replica and (server.is_leading() or not self.is_on):
                 began = self.now()
                 client = Client(server)
                 data = client.send("LRANGE list 0 -1")

@@ -19,8 +19,8 @@ def world() -> World:
 
 def test_it_is_off_by_default(world: World):
     server = world.add(7001).start()
-    assert server.engine.reply_barrier is None
-    assert not server.engine.gates & GATE_SYNC
+    assert server.engine.replying.reply_barrier is None
+    assert not server.engine.admission.gates & GATE_SYNC
     assert server.info("sync_state") == ""
     assert server.call("REPLCONF", "fence", "000001:0").startswith(b"-ERR Unrecognized REPLCONF option")
 
@@ -214,7 +214,7 @@ def test_one_round_serves_many_clients(world: World):
 def test_under_appendfsync_always_a_write_waits_for_the_disks(world: World, slow: int):
     servers = formed(world, 2, appendfsync="always")
     world.run(0.1)
-    log = servers[slow].engine.log_buffer
+    log = servers[slow].engine.replying.log_buffer
     log.is_syncing = True
     client = Client(servers[0])
     client.send("SET k v")
@@ -280,7 +280,7 @@ def test_it_can_be_turned_on_and_off_while_the_servers_run(world: World):
         assert each.call("CONFIG", "SET", "min-sync-replicas", 1) == b"+OK\r\n"
     world.run_until(lambda: is_settled(servers))
     assert Client(primary).call("INCR n") == b":1\r\n"
-    assert primary.engine.counters.full_syncs == 1
+    assert primary.engine.stats.counters.full_syncs == 1
     primary.call("CONFIG", "SET", "min-sync-replicas", 0)
     assert primary.call("INCR", "n") == b":2\r\n"
     assert primary.storage.state == b""
@@ -304,7 +304,7 @@ def test_a_new_history_stays_in_the_group(world: World):
     primary.call("DEBUG", "CHANGE-REPL-ID")
     world.run_until(lambda: is_settled(servers))
     assert Client(primary).call("SET k v") == b"+OK\r\n"
-    assert primary.engine.counters.full_syncs == 2
+    assert primary.engine.stats.counters.full_syncs == 2
     assert replica.is_witness()
 
 
@@ -315,11 +315,11 @@ def test_a_write_counts_only_when_a_restart_would_find_its_position(world: World
     client = Client(primary)
     client.send("SET k v")
     end = primary.replication.offset()
-    primary.engine.log_buffer.settle()
+    primary.engine.replying.log_buffer.settle()
     world.run(0.2)
     for each in servers:
         assert each.files.log.endswith(b"v\r\n")
-        each.engine.log_buffer.is_syncing = True
+        each.engine.replying.log_buffer.is_syncing = True
     world.run(2.5)
     assert client.received() == b""
     assert all(each.replication.durable_offset() < end for each in servers)

@@ -66,13 +66,15 @@ def test_an_election_promotes_nobody_until_the_replica_with_the_write_is_back(
     world, primary, ahead, behind = three_servers(kind, elector)
     ahead.is_paused = True
     world.run(4)
-    assert behind.engine.is_replica
+    assert behind.engine.role.is_replica
     ahead.is_paused = False
     world.run_until(
-        lambda: any(not each.engine.is_replica and each.info("connected_slaves") == "1" for each in (ahead, behind))
+        lambda: any(
+            not each.engine.role.is_replica and each.info("connected_slaves") == "1" for each in (ahead, behind)
+        )
     )
     world.run(0.5)
-    new = behind if ahead.engine.is_replica else ahead
+    new = behind if ahead.engine.role.is_replica else ahead
     assert Client(new).call("GET list") == b"$1\r\nv\r\n"
 
 

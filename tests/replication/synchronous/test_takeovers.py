@@ -38,7 +38,7 @@ def test_a_lagging_replica_fetches_what_it_lacks_before_it_is_promoted(world: Wo
     assert Client(behind).call("REPLICAOF NO ONE") == b"+OK\r\n"
     ahead.follow(behind)
     assert read_when_leading(behind) == VALUE
-    assert behind.engine.counters.full_syncs == ahead.engine.counters.full_syncs == 0
+    assert behind.engine.stats.counters.full_syncs == ahead.engine.stats.counters.full_syncs == 0
 
 
 def test_without_a_quorum_nobody_is_promoted_and_the_primary_goes_on(world: World):
@@ -173,7 +173,7 @@ def test_failover_hands_the_term_over(world: World):
     Client(old).call("SET k v")
     assert old.call("FAILOVER") == b"+OK\r\n"
     assert read_when_leading(new) == VALUE
-    assert new.engine.counters.full_syncs == 0
+    assert new.engine.stats.counters.full_syncs == 0
 
 
 def test_a_forced_failover_to_a_lagging_replica_is_refused(world: World):
@@ -184,7 +184,7 @@ def test_a_forced_failover_to_a_lagging_replica_is_refused(world: World):
     world.run(0.3)
     world.cut = set()
     world.run(0.5)
-    assert behind.engine.is_replica
+    assert behind.engine.role.is_replica
     assert read_when_leading(primary) == VALUE
 
 
@@ -234,7 +234,7 @@ def test_a_replica_that_does_not_take_part_is_left_alone_once_it_is_a_primary(wo
     isolate(world, primary)
     plain.call("REPLICAOF", "NO", "ONE")
     assert Client(member).call("REPLICAOF NO ONE").startswith(b"-NOQUORUM")
-    assert not plain.engine.is_replica
+    assert not plain.engine.role.is_replica
 
 
 def test_a_primary_without_its_disk_does_not_empty_a_replica_that_does_not_take_part(world: World):

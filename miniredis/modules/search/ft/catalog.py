@@ -66,7 +66,7 @@ class Catalog(IndexedKeys):
     def admit_query(self, entry: Entry, dialect: int) -> None:
         """Count a query.  Raises an error reply if memory is short and the configuration wants that."""
         engine = self.engine
-        if self._fails_on_oom and 0 < engine.config.int("maxmemory") < engine.used_memory():
+        if self._fails_on_oom and 0 < engine.config.int("maxmemory") < engine.memory.used():
             raise search_error(Code.OOM, b"Not enough memory available to execute the query")
         entry.dialects |= 1 << dialect
         self.dialects |= 1 << dialect
@@ -126,13 +126,13 @@ class Catalog(IndexedKeys):
             self.indexer.fill(entry)
 
     def _follow(self) -> None:
-        self.engine.set_follower(self._listener, self.indexer.prefixes)
+        self.engine.delivery.set_follower(self._listener, self.indexer.prefixes)
         self.memory.start_reporting()
 
     def stop_following(self) -> None:
         """Stop listening to writes if there is neither an index nor a dictionary."""
         if not self.entries and not self.dictionaries:
-            self.engine.set_follower(None, None)
+            self.engine.delivery.set_follower(None, None)
             self.memory.stop_reporting()
 
     def source(self, definition: Definition, key: bytes, dialect: int) -> Source | None:

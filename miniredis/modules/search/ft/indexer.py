@@ -206,7 +206,7 @@ class Indexer:
         entry.long_document = None
         entry.current_index.remove(key)
         entry.current_index.count_failure(b"Internal error; see the log", key)
-        self.engine.log_failure(f"a document could not be indexed: {key!r}", defect)
+        self.engine.log.failure(f"a document could not be indexed: {key!r}", defect)
 
     def _index_later(self, entry: Entry, key: bytes) -> None:
         """Index a key after a long document, and go on with that one, so that the number of waiting keys is limited."""
@@ -295,7 +295,7 @@ class Indexer:
     def _fill_later(self) -> None:
         if not self._is_filling:
             self._is_filling = True
-            request_ns = self.engine.counters.request_ns
+            request_ns = self.engine.stats.counters.request_ns
             is_idle, self._request_ns = request_ns == self._request_ns, request_ns
             self.engine.time.call_later(IDLE_PAUSE_SECONDS if is_idle else PAUSE_SECONDS, self._fill_on)
 
@@ -319,7 +319,7 @@ class Indexer:
             if entry.scan is not None:
                 entry.scan.stop()
             entry.cleaning = None
-            self.engine.log_failure("an index could not be filled or cleaned", defect)
+            self.engine.log.failure("an index could not be filled or cleaned", defect)
         if len(waiting) > 1 or entry.is_scanning() or entry.cleaning is not None:
             self._fill_later()
 

@@ -6,8 +6,8 @@ from typing import Final
 
 from twisted.internet.defer import Deferred
 
+from miniredis.dispatch.environment import DelayedCall
 from miniredis.dispatch.executor import Engine
-from miniredis.dispatch.port import DelayedCall
 from miniredis.modules.search.aggregation.pipeline import Pipeline
 from miniredis.modules.search.base.columns import Columns
 from miniredis.modules.search.base.errors import Code, search_error

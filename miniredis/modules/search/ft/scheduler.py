@@ -12,8 +12,8 @@ from twisted.internet.defer import Deferred
 
 from miniredis.commands.context import Context
 from miniredis.datatypes.discarded import DISCARDED, LARGE
+from miniredis.dispatch.environment import TimeSource
 from miniredis.dispatch.executor import Engine
-from miniredis.dispatch.port import TimeSource
 from miniredis.modules.search.base.incremental_free import free_in_steps
 from miniredis.modules.search.base.long_work import Steps
 from miniredis.resp.drawn import PIECE_BYTES, PIECE_ITEMS, ListedReply
@@ -115,7 +115,7 @@ class RunningQuery:
         except ReplyError as refusal:
             reply = refusal.with_traceback(None)  # its frames refer to the query
         except Exception as defect:
-            self.engine.log_failure("a search failed", defect)
+            self.engine.log.failure("a search failed", defect)
             reply = internal_error()
         finally:
             platform.map_growing_memory(False)  # noqa: FBT003

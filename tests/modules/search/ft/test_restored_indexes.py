@@ -129,9 +129,9 @@ def test_the_start_indexes_in_steps_and_scans_the_keys_once_for_all_indexes(star
 def test_a_temporary_index_does_not_end_while_the_server_loads() -> None:
     server, client = serving()
     call(client, "FT.CREATE i TEMPORARY 5 SCHEMA t TEXT")
-    server.engine.gates |= GATE_LOADING
+    server.engine.admission.gates |= GATE_LOADING
     server.advance(6)
-    server.engine.gates &= ~GATE_LOADING
+    server.engine.admission.gates &= ~GATE_LOADING
     assert call(client, "FT._LIST") == b"*1\r\n+i\r\n"
     server.advance(6)
     assert call(client, "FT._LIST") == b"*0\r\n"

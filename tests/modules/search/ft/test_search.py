@@ -154,7 +154,7 @@ def test_indexing_pauses_between_slices_only_while_clients_run_commands(is_idle:
         call(client, f"HSET d:{number} t hello")
     call(client, "FT.CREATE i SCHEMA t TEXT")
     for _ in range(200):
-        server.engine.counters.request_ns += not is_idle
+        server.engine.stats.counters.request_ns += not is_idle
         server.advance(0.0002)
     found = len(keys(client, "hello", "LIMIT", "0", "1000"))
     assert found == 100 if is_idle else 10 < found < 30
@@ -172,8 +172,8 @@ def test_ft_alter_indexes_a_new_field_of_existing_documents(client: MemoryClient
 def test_index_definitions_and_deletions_are_replicated(served: tuple[MemoryServer, MemoryClient]) -> None:
     server, client = served
     log = Recorded()
-    server.engine.log_sinks.append(log)
-    server.engine.refresh_listening()
+    server.engine.delivery.log_sinks.append(log)
+    server.engine.delivery.refresh_listening()
     call(client, "HSET d:1 t hello")
     call(client, "FT.ALIASADD a i")
     call(client, "FT.SEARCH a hello")

@@ -94,8 +94,8 @@ def test_each_node_logs_definition_changes_and_deleted_documents() -> None:
     made = SearchingCluster()
     sinks = [Recorded() for _ in made.nodes]
     for node, sink in zip(made.nodes, sinks, strict=True):
-        node.engine.log_sinks.append(sink)
-        node.engine.refresh_listening()
+        node.engine.delivery.log_sinks.append(sink)
+        node.engine.delivery.refresh_listening()
     made.write(b"HSET", b"k", b"t", b"x")
     words = b"FT.CREATE i SCHEMA t TEXT".split()
     assert made.ask(*words, node=0) == b"+OK\r\n"

@@ -56,16 +56,16 @@ def test_a_structure_counts_with_about_its_size(served: tuple[MemoryServer, Memo
     numbers = range(1, 10 if first == ROWS else COUNT)
     run(client, first)
     run(client, each)
-    before = server.engine.counted_memory()
+    before = server.engine.memory.counted()
     tracemalloc.start()
     run(client, each, numbers)
     gc.collect(1)
-    taken, counted = tracemalloc.get_traced_memory()[0], server.engine.counted_memory() - before
+    taken, counted = tracemalloc.get_traced_memory()[0], server.engine.memory.counted() - before
     tracemalloc.stop()
     assert taken / 2 < counted < taken * 2
     if undo:
         run(client, undo, numbers)
-        assert server.engine.counted_memory() == before
+        assert server.engine.memory.counted() == before
     call(client, "FLUSHALL")
     assert catalog_of(client.session.context).memory.total() == 0
     assert server.engine.keyspace.memory.reported() == 0
@@ -89,13 +89,13 @@ def test_every_way_to_remove_a_document_lowers_the_count(
 def test_eviction_keeps_documents_and_their_index_within_maxmemory(served: tuple[MemoryServer, MemoryClient]) -> None:
     server, client = served
     run(client, "FT.CREATE i SCHEMA t TEXT|CONFIG SET maxmemory-policy allkeys-lru")
-    limit = server.engine.counted_memory() + 300_000
+    limit = server.engine.memory.counted() + 300_000
     call(client, f"CONFIG SET maxmemory {limit}")
     run(client, "HSET d{n} t a{n},b{n},c{n}", range(400))
     keys = int(call(client, "DBSIZE")[1:])
     assert (200 < keys < 300) if native_module("postings") else (100 < keys < 200)  # C compresses the postings
     assert call(client, "FT.SEARCH i * LIMIT 0 0") == b"*1\r\n:%d\r\n" % keys
-    assert limit - 5000 < server.engine.counted_memory() <= limit
+    assert limit - 5000 < server.engine.memory.counted() <= limit
 
 
 def test_updates_of_one_document_leave_no_vectors_or_pages_behind(served: tuple[MemoryServer, MemoryClient]) -> None:

@@ -54,8 +54,8 @@ class Recorded(LogSink):
 def test_an_expired_temporary_index_deletes_its_documents(served: tuple[MemoryServer, MemoryClient]) -> None:
     server, client = served
     log = Recorded()
-    server.engine.log_sinks.append(log)
-    server.engine.refresh_listening()
+    server.engine.delivery.log_sinks.append(log)
+    server.engine.delivery.refresh_listening()
     call(client, "FT.CREATE i TEMPORARY 10 PREFIX 1 d: SCHEMA t TEXT")
     call(client, "HSET d:1 t hello")
     call(client, "HSET e:1 t hello")
@@ -126,17 +126,17 @@ def test_deprecated_document_commands_use_hashes(client: MemoryClient) -> None:
 def test_flushall_deletes_dictionaries(served: tuple[MemoryServer, MemoryClient]) -> None:
     server, client = served
     assert call(client, "FT.DICTADD d hello") == b":1\r\n"
-    assert server.engine.follower is not None
+    assert server.engine.delivery.follower is not None
     call(client, "FLUSHALL")
     assert call(client, "FT.DICTDUMP d") == b"*0\r\n"
     assert (
         call(client, "FT.SPELLCHECK d hello") == b"-SEARCH_INDEX_NOT_FOUND Index not found: d: Unknown Index name\r\n"
     )
     # Without dictionaries and indexes, writes are no longer reported to the module.
-    assert server.engine.follower is None and not server.engine.effects.listening
+    assert server.engine.delivery.follower is None and not server.engine.effects.listening
     call(client, "FT.DICTADD d hello")
     assert call(client, "FT.DICTDEL d hello") == b":1\r\n"
-    assert server.engine.follower is None and not server.engine.effects.listening
+    assert server.engine.delivery.follower is None and not server.engine.effects.listening
 
 
 def test_dictionaries_received_from_a_primary_survive_the_flush_of_old_data(
@@ -147,7 +147,7 @@ def test_dictionaries_received_from_a_primary_survive_the_flush_of_old_data(
     aux = server.engine.keyspace.values.module_aux["scdtype00"]
     aux.replace([{b"d": {b"new"}}])
     server.engine.effects.note_reload(16)
-    server.engine.deliver_background(client.session)
+    server.engine.delivery.deliver_background(client.session)
     assert call(client, "FT.DICTDUMP d") == b"*1\r\n$3\r\nnew\r\n"
 
 

@@ -16,8 +16,8 @@ from work import executed_lines
 
 
 def with_log(server: MemoryServer) -> None:
-    server.engine.log_sinks.append(LogSink())
-    server.engine.refresh_listening()
+    server.engine.delivery.log_sinks.append(LogSink())
+    server.engine.delivery.refresh_listening()
 
 
 #: What else may need the effects of commands.
@@ -38,8 +38,8 @@ class Reports(EventSink):
 
     def __init__(self, server: MemoryServer) -> None:
         self.count = 0
-        self._indexes = server.engine.follower
-        server.engine.follower = self
+        self._indexes = server.engine.delivery.follower
+        server.engine.delivery.follower = self
 
     def on_effects(self, effects: Effects, client_id: int) -> None:
         self.count += 1

@@ -198,7 +198,7 @@ def _watch(server: ModuleServer, entry: Entry) -> None:
         assert isinstance(catalog, Catalog)
         if catalog.entries.get(entry.definition.name) is not entry:
             return
-        if server.engine.gates & GATE_LOADING:
+        if server.engine.admission.gates & GATE_LOADING:
             entry.used_ns = server.engine.time.monotonic_ns()  # no client could have used it
         idle_s = (server.engine.time.monotonic_ns() - entry.used_ns) / 1e9
         left_s = entry.definition.temporary_seconds - idle_s

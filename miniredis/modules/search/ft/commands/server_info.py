@@ -113,7 +113,7 @@ def _queries(catalog: Catalog) -> Fields:
 
 def _errors(catalog: Catalog) -> Fields:
     failures = [entry.current_index.failures for entry in catalog.entries.values()]
-    counts = catalog.engine.error_counts
+    counts = catalog.engine.stats.error_counts
     return [
         ("errors_indexing_failures", sum(failures)),
         ("errors_for_index_with_max_failures", max(failures, default=0)),
@@ -163,9 +163,9 @@ def _section(catalog: Catalog, fields: Callable[[Catalog], Fields]) -> Fields:
 
 def add_sections(catalog: Catalog) -> None:
     for name, fields in SECTIONS.items():
-        catalog.engine.info_sources[name] = [partial(_section, catalog, fields)]
+        catalog.engine.stats.info_sources[name] = [partial(_section, catalog, fields)]
 
 
 def remove_sections(catalog: Catalog) -> None:
     for name in SECTIONS:
-        del catalog.engine.info_sources[name]
+        del catalog.engine.stats.info_sources[name]

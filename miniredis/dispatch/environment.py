@@ -1,15 +1,13 @@
-"""Interfaces to the outside: connections, time, the process and the log.
+"""What the engine gets from outside: clocks and timers, facts about the process, and the log.
 
-The server implements them with sockets and the reactor, tests with lists and a Clock.
+The server provides them with the reactor, tests with a Clock and a list.
 """
 
 from __future__ import annotations
 
+import traceback
 from collections.abc import Callable
-from dataclasses import dataclass
 from typing import Protocol
-
-from mypy_extensions import mypyc_attr
 
 
 class DelayedCall(Protocol):
@@ -81,54 +79,32 @@ def _no_cpu() -> tuple[float, float, float, float]:
     return 0.0, 0.0, 0.0, 0.0
 
 
-@dataclass(eq=False)
-class ShutdownRequest:
-    """The options of a shutdown.
-
-    `save`: None means as configured; `now`: do not wait for replicas; `force`: ignore errors.
-    """
-
-    save: bool | None
-    now: bool
-    force: bool
-
-
 #: A function that logs a line with a level: "debug", "verbose", "notice" or "warning".
 Log = Callable[[str, str], None]
 
 
-@mypyc_attr(allow_interpreted_subclasses=True)
-class Port:
-    """The output side of a connection.  Addresses have the form of CLIENT LIST: b"127.0.0.1:50000"."""
+class ServerLog:
+    """The log of a server; call it with a level and a text."""
 
-    def __init__(self) -> None:
-        self.peer: bytes = b""
-        self.local: bytes = b""
-        self.fd: int = -1
-        self.is_unix = False
-        self.is_tls = False
-        #: Output waits until the log is written up to `ticket`; no further requests run meanwhile.
-        self.is_held = False
-        self.ticket: int = 0
-        #: For min-sync-replicas: whether the next output may reveal data, and whether it continues a reply.
-        self.has_used_data = False
-        self.is_in_reply = False
-        #: Whether its requests are running now; if one is a busy script, only other clients are served meanwhile.
-        self.is_running = False
+    def __init__(self, write: Log) -> None:
+        self.write = write
+        #: Logs a line with details: (level, text, client id or 0, exception or None).
+        self.write_event: Callable[[str, str, int, BaseException | None], None] | None = None
 
-    def wake(self) -> None:
-        """Send new output, and continue with waiting requests, outside of the session's own turn."""
+    def __call__(self, level: str, text: str) -> None:
+        self.write(level, text)
 
-    def close(self, abort: bool) -> None:
-        """Close the connection: after sending the output, or at once if `abort`."""
+    def failure(self, what: str, defect: BaseException | None, client_id: int = 0) -> None:
+        """Log an exception with its traceback."""
+        if self.write_event is not None:
+            self.write_event("warning", what, client_id, defect)
+            return
+        lines = traceback.format_exception(defect)
+        self.write("warning", f"{what}: {''.join(lines)}")
 
-    def release(self) -> None:
-        """Send the output that was held."""
-        self.wake()
-
-    def gather_packets(self) -> None:
-        """Let the kernel delay small packets to join them (Nagle's algorithm), where the connection supports that."""
-
-    def unsent_bytes(self) -> int:
-        """Bytes taken from the session that the kernel has not accepted yet."""
-        return 0
+    def about_client(self, level: str, text: str, client_id: int) -> None:
+        """Log a line about one client."""
+        if self.write_event is not None:
+            self.write_event(level, text, client_id, None)
+        else:
+            self.write(level, text)

@@ -1,0 +1,107 @@
+"""What the outer packages do for the engine, which cannot import them: they set these attributes when they start."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass
+
+from mypy_extensions import mypyc_attr
+
+from miniredis.commands.declaration import Command
+from miniredis.dispatch.environment import ServerLog
+
+
+@dataclass(eq=False)
+class ShutdownRequest:
+    """The options of a shutdown.
+
+    `save`: None means as configured; `now`: do not wait for replicas; `force`: ignore errors.
+    """
+
+    save: bool | None
+    now: bool
+    force: bool
+
+
+class ProcessHooks:
+    """The process that runs the server; `app` sets these."""
+
+    def __init__(self, log: ServerLog) -> None:
+        self._log = log
+        #: Absolute path of the configuration file; empty without one.
+        self.config_file = ""
+        #: Writes the current configuration to that file, with True also all defaults; None without a file.  Raises
+        #: `OSError` or `ConfigError`.
+        self.rewrite_config: Callable[..., None] | None = None
+        #: Starts an orderly shutdown; returns a Deferred if that waits for replicas.
+        self.shutdown: Callable[[ShutdownRequest], object] | None = None
+        #: Ends the process at once with an error status, or only the server if another program runs it.
+        self.on_fatal: Callable[[str], object] | None = None
+        #: Aborts a shutdown that waits for replicas; returns False if there is none.
+        self.abort_shutdown: Callable[[], bool] | None = None
+        #: Replaces the process by a new one; the arguments are whether to save everything before, and the delay in
+        #: milliseconds.  Returns False if saving failed.  The attribute is None if another program runs the server.
+        self.restart: Callable[[bool, int], bool] | None = None
+        #: Whether DEBUG PAUSE-CRON stopped the periodic work.
+        self.periodic_work_is_paused = False
+        #: Serves other clients during a long command; a script calls it about every millisecond while GATE_BUSY is set.
+        #: None if that is not possible.
+        self.while_busy: Callable[[], None] | None = None
+
+    def give_up(self, reason: str) -> None:
+        """Log a fatal error and end the process, since the server can no longer guarantee what it promises."""
+        self._log("warning", reason)
+        if self.on_fatal is not None:
+            self.on_fatal(reason)
+
+
+@mypyc_attr(allow_interpreted_subclasses=True)
+class FunctionLibraries:
+    """All function libraries of one server, as source code."""
+
+    def dump_libraries(self) -> list[bytes]:
+        """The source code of all libraries, for a file or a replica."""
+        raise NotImplementedError
+
+    def load_library(self, code: bytes, replace: bool) -> None:
+        """Load a library.  Raises `ReplyError` if the code is invalid, or if the name exists and `replace` is false."""
+        raise NotImplementedError
+
+    def flush_libraries(self) -> None:
+        """Delete all libraries."""
+        raise NotImplementedError
+
+
+class ScriptHooks:
+    """Scripts and functions; `scripting` sets these."""
+
+    def __init__(self) -> None:
+        #: The function libraries; None in a server without Lua.
+        self.functions: FunctionLibraries | None = None
+        #: Whether a command runs a script that is declared as read-only; None in a server without Lua.
+        self.only_reads: Callable[[Command, list[bytes]], bool] | None = None
+        #: Ends the running script even if it has written data: the server stops without saving.
+        self.end_script: Callable[[], None] | None = None
+        #: Whether DEBUG SET-DISABLE-DENY-SCRIPTS lets scripts call commands that are not for scripts.
+        self.scripts_call_any_command = False
+
+
+class StorageHooks:
+    """The copies of the data in files and on replicas; `persistence` and `replication` set these."""
+
+    def __init__(self) -> None:
+        #: The count of changes when the data was last saved.
+        self.dirty_at_save: int = 0
+        #: Saves the data to a separate file before a command deletes what may be its last copy; False if that fails.
+        self.keep_copy: Callable[[], bool] = _nothing_to_keep
+        #: Called after a primary's data has replaced ours, with the source code of its function libraries.
+        self.on_data_replaced: list[Callable[[list[bytes]], None]] = []
+        #: Called when data may have changed in a way that the log and the replicas were not told.
+        self.on_unlogged_change: list[Callable[[], None]] = []
+        #: Called after FLUSHALL, before its reply.
+        self.on_flush_all: list[Callable[[], None]] = []
+
+
+def _nothing_to_keep() -> bool:
+    """The default of `keep_copy`, for a server without files."""
+    return True
