@@ -41,7 +41,7 @@ pip = $(1) -m pip --disable-pip-version-check -qq --log build/pip.log $(2) \
 
 .PHONY: test lint types types-macos types-windows windows quick extended coverage unit compiled system simulations processes alone thorough targets
 .PHONY: clients serial nightly
-.PHONY: run sanitize profile crash fuzz soak long bench docs dist news newest lowest pins clean
+.PHONY: run sanitize profile crash fuzz soak long bench docs dist news newest lowest latest-python pins clean
 
 ## run: serve on 127.0.0.1:6379 from an environment in .venv
 run: $(RUN_VENV)/installed
@@ -263,6 +263,15 @@ lowest:
 	@build/lowest/bin/python tests/requirements.py --lowest quick > build/lowest/wanted.txt
 	@$(call pip,build/lowest/bin/python,install . -r build/lowest/wanted.txt)
 	@build/lowest/bin/python $(TRIED) $(ARGS)
+
+## latest-python: on the newest Python in setup.cfg, from conda-forge: an install without a compiler, then the quick tests
+latest-python:
+	@rm -rf build/latest-python build/lib* build/temp* && $(PYTHON) tests/latest_python.py build/latest-python
+	@CC=false $(call pip,build/latest-python/bin/python,install .)
+	@build/latest-python/bin/python tests/smoke.py $(abspath build/latest-python/bin/miniredis-server)
+	@build/latest-python/bin/python tests/requirements.py quick > build/latest-python/wanted.txt
+	@$(call pip,build/latest-python/bin/python,install -r build/latest-python/wanted.txt)
+	@build/latest-python/bin/python $(TRIED) $(ARGS)
 
 ## pins: raise the exact versions of tools, tests and client packages to the newest; run the tests before you commit them
 pins: $(TEST_VENV)/installed

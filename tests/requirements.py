@@ -21,9 +21,13 @@ def requirements(extras: list[str], lowest: bool = False) -> list[str]:
     others = [line for extra in extras for line in _lines(config["options.extras_require"][extra])]
     if lowest:
         # The tests need a newer redis-py than the package; tests/system runs the older ones.
-        needed = [line if _name(line) in map(_name, others) else line.replace(">=", "==") for line in needed]
+        needed = [line if _name(line) == "redis" else line.replace(">=", "==") for line in needed]
         others = [line for line in others if not line.startswith("mypy")]  # mypy needs a newer mypy_extensions
     return needed + others
+
+
+def supported_pythons() -> list[str]:
+    return re.findall(r"Python :: (3\.\d+)", (TESTS.parent / "setup.cfg").read_text())
 
 
 def _lines(text: str) -> list[str]:

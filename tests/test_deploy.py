@@ -261,10 +261,10 @@ def test_workflows_are_well_formed(path: Path) -> None:
 
 @pytest.mark.parametrize("path", WORKFLOWS, ids=lambda path: path.name)
 def test_workflows_call_existing_make_targets(path: Path) -> None:
-    targets = set(re.findall(r"^([a-z]+):", (ROOT / "Makefile").read_text(), re.MULTILINE))
+    targets = set(re.findall(r"^([a-z-]+):", (ROOT / "Makefile").read_text(), re.MULTILINE))
     for job in yaml.safe_load(path.read_text())["jobs"].values():
         for step in job["steps"]:
-            for target in re.findall(r"\bmake ([a-z]+)", step.get("run", "")):
+            for target in re.findall(r"\bmake ([a-z-]+)", step.get("run", "")):
                 assert target in targets
 
 

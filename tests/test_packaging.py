@@ -26,6 +26,7 @@ IMPORTED_AS = {
 NEVER_IMPORTED = {
     "service-identity": "Twisted checks host names with it",
     "pyOpenSSL": "Twisted's TLS stands on it",
+    "backports.zstd": "it is imported by a name from a list",
     "mypy_extensions": "compiled modules may ask for its types",
 }
 #: Libraries that are used only if they are installed.
@@ -34,6 +35,7 @@ OPTIONAL = {
     "kombu": "the part of Celery that reads the URL of a broker",
     "pytest": "it loads our plugin, never the other way round",
     "valkey": "for FakeValkey: whoever asks for it has the library",
+    "zstandard": "for a Python 3.14 that was built without compression.zstd",
 }
 
 
@@ -103,7 +105,8 @@ def test_every_requirement_is_pinned_for_tests() -> None:
     wrong = [
         str(each)
         for each in wanted
-        if not all(each.specifier.contains(pin) for pin in pins.get(canonicalize_name(each.name), ["0"]))
+        # A requirement with a marker is only about some of the pins.
+        if not (any if each.marker else all)(map(each.specifier.contains, pins.get(canonicalize_name(each.name), ["0"])))
     ]
     assert wrong == []
 

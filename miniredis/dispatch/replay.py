@@ -11,7 +11,7 @@ from miniredis.dispatch.gates import GATE_PRIMARY_LINK
 from miniredis.formats.aof import COMMAND, AofReader
 from miniredis.formats.errors import FormatError
 from miniredis.formats.first_release import NEXT_IS_FIRST_RELEASE, with_default_arguments
-from miniredis.resp.errors import ReplyError, internal_error
+from miniredis.resp.errors import ReplyError, internal_error, no_lua
 
 #: Further failures are only counted.
 FAILURES_LOGGED: Final = 20
@@ -93,7 +93,8 @@ class LogReplay:
             raise FormatError(f"Wrong number of arguments of '{name}' reading the append only file")
         shown = f"{name} {argv[1][:LONGEST_WORD]!r}" if len(argv) > 1 else name
         reason = reply.message.decode("utf-8", "replace")
-        if command.name == b"select":  # the next commands would change another database
+        # The next commands would change another database, or the next rewrite would lose a library of functions.
+        if command.name == b"select" or reply.message == no_lua().message:
             raise FormatError(f"{shown} fails reading the append only file: {reason}")
         self.failures += 1
         if reply.message != internal_error().message:  # the engine has counted that

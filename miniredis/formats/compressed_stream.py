@@ -8,6 +8,8 @@ choose the library; that is imported only then.
 from __future__ import annotations
 
 from collections import deque
+from contextlib import suppress
+from importlib import import_module
 from typing import Any, Final
 
 from miniredis.formats.errors import FormatError
@@ -21,6 +23,27 @@ PIECE: Final = 1024
 READ_BYTES: Final = 1 << 16
 
 
+def _lz4_decompressor() -> tuple[Any, type[Exception]]:
+    try:
+        from miniredis.formats.lz4_frame import Lz4Frame
+    except ImportError:
+        raise FormatError("data compressed with LZ4 needs the Python packages cramjam and xxhash") from None
+    return Lz4Frame(), ValueError
+
+
+def _zstandard_decompressor() -> tuple[Any, type[Exception]]:
+    """From Python's library, its backport, or the package zstandard: Python 3.14 can be built without the module."""
+    for name in ("compression.zstd", "backports.zstd"):
+        with suppress(ImportError):
+            zstd = import_module(name)
+            return zstd.ZstdDecompressor(), zstd.ZstdError
+    try:
+        zstandard = import_module("zstandard")
+    except ImportError:
+        raise FormatError("data compressed with Zstandard needs the Python package zstandard") from None
+    return zstandard.ZstdDecompressor().decompressobj(), zstandard.ZstdError
+
+
 class CompressedStream:
     """`head` has the envelope and the first four bytes of the frame."""
 
@@ -30,13 +53,9 @@ class CompressedStream:
         self._library: Any
         self._errors: type[Exception]
         if head[ENVELOPE_SIZE:] == LZ4_MAGIC:
-            import lz4.frame
-
-            self._library, self._errors = lz4.frame.LZ4FrameDecompressor(), RuntimeError
+            self._library, self._errors = _lz4_decompressor()
         elif head[ENVELOPE_SIZE:] == ZSTANDARD_MAGIC:
-            import zstandard
-
-            self._library, self._errors = zstandard.ZstdDecompressor().decompressobj(), zstandard.ZstdError
+            self._library, self._errors = _zstandard_decompressor()
         else:
             raise FormatError(f"compressed data of the unknown codec {head[4]}")
         self._input = deque([head[ENVELOPE_SIZE:]])

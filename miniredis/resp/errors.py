@@ -130,6 +130,10 @@ def busy() -> ReplyError:
     return ReplyError(b"BUSY Redis is busy running a script. You can only call SCRIPT KILL or SHUTDOWN NOSAVE.")
 
 
+def no_lua() -> ReplyError:
+    return error(b"Scripts and functions need the Python package lupa")
+
+
 def internal_error() -> ReplyError:
     """An unexpected exception; the log has the traceback."""
     return ReplyError(b"ERR internal error")

@@ -22,7 +22,7 @@ from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_ACL, GATE_BUSY, GATE_PRIMARY_LINK
 from miniredis.dispatch.rules import Rule
 from miniredis.dispatch.sinks import FOR_ALL
-from miniredis.resp.errors import ReplyError, error
+from miniredis.resp.errors import ReplyError, error, no_lua
 from miniredis.resp.numbers import INT64_MAX, INT64_MIN
 from miniredis.resp.replies import EncodedItems, MapReply, Preencoded, SetReply, Status
 from miniredis.scripting.conversion import to_lua, words_of
@@ -91,7 +91,10 @@ class ScriptRunner(ScriptHost):
     def sandbox(self) -> Sandbox:
         sandbox = self._sandbox
         if sandbox is None:
-            sandbox = self._sandbox = Sandbox(self, REDIS_VERSION.encode())
+            try:
+                sandbox = self._sandbox = Sandbox(self, REDIS_VERSION.encode())
+            except ImportError:
+                raise no_lua() from None
         return sandbox
 
     def memory_used(self) -> int:

@@ -2,16 +2,23 @@
 
 from __future__ import annotations
 
+import sys
+from contextlib import suppress
 from random import Random
 
-import lz4.frame
+import cramjam
 import pytest
-import zstandard
 
 from miniredis.datatypes.limits import EncodingLimits
 from miniredis.formats import rdb_file
 from miniredis.formats.errors import FormatError
+from miniredis.formats.lz4_frame import Lz4Frame
 from miniredis.formats.rdb_values import build_registry
+
+if sys.version_info >= (3, 14):
+    from compression import zstd
+else:
+    from backports import zstd
 
 REGISTRY = build_registry(EncodingLimits())
 KEYS = {b"%d" % number: Random(number).randbytes(50) * number for number in range(1, 100)}
@@ -25,11 +32,22 @@ def plain():
     return writer.finish()
 
 
-@pytest.fixture(params=["lz4", "zstandard"])
+def with_lz4(content, is_linked=True):
+    compressor = cramjam.lz4.Compressor(content_checksum=True, block_linked=is_linked)
+    compressor.compress(content)
+    return bytes(compressor.finish())
+
+
+def compressed(codec):
+    if codec == "zstandard":
+        frame = zstd.compress(plain(), options={zstd.CompressionParameter.checksum_flag: 1})
+        return b"VCS\x01\x02\x00\x01" + frame
+    return b"VCS\x01\x01\x00\x01" + with_lz4(plain(), is_linked=codec == "lz4")
+
+
+@pytest.fixture(params=["lz4", "lz4 with independent blocks", "zstandard"])
 def data(request):
-    if request.param == "lz4":
-        return b"VCS\x01\x01\x00\x01" + lz4.frame.compress(plain(), content_checksum=True)
-    return b"VCS\x01\x02\x00\x01" + zstandard.ZstdCompressor(write_checksum=True).compress(plain())
+    return compressed(request.param)
 
 
 def read(data, chunk):
@@ -67,3 +85,41 @@ def test_damaged_data_is_refused(data):
     for problem, each in damaged.items():
         with pytest.raises(FormatError, match=problem):
             read(each, 1000)
+
+
+def test_an_lz4_block_can_refer_to_earlier_ones_and_is_returned_at_once():
+    content = Random(1).randbytes(60_000) * 10
+    frame = with_lz4(content)
+    assert len(frame) < 70_000
+    decompressor = Lz4Frame()
+    first = decompressor.decompress(frame[:-20])
+    assert len(first) > 500_000
+    assert first + decompressor.decompress(frame[-20:]) == content
+    assert decompressor.eof
+
+
+def test_no_changed_bit_of_an_lz4_frame_goes_unnoticed():
+    frame = with_lz4(b"some words, " * 20)
+    for bit in range(len(frame) * 8):
+        changed = (int.from_bytes(frame, "little") ^ 1 << bit).to_bytes(len(frame), "little")
+        decompressor = Lz4Frame()
+        with suppress(ValueError):
+            assert decompressor.decompress(changed) == b"some words, " * 20 or not decompressor.eof
+
+
+@pytest.mark.external
+def test_the_package_zstandard_replaces_pythons_module(monkeypatch):
+    data = compressed("zstandard")
+    for name in ("compression.zstd", "backports.zstd"):
+        monkeypatch.setitem(sys.modules, name, None)
+    assert read(data, 1000)[0] == KEYS
+
+
+@pytest.mark.parametrize(("codec", "package"), [("lz4", "cramjam"), ("zstandard", "zstandard")])
+def test_a_missing_library_is_named(monkeypatch, codec, package):
+    data = compressed(codec)
+    monkeypatch.delitem(sys.modules, "miniredis.formats.lz4_frame")
+    for name in ("compression.zstd", "backports.zstd", package):
+        monkeypatch.setitem(sys.modules, name, None)
+    with pytest.raises(FormatError, match=f"needs the Python packages? {package}"):
+        read(data, 1000)

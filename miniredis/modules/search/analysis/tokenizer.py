@@ -128,24 +128,42 @@ class Stemmer:
             self._known = {}
 
 
-def has_stemmers() -> bool:
-    """Whether the library of stemmers is installed; without it every word is its own stem."""
+class PythonStemmer:
+    """A stemmer of snowballstemmer with the method of PyStemmer.  It has the same algorithms, in plain Python."""
+
+    def __init__(self, stemmer: Any) -> None:
+        self._stemmer = stemmer
+
+    def stemWord(self, word: bytes) -> bytes:
+        stem: str = self._stemmer.stemWord(word.decode())
+        return stem.encode()
+
+
+def _snowball() -> Any:
+    """PyStemmer, else snowballstemmer, else None.  It is imported on first use: only search indexes need it."""
     try:
-        import_module("Stemmer")
+        return import_module("Stemmer")
     except ImportError:
-        return False
-    return True
+        try:
+            return import_module("snowballstemmer")
+        except ImportError:
+            return None
+
+
+def has_stemmers() -> bool:
+    """Whether a library of stemmers is installed; without one every word is its own stem."""
+    return _snowball() is not None
 
 
 def _library_for(language: bytes) -> Any:
-    """The stemmer of a language, or None.  Its library is imported on first use: only search indexes need it."""
-    if not has_stemmers():
-        return None
-    import Stemmer as library
-
+    """The stemmer of a language, or None."""
+    library = _snowball()
     name = STEMMED_AS.get(language, language).decode()
-    # Without the library's own cache, which makes new words much slower.
-    return library.Stemmer(name, 0) if name in library.algorithms() else None
+    if library is None or name not in library.algorithms():
+        return None
+    if library.__name__ == "snowballstemmer":
+        return PythonStemmer(library.stemmer(name))
+    return library.Stemmer(name, 0)  # without its own cache, which makes new words much slower
 
 
 _stemmers: Final[dict[bytes, Stemmer]] = {}
