@@ -3,9 +3,9 @@
 name: miniredis-cluster
 
 x-node: &node
-  build:
-    context: ..
+  # Only node-1 builds the image: several builds of one tag at a time can fail.
   image: miniredis
+  pull_policy: never
   restart: unless-stopped
   command:
     - --dir
@@ -22,6 +22,9 @@ x-node: &node
 services:
   node-1:
     <<: *node
+    build:
+      context: ..
+    pull_policy: build
     volumes:
       - node-1:/data
     networks:

@@ -3,9 +3,9 @@
 name: miniredis-sentinel
 
 x-server: &server
-  build:
-    context: ..
+  # Only the service primary builds the image: several builds of one tag at a time can fail.
   image: miniredis
+  pull_policy: never
   restart: unless-stopped
   networks:
     - redis
@@ -41,6 +41,9 @@ x-sentinel: &sentinel
 services:
   primary:
     <<: *server
+    build:
+      context: ..
+    pull_policy: build
     volumes:
       - primary:/data
 

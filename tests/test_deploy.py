@@ -16,6 +16,7 @@ from typing import Any
 import pytest
 import yaml
 
+from miniredis import __version__
 from miniredis.config.arguments import parse_arguments
 from miniredis.config.config import Config
 
@@ -218,9 +219,15 @@ def test_compose_files_refer_to_defined_volumes_networks_and_services(path: Path
 @pytest.mark.parametrize("path", COMPOSE, ids=lambda path: path.name)
 def test_compose_files_use_valid_server_options(path: Path) -> None:
     for service in yaml.safe_load(path.read_text())["services"].values():
-        if service.get("build") and "entrypoint" not in service:
+        if service["image"] == "miniredis" and "entrypoint" not in service:
             asked = parse_arguments([str(word) for word in service.get("command", [])])
             asked.configuration(b"", b"", lambda pattern: [], lambda folder: None)
+
+
+@pytest.mark.parametrize("path", COMPOSE, ids=lambda path: path.name)
+def test_compose_files_build_the_image_once_and_never_pull_it(path: Path) -> None:
+    ours = [each for each in yaml.safe_load(path.read_text())["services"].values() if each["image"] == "miniredis"]
+    assert [("build" in each, each["pull_policy"]) for each in ours] == [(True, "build")] + [(False, "never")] * 5
 
 
 def test_compose_files_have_six_cluster_nodes_and_three_sentinels() -> None:
@@ -295,6 +302,18 @@ def test_the_package_version_is_defined_in_one_place() -> None:
     version = re.search('__version__ = "([^"]+)"', (ROOT / "miniredis/__init__.py").read_text())
     assert version
     assert version[1] not in (ROOT / "pyproject.toml").read_text()
+
+
+def test_the_manual_lists_this_release() -> None:
+    listed = re.findall(r"^(\d+\.\d+\.\d+) +\d+\b", (ROOT / "docs/manual.rst").read_text(), re.MULTILINE)
+    assert listed[-1] == __version__
+
+
+def test_only_setup_cfg_has_the_name_of_the_distribution() -> None:
+    """The name on PyPI may have to differ from that of the package."""
+    uses = r"(pip|uv tool|pipx) install '?miniredis|miniredis\[[a-z]+\]|pypi.org/p[a-z]*/miniredis|version\(.miniredis"
+    found = subprocess.run(["git", "grep", "-nE", uses, "--", ":!tests/released"], cwd=ROOT, capture_output=True)
+    assert (found.returncode, found.stdout) == (1, b"")
 
 
 def test_news_fragments_have_a_known_type() -> None:

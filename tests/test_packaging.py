@@ -106,7 +106,9 @@ def test_every_requirement_is_pinned_for_tests() -> None:
         str(each)
         for each in wanted
         # A requirement with a marker is only about some of the pins.
-        if not (any if each.marker else all)(map(each.specifier.contains, pins.get(canonicalize_name(each.name), ["0"])))
+        if not (any if each.marker else all)(
+            map(each.specifier.contains, pins.get(canonicalize_name(each.name), ["0"]))
+        )
     ]
     assert wrong == []
 

@@ -13,6 +13,7 @@ import tomllib
 from pathlib import Path
 
 import pytest
+
 from requirements import requirements, supported_pythons
 
 ROOT = Path(__file__).resolve().parent.parent

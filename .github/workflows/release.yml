@@ -69,7 +69,6 @@ jobs:
     timeout-minutes: 15
     environment:
       name: pypi
-      url: https://pypi.org/p/miniredis
     permissions:
       id-token: write
     steps:

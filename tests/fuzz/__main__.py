@@ -1,7 +1,7 @@
 """`make fuzz`: `python -m fuzz [--seconds N] [--atheris] [target ...]`; prints how many inputs each target ran.
 
 Without `--atheris` the loop of this package mutates inputs, with a seed that is printed; with it, atheris does, guided
-by the lines that an input reaches (`pip install 'miniredis[fuzz]'`).  Failing inputs are kept in tests/fuzz/cases/.
+by the lines that an input reaches (`pip install '.[fuzz]'`).  Failing inputs are kept in tests/fuzz/cases/.
 """
 
 from __future__ import annotations

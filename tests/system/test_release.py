@@ -5,6 +5,7 @@ cibuildwheel needs Docker, so its two steps are run directly, with the settings 
 
 from __future__ import annotations
 
+import configparser
 import os
 import runpy
 import shlex
@@ -63,7 +64,9 @@ def runner(tmp_path_factory):
 
 
 def test_the_first_job_builds_an_sdist_and_a_pure_wheel(runner):
-    name = f"miniredis-{VERSION}"
+    setup = configparser.ConfigParser()
+    setup.read(ROOT / "setup.cfg")
+    name = f"{setup['metadata']['name'].replace('-', '_')}-{VERSION}"
     built = sorted(path.name for path in (runner.checkout / "dist").iterdir())
     assert built == [f"{name}-py3-none-any.whl", f"{name}.tar.gz"]
 
