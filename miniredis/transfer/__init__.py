@@ -1,5 +1,14 @@
-"""`miniredis import` and `miniredis export`: CSV and JSON Lines files to and from hashes or JSON documents.
+"""`miniredis import` and `miniredis export`: tables and JSON files to and from hashes or JSON documents.
 
-An import reads its file twice.  The first pass finds the types of the columns and all that is ambiguous, before
-anything is written; the second stores the records.
+An import reads its file several times, in batches, so that memory does not grow with the file.  All passes but the last
+only look: they settle the types of the columns, the keys and the schema, and stop at whatever is ambiguous.
+
+    files        opens and unpacks a file, and names its format
+    csv_rows, workbooks -> tables -> columns      rows of texts; their header; the type of each column
+    json_records, parquet                         records that have types already
+    sources      gives both kinds the same form: batches of records
+    keys, schema, indexes                         the key of a record; a derived schema; the existing ones
+    storing      writes the records, through `database`
+
+An export reads the keys in order into a temporary file, and `writers` turns that into the chosen format.
 """

@@ -3,77 +3,110 @@
 from __future__ import annotations
 
 import argparse
-import csv
-import gzip
-import io
+import codecs
 import os
-import re
-import struct
 import sys
-import tempfile
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import ExitStack
+from itertools import chain, groupby, islice
+from pathlib import Path
 from typing import IO, Any, Final
 
-from redis import ResponseError
-from tqdm import tqdm
-
 from miniredis.operating_system import replace_file
-from miniredis.transfer import connection
-from miniredis.transfer.cells import Number
-from miniredis.transfer.connection import ID_COLUMNS, KEY_COLUMN, pairs
-from miniredis.transfer.csv_table import as_cell
-from miniredis.transfer.json_records import Record, flattened, parse_json, to_json, to_text
-from miniredis.transfer.report import Findings, TransferError, counted, run_program, shown
+from miniredis.transfer import database as databases
+from miniredis.transfer.database import Database
+from miniredis.transfer.files import COMPRESSIONS, ending_of, is_other_ending, prefix_of
+from miniredis.transfer.indexes import VECTOR_CODES, dotted, indexes_at, unpacked
+from miniredis.transfer.records import AS_MEMBER, BATCH_BYTES, BATCH_RECORDS, KEY_COLUMN, Record, parse_json
+from miniredis.transfer.replies import Refusal
+from miniredis.transfer.report import Findings, TransferError, counted, progress, run_program, shown
+from miniredis.transfer.sorting import Spool, in_natural_order
+from miniredis.transfer.writers import JsonWriter, Page, ParquetWriter, SheetWriter, TableWriter, Writer
 
-BATCH_KEYS: Final = 500
-#: The codes of `struct` for the types of vector fields.
-VECTOR_CODES: Final = {b"FLOAT16": "e", b"FLOAT32": "f", b"FLOAT64": "d", b"INT8": "b", b"UINT8": "B"}
+FORMATS: Final = ("csv", "tsv", "jsonl", "json", "xlsx", "parquet")
+#: The commands that read each type of key.
+READERS: Final = {b"hash": b"HGETALL", b"ReJSON-RL": b"JSON.GET"}
+#: The keys of the first batch; the size of their values decides that of the next.
+FIRST_BATCH_KEYS: Final = 200
+_RESERVED: Final = f"not an object, or one with a member {KEY_COLUMN} or {AS_MEMBER}"
 
 
 def main(words: Sequence[str]) -> int:
     parser = argparse.ArgumentParser(
         prog="miniredis export",
-        description="Write the hashes and JSON documents whose keys begin with a prefix to a CSV or JSON Lines file.",
+        description="Write the hashes and JSON documents whose keys begin with a prefix to a file.",
         epilog="The exit status is 1 if something was left out, and 2 after an error.",
     )
-    parser.add_argument("file", help="ends in .csv, .tsv or .jsonl, and then .gz to compress it; - for the output")
-    connection.add_arguments(parser)
-    parser.add_argument("--format", choices=["csv", "tsv", "jsonl"], help="default: by the file's name, else jsonl")
-    parser.add_argument("--excel", action="store_true", help="begin with the mark by which Excel recognises UTF-8")
-    parser.add_argument("--force", action="store_true", help="replace the file if it exists")
+    add = parser.add_argument
+    add("file", help="ends in the name of a format, and then in .gz, .bz2 or .xz to compress it; - for the output")
+    databases.add_arguments(parser)
+    add("--format", choices=FORMATS, help="default: by the file's name, else jsonl")
+    add("--excel", action="store_true", help="begin with the mark by which Excel recognises UTF-8")
+    add("--force", action="store_true", help="replace the file if it exists")
     options = parser.parse_intermixed_args(words)
     return run_program(parser, lambda: _run(options))
 
 
+def _format_of(options: argparse.Namespace) -> str:
+    ending = ending_of(options.file)
+    if options.format is None and is_other_ending(ending):
+        raise TransferError(f"{ending} files are not written; the formats are {', '.join(FORMATS)}")
+    return str(options.format or (ending[1:] if ending[1:] in FORMATS else "jsonl"))
+
+
+def _writer(form: str, spool: Spool, prefix: str) -> Writer:
+    if form in ("csv", "tsv"):
+        return TableWriter(spool, prefix, "," if form == "csv" else "\t")
+    if form in ("json", "jsonl"):
+        return JsonWriter(spool, prefix, is_array=form == "json")
+    return SheetWriter(spool, prefix) if form == "xlsx" else ParquetWriter(spool, prefix)
+
+
 def _run(options: argparse.Namespace) -> int:
-    prefix = connection.prefix_of(options).encode()
+    prefix, form = prefix_of(options.file, options.prefix), _format_of(options)
     if options.file != "-" and os.path.exists(options.file) and not options.force:
         raise TransferError(f"{options.file} exists; --force replaces it")
-    ending = options.file.lower().removesuffix(".gz").rpartition(".")[2]
-    form = options.format or (ending if ending in ("csv", "tsv") else "jsonl")
-    with tempfile.TemporaryFile("w+", encoding="utf-8", newline="\n") as spool:
-        export = Export(prefix, spool)
-        with connection.connect(options.database, may_create=False) as client:
-            export.read(client)
-        _write_file(options.file, "utf-8-sig" if options.excel else "utf-8", export.lines(form))
-    print(f"Wrote {counted(export.count, 'record')}.", file=sys.stderr)
+    if not os.path.isdir(folder := os.path.dirname(options.file) or "."):
+        raise TransferError(f"there is no folder {folder}")
+    is_binary = form in ("xlsx", "parquet")
+    if is_binary and Path(options.file).suffix.lower() in COMPRESSIONS:
+        raise TransferError(f"a file of the format {form} is compressed already")
+    if databases.is_missing_folder(options.database):
+        raise TransferError(f"there is no folder {options.database}")
+    with Spool() as spool:
+        writer = _writer(form, spool, prefix)
+        with databases.connect(options.database) as database, progress("Reading") as bar:
+            export = Export(database, prefix.encode())
+            for page in export.pages():
+                writer.add(page)
+                bar.update(len(page.names))
+        if not writer.count:
+            cause = f"no hash or JSON document under {shown(prefix)} can be written:"
+            nothing = f"no key begins with {shown(prefix)}; name another beginning with --prefix"
+            raise TransferError("\n".join([cause, *export.left_out.lines()]) if export.left_out.total() else nothing)
+        _write_file(options.file, writer, codecs.BOM_UTF8 if options.excel and not is_binary else b"")
+    lines = [f"Wrote {counted(writer.count, 'record')}."]
+    for name in export.vectors_written:
+        lines.append(f"The vectors in {shown(name)} are lists of numbers: create the index before they are imported.")
+    if writer.losses.total():
+        lines += ["A table cannot keep these as they are; JSON Lines and Parquet can:", *writer.losses.lines()]
     if export.left_out.total():
-        print("Left out:", *export.left_out.lines(), sep="\n", file=sys.stderr)
+        lines += ["Left out:", *export.left_out.lines()]
+    print(*lines, sep="\n", file=sys.stderr)
     return min(export.left_out.total(), 1)
 
 
-def _write_file(path: str, encoding: str, lines: Iterable[str]) -> None:
+def _write_file(path: str, writer: Writer, mark: bytes) -> None:
     """The file appears only when it is complete."""
     part = f"{path}.{os.getpid()}.part"
     try:
         with ExitStack() as stack:
-            data: Any = sys.stdout.buffer if path == "-" else stack.enter_context(open(part, "xb"))
-            if path.endswith(".gz"):
-                data = stack.enter_context(gzip.GzipFile("", "wb", fileobj=data))
-            text = io.TextIOWrapper(data, encoding, newline="")
-            text.writelines(lines)
-            text.detach().flush()
+            data: IO[bytes] = sys.stdout.buffer if path == "-" else stack.enter_context(open(part, "xb"))
+            if compression := COMPRESSIONS.get(Path(path).suffix.lower()):
+                data = stack.enter_context(compression.open(data, "wb"))
+            data.write(mark)
+            writer.write(data)
+            data.flush()
         if path != "-":
             replace_file(part, path)
     finally:
@@ -81,131 +114,120 @@ def _write_file(path: str, encoding: str, lines: Iterable[str]) -> None:
             os.unlink(part)
 
 
-def _natural(key: bytes) -> list[tuple[int, bytes]]:
-    """Sorts `item:9` before `item:10`."""
-    return [(len(part), part) if part.isdigit() else (0, part) for part in re.split(rb"(\d+)", key)]
-
-
-def _vector_fields(client: Any, prefix: bytes) -> dict[bytes, str]:
-    """The fields of hashes under the prefix that an index reads as vectors, with their codes for `struct`."""
-    found: dict[bytes, str] = {}
-    try:
-        for name in client.execute_command("FT._LIST"):
-            info = connection.index_info(client, name)
-            prefixes = pairs(info[b"index_definition"])[b"prefixes"]
-            if any(each.startswith(prefix) or prefix.startswith(each) for each in prefixes):
-                for field in map(pairs, info[b"attributes"]):
-                    if field.get(b"data_type") in VECTOR_CODES:
-                        found[field[b"identifier"]] = VECTOR_CODES[field[b"data_type"]]
-    except ResponseError:  # a server without search, or a user without it
-        pass
-    return found
-
-
-def _shortest(number: float, code: str) -> Number:
-    """The fewest digits from six on that give the same vector again."""
-    texts = (f"{number:.{digits}g}" for digits in range(6, 18))
-    return Number(next((text for text in texts if code in "bB" or _same(float(text), number, code)), "null"))
-
-
-def _same(one: float, other: float, code: str) -> bool:
-    return abs(one) < 1e309 and struct.pack(code, one) == struct.pack(code, other)
-
-
 class Export:
-    """Keeps the records in `spool`, since the columns of a table are known only after the last one."""
+    """Reads the records under a prefix in the order of their keys."""
 
-    def __init__(self, prefix: bytes, spool: IO[str]) -> None:
+    def __init__(self, database: Database, prefix: bytes) -> None:
+        self._database = database
         self._prefix = prefix
-        self._spool = spool
-        self._vectors: dict[bytes, str] = {}
-        self._columns: dict[str, None] = {}
-        #: Whether the keys are numbered, and the columns that have had the key in each record: `import` finds those.
-        self._is_numbered = True
-        self._id_columns: set[str] | None = None
-        self.count = 0
+        fields = (field for index in indexes_at(database, prefix) if not index.is_json for field in index.fields)
+        #: The type of each field that an index reads as a vector.
+        self._vectors = {
+            dotted(each.place): each.vector_type
+            for each in fields
+            if each.type == "VECTOR" and each.vector_type in VECTOR_CODES
+        }
+        self.vectors_written: dict[str, None] = {}
         self.left_out = Findings()
 
-    def read(self, client: Any) -> None:
-        pattern = re.sub(rb"([*?[\]\\])", rb"\\\1", self._prefix) + b"*"
-        keys = sorted(set(client.scan_iter(match=pattern, count=10_000)), key=_natural)
-        if not keys:
-            raise TransferError(f"no key begins with {shown(self._prefix)}; name another beginning with --prefix")
-        self._vectors = _vector_fields(client, self._prefix)
-        with tqdm(total=len(keys), leave=False, unit=" keys", unit_scale=True, disable=None, delay=0.3) as bar:
-            for start in range(0, len(keys), BATCH_KEYS):
-                self._read_batch(client, keys[start : start + BATCH_KEYS])
-                bar.update(BATCH_KEYS)
+    def pages(self) -> Iterator[Page]:
+        start = len(self._prefix)
+        names = in_natural_order(key[start:] for key in self._database.keys(self._prefix))
+        # SCAN may return a key twice.
+        keys = (self._prefix + name for name, _ in groupby(names))
+        count = FIRST_BATCH_KEYS
+        while batch := [*islice(keys, count)]:
+            received = self._database.received_bytes()
+            page = self._page(batch, self._values(batch))
+            size = self._database.received_bytes() - received
+            count = max(1, min(BATCH_RECORDS, len(batch) * BATCH_BYTES // size))
+            if page.names:
+                yield page
 
-    def _read_batch(self, client: Any, keys: list[bytes]) -> None:
-        pipeline = client.pipeline(transaction=False)
-        for key in keys:
-            pipeline.type(key)
-        wanted = []
-        for key, kind in zip(keys, pipeline.execute(raise_on_error=False), strict=True):
-            if kind in (b"hash", b"ReJSON-RL"):
-                wanted.append(key)
-                pipeline.execute_command("HGETALL" if kind == b"hash" else "JSON.GET", key)
-            elif kind != b"none":
-                self.left_out.add("cannot be read" if isinstance(kind, Exception) else f"a {kind.decode()}", shown(key))
-        for key, value in zip(wanted, pipeline.execute(raise_on_error=False), strict=True):
-            try:
-                if isinstance(value, Exception):
-                    self.left_out.add("cannot be read", shown(key))
-                elif value:
-                    record = self._of_hash(key, value) if isinstance(value, dict) else parse_json(value.decode())
-                    self._add(key, record)
-            except UnicodeDecodeError:
-                self.left_out.add("a name that is not UTF-8", shown(key))
+    def _values(self, keys: list[bytes]) -> list[Any]:
+        """The reply for each key; None if it is left out.  Keys under a prefix mostly have the type of the first."""
+        (usual,) = self._database.run_on_each(b"TYPE", keys[:1])
+        values = self._database.run_on_each(READERS.get(usual, b"HGETALL"), keys)
+        others = [at for at, value in enumerate(values) if type(value) is Refusal]
+        if not others:
+            return values
+        kinds = dict(zip(others, self._database.run_on_each(b"TYPE", [keys[at] for at in others]), strict=True))
+        wanted = [at for at in others if kinds[at] in READERS]
+        again = self._database.run([[READERS[kinds[at]], keys[at]] for at in wanted], [keys[at] for at in wanted])
+        for at, value in zip(wanted, again, strict=True):
+            values[at] = value
+        for at, kind in kinds.items():
+            if isinstance(values[at], Refusal):
+                values[at] = None
+                is_other = isinstance(kind, bytes) and kind not in READERS
+                if kind != b"none":
+                    self.left_out.add(f"a {kind.decode()}" if is_other else "cannot be read", shown(keys[at]))
+        return values
 
-    def _of_hash(self, key: bytes, fields: dict[bytes, bytes]) -> Record:
-        record: Record = {}
-        for name, value in fields.items():
-            code = self._vectors.get(name)
-            if code is not None and len(value) % struct.calcsize(code) == 0:
-                record[name.decode()] = [_shortest(each, code) for (each,) in struct.iter_unpack("<" + code, value)]
+    def _page(self, keys: list[bytes], values: list[Any]) -> Page:
+        names: list[str] = []
+        hashes: list[list[bytes]] = []
+        documents: list[Record | None] = []
+        start = len(self._prefix)
+        for key, value in zip(keys, values, strict=True):
+            if not value:
                 continue
             try:
-                record[name.decode()] = value.decode()
+                name = key[start:].decode()
+                document = None if type(value) is list else parse_json(value.decode())
             except UnicodeDecodeError:
-                self.left_out.add(f"the field {shown(name)}, which is not UTF-8", shown(key))
-        return record
-
-    def _add(self, key: bytes, record: object) -> None:
-        if not isinstance(record, dict) or KEY_COLUMN in record:
-            self.left_out.add(f"not an object, or one with a member {KEY_COLUMN}", shown(key))
-            return
-        name = key[len(self._prefix) :].decode()
-        self.count += 1
-        ids = {column for column in record if column.lower() in ID_COLUMNS}
-        self._is_numbered = self._is_numbered and name == str(self.count) and not ids
-        same = {column for column in ids if record[column] == name and len(ids) == 1}
-        self._id_columns = same if self._id_columns is None else self._id_columns & same
-        self._columns.update(dict.fromkeys(flattened(record)))
-        self._spool.write(to_json({KEY_COLUMN: name, **record}) + "\n")
-
-    def lines(self, form: str) -> Iterator[str]:
-        needs_keys = not self._is_numbered and not self._id_columns
-        columns = [KEY_COLUMN, *self._columns] if needs_keys else list(self._columns)
-        buffer = io.StringIO()
-        table = csv.writer(buffer, "excel-tab" if form == "tsv" else "excel")
-
-        def row(cells: Iterable[str]) -> str:
-            buffer.seek(0)
-            buffer.truncate()
-            table.writerow(map(as_cell, cells))
-            return buffer.getvalue()
-
-        if form != "jsonl":
-            yield row(columns)
-        self._spool.seek(0)
-        for line in self._spool:
-            record = parse_json(line)
-            assert isinstance(record, dict)
-            if not needs_keys:
-                del record[KEY_COLUMN]
-            if form == "jsonl":
-                yield to_json(record) + "\n"
+                self.left_out.add("a name that is not UTF-8", shown(key))
+                continue
+            if not name:
+                self.left_out.add("a key that is only the prefix", shown(key))
+            elif type(value) is list or (isinstance(document, dict) and not document.keys() & {KEY_COLUMN, AS_MEMBER}):
+                names.append(name)
+                hashes.append(value if document is None else [])
+                documents.append(document)
             else:
-                flat = flattened(record)
-                yield row(to_text(flat.get(column, "")) for column in columns)
+                self.left_out.add(_RESERVED, shown(key))
+        fields = {}
+        for field, column in _columns(hashes).items():
+            text = field.decode("utf-8", "replace")
+            if text.encode() == field and text not in (KEY_COLUMN, AS_MEMBER):
+                texts = self._texts(text, column, names)
+                if any(each is not None for each in texts):
+                    fields[text] = texts
+                continue
+            for name, value in zip(names, column, strict=True):
+                if value is not None:
+                    self._leave_out(f"the field {shown(field)}, whose name is reserved or not UTF-8", name)
+        return Page(names, fields, documents)
+
+    def _texts(self, field: str, values: Sequence[Any], names: list[str]) -> list[Any]:
+        if field not in self._vectors:
+            try:
+                return [None if each is None else each.decode() for each in values]
+            except UnicodeDecodeError:
+                pass
+        return [
+            None if value is None else self._text(field, value, name) for value, name in zip(values, names, strict=True)
+        ]
+
+    def _text(self, field: str, value: bytes, name: str) -> str | list[str] | None:
+        if field in self._vectors and (numbers := unpacked(value, self._vectors[field])):
+            self.vectors_written[field] = None
+            return numbers
+        try:
+            return value.decode()
+        except UnicodeDecodeError:
+            self._leave_out(f"the field {shown(field)}, which is not UTF-8", name)
+            return None
+
+    def _leave_out(self, what: str, name: str) -> None:
+        self.left_out.add(what, shown(self._prefix + name.encode()))
+
+
+def _columns(hashes: list[list[bytes]]) -> dict[bytes, Sequence[bytes | None]]:
+    """The values of each field, from replies of HGETALL."""
+    if len(set(map(len, hashes))) == 1:
+        places = [*zip(*hashes, strict=True)]
+        if all(names.count(names[0]) == len(names) for names in places[::2]):
+            return {names[0]: values for names, values in zip(places[::2], places[1::2], strict=True)}
+    records = [dict(zip(each[::2], each[1::2], strict=True)) for each in hashes]
+    return {name: [each.get(name) for each in records] for name in dict.fromkeys(chain.from_iterable(records))}

@@ -4,55 +4,78 @@ from __future__ import annotations
 
 import argparse
 import codecs
+import json
 import shlex
-import struct
-from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from collections.abc import Callable, Sequence
+from contextlib import ExitStack, suppress
 from typing import Any, Final
 
-from redis import ResponseError
-from tqdm import tqdm
+import redis
 
-from miniredis.transfer import connection
-from miniredis.transfer.cells import CellTypes
-from miniredis.transfer.connection import ID_COLUMNS, KEY_COLUMN
-from miniredis.transfer.csv_table import CsvTable
-from miniredis.transfer.json_records import Record, flattened, is_json, json_records, to_json, to_text
-from miniredis.transfer.report import Findings, TransferError, counted, run_program, shown
-from miniredis.transfer.schema import MAX_FIELDS, Field, Place, Schema, kind_of, leaves
-from miniredis.transfer.text_file import FALLBACK, TextFile, open_text
+from miniredis.transfer import database as databases
+from miniredis.transfer.columns import Type, Wish
+from miniredis.transfer.csv_rows import Quoting
+from miniredis.transfer.database import Command, Database
+from miniredis.transfer.files import open_data, prefix_of
+from miniredis.transfer.indexes import Field, Index, dotted, indexes_at, pairs, read_index
+from miniredis.transfer.keys import highest_number, id_column, repeated_ids
+from miniredis.transfer.records import Number, Record, flattened, to_text
+from miniredis.transfer.replies import Refusal
+from miniredis.transfer.report import Findings, Notes, TransferError, counted, progress, run_program, shown
+from miniredis.transfer.schema import MAX_FIELDS, Schema, schema_words
+from miniredis.transfer.sources import Source, open_source
+from miniredis.transfer.storing import Shaper, Store
 
-BATCH_RECORDS: Final = 500
-BATCH_BYTES: Final = 1 << 20
+#: What --json shows of the records.
+PREVIEW_RECORDS: Final = 5
+PREVIEW_LENGTH: Final = 100
+_NOUNS: Final = {True: "JSON documents", False: "hashes"}
+_TYPES_OF_FIELDS: Final = {"NUMERIC": Type.NUMBER, "VECTOR": Type.VECTOR, "TAG": Type.TAG, "GEO": Type.GEO}
 
 
 def main(words: Sequence[str]) -> int:
     parser = argparse.ArgumentParser(
         prog="miniredis import",
-        description="Store the rows of a CSV file, or the objects of a JSON Lines or JSON file.",
+        description="Store the rows of a CSV, xlsx or Parquet file, or the objects of a JSON Lines or JSON file.",
         epilog="The exit status is 1 if a record was not stored or not indexed, and 2 after an error.",
     )
-    parser.add_argument("file", help="may be compressed with gzip; - for the standard input")
-    connection.add_arguments(parser)
+    parser.add_argument("file", help="may be compressed with gzip, bzip2 or xz; - for the standard input")
+    databases.add_arguments(parser)
     add = parser.add_argument
-    add("--as", dest="type", choices=["hash", "json"], help="default: hashes for CSV, JSON documents for JSON")
-    add("--key", metavar="COLUMN", help="ends each key (default: a unique column such as id, else the row's number)")
+    add("--as", dest="stored_as", choices=["hash", "json"], help="default: hashes for tables, JSON documents for JSON")
     add("--index", action="store_true", help="derive a search schema, show it and create the index")
     add("--index-name", metavar="NAME", help="implies --index (default: the prefix without its colon)")
     add("--replace", action="store_true", help="replace keys that exist; otherwise they stay")
-    add("--dry-run", action="store_true", help="only read the file and show what would be done")
+    add("--dry-run", action="store_true", help="only show what would be done")
+    add("--json", action="store_true", help="print the result as JSON, with the columns and the first records")
+    add("--max-size", type=_number, metavar="MB", help="refuse a file that is larger when unpacked")
+    keys = parser.add_argument_group("keys (default: a column such as id, else numbers)")
+    add = keys.add_mutually_exclusive_group().add_argument
+    add("--key", metavar="COLUMN", help="ends each key; may be nested, such as properties.code")
+    add("--append", action="store_true", help="number the records, after the highest number in use")
+    add("--row-keys", action="store_true", help="number the records from 1")
+    add = parser.add_argument_group("types (default: those of an existing index, else a guess)").add_argument
+    types = ", ".join(each.value for each in Type)
+    add("--type", dest="types", type=_type, action="append", default=[], metavar="COLUMN=TYPE", help=f"one of {types}")
+    add("--all-text", action="store_true", help="store all other cells as text, exactly as the file has them")
+    add("--decimal", choices=["point", "comma"], help="the decimal mark of numbers such as 1,234")
     add = parser.add_argument_group("if the form of the file is not recognised").add_argument
     add("--encoding", type=_encoding, help="such as cp1250 or shift_jis")
     add("--delimiter", type=_delimiter, help="one character, or 'tab'")
-    add("--decimal", choices=["point", "comma"], help="the decimal mark of numbers such as 1,234")
-    add("--header-line", type=_line_number, default=0, metavar="N", help="the line with the names of the columns")
+    add(
+        "--quoting", choices=[each.value for each in Quoting if each is not Quoting.PADDED], help="how cells are quoted"
+    )
+    add("--header-line", type=_number, default=0, metavar="N", help="the line with the names of the columns")
     add("--columns", type=lambda text: text.split(","), metavar="A,B", help="their names, if the file has no header")
+    add("--sheet", metavar="NAME", help="the sheet of a workbook (default: the first)")
+    add("--records", metavar="NAME", help="the array with the records in a JSON object; . for the object itself")
     options = parser.parse_intermixed_args(words)
     return run_program(parser, lambda: _run(options))
 
 
 def _encoding(name: str) -> str:
     try:
+        " ".encode(name)  # refuses codecs that are not for text
         return codecs.lookup(name).name
     except LookupError:
         raise argparse.ArgumentTypeError(f"unknown encoding {name}") from None
@@ -66,269 +89,309 @@ def _delimiter(text: str) -> str:
     return text
 
 
-def _line_number(text: str) -> int:
+def _number(text: str) -> int:
     if not text.isdecimal():
-        raise argparse.ArgumentTypeError("must be the number of a line")
+        raise argparse.ArgumentTypeError("must be a whole number")
     return int(text)
 
 
+def _type(text: str) -> tuple[str, Type]:
+    name, equals, word = text.rpartition("=")
+    if not equals or word.upper() not in (*Type.__members__, "NUMERIC"):
+        raise argparse.ArgumentTypeError(f"must be COLUMN= and one of {', '.join(each.value for each in Type)}")
+    return name, Type.__members__.get(word.upper(), Type.NUMBER)
+
+
 def _run(options: argparse.Namespace) -> int:
-    prefix = connection.prefix_of(options)
-    with open_text(options.file, options.encoding) as file:
-        source = Source(file, options)
-        if options.dry_run:
-            return Import(source, prefix, options).run(None)
-        with connection.connect(options.database, may_create=True) as client:
-            return Import(source, prefix, options).run(client)
-
-
-class Source:
-    """The typed records of a file in either format."""
-
-    def __init__(self, file: TextFile, options: argparse.Namespace) -> None:
-        self._file = file
-        self._csv: tuple[CsvTable, CellTypes] | None = None
-        self.is_json = is_json(file)
-        if file.encoding == FALLBACK and not options.encoding:
-            print("The file is not UTF-8 and is read as Windows-1252; --encoding names another encoding.")
-        if self.is_json:
-            return
-        table = CsvTable(file, options.delimiter, options.header_line, options.columns)
-        for line, cells in table.titles:
-            print(f"Line {line} is above the header and is skipped: {shown(' '.join(filter(None, cells)))}")
-        mark = {"point": ".", "comma": ",", None: None}[options.decimal]
-        self._csv = table, CellTypes(_progress(table.records(Findings()), "Reading"), table.delimiter, mark)
-        if commas := [shown(name) for name, mark in self._csv[1].marks.items() if mark == ","]:
-            print(f"Read with a decimal comma: {', '.join(commas)}")
-        if units := [f"{unit} in {shown(name)}" for name, unit in self._csv[1].units.items()]:
-            print(f"Stored as numbers, without the sign {', '.join(units)}")
-
-    def records(self, skipped: Findings) -> Iterator[tuple[int, Record]]:
-        if self._csv is None:
-            return json_records(self._file, skipped)
-        table, types = self._csv
-        return ((line, types.typed(cells)) for line, cells in table.records(skipped))
-
-
-def _progress(records: Iterator[Any], title: str, total: int | None = None) -> Iterator[Any]:
-    """Shows a bar on a terminal, if the work takes a while."""
-    return iter(tqdm(records, title, total, leave=False, unit=" records", unit_scale=True, disable=None, delay=0.3))
-
-
-@dataclass(frozen=True)
-class Write:
-    line: int
-    key: bytes
-    command: list[bytes]
-    #: Why the index will refuse the document, or "".
-    flaw: str
+    prefix = prefix_of(options.file, options.prefix)
+    output: list[str] = []
+    say = output.append if options.json else print
+    notes = Notes(say)
+    with ExitStack() as stack:
+        data = stack.enter_context(open_data(options.file, options.max_size and options.max_size << 20))
+        source = open_source(data, options, notes)
+        database = None
+        if not databases.is_missing_folder(options.database):
+            try:
+                database = stack.enter_context(databases.connect(options.database))
+            except redis.ConnectionError as problem:
+                if not options.dry_run or isinstance(problem, redis.AuthenticationError):
+                    raise
+                say(f"The server cannot be reached, so its keys and indexes are not considered: {problem}")
+        work = Import(source, database, prefix, options, notes, say)
+        work.plan()
+        # Only now, so that a file that is refused leaves no folder behind.
+        if databases.is_missing_folder(options.database):
+            say(f"{'Would create' if options.dry_run else 'Creating'} the folder {options.database}.")
+            if not options.dry_run:
+                database = stack.enter_context(databases.connect(options.database))
+        status = work.run(database)
+    if options.json:
+        print(json.dumps({**work.summary(), "output": output}))
+    return status
 
 
 class Import:
-    def __init__(self, source: Source, prefix: str, options: argparse.Namespace) -> None:
+    """`plan` reads the file and the database and raises TransferError for what is unclear; only `run` writes."""
+
+    def __init__(
+        self,
+        source: Source,
+        database: Database | None,
+        prefix: str,
+        options: argparse.Namespace,
+        notes: Notes,
+        say: Callable[[str], object],
+    ) -> None:
         self._source = source
-        self._prefix = prefix
-        self._replaces: bool = options.replace
-        self._is_json = options.type == "json" or (options.type is None and source.is_json)
+        self._database = database
+        self._prefix = prefix.encode()
+        self._options = options
+        self._notes = notes
+        self._say = say
+        self._types: dict[str, Type] = dict(options.types)
         self._index: str = options.index_name or ((prefix.rstrip(":") or "index") if options.index else "")
-        self._fields: dict[Place, Field] = {}
-        self._key_column: str | None = options.key
-        self._total = self._stored = self._replaced = 0
-        self._first_key = b""
-        self._skipped, self._not_indexed = Findings(), Findings()
+        self._indexes = indexes_at(database, self._prefix) if database else []
+        self._named = read_index(database, self._index.encode()) if database and self._index else None
+        self._shaper = Shaper(self._is_json(), options.stored_as is not None, notes)
+        covering = [
+            each for each in self._indexes if each.covers(self._prefix) and each.is_json == self._shaper.is_json
+        ]
+        #: The fields of the existing indexes, first those of the one that was named.
+        self._existing = [field for each in sorted(covering, key=self._is_other) for field in each.fields]
+        self._derived: list[Field] = []
+        self._key_column: str | None = None
+        self._first_number = 1
+        self._store = Store(None, set(), is_dry=True, replaces=False)
+        self._repeated: set[bytes] = set()
+        self._preview: list[tuple[bytes, Record]] = []
 
-    def run(self, client: Any) -> int:
-        """Without a client nothing is written."""
-        self._survey()
-        failures = self._create_index(client) if self._index else 0
-        try:
-            for batch in self._batches():
-                self._store(client, batch)
-        finally:
-            self._report_storing(is_done=client is not None)
-        if self._index:
-            return self._report_indexing(client, failures) or min(self._skipped.total(), 1)
-        return min(self._skipped.total(), 1)
+    def _is_other(self, index: Index) -> bool:
+        return index.name != self._index.encode()
 
-    def _shaped(self, record: Record) -> Record:
-        """A record as it is stored; in a hash, a list of texts is one text with commas, as TAG reads it."""
-        shaped = dict(record) if self._is_json else flattened(record)
-        shaped.pop(KEY_COLUMN, None)
-        if not self._is_json:
-            for name, value in shaped.items():
-                if not isinstance(value, str) and [*leaves(value)] != [((), value)]:
-                    is_tags = isinstance(value, list) and all(type(each) is str and "," not in each for each in value)
-                    shaped[name] = ",".join(value) if is_tags and isinstance(value, list) else to_json(value)
-        return shaped
+    def _own_indexes(self) -> list[Index]:
+        """The one that was named, or those that were made for the prefix and not for all keys."""
+        own = [each for each in self._indexes if each.covers(self._prefix) and b"" not in each.prefixes]
+        return [self._named] if self._named else own
 
-    def _survey(self) -> None:
-        """Count the records, and find the column of their keys and the schema."""
-        schema = Schema(self._is_json)
-        ids: dict[str, set[str]] = {}
-        names: dict[str, None] = {}
-        skipped = Findings()
-        for _, record in _progress(self._source.records(skipped), "Examining"):
-            self._total += 1
-            names.update(dict.fromkeys(record) if len(names) < MAX_FIELDS else {})
-            for name, value in record.items():
-                if name.lower() in ID_COLUMNS and isinstance(value, str):
-                    ids.setdefault(name, set()).add(value)
-            if self._index:
-                schema.add(self._shaped(record))
-        if self._total == 0:
-            raise TransferError("\n".join(["the file has no records", *skipped.lines()]))
-        if self._key_column is None:
-            ordered = sorted(ids, key=lambda name: ID_COLUMNS.index(name.lower()))
-            self._key_column = next((name for name in ordered if len(ids[name]) == self._total), None)
-            if ordered and self._key_column is None:
-                print(f"{shown(ordered[0])} is missing or repeated in some records, so the keys are their numbers.")
-        elif self._key_column not in names:
-            raise TransferError(f"--key: no column {shown(self._key_column)}, only {', '.join(map(shown, names))}")
-        self._fields = schema.fields()
-        if schema.count() > MAX_FIELDS:
-            print(f"Only the {MAX_FIELDS} most frequent fields are indexed.")
+    def _is_json(self) -> bool:
+        """The option decides, then what the records were, then the existing index, then the format.
 
-    def _create_index(self, client: Any) -> int:
-        """Returns how many documents the index has refused before."""
-        head = ["FT.CREATE", self._index, "ON", "JSON" if self._is_json else "HASH", "PREFIX", "1", self._prefix]
-        rows = [[*head, "SCHEMA"], *(field.words() for field in self._fields.values())]
-        if client is not None:
-            try:
-                client.execute_command(*(word for row in rows for word in row))
-            except ResponseError as problem:
-                if "already exists" not in str(problem):
-                    raise TransferError(f"the index was not created: {problem}") from None
-                print(f"The index {self._index} exists and keeps its schema.")
-                return int(connection.index_info(client, self._index)[b"hash_indexing_failures"])
-        lines = (" ".join(shlex.quote(word) if word.isprintable() else shown(word) for word in row) for row in rows)
-        print(*lines, sep="\n    ")
-        return 0
+        Documents lose their types and nesting in hashes, so they follow an index only if the user asked for it.
+        """
+        if stored_as := self._options.stored_as or self._source.stored_as:
+            return bool(stored_as == "json")
+        has_documents = self._source.has_documents
+        if {each.is_json for each in self._own_indexes()} == {not has_documents} and (self._named or not has_documents):
+            self._notes.add(f"The records become {_NOUNS[not has_documents]}, as the index needs; --as chooses.")
+            return not has_documents
+        return has_documents
 
-    def _batches(self) -> Iterator[list[Write]]:
-        batch: list[Write] = []
-        size = 0
-        records = _progress(self._source.records(self._skipped), "Storing", self._total)
-        for number, (line, record) in enumerate(records, 1):
-            try:
-                batch.append(self._write_of(line, number, record))
-            except ValueError as problem:
-                reason = "half of a Unicode character" if isinstance(problem, UnicodeError) else str(problem)
-                self._skipped.add(reason, f"line {line}")
-                continue
-            size += sum(map(len, batch[-1].command))
-            if len(batch) >= BATCH_RECORDS or size >= BATCH_BYTES:
-                yield batch
-                batch, size = [], 0
-        yield batch
+    # -- before the first write
 
-    def _write_of(self, line: int, number: int, record: Record) -> Write:
-        """Raises ValueError with the reason if the record cannot be stored."""
-        name = str(number) if self._key_column is None else record.get(self._key_column)
-        if not isinstance(name, str) or not name:
-            raise ValueError(f"no value in {shown(self._key_column)}")
-        key = (self._prefix + name).encode()
-        shaped = self._shaped(record)
-        if self._is_json:
-            return Write(line, key, [b"JSON.SET", key, b"$", to_json(shaped).encode()], self._flaw_of(shaped))
-        if not shaped:
-            raise ValueError("no values, and a hash cannot be empty")
-        command = [b"HSET", key]
-        for name, value in shaped.items():
-            field = self._fields.get((name,))
-            if field is not None and field.dimensions and isinstance(value, list):
-                command += [name.encode(), _packed(value)]
-            else:
-                command += [name.encode(), to_text(value).encode()]
-        return Write(line, key, command, self._flaw_of(shaped))
+    def plan(self) -> None:
+        is_json, named = self._shaper.is_json, self._named
+        if named is not None and (not named.overlaps(self._prefix) or named.is_json != is_json):
+            raise TransferError(
+                f"the index {self._index} exists, but for {_NOUNS[named.is_json]} under"
+                f" {', '.join(map(shown, named.prefixes))}; name another one with --index-name"
+            )
+        wishes = {name: Wish(type_, is_option=True) for name, type_ in self._types.items()}
+        for field in () if self._options.all_text else self._existing:
+            # For the elements of a list, the guess finds the list in the cell.
+            if field.place[-1] is not None:
+                wishes.setdefault(dotted(field.place), Wish(_TYPES_OF_FIELDS.get(field.type, Type.TEXT)))
+        derives = bool(self._index) and named is None
+        # A hash holds texts: `True` stays as it is, and a list matters only to an index.
+        self._source.survey(wishes, [Type.BOOLEAN, Type.JSON] if is_json else [Type.JSON] if derives else [])
+        self._plan_keys()
+        if derives:
+            self._derive_schema()
+        fields = [*self._existing, *self._derived]
+        self._shaper.follow(each for each in fields if each.type == "VECTOR")
+        self._shaper.follow(Field((name,), name, "VECTOR") for name, each in self._types.items() if each is Type.VECTOR)
+        self._shaper.follow(fields)
+        if self._key_column is None and not self._options.row_keys:
+            self._plan_numbers()
 
-    def _flaw_of(self, shaped: Record) -> str:
-        for place, value in leaves(shaped) if self._fields else ():
-            field, kind = self._fields.get(place), kind_of(value)
-            if field is not None and kind != field.kind:
-                takes_it = field.type in ("TEXT", "TAG") and not self._is_json
-                if not takes_it and not (field.type == "TAG" and kind in ("a text", "true or false")):
-                    return f"{field.name} is {kind}, not {field.kind}"
-        return ""
+    def _plan_keys(self) -> None:
+        chosen: str | None = self._options.key
+        if chosen is not None and chosen not in self._source.names:
+            raise self._source.no_column("--key", chosen)
+        if not self._options.append and not self._options.row_keys:
+            self._key_column = chosen or id_column(self._source.names)
+        if self._key_column is not None:
+            repeated = repeated_ids(self._key_column, self._source.ids(self._key_column), chosen is not None)
+            self._repeated = {self._prefix + each.encode("utf-8", "surrogatepass") for each in repeated}
 
-    def _store(self, client: Any, batch: list[Write]) -> None:
-        existing = set()
-        if client is not None:
-            pipeline = client.pipeline(transaction=False)
-            for write in batch:
-                pipeline.exists(write.key)
-            existing = {write.key for write, exists in zip(batch, pipeline.execute(), strict=True) if exists}
-        writes: list[tuple[Write, bool]] = []
-        for write in batch:
-            if write.key in existing and not self._replaces:
-                self._skipped.add("the key exists; --replace replaces it", f"line {write.line}")
-            else:
-                writes.append((write, write.key in existing))
-                existing.add(write.key)
-        replies = [None] * len(writes) if client is None else _send(client, writes)
-        for (write, replaces), reply in zip(writes, replies, strict=True):
-            if isinstance(reply, Exception):
-                self._skipped.add(
-                    f"the server replied {shown(reply).rpartition('caused error: ')[2]}", f"line {write.line}"
+    def _plan_numbers(self) -> None:
+        """Records without IDs follow those that are there, unless they are these again."""
+        highest = highest_number(self._database, self._prefix) if self._database else 0
+        if highest and not self._options.append:
+            if self._begins_as_stored():
+                self._notes.add("The file begins like the stored records and gets their numbers; --append adds it.")
+                return
+            if self._options.replace:
+                raise TransferError(
+                    "--replace: the file has no IDs that name the records to replace; name their column with --key,"
+                    " replace them by their numbers with --row-keys, or add the file with --append"
                 )
-                continue
-            self._stored += 1
-            self._replaced += replaces
-            self._first_key = self._first_key or write.key
-            if write.flaw:
-                self._not_indexed.add(write.flaw, f"line {write.line}")
+        self._first_number = highest + 1
+        if highest:
+            self._notes.add(f"The file is appended: its records are numbered from {self._first_number}.")
 
-    def _report_storing(self, is_done: bool) -> None:
-        what = counted(self._stored, "JSON document" if self._is_json else "hash")
-        first = f", the first at {shown(self._first_key)}" if self._stored else ""
-        replaced = f"; {self._replaced:,} replaced existing keys" if self._replaced else ""
-        print(f"{'Stored' if is_done else 'Would store'} {what}{first}{replaced}.")
-        if self._skipped.total():
-            print("Not stored:", *self._skipped.lines(), sep="\n")
+    def _begins_as_stored(self) -> bool:
+        assert self._database is not None
+        (lines, records), _ = next(self._source.batches(Findings(), self._shaper.is_json))
+        key = self._prefix + b"1"
+        with suppress(ValueError):
+            record, is_json = self._shaper.shaped(records[0])
+            command = self._shaper.command(lines[0], key, record, is_json)
+            (stored,) = self._database.run_on_each(b"JSON.GET" if is_json else b"HGETALL", [key])
+            if isinstance(stored, bytes):
+                return bool(json.loads(stored) == json.loads(command[3]))
+            return isinstance(stored, list) and pairs(stored) == pairs(command[2:])
+        return False
 
-    def _report_indexing(self, client: Any, failures_before: int) -> int:
-        """The server knows how many documents the index refused; the reasons are those of our schema."""
-        failures, last_error = self._not_indexed.total(), b""
-        if client is not None:
-            info = connection.index_info(client, self._index)
-            failures = int(info[b"hash_indexing_failures"]) - failures_before
-            last_error = connection.pairs(info.get(b"Index Errors", [])).get(b"last indexing error", b"")
-            documents = counted(int(info[b"num_docs"]), "document")
-            print(f"The index has {documents}.  Try: FT.SEARCH {shlex.quote(self._index)} '*'")
-        if failures:
-            print("Stored, but not indexed:", *self._not_indexed.lines(), sep="\n")
-            if (others := failures - self._not_indexed.total()) > 0:
-                print(f"  {others:,}: refused by the index, the last with {shown(last_error)}")
-        return min(failures, 1)
+    def _derive_schema(self) -> None:
+        schema = Schema(self._shaper.is_json, self._types)
+        with progress("Examining", self._source.count) as bar:
+            for (_, records), _ in self._source.batches(Findings(), self._shaper.is_json):
+                shaped = []
+                for record in records:
+                    with suppress(ValueError):  # it is reported when it is to be stored
+                        shaped.append(self._shaper.shaped(record))
+                schema.add([record for record, is_json in shaped if is_json == self._shaper.is_json])
+                bar.update(len(records))
+        self._derived = schema.fields(self._notes)
+        if not self._derived:
+            raise TransferError("the records have no field that can be indexed; import them without --index")
+
+    # -- writing
+
+    def run(self, database: Database | None) -> int:
+        """Returns the exit status."""
+        self._database = database
+        self._store = Store(database, self._repeated, is_dry=self._options.dry_run, replaces=self._options.replace)
+        if self._derived:
+            self._create_index()
+        elif self._index:
+            self._say(f"The index {self._index} exists and keeps its schema.")
+        try:
+            self._write_all()
+        finally:
+            self._report_storing()
+        return max(self._report_indexing(), min(self._store.skipped.total(), 1))
+
+    def _create_index(self) -> None:
+        on = "JSON" if self._shaper.is_json else "HASH"
+        head = ["FT.CREATE", self._index, "ON", on, "PREFIX", "1", self._prefix.decode(), "SCHEMA"]
+        rows = [head, *schema_words(self._derived, self._shaper.is_json)]
+        if self._database is not None and not self._options.dry_run:
+            reply = self._database.call(*(word for row in rows for word in row))
+            if isinstance(reply, Refusal):
+                raise TransferError(f"the index was not created: {reply}")
+        lines = (" ".join(shlex.quote(word) if word.isprintable() else shown(word) for word in row) for row in rows)
+        self._say("\n    ".join(lines))
+
+    def _write_all(self) -> None:
+        shaper, skipped, number = self._shaper, self._store.skipped, self._first_number
+        # A hash fits any TEXT and TAG.
+        checked = [each for each in self._existing if shaper.is_json or each.type not in ("TEXT", "TAG")]
+        own = self._own_indexes()
+        unread = ""
+        if not self._index and not self._options.stored_as and {each.is_json for each in own} == {not shaper.is_json}:
+            unread = f"the index {shown(own[0].name)} reads {_NOUNS[own[0].is_json]}; --as chooses"
+        with progress("Storing", self._source.count) as bar:
+            for (lines, records), ids in self._source.batches(skipped, shaper.is_json, self._key_column):
+                if self._key_column is None:
+                    ids = [*map(str, range(number, number + len(lines)))]
+                    number += len(lines)
+                writes: list[tuple[int, Command, str]] = []
+                for line, name, given in zip(lines, ids, records, strict=True):
+                    try:
+                        if not name:
+                            raise ValueError(f"no value in {shown(self._key_column)}")
+                        record, is_json = shaper.shaped(given)
+                        command = shaper.command(line, self._prefix + name.encode(), record, is_json)
+                    except ValueError as problem:
+                        reason = "half of a Unicode character" if isinstance(problem, UnicodeError) else str(problem)
+                        skipped.add(reason, f"line {line}")
+                        continue
+                    flaw = unread or _flaw(checked, record, is_json) if is_json == shaper.is_json else ""
+                    writes.append((line, command, flaw))
+                    if len(self._preview) < PREVIEW_RECORDS:
+                        self._preview.append((command[1], record))
+                self._store.write(writes)
+                bar.update(len(lines))
+
+    # -- reports
+
+    def _report_storing(self) -> None:
+        store = self._store
+        counts = {"hash": store.hashes, "JSON document": store.documents}
+        what = " and ".join(counted(count, noun) for noun, count in counts.items() if count) or "nothing"
+        first = f", the first at {shown(store.first_key)}" if store.first_key else ""
+        replaced = f"; {store.replaced:,} {'would replace' if self._options.dry_run else 'replaced'} existing keys"
+        self._say(
+            f"{'Would store' if self._options.dry_run else 'Stored'} {what}{first}{replaced * bool(store.replaced)}."
+        )
+        if store.skipped.total():
+            self._say("\n".join(["Not stored:", *store.skipped.lines()]))
+
+    def _report_indexing(self) -> int:
+        """The server knows how many documents the indexes refused; the reasons are those that were foreseen."""
+        foreseen = self._store.not_indexed
+        failures, last_error = foreseen.total(), b""
+        if self._database is not None and not self._options.dry_run:
+            before = {each.name: each.failures for each in self._indexes}
+            after = indexes_at(self._database, self._prefix) if self._indexes or self._index else []
+            refused = ((each.failures - before.get(each.name, 0), each.last_error) for each in after)
+            failures, last_error = max(refused, default=(0, b""))
+            failures = max(failures, 0 if self._existing else foreseen.total())
+            for each in after:
+                if not self._is_other(each):
+                    documents = counted(each.documents, "document")
+                    self._say(f"The index has {documents}.  Try: FT.SEARCH {shlex.quote(self._index)} '*'")
+        if failures > 0:
+            title = "Would be stored, but not indexed:" if self._options.dry_run else "Stored, but not indexed:"
+            self._say("\n".join([title, *foreseen.lines()]))
+            if (others := failures - foreseen.total()) > 0:
+                self._say(f"  {others:,}: refused by the index, the last with {shown(last_error)}")
+        return int(failures > 0)
+
+    def summary(self) -> dict[str, Any]:
+        """The result for programs, such as the console."""
+        flat = []
+        for _, record in self._preview:
+            try:
+                flat.append(flattened(record))
+            except ValueError:
+                flat.append(record)
+        fields = {dotted(each.place): each.type for each in reversed([*self._existing, *self._derived])}
+        unseen = [] if self._source.has_documents else [name for name in self._source.names if name[:1] != "_"]
+        names = list(dict.fromkeys([*unseen, *(name for record in flat for name in record)]))[:MAX_FIELDS]
+        columns = []
+        for name in names:
+            values = [record.get(name) for record in flat]
+            kinds = {Number: "number", bool: "boolean", str: "text"}
+            kind = next((kinds.get(type(each), "json") for each in values if each is not None), "text")
+            texts = [None if each is None else to_text(each)[:PREVIEW_LENGTH] for each in values]
+            columns.append({"name": name, "type": kind, "field": fields.get(name), "values": texts})
+        return {
+            "as": "json" if self._shaper.is_json else "hash",
+            "prefix": self._prefix.decode(),
+            "key": self._key_column,
+            "index": self._index or None,
+            "stored": self._store.hashes + self._store.documents,
+            "not_stored": self._store.skipped.total(),
+            "keys": [key.decode() for key, _ in self._preview],
+            "columns": columns,
+        }
 
 
-def _packed(vector: list[Any]) -> bytes:
-    try:
-        return struct.pack(f"<{len(vector)}f", *map(float, vector))
-    except OverflowError:
-        raise ValueError("a number of a vector does not fit 32 bits") from None
-
-
-def _send(client: Any, writes: list[tuple[Write, bool]]) -> list[object]:
-    """The reply or the error for each write.  A key that is replaced stays if the new value is refused."""
-    pipeline = client.pipeline(transaction=False)
-    for write, replaces in writes:
-        if replaces:
-            pipeline.execute_command("EVAL", _REPLACE, 1, write.key, write.command[0], *write.command[2:])
-        else:
-            pipeline.execute_command(write.command[0].decode(), *write.command[1:])
-    return list(pipeline.execute(raise_on_error=False))
-
-
-#: The first line makes the server refuse the whole script if it is out of memory.
-_REPLACE: Final = """#!lua
-local old = redis.call('DUMP', KEYS[1])
-redis.call('DEL', KEYS[1])
-local reply
-for first = 2, #ARGV, 1000 do
-    reply = redis.pcall(ARGV[1], KEYS[1], unpack(ARGV, first, math.min(first + 999, #ARGV)))
-    if type(reply) == 'table' and reply.err then
-        if old then redis.call('RESTORE', KEYS[1], 0, old, 'REPLACE') end
-        break
-    end
-end
-return reply"""
+def _flaw(fields: list[Field], record: Record, is_json: bool) -> str:
+    for each in fields:
+        if flaw := each.flaw(record, is_json):
+            return flaw
+    return ""

@@ -1,4 +1,4 @@
-"""Reads and writes records as JSON, with the digits of each number unchanged."""
+"""Reads the records of JSON Lines, of an array, or of an array inside an object, without holding the whole file."""
 
 from __future__ import annotations
 
@@ -6,104 +6,224 @@ import json
 import re
 from collections.abc import Iterator
 from itertools import islice
-from typing import Final
+from typing import Any, Final
 
-from miniredis.transfer.cells import Number
-from miniredis.transfer.report import Findings, TransferError
+from miniredis.transfer.keys import ID_COLUMNS
+from miniredis.transfer.records import AS_MEMBER, Batch, Number, Record, in_batches
+from miniredis.transfer.report import Findings, Notes, TransferError, shown
 from miniredis.transfer.text_file import TextFile
 
-Record = dict[str, object]
 #: The limit of JSON documents in the server.
 MAX_DEPTH: Final = 128
-#: NaN and Infinity are not JSON, but Python writes them for missing numbers.
-_DECODER: Final = json.JSONDecoder(parse_float=Number, parse_int=Number, parse_constant=lambda name: None)
-_BETWEEN_RECORDS: Final = re.compile(r"[\s,]*")
+#: How deep an array of records is looked for: `hits.hits`, `response.data.items`.
+MAX_WRAPPERS: Final = 4
+#: Characters that are read at a time.
+PIECE: Final = 1 << 16
+#: An error or a value that ends this near to the end of what was read may only lack its rest.
+MARGIN: Final = 32
+#: As the value of --records: the whole object is a record.
+WHOLE: Final = "."
+_BETWEEN_VALUES: Final = re.compile(r"[\s,\x1e]*")
 
 
-def parse_json(text: str) -> object:
-    return _DECODER.decode(text)
-
-
-def to_json(value: object) -> str:
-    if isinstance(value, Number):
-        return str(value)
-    if isinstance(value, dict):
-        return "{" + ",".join([f"{to_json(name)}:{to_json(each)}" for name, each in value.items()]) + "}"
-    if isinstance(value, list):
-        return "[" + ",".join(map(to_json, value)) + "]"
-    return json.dumps(value, ensure_ascii=False)
-
-
-def to_text(value: object) -> str:
-    """A value for a field of a hash or a cell."""
-    return str(value) if isinstance(value, str) else to_json(value)
-
-
-def flattened(record: Record, path: str = "") -> Record:
-    """The values that are not null, those of nested objects under names such as `address.city`."""
-    flat: Record = {}
-    for name, value in record.items():
-        if isinstance(value, dict) and value:
-            flat |= flattened(value, f"{path}{name}.")
-        elif value is not None:
-            flat[path + name] = value
-    return flat
-
-
-def _lines(file: TextFile) -> Iterator[str]:
+def _lines(file: TextFile, limit: int = -1) -> Iterator[str]:
     """Comments, and the fences of text that was copied from Markdown, become empty lines."""
-    return ("\n" if line.startswith(("#", "//", "```")) else line for line in file.lines())
+    is_start, is_comment = True, False
+    for line in file.lines(limit=limit):
+        is_comment = line.lstrip(" \t").startswith(("#", "//", "```")) if is_start else is_comment
+        is_start = line.endswith(("\n", "\r"))
+        text = "" if is_comment else line.rstrip("\r\n")
+        yield text + "\n" if is_start else text
 
 
 def _first_lines(file: TextFile) -> list[str]:
-    return list(islice(filter(None, map(str.strip, _lines(file))), 2))
+    return list(islice(filter(None, map(str.strip, _lines(file, PIECE))), 2))
 
 
 def is_json(file: TextFile) -> bool:
-    return re.match(r'\[?\s*\{\s*["}]|\[\s*[]{]', "".join(line[:100] for line in _first_lines(file))) is not None
+    start = "".join(line[:100] for line in _first_lines(file))
+    return re.match(r"""\[?\s*\{\s*(["'}]|\w+\s*:)|\[\s*([][{]|\Z)""", start) is not None
 
 
-def json_records(file: TextFile, skipped: Findings) -> Iterator[tuple[int, Record]]:
-    """The objects of JSON Lines, of one array, or that follow each other with line breaks inside, with their lines."""
-    first = _first_lines(file)[0]
-    is_by_line = first.startswith("{") and first.rstrip(",").endswith("}")
-    for line, value in _values_of_lines(file, skipped) if is_by_line else _values_of_text("".join(_lines(file))):
-        if not isinstance(value, dict):
-            skipped.add("not an object", f"line {line}")
-        elif _is_deeper(value, MAX_DEPTH):
-            skipped.add(f"nested more than {MAX_DEPTH} levels deep", f"line {line}")
-        else:
-            yield line, value
+class _Stream:
+    """Takes one value or one bracket at a time from a text of any length."""
+
+    def __init__(self, file: TextFile, decoder: json.JSONDecoder) -> None:
+        self._pieces = _lines(file, PIECE)
+        self._decoder = decoder
+        self._text = ""
+        self._at = self._counted = 0
+        self._line = 1
+
+    def line(self) -> int:
+        self._line += self._text.count("\n", self._counted, self._at)
+        self._counted = self._at
+        return self._line
+
+    def _read_more(self) -> bool:
+        """Double the unread text, so that a long value is parsed only a few times."""
+        self.line()
+        parts = [self._text[self._at :]]
+        wanted = max(len(parts[0]), PIECE)
+        while wanted > 0 and (piece := next(self._pieces, None)) is not None:
+            parts.append(piece)
+            wanted -= len(piece)
+        if len(parts) > 1:
+            self._text, self._at, self._counted = "".join(parts), 0, 0
+        return len(parts) > 1
+
+    def peek(self) -> str:
+        """The next character after blanks and commas; "" at the end."""
+        while True:
+            gap = _BETWEEN_VALUES.match(self._text, self._at)
+            assert gap is not None
+            self._at = gap.end()
+            if self._at < len(self._text) or not self._read_more():
+                return self._text[self._at : self._at + 1]
+
+    def take(self, character: str) -> bool:
+        is_next = self.peek() == character
+        self._at += is_next
+        return is_next
+
+    def value(self) -> tuple[Any, str]:
+        """The next value and its text."""
+        self.peek()
+        while True:
+            try:
+                value, end = self._decoder.raw_decode(self._text, self._at)
+            except json.JSONDecodeError as problem:
+                may_go_on = problem.pos > len(self._text) - MARGIN or problem.msg.startswith("Unterminated")
+                if may_go_on and self._read_more():
+                    continue
+                self._at = problem.pos
+                raise TransferError(f"line {self.line()} is not JSON: {problem.msg}") from None
+            except RecursionError:
+                raise TransferError(f"the record in line {self.line()} is nested too deeply") from None
+            if end <= len(self._text) - MARGIN or not self._read_more():
+                start, self._at = self._at, end
+                return value, self._text[start:end]
+
+    def elements(self) -> Iterator[tuple[int, Any, str]]:
+        """The rest of an array, each value with its line and its text."""
+        while not self.take("]"):
+            if not self.peek():
+                raise TransferError("the array of records is not closed; is the file complete?")
+            yield self.line(), *self.value()
+
+    def arrays(self, names: set[str], path: tuple[str, ...] = ()) -> Iterator[str]:
+        """Walk the rest of an object and stop in each array of objects, which the caller must read.
+
+        `names` collects those of the members.
+        """
+        while not self.take("}"):
+            name = self.value()[0]
+            if type(name) is not str or not self.take(":"):
+                raise TransferError(f"line {self.line()} is not JSON: Expecting a name and a colon")
+            names.add(name)
+            if self.take("["):
+                if self.peek() == "{":
+                    yield ".".join((*path, name))
+                else:
+                    self.skip_elements()
+            elif len(path) < MAX_WRAPPERS and self.take("{"):
+                yield from self.arrays(set(), (*path, name))
+            else:
+                self.value()
+
+    def skip_elements(self) -> None:
+        for _ in self.elements():
+            pass
+
+
+class JsonRecords:
+    """`member` names the array that has the records; None if it is to be found."""
+
+    def __init__(self, file: TextFile, member: str | None, notes: Notes) -> None:
+        self._file = file
+        self._notes = notes
+        self._decoder = json.JSONDecoder(parse_float=Number, parse_int=Number, parse_constant=self._no_number)
+        first = _first_lines(file)[0]
+        self._member = None if member == WHOLE else self._find_member(member)
+        self._is_by_line = not self._member and first.startswith("{") and first.rstrip(",").endswith("}")
+
+    def _no_number(self, name: str) -> None:
+        """NaN and Infinity are not JSON, but Python writes them."""
+        self._notes.add(f"{name} is not JSON and is read as null.")
+
+    def _find_member(self, wanted: str | None) -> str | None:
+        """An object wraps the records if it is all of the file, and has no ID that makes it a record itself."""
+        stream = _Stream(self._file, self._decoder)
+        names: set[str] = set()
+        found: list[str] = []
+        is_object = stream.take("{")
+        first_line = stream.line()
+        try:
+            for name in stream.arrays(names) if is_object else ():
+                found.append(name)
+                stream.skip_elements()
+        except TransferError:
+            if wanted or (found and stream.line() > first_line):
+                raise
+            return None  # a faulty line among others
+        listed = ", ".join(map(shown, found[:10]))
+        if wanted:
+            if wanted not in found:
+                raise TransferError(f"--records: no array of objects {shown(wanted)}{listed and ', only '}{listed}")
+            return wanted
+        if not found or stream.peek():
+            return None
+        if "features" in found and "type" in names:
+            found = ["features"]
+        elif any(name.lower() in (*ID_COLUMNS, AS_MEMBER) for name in names):
+            self._notes.add(f"The file is one record; --records chooses an array in it: {listed}")
+            return None
+        elif len(found) > 1:
+            raise TransferError(
+                f"the file has several arrays of objects: {listed}; choose one with --records NAME,"
+                f" or store the file as one record with --records {WHOLE}"
+            )
+        self._notes.add(f"The records are those in {shown(found[0])}; --records {WHOLE} stores the file as one.")
+        return found[0]
+
+    def batches(self, skipped: Findings) -> Iterator[Batch]:
+        return in_batches(self._records(skipped))
+
+    def _records(self, skipped: Findings) -> Iterator[tuple[int, Record, int]]:
+        for line, value, text in self._values_of_lines(skipped) if self._is_by_line else self._values_of_stream():
+            if not isinstance(value, dict):
+                skipped.add("not an object", f"line {line}")
+            elif text.count("{") + text.count("[") > MAX_DEPTH and _is_deeper(value, MAX_DEPTH):
+                skipped.add(f"nested more than {MAX_DEPTH} levels deep", f"line {line}")
+            else:
+                yield line, value, len(text)
+
+    def _values_of_lines(self, skipped: Findings) -> Iterator[tuple[int, Any, str]]:
+        for line, text in enumerate(_lines(self._file), 1):
+            text, at = text.strip().rstrip(","), 0
+            try:
+                # Joined files may have two objects in a line.
+                while gap := at < len(text) and _BETWEEN_VALUES.match(text, at):
+                    value, at = self._decoder.raw_decode(text, gap.end())
+                    yield line, value, text[gap.end() : at]
+            except (json.JSONDecodeError, RecursionError) as problem:
+                skipped.add(f"not JSON: {getattr(problem, 'msg', 'nested too deeply')}", f"line {line}")
+
+    def _values_of_stream(self) -> Iterator[tuple[int, Any, str]]:
+        stream = _Stream(self._file, self._decoder)
+        while stream.peek():
+            if self._member and stream.take("{"):
+                for name in stream.arrays(set()):
+                    if name == self._member:
+                        yield from stream.elements()
+                    else:
+                        stream.skip_elements()
+            elif stream.take("["):
+                yield from stream.elements()
+            else:
+                yield stream.line(), *stream.value()
 
 
 def _is_deeper(value: object, levels: int) -> bool:
     children = value.values() if isinstance(value, dict) else value if isinstance(value, list) else ()
     return any(levels == 0 or _is_deeper(each, levels - 1) for each in children if isinstance(each, dict | list))
-
-
-def _values_of_lines(file: TextFile, skipped: Findings) -> Iterator[tuple[int, object]]:
-    for line, text in enumerate(_lines(file), 1):
-        if text := text.strip().rstrip(","):
-            try:
-                yield line, parse_json(text)
-            except (json.JSONDecodeError, RecursionError) as problem:
-                skipped.add(f"not JSON: {getattr(problem, 'msg', 'nested too deeply')}", f"line {line}")
-
-
-def _values_of_text(text: str) -> Iterator[tuple[int, object]]:
-    text = text.rstrip()
-    at, end = len(text) - len(text.lstrip()), len(text)
-    if text.startswith("[", at):
-        if not text.endswith("]"):
-            raise TransferError("the array of records is not closed; is the file complete?")
-        at, end = at + 1, end - 1
-    line, counted = 1, 0
-    while (gap := _BETWEEN_RECORDS.match(text, at, end)) and gap.end() < end:
-        line, counted = line + text.count("\n", counted, gap.end()), gap.end()
-        try:
-            value, at = _DECODER.raw_decode(text, gap.end())
-        except json.JSONDecodeError as problem:
-            raise TransferError(f"line {problem.lineno} is not JSON: {problem.msg}") from None
-        except RecursionError:
-            raise TransferError(f"the record in line {line} is nested too deeply") from None
-        yield line, value

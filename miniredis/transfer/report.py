@@ -7,13 +7,15 @@ import io
 import sys
 from collections import Counter
 from collections.abc import Callable
-from typing import Final
+from typing import Any, Final
 
 from redis import RedisError
+from tqdm import tqdm
 
 from miniredis.embedded.errors import OpenError
 
 MAX_EXAMPLES: Final = 3
+MAX_REASONS: Final = 30
 MAX_SHOWN_LENGTH: Final = 60
 
 
@@ -31,6 +33,31 @@ def counted(count: int, noun: str) -> str:
     return f"{count:,} {noun}" + ("" if count == 1 else "es" if noun.endswith("h") else "s")
 
 
+class Notes:
+    """Tells the user what was decided about the file, each thing once, though the file is read several times."""
+
+    def __init__(self, say: Callable[[str], object]) -> None:
+        self._say = say
+        self._told: set[object] = set()
+
+    def add(self, text: str, once: object = None) -> None:
+        """Of the notes with the same `once`, only the first is told."""
+        if (once or text) not in self._told:
+            self._told.add(once or text)
+            self._say(text)
+
+    def converted(self, column: str, what: str, line: int, cell: str, result: str | None) -> None:
+        """Show a conversion by its first cell in each column."""
+        if (column, what) not in self._told:
+            becomes = "is left out" if result is None else f"becomes {shown(result)}"
+            self.add(f"{shown(column)} is read {what}: {shown(cell)} {becomes} (line {line})", (column, what))
+
+
+def progress(title: str, total: int | None = None) -> Any:
+    """A bar that shows on a terminal, if the work takes a while."""
+    return tqdm(None, title, total, leave=False, unit=" records", unit_scale=True, disable=None, delay=0.3)
+
+
 class Findings:
     """Counts records by a reason, and keeps the first places of each."""
 
@@ -39,6 +66,8 @@ class Findings:
         self._places: dict[str, list[str]] = {}
 
     def add(self, reason: str, place: str) -> None:
+        if reason not in self._counts and len(self._counts) >= MAX_REASONS:
+            reason = "other reasons"
         self._counts[reason] += 1
         if self._counts[reason] <= MAX_EXAMPLES:
             self._places.setdefault(reason, []).append(place)
@@ -63,6 +92,8 @@ def run_program(parser: argparse.ArgumentParser, work: Callable[[], int]) -> int
         cause = str(problem)
     except BrokenPipeError:
         return 1
+    except UnicodeEncodeError as problem:
+        cause = f"{shown(problem.object)} is not valid Unicode"
     except OSError as problem:
         cause = f"{problem.filename}: {problem.strerror}" if problem.filename else str(problem)
     except KeyboardInterrupt:

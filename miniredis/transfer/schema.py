@@ -1,142 +1,180 @@
-"""Derives the schema of a search index from the records that it is to contain."""
+"""Derives the schema of a search index from the records that it is to contain, so that it refuses none of them."""
 
 from __future__ import annotations
 
-import json
 import re
-from collections import Counter
-from collections.abc import Iterator
+from collections import defaultdict
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Final
+from itertools import chain, pairwise
+from typing import Any, Final
 
-from miniredis.transfer.cells import Number
-from miniredis.transfer.json_records import Record
+from miniredis.transfer.columns import Type
+from miniredis.transfer.indexes import Field, Place, dotted, is_position, is_vector, json_path
+from miniredis.transfer.records import ListCell, Number, Record
+from miniredis.transfer.report import Notes, TransferError, shown
 
 #: A shorter list of numbers is a list of amounts, not a vector.
 MIN_DIMENSIONS: Final = 8
+MAX_DIMENSIONS: Final = 32768
+#: Larger numbers are IDs, times or amounts, of which FLOAT32 would keep only seven digits.
+MAX_COMPONENT: Final = 1000
 MAX_FIELDS: Final = 100
-#: Texts are compared for this many different ones.
-MAX_DISTINCT: Final = 1000
+MAX_PLACES: Final = 100 * MAX_FIELDS
+#: The first texts of a field show whether it has words or tags.
+SAMPLE_TEXTS: Final = 1000
 #: NUMERIC has doubles, so longer integers are indexed exactly only as tags.
 MAX_EXACT_DIGITS: Final = 15
 _PROSE_NAME: Final = re.compile(r"title|name|descr|text|body|summary|content|comment|review|plot", re.IGNORECASE)
-
-#: The names that lead to a value; None stands for the elements of a list.
-Place = tuple[str | None, ...]
-
-
-def _dimensions(value: object) -> int:
-    is_vector = isinstance(value, list) and len(value) >= MIN_DIMENSIONS
-    return len(value) if is_vector and isinstance(value, list) and all(type(each) is Number for each in value) else 0
-
-
-def leaves(value: object, place: Place = ()) -> Iterator[tuple[Place, object]]:
-    """The texts, numbers, truth values and vectors in a record."""
-    if isinstance(value, dict):
-        for name, each in value.items():
-            yield from leaves(each, (*place, name))
-    elif isinstance(value, list) and not _dimensions(value):
-        for each in value:
-            yield from leaves(each, (*place, None))
-    elif value is not None:
-        yield place, value
-
-
-def kind_of(value: object) -> str:
-    """The kind of a leaf, for counts and messages."""
-    if isinstance(value, list):
-        return f"a list of {len(value)} numbers"
-    return "a number" if isinstance(value, Number) else "a text" if isinstance(value, str) else "true or false"
-
-
-@dataclass(frozen=True)
-class Field:
-    #: The field of the hash, or the JSONPath.
-    source: str
-    name: str
-    type: str
-    kind: str
-    dimensions: int = 0
-
-    def words(self) -> list[str]:
-        named = [self.source] if self.source == self.name else [self.source, "AS", self.name]
-        vector = ["HNSW", "6", "TYPE", "FLOAT32", "DIM", str(self.dimensions), "DISTANCE_METRIC", "COSINE"]
-        return [*named, self.type, *{"VECTOR": vector, "NUMERIC": ["SORTABLE"]}.get(self.type, [])]
+_VECTOR_NAME: Final = re.compile(r"embed|vec", re.IGNORECASE)
+#: FT.CREATE takes a field with such a name for an option of the field before it; SORTABLE ends the first kind.
+_TYPE_OPTIONS: Final = "nostem weight phonetic separator casesensitive withsuffixtrie indexempty indexmissing"
+_LAST_OPTIONS: Final = "sortable unf noindex indexmissing"
 
 
 @dataclass
 class _Values:
-    kinds: Counter[str] = field(default_factory=Counter)
-    dimensions: dict[str, int] = field(default_factory=dict)
-    distinct: set[int] = field(default_factory=set)
-    sampled: int = 0
-    words: int = 0
-    has_long_integers: bool = False
+    """What was found at one place of the records."""
 
-    def add(self, value: object) -> None:
-        kind = kind_of(value)
-        self.kinds[kind] += 1
-        if isinstance(value, list):
-            self.dimensions[kind] = len(value)
-        elif isinstance(value, Number):
-            self.has_long_integers = self.has_long_integers or (len(value) > MAX_EXACT_DIGITS and value.isdigit())
-        elif isinstance(value, str) and len(self.distinct) < MAX_DISTINCT:
-            self.distinct.add(hash(value))
-            self.sampled += 1
-            self.words += sum(any(map(str.isalpha, word)) for word in value.split(maxsplit=20))
+    count: int = 0
+    kinds: set[type] = field(default_factory=set)
+    texts: list[str] = field(default_factory=list)
+    has_long_integers: bool = False
+    #: The length of all lists while they are numbers of the same count, then 0; None before the first list.
+    dimensions: int | None = None
+    has_fractions: bool = False
+    largest: float = 0
+
+    def add_lists(self, lists: list[list[Any]]) -> None:
+        self.dimensions = len(lists[0]) if self.dimensions is None else self.dimensions
+        if self.dimensions and all(len(each) == self.dimensions and is_vector(each) for each in lists):
+            numbers = [*map(float, chain.from_iterable(lists))]
+            self.has_fractions = self.has_fractions or not all(map(float.is_integer, numbers))
+            self.largest = max(self.largest, max(numbers), -min(numbers))
+        else:
+            self.dimensions = 0
+
+    def is_vector(self, name: str, wish: Type | None) -> bool:
+        if self.kinds != {list} or not self.dimensions or self.dimensions > MAX_DIMENSIONS:
+            return False
+        if wish is not None:
+            return wish is Type.VECTOR
+        is_likely = self.has_fractions or _VECTOR_NAME.search(name) is not None
+        return is_likely and self.dimensions >= MIN_DIMENSIONS and self.largest <= MAX_COMPONENT
 
     def is_prose(self, name: str) -> bool:
         """Whether people will search for words of the texts, and not for whole ones."""
-        words = self.words / self.sampled
-        is_varied = len(self.distinct) * 2 > self.sampled
-        return words >= 4 or (is_varied and (words >= 2 or _PROSE_NAME.search(name) is not None))
+        words = sum(any(map(str.isalpha, word)) for text in self.texts for word in text.split(maxsplit=20))
+        is_varied = len(set(self.texts)) * 2 > len(self.texts)
+        is_long = is_varied and (words >= 2 * len(self.texts) or _PROSE_NAME.search(name) is not None)
+        return bool(self.texts) and (words >= 4 * len(self.texts) or is_long)
 
 
 class Schema:
-    """Give it every record with `add`, then ask for its `fields`.  The records of hashes are flat."""
+    """Give it all records with `add`, then ask for its `fields`.  The records of hashes are flat.
 
-    def __init__(self, is_json: bool) -> None:
+    `wishes` has the types that the user named.
+    """
+
+    def __init__(self, is_json: bool, wishes: Mapping[str, Type]) -> None:
         self._is_json = is_json
+        self._wishes = wishes
         self._places: dict[Place, _Values] = {}
 
-    def add(self, record: Record) -> None:
-        for place, value in leaves(record):
-            if place in self._places or len(self._places) < 100 * MAX_FIELDS:
-                (self._places.get(place) or self._places.setdefault(place, _Values())).add(value)
+    def add(self, records: Sequence[Record], place: Place = ()) -> None:
+        members: dict[str, list[Any]] = defaultdict(list)
+        for record in records:
+            for name, value in record.items():
+                members[name].append(value)
+        for name, values in members.items():
+            self._add_values(values, (*place, name))
 
-    def count(self) -> int:
-        return len(self._places)
+    def _add_values(self, values: list[Any], place: Place) -> None:
+        if place not in self._places and len(self._places) >= MAX_PLACES:
+            return
+        found = self._places.setdefault(place, _Values())
+        kinds = {list if kind is ListCell else kind for kind in set(map(type, values))} - {type(None)}
+        found.kinds |= kinds
+        found.count += len(values)
+        if str in kinds and len(found.texts) < SAMPLE_TEXTS:
+            found.texts += [each[:1000] for each in values if type(each) is str][: SAMPLE_TEXTS - len(found.texts)]
+        if str in kinds and self._wishes.get(dotted(place)) is Type.GEO:
+            wrong = next((each for each in values if type(each) is str and not is_position(each)), None)
+            if wrong is not None:
+                raise TransferError(f"{shown(wrong)} does not fit --type {dotted(place)}=geo: longitude,latitude")
+        if kinds == {Number} and not self._is_json and max(map(len, values)) > MAX_EXACT_DIGITS:
+            found.has_long_integers |= any(len(each) > MAX_EXACT_DIGITS and each.isdigit() for each in values)
+        if list in kinds:
+            lists = [each for each in values if isinstance(each, list)]
+            found.add_lists(lists)
+            if self._is_json:
+                self._add_values([*chain.from_iterable(lists)], (*place, None))
+        if dict in kinds and self._is_json:
+            self.add([each for each in values if isinstance(each, dict)], place)
 
-    def fields(self) -> dict[Place, Field]:
+    def fields(self, notes: Notes) -> list[Field]:
         """The MAX_FIELDS most frequent ones, in the order of the file."""
-        frequent = set(sorted(self._places, key=lambda place: -self._places[place].kinds.total())[:MAX_FIELDS])
-        found: dict[Place, Field] = {}
-        for place, values in self._places.items():
+        types: dict[Place, str] = {}
+        for place in self._places:
+            # Another field has the elements of this list, or they are those of a matrix.
+            if (place[-1] is None and place[:-1] in types) or (None, None) in pairwise(place):
+                continue
+            type_ = self._type_at(place)
+            if type_:
+                types[place] = type_
+            elif type_ is None:
+                notes.add(f"{shown(dotted(place))} is not indexed: no type of field takes all of its values.")
+        if len(types) > MAX_FIELDS:
+            notes.add(f"Only the {MAX_FIELDS} most frequent fields are indexed.")
+        frequent = set(sorted(types, key=lambda place: -self._places[place].count)[:MAX_FIELDS])
+        found: dict[str, Field] = {}
+        for place, type_ in types.items():
             if place not in frequent:
                 continue
+            if not self._is_json and (not place[0] or dotted(place).lower() in _LAST_OPTIONS.split()):
+                notes.add(f"{shown(dotted(place))} is not indexed: FT.CREATE does not take it as a name.")
+                continue
             # Queries need no escapes for such a name.
-            name = re.sub(r"\W+", "_", "_".join(filter(None, place))).strip("_") or "field"
-            while any(name == other.name for other in found.values()):
+            name = re.sub(r"\W+", "_", dotted(place)).strip("_") or "field"
+            while name in found:
                 name += "_"
-            kind = values.kinds.most_common(1)[0][0]
-            if kind in values.dimensions:
-                type_ = "VECTOR"
-            elif kind == "a number":
-                type_ = "TAG" if values.has_long_integers and not self._is_json else "NUMERIC"
-            else:
-                type_ = "TEXT" if kind == "a text" and values.sampled and values.is_prose(name) else "TAG"
-            source = _json_path(place) if self._is_json else str(place[0])
-            found[place] = Field(source, name, type_, kind, values.dimensions.get(kind, 0))
-        return found
+            found[name] = Field(place, name, type_, (self._places[place].dimensions or 0) * (type_ == "VECTOR"))
+        return list(found.values())
+
+    def _type_at(self, place: Place) -> str | None:
+        """Empty if the place has no values of its own, and None if they do not fit one type."""
+        values, name = self._places[place], dotted(place)
+        wish, kinds = self._wishes.get(name), values.kinds
+        if None not in place and values.is_vector(name, wish):
+            return "VECTOR"
+        if wish is Type.VECTOR:
+            raise TransferError(f"--type {name}=vector: the lists do not all have the same number of numbers")
+        if self._is_json:
+            if kinds <= {dict, list}:
+                return ""
+            # `[*]` also matches the members of an object.
+            if any(step is None and dict in self._places[place[:at]].kinds for at, step in enumerate(place)):
+                return None
+            if list in kinds and None not in place and (*place, None) in self._places:
+                kinds = kinds - {list} | self._places[(*place, None)].kinds
+            if kinds != {Number} and not kinds <= {str, bool}:
+                return None
+        if kinds == {Number}:
+            return "TAG" if values.has_long_integers and wish is None else "NUMERIC"
+        if kinds == {str} and wish in (Type.TEXT, Type.TAG, Type.GEO):
+            return wish.name
+        return "TEXT" if kinds <= {str, Number} and values.is_prose(name) else "TAG"
 
 
-def _json_path(place: Place) -> str:
-    steps = (
-        "[*]" if name is None else f".{name}" if re.fullmatch(r"[A-Za-z_]\w*", name, re.ASCII) else _quoted(name)
-        for name in place
-    )
-    return "$" + "".join(steps)
-
-
-def _quoted(name: str) -> str:
-    return f"[{json.dumps(name, ensure_ascii=False)}]"
+def schema_words(fields: list[Field], is_json: bool) -> list[list[str]]:
+    """The words of FT.CREATE for each field."""
+    sources = [json_path(each.place) if is_json else dotted(each.place) for each in fields]
+    rows = []
+    for each, source, following in zip(fields, sources, [*sources[1:], ""], strict=False):
+        words = [source, each.type] if source == each.name else [source, "AS", each.name, each.type]
+        if each.type == "VECTOR":
+            words += ["HNSW", "6", "TYPE", each.vector_type, "DIM", str(each.dimensions), "DISTANCE_METRIC", "COSINE"]
+        elif each.type == "NUMERIC" or following.lower() in _TYPE_OPTIONS.split():
+            words.append("SORTABLE")
+        rows.append(words)
+    return rows

@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
+import bz2
 import gzip
 import io
 import json
+import lzma
 import struct
 import sys
 
 import pytest
-import redis
 
-from miniredis.testing import MiniRedis
 from miniredis.transfer import exporting, importing
 
 CLEAN = "id,name,city,price\n1,Steel bottle,Köln,1234.50\n2,Wool socks,,0.5\n3,Camp table,Genève,-7\n"
@@ -22,54 +22,6 @@ STORED = {
 }
 EUROPEAN = CLEAN.replace(",", ";").replace("1234.50", "1.234,50").replace("0.5", "0,5")
 
-
-@pytest.fixture(scope="module")
-def server():
-    with MiniRedis("thread") as started:
-        yield started
-
-
-class Desk:
-    """Runs the programs on files in a folder; `output` has what the last one printed."""
-
-    def __init__(self, server, folder, capsys):
-        self.address = f"{server.host}:{server.port}"
-        self.raw = redis.Redis(server.host, server.port, protocol=2)
-        self.client = redis.Redis(server.host, server.port, decode_responses=True, protocol=2)
-        self.client.flushall()
-        self.folder, self._capsys = folder, capsys
-
-    def run(self, program, name, *words):
-        status = program.main([name if name == "-" else str(self.folder / name), self.address, *words])
-        self.output = "".join(self._capsys.readouterr())
-        return status
-
-    def load(self, content, *words, name="shop.csv"):
-        (self.folder / name).write_bytes(content.encode() if isinstance(content, str) else content)
-        return self.run(importing, name, *words)
-
-    def export(self, name, *words):
-        assert self.run(exporting, name, "--prefix", "shop:", *words) == 0, self.output
-        return (self.folder / name).read_bytes()
-
-    def hashes(self):
-        return {key: self.client.hgetall(key) for key in self.client.scan_iter()}
-
-    def documents(self):
-        return {key: json.loads(self.client.execute_command("JSON.GET", key)) for key in self.client.scan_iter()}
-
-    def found(self, query):
-        return sorted(self.client.execute_command("FT.SEARCH", "shop", query, "NOCONTENT", "DIALECT", 2)[1:])
-
-
-@pytest.fixture
-def desk(server, tmp_path, capsys):
-    made = Desk(server, tmp_path, capsys)
-    yield made
-    made.client.close()
-    made.raw.close()
-
-
 FORMS = {
     "clean": CLEAN,
     "Excel's UTF-8": CLEAN.replace("\n", "\r\n").encode("utf-8-sig"),
@@ -78,6 +30,10 @@ FORMS = {
     "Windows-1252": CLEAN.encode("cp1252"),
     "old Mac and DOS": CLEAN.replace("\n", "\r") + "\x1a",
     "gzip": gzip.compress(CLEAN.encode(), mtime=0),
+    "bzip2": bz2.compress(CLEAN.encode()),
+    "xz": lzma.compress(CLEAN.encode()),
+    "all quoted, with blanks": "".join('"' + line.replace(",", '" , "') + '" \n' for line in CLEAN.splitlines()),
+    "single quotes": "".join("'" + line.replace(",", "','") + "'\n" for line in CLEAN.splitlines()),
     "decimal commas": EUROPEAN,
     "named delimiter": "sep=;\n" + EUROPEAN,
     "titles": "Price list, 2026;;;\nExported;today;;\n;;;\n" + EUROPEAN,
@@ -116,6 +72,15 @@ def test_rows_that_are_not_data_are_named_by_their_lines(desk):
         (gzip.compress(CLEAN.encode(), mtime=0)[:-9], "compressed file is damaged"),
         ("id,name\n1,Köln\n".encode() + "2,Genève\n".encode("cp1252"), "line 3 is not in the encoding utf-8"),
         ("", "no rows"),
+        ('<?xml version="1.0"?>\n<a>1,2</a>\n<a>3,4</a>', "is XML"),
+        ("<items>\n<item>1</item>\n</items>", "is XML"),
+        (b"\xd0\xcf\x11\xe0rest", "an xls workbook"),
+        (b"\0\1\2\3" * 50, "not text"),
+        (b"PAR1rest", "Parquet file cannot be read"),
+        (lzma.compress(CLEAN.encode())[:-9], "compressed file is damaged"),
+        ('{"a": [{"x": 1}], "b": [{"y": 2}]}', "'a', 'b'; choose one with --records"),
+        ('{"data": [{"x": 1},\n{"x": 2}', "is not closed"),
+        ("[{'id': 1}]", "line 1 is not JSON"),
         ("id,name\n", "no records"),
         ('[{"id": 1},\n{"id": 2}', "is not closed"),
         ('[{"id": 1},\n{"id" 2}]', "line 2 is not JSON"),
@@ -146,10 +111,13 @@ def test_cells_get_the_type_of_their_column(desk):
 
 
 def test_the_index_answers_queries_and_refused_documents_are_explained(desk):
-    rows = "".join(f"{n},Item number {n} of steel,kind{n % 2},{'ask' if n == 5 else n}\n" for n in range(1, 21))
-    assert desk.load("id,title,kind,unit price\n" + rows, "--index") == 1
+    header = "id,title,kind,unit price\n"
+    rows = "".join(f"{n},Item number {n} of steel,kind{n % 2},{n}\n" for n in range(1, 21) if n != 5)
+    assert desk.load(header + rows, "--index") == 0
     assert "'unit price' AS unit_price NUMERIC SORTABLE" in desk.output
-    assert "Stored, but not indexed:\n  1: unit_price is a text, not a number (line 6)" in desk.output
+    for words in (["--dry-run"], []):
+        assert desk.load(header + "5,Item of steel,kind1,ask\n", *words) == 1
+        assert "tored, but not indexed:\n  1: unit_price is a text, not a number (line 2)" in desk.output
     assert desk.found("steel @kind:{kind1} @unit_price:[2 8]") == ["shop:3", "shop:7"]
 
 
@@ -187,8 +155,8 @@ def test_bad_lines_of_json_are_counted_and_the_others_stored(desk):
 
 def test_existing_keys_stay_unless_they_are_to_be_replaced(desk):
     desk.client.hset("shop:1", "old", "value")
-    assert desk.load(CLEAN, "--dry-run", "--index") == 0
-    assert "Would store 3 hashes" in desk.output
+    assert desk.load(CLEAN, "--dry-run", "--index") == 1
+    assert "Would store 2 hashes" in desk.output
     assert desk.load(CLEAN, "--index") == 1
     assert "the key exists; --replace replaces it (line 2)" in desk.output
     assert desk.client.hgetall("shop:1") == {"old": "value"}
@@ -202,9 +170,10 @@ def test_existing_keys_stay_unless_they_are_to_be_replaced(desk):
 
 
 def test_a_repeated_id_does_not_overwrite_a_row(desk):
-    assert desk.load("id,name\n5,a\n5,b\n") == 0
+    assert desk.load("id,name\n5,a\n5,b\n") == 2
+    assert "line 3: '5' in the column 'id' is also in line 2" in desk.output
+    assert desk.load("id,name\n5,a\n5,b\n", "--append") == 0
     assert sorted(desk.hashes()) == ["shop:1", "shop:2"]
-    assert "'id' is missing or repeated" in desk.output
 
 
 def test_a_pipe_can_be_imported(desk, monkeypatch):
@@ -247,6 +216,7 @@ def test_vectors_of_hashes_are_packed_and_exported_as_numbers(desk):
     assert desk.raw.hget("shop:a", "v") == struct.pack("<8f", *[0.1] * 8)
     assert desk.found("@tags:{soft}") == ["shop:a"]
     first = json.loads(desk.export("out.jsonl").splitlines()[0])
+    assert first.pop("_as") == "hash"
     assert first == {"id": "a", "title": "Red wool socks", "tags": "warm,soft", "maker.full name": "x", "v": [0.1] * 8}
 
 

@@ -1,0 +1,157 @@
+"""Splits a CSV file into rows of cells, and finds its delimiter and its way of quoting.
+
+`csv.Sniffer` and CleverCSV judge a sample, and take a title above the table for a part of it.  Here a way of quoting is
+accepted only if the whole file can be read with it.
+"""
+
+from __future__ import annotations
+
+import csv
+import re
+from collections import Counter
+from collections.abc import Iterable, Iterator
+from enum import Enum
+from itertools import islice
+from typing import Final
+
+from miniredis.transfer.records import BATCH_BYTES, BATCH_RECORDS, KEY_COLUMN
+from miniredis.transfer.report import TransferError
+from miniredis.transfer.tables import SAMPLE_ROWS, Rows
+from miniredis.transfer.text_file import TextFile
+
+DELIMITERS: Final = "\t;,|"
+#: The delimiter of a file with one column: a character that no decoded text contains.
+NO_DELIMITER: Final = "\udc00"
+#: The limit of a string in Redis.
+MAX_CELL_LENGTH: Final = 512 << 20
+#: Excel's way to name the delimiter in the first line.
+_SEPARATOR_LINE: Final = re.compile(r'"?sep=(.)"?\s*\Z', re.IGNORECASE)
+_EXPORTED: Final = re.compile(KEY_COLUMN + r"([,\t]|\r?\n)")
+_SINGLE_QUOTED: Final = re.compile(rf"'[^']*'([{DELIMITERS}] ?'[^']*')+\s*\Z")
+_BACKSLASH: Final = re.compile(r'\\([\\"])')
+
+
+class Quoting(Enum):
+    #: RFC 4180: "say ""hi"""
+    DOUBLE = "double"
+    #: The same, with blanks between a closing quotation mark and the delimiter.
+    PADDED = "padded"
+    #: "say \"hi\""
+    BACKSLASH = "backslash"
+    SINGLE = "single"
+    #: Quotation marks are text, as in most files with tabs.
+    NONE = "none"
+
+
+def choose_delimiter(lines: list[str], quote: str = '"') -> str:
+    """The one that gives the most rows the same number of cells, and then the most cells."""
+
+    def fitness(delimiter: str) -> tuple[float, int]:
+        rows = csv.reader(lines, delimiter=delimiter, quotechar=quote, skipinitialspace=True)
+        widths = Counter(len(row) for row in rows if "".join(row).strip())
+        count, width = max(((count, width) for width, count in widths.items() if width > 1), default=(0, 0))
+        return (count / widths.total(), width) if count * 4 >= widths.total() > 0 else (0, 0)
+
+    csv.field_size_limit(MAX_CELL_LENGTH)
+    best = max(DELIMITERS, key=fitness)
+    # With one column, a comma in some rows is part of their text.
+    return best if fitness(best)[1] else "," if all(line.startswith('"') for line in lines[1:]) else NO_DELIMITER
+
+
+class CsvRows:
+    """The rows from the line `first_line` on.  With `keeps_blanks`, those before a cell are a part of it."""
+
+    def __init__(
+        self, file: TextFile, delimiter: str | None, quoting: Quoting | None, first_line: int, keeps_blanks: bool
+    ) -> None:
+        csv.field_size_limit(MAX_CELL_LENGTH)
+        self._file = file
+        sample = list(islice(file.lines(), first_line + SAMPLE_ROWS)) or [""]
+        exported = _EXPORTED.match(sample[0]) if first_line <= 1 else None
+        #: Whether the file begins as `export` writes it.
+        self.is_exported = exported is not None
+        self._is_exact = keeps_blanks or self.is_exported
+        named = _SEPARATOR_LINE.match(sample[0])
+        self._start = max(first_line - 1, 1 if named else 0)
+        self._line_end = sample[0][len(sample[0].rstrip("\r\n")) :]
+        del sample[: self._start]
+        if quoting is None and sample and _SINGLE_QUOTED.match(sample[0]):
+            quoting = Quoting.SINGLE
+        self._quote = "'" if quoting is Quoting.SINGLE else '"'
+        if exported:
+            delimiter = delimiter or ("\t" if exported[1] == "\t" else ",")
+        self.delimiter = delimiter or (named[1] if named else choose_delimiter(sample[:SAMPLE_ROWS], self._quote))
+        self.quoting = quoting or self._find_quoting()
+
+    def _find_quoting(self) -> Quoting:
+        """The first one with which the file can be read; else DOUBLE, so that `batches` names the faulty row."""
+        for quoting in (Quoting.DOUBLE, Quoting.PADDED, Quoting.BACKSLASH):
+            try:
+                for _ in self._reader(self._lines(), quoting):
+                    pass
+            except csv.Error:
+                continue
+            return quoting
+        # Without quoting, any file can be read; its rows must then show that no cell was cut.
+        widths: Counter[int] = Counter()
+        for line in self._lines():
+            cells = line.split(self.delimiter)
+            if self.delimiter != "\t" and any(cell.startswith('"') and cell.count('"') % 2 for cell in cells):
+                return Quoting.DOUBLE
+            widths[len(cells) if line.strip() else 0] += 1
+        return Quoting.NONE if len(widths.keys() - {0}) == 1 else Quoting.DOUBLE
+
+    def _lines(self) -> Iterator[str]:
+        return islice(self._file.lines(is_exact=self._is_exact), self._start, None)
+
+    def _reader(self, lines: Iterable[str], quoting: Quoting) -> Iterator[list[str]]:
+        if quoting is Quoting.BACKSLASH:
+            lines = (_BACKSLASH.sub(lambda found: '""' if found[1] == '"' else "\\", line) for line in lines)
+        elif quoting is Quoting.PADDED:
+            end = re.escape(self.delimiter)
+            padded = re.compile(rf'((?:^|{end}) *"(?:[^"]|"")*+") +(?={end}|[\r\n]|\Z)')
+            lines = (padded.sub(r"\1", line) for line in lines)
+        return csv.reader(
+            lines,
+            delimiter=self.delimiter,
+            quotechar=self._quote,
+            quoting=csv.QUOTE_NONE if quoting is Quoting.NONE else csv.QUOTE_MINIMAL,
+            skipinitialspace=self.delimiter != " " and not self._is_exact,
+            strict=True,
+        )
+
+    def batches(self) -> Iterator[Rows]:
+        read: list[str] = []
+        size = 0
+
+        def lines() -> Iterator[str]:
+            nonlocal size
+            for line in self._lines():
+                read.append(line)
+                size += len(line)
+                yield line
+
+        def batch() -> Rows:
+            if len(read) > len(rows) and self._line_end not in ("", "\n") and not self._is_exact:
+                # A line end within a cell is the same on every system.
+                rows[:] = ([cell.replace(self._line_end, "\n") for cell in cells] for cells in rows)
+            return Rows(numbers, rows, "".join(read))
+
+        numbers: list[int] = []
+        rows: list[list[str]] = []
+        first = number = self._start + 1
+        try:
+            for cells in self._reader(lines(), self.quoting):
+                numbers.append(number)
+                rows.append(cells)
+                number = first + len(read)
+                if len(rows) >= BATCH_RECORDS or size >= BATCH_BYTES:
+                    yield batch()
+                    numbers, rows, first, size = [], [], number, 0
+                    read.clear()
+        except csv.Error as problem:
+            raise TransferError(
+                f"the row that begins in line {number} has a quotation mark that is not closed or not doubled"
+                f" ({problem}); with --quoting none, quotation marks are text"
+            ) from None
+        yield batch()

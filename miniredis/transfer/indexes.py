@@ -1,0 +1,196 @@
+"""The fields of search indexes, and what the existing indexes ask of the records under a prefix."""
+
+from __future__ import annotations
+
+import json
+import math
+import re
+import struct
+from array import array
+from dataclasses import dataclass
+from typing import Any, Final
+
+from miniredis.transfer.database import Database
+from miniredis.transfer.records import Number, Record
+from miniredis.transfer.replies import Refusal
+
+#: The codes of `struct` for the types of vectors.  BFLOAT16 is the upper half of FLOAT32.
+VECTOR_CODES: Final = {"FLOAT16": "e", "BFLOAT16": "f", "FLOAT32": "f", "FLOAT64": "d", "INT8": "b", "UINT8": "B"}
+_STEP: Final = re.compile(r"""\.([^.\[\]*]+)|\[("(?:[^"\\]|\\.)*")\]|\['([^'\\]*)'\]|\[\*\]|\.\*""")
+_POSITION: Final = re.compile(r"\s*([-+\d.eE]+)\s*[, ]\s*([-+\d.eE]+)\s*")
+MAX_LATITUDE: Final = 85.05112878
+
+#: The names that lead to a value; None stands for the elements of a list.
+Place = tuple[str | None, ...]
+
+
+def dotted(place: Place) -> str:
+    """The name by which options know a value."""
+    return ".".join(name for name in place if name is not None)
+
+
+@dataclass(frozen=True)
+class Field:
+    place: Place
+    name: str
+    type: str
+    dimensions: int = 0
+    vector_type: str = "FLOAT32"
+    separator: str = ","
+
+    def flaw(self, record: Record, is_json: bool) -> str:
+        """Why the index will refuse a record because of this field, or ""."""
+        values: list[Any] = [record]
+        for step in self.place:
+            if step is None:
+                values = [each for value in values for each in _children(value)]
+            else:
+                values = [value.get(step) for value in values if isinstance(value, dict)]
+        if is_json and self.type != "VECTOR" and len(values) == 1 and isinstance(values[0], list):
+            values = values[0]
+        unfit = next((value for value in values if value is not None and not self._takes(value, is_json)), None)
+        if unfit is None:
+            return ""
+        wanted = {"NUMERIC": "a number", "GEO": "a position", "VECTOR": f"a list of {self.dimensions} numbers"}
+        return f"{self.name} is {_kind(unfit)}, not {wanted.get(self.type, 'a text')}"
+
+    def _takes(self, value: object, is_json: bool) -> bool:
+        if self.type == "NUMERIC":
+            return isinstance(value, Number) or (not is_json and isinstance(value, str) and _is_number(value))
+        if self.type == "VECTOR":
+            return is_vector(value) and isinstance(value, list) and len(value) == self.dimensions
+        if self.type == "GEO":
+            return isinstance(value, str) and is_position(value)
+        is_truth_tag = isinstance(value, bool) and self.type == "TAG"
+        return not is_json or type(value) is str or is_truth_tag or self.type == "GEOSHAPE"
+
+
+def _children(value: object) -> list[Any]:
+    return [*value.values()] if isinstance(value, dict) else value if isinstance(value, list) else []
+
+
+def _kind(value: object) -> str:
+    if isinstance(value, list):
+        return f"a list of {len(value)} numbers" if is_vector(value) else "a list"
+    return {Number: "a number", str: "a text", bool: "true or false"}.get(type(value), "an object")
+
+
+def _is_number(text: str) -> bool:
+    try:
+        return not math.isnan(float(text)) and text.isascii() and text == text.strip() and "_" not in text
+    except ValueError:
+        return False
+
+
+def is_position(text: str) -> bool:
+    """A longitude and a latitude."""
+    found = _POSITION.fullmatch(text)
+    if found is None or not all(map(_is_number, found.groups())):
+        return False
+    return abs(float(found[1])) <= 180 and abs(float(found[2])) <= MAX_LATITUDE
+
+
+def is_vector(value: object) -> bool:
+    return isinstance(value, list) and set(map(type, value)) == {Number}
+
+
+def packed(vector: list[Any], vector_type: str) -> bytes:
+    """Raises ValueError with the reason."""
+    code = VECTOR_CODES[vector_type]
+    try:
+        numbers: list[Any] = [*map(float, vector)]
+        if code in "bB":
+            numbers = [int(each) if each.is_integer() else each for each in numbers]
+        blob = struct.pack(f"<{len(numbers)}{code}", *numbers)
+    except (OverflowError, ValueError, struct.error):
+        raise ValueError(f"a number of a vector does not fit {vector_type}") from None
+    return b"".join([blob[at + 2 : at + 4] for at in range(0, len(blob), 4)]) if vector_type == "BFLOAT16" else blob
+
+
+def unpacked(blob: bytes, vector_type: str) -> list[str] | None:
+    """The numbers, each with the fewest digits from six on that give the same blob; None if it is no such vector."""
+    code = VECTOR_CODES[vector_type]
+    if vector_type == "BFLOAT16":
+        blob = b"".join([b"\0\0" + blob[at : at + 2] for at in range(0, len(blob), 2)])
+    count, rest = divmod(len(blob), struct.calcsize(code))
+    if rest or not count:
+        return None
+    numbers = struct.unpack(f"<{count}{code}", blob)
+    if not all(map(math.isfinite, numbers)):
+        return None
+    texts = [*map(repr, numbers)] if code in "dbB" else [f"{number:.6g}" for number in numbers]
+    for digits in (7, 8, 9) if code == "f" else ():
+        again = array(code, map(float, texts))
+        texts = [
+            text if one == number else f"{number:.{digits}g}"
+            for text, one, number in zip(texts, again, numbers, strict=True)
+        ]
+    return texts
+
+
+def json_path(place: Place) -> str:
+    def step(name: str) -> str:
+        is_plain = re.fullmatch(r"[A-Za-z_]\w*", name, re.ASCII)
+        return f".{name}" if is_plain else f"[{json.dumps(name, ensure_ascii=False)}]"
+
+    return "$" + "".join("[*]" if name is None else step(name) for name in place)
+
+
+def _place_of(path: str) -> Place | None:
+    """The inverse of `json_path`; None for a path with filters, slices or a descent."""
+    steps = [*_STEP.finditer(path, 1)]
+    if "$" + "".join(step[0] for step in steps) != path:
+        return None
+    try:
+        return tuple(step[1] or step[3] or (json.loads(step[2]) if step[2] else None) for step in steps)
+    except ValueError:
+        return None
+
+
+@dataclass(frozen=True)
+class Index:
+    """What FT.INFO says."""
+
+    name: bytes
+    is_json: bool
+    prefixes: list[bytes]
+    fields: list[Field]
+    documents: int
+    failures: int
+    last_error: bytes
+
+    def covers(self, prefix: bytes) -> bool:
+        return any(map(prefix.startswith, self.prefixes))
+
+    def overlaps(self, prefix: bytes) -> bool:
+        return self.covers(prefix) or any(each.startswith(prefix) for each in self.prefixes)
+
+
+def pairs(reply: list[Any]) -> dict[Any, Any]:
+    return dict(zip(reply[::2], reply[1::2], strict=False))
+
+
+def read_index(database: Database, name: bytes) -> Index | None:
+    reply = database.call("FT.INFO", name)
+    if isinstance(reply, Refusal):
+        return None
+    info = pairs(reply)
+    definition = pairs(info[b"index_definition"])
+    is_json = definition[b"key_type"] == b"JSON"
+    fields = []
+    for about in map(pairs, info[b"attributes"]):
+        texts = {key.decode(): value.decode("utf-8", "replace") for key, value in about.items() if type(value) is bytes}
+        place = _place_of(texts["identifier"]) if is_json else (texts["identifier"],)
+        if place is not None:
+            vector = int(about.get(b"dim", 0)), texts.get("data_type", "FLOAT32")
+            fields.append(Field(place, texts["attribute"], texts["type"], *vector, texts.get("SEPARATOR") or ","))
+    last_error = pairs(info.get(b"Index Errors", [])).get(b"last indexing error", b"")
+    counts = int(info[b"num_docs"]), int(info[b"hash_indexing_failures"])
+    return Index(name, is_json, definition[b"prefixes"] or [b""], fields, *counts, last_error)
+
+
+def indexes_at(database: Database, prefix: bytes) -> list[Index]:
+    """The indexes that may contain keys with this prefix; none for a server or a user without search."""
+    names = database.call("FT._LIST")
+    found = (read_index(database, name) for name in ([] if isinstance(names, Refusal) else sorted(names)))
+    return [index for index in found if index is not None and index.overlaps(prefix)]

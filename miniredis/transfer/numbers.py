@@ -1,0 +1,79 @@
+"""Reads a cell as a number in the forms that spreadsheets show: `1.049,00`, `$1,234.50`, `(7.00)`, `12 %`."""
+
+from __future__ import annotations
+
+import re
+from typing import Final, NamedTuple
+
+from miniredis.transfer.records import Number
+
+MARKS: Final = (".", ",")
+MAX_LENGTH: Final = 400
+_FULL_WIDTH: Final = {code + 0xFEE0: code for code in range(ord("!"), ord(":"))}
+_UNIT: Final = re.compile(r"\s*([$\u00a3\u00a5\u20ac\u20b9%]|\b(?:USD|EUR|GBP|CHF)\b)\s*")
+_ACCOUNTING: Final = re.compile(r"\((.+)\)|(.+)-")
+
+
+def _pattern(mark: str, other: str) -> re.Pattern[str]:
+    grouped = rf"[1-9]\d{{0,2}}(?P<group>[{other} '\u2019\u00a0\u202f])\d{{3}}(?:(?P=group)\d{{3}}){{0,4}}"
+    return re.compile(
+        rf"(?P<sign>[-+\u2212]?)(?P<whole>\d+|{grouped}|(?=[{mark}]))(?:[{mark}](?P<fraction>\d+))?"
+        r"(?P<exponent>[eE][+-]?\d{1,3})?",
+        re.ASCII,
+    )
+
+
+_PATTERNS: Final = {".": _pattern(".", ","), ",": _pattern(",", ".")}
+
+
+class Reading(NamedTuple):
+    """A cell as a number, and what it took to read it so."""
+
+    number: Number
+    #: The thousands separator, and the groups of digits.
+    separator: str
+    groups: list[str]
+    has_fraction: bool
+    #: A currency or percent sign.
+    unit: str
+    #: Whether it is negative by brackets or a minus at its end.
+    is_accounting: bool
+    #: Whether it is written as postal codes, telephone numbers and hashes are: 007, +4930, 12E3, more than 64 bits.
+    is_code: bool
+
+    def proves_grouping(self) -> bool:
+        """Whether its separators cannot be those of a list, an address or a version, nor a decimal mark."""
+        if self.has_fraction or self.separator in "'\u2019\u00a0\u202f":
+            return bool(self.separator)
+        if len(self.groups) > 2 and self.separator == "," and any(each[0] == "0" for each in self.groups):
+            return True
+        return bool(self.unit) and (len(self.groups) > 2 or self.separator == " " or self.unit + self.separator == "$,")
+
+    def may_be_list(self) -> bool:
+        """Such as 101,102,103, 612 345 678 or 10.100.200.123, whichever decimal mark the file has."""
+        is_address = self.separator == "." and len(self.groups) == 4
+        return len(self.groups) > 2 and (is_address or len(self.groups[0]) == 3)
+
+
+def read_number(cell: str, mark: str) -> Reading | None:
+    """`mark` is the decimal mark."""
+    if len(cell) > MAX_LENGTH:
+        return None
+    text = cell if cell.isascii() else cell.translate(_FULL_WIDTH)
+    unit = _UNIT.search(text)
+    if unit and not (text[: unit.start()].strip("-(") and text[unit.end() :].strip("-)")):
+        text = text[: unit.start()] + text[unit.end() :]
+    accounting = _ACCOUNTING.fullmatch(text)
+    found = _PATTERNS[mark].fullmatch("-" + (accounting[1] or accounting[2]) if accounting else text)
+    if found is None:
+        return None
+    sign, whole, separator, fraction, exponent = found.groups("")
+    groups = whole.split(separator) if separator else [whole]
+    digits = "".join(groups).lstrip("0") or "0"
+    is_code = sign == "+" or (len(whole) > 1 and whole[0] == "0")
+    if not fraction:
+        is_code = is_code or exponent[1:2].isdigit() or int(digits) >= 1 << 63
+    number = ("-" if sign.strip("+") else "") + digits + (f".{fraction}" if fraction else "") + exponent
+    return Reading(
+        Number(number), separator, groups, bool(fraction), unit[1] if unit else "", bool(accounting), is_code
+    )

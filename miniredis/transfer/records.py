@@ -1,0 +1,106 @@
+"""A record between a file and the database: a JSON object whose numbers keep their digits."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterable, Iterator
+from json.encoder import encode_basestring
+from typing import Any, Final, NamedTuple
+
+#: The column or member that has the part of each key after the prefix.  It is not stored.
+KEY_COLUMN: Final = "_key"
+#: The member that says whether a record was a "hash" or "json".  It is not stored.
+AS_MEMBER: Final = "_as"
+#: A batch ends at either limit.
+BATCH_RECORDS: Final = 1000
+BATCH_BYTES: Final = 1 << 20
+
+Record = dict[str, Any]
+
+
+class Number(str):
+    """A number in JSON's syntax, with the digits that the file had."""
+
+    __slots__ = ()
+
+
+class ListCell(list[Any]):
+    """A list that was read from a cell.  A hash gets the cell's own text, unless an index needs the elements."""
+
+    text = ""
+
+
+class Batch(NamedTuple):
+    lines: list[int]
+    records: list[Record]
+
+
+def in_batches(records: Iterable[tuple[int, Record, int]]) -> Iterator[Batch]:
+    """`records` come with their lines and their sizes."""
+    batch, total = Batch([], []), 0
+    for line, record, size in records:
+        batch.lines.append(line)
+        batch.records.append(record)
+        total += size
+        if len(batch.lines) >= BATCH_RECORDS or total >= BATCH_BYTES:
+            yield batch
+            batch, total = Batch([], []), 0
+    if batch.lines:
+        yield batch
+
+
+def _no_constant(name: str) -> object:
+    raise ValueError(f"{name} is not JSON")
+
+
+parse_json: Final = json.JSONDecoder(parse_float=Number, parse_int=Number, parse_constant=_no_constant).decode
+
+
+def to_json(value: Any) -> str:
+    kind = type(value)
+    if kind is str:
+        return encode_basestring(value)
+    if kind is dict:
+        return "{" + ",".join([f"{encode_basestring(name)}:{to_json(each)}" for name, each in value.items()]) + "}"
+    if kind is Number:
+        number: str = value
+        return number
+    if isinstance(value, list):
+        return "[" + ",".join(map(to_json, value)) + "]"
+    return "null" if value is None else "true" if value else "false"
+
+
+def to_text(value: object) -> str:
+    """A value for a field of a hash or a cell."""
+    return value if isinstance(value, str) else value.text if isinstance(value, ListCell) else to_json(value)
+
+
+def flattened(record: Record, path: str = "") -> Record:
+    """The values that are not null, those of nested objects under names such as `address.city`.
+
+    Raises ValueError if two values would get the same name.
+    """
+    if not path and {dict, type(None)}.isdisjoint(map(type, record.values())):
+        return record
+    flat: Record = {}
+    for name, value in record.items():
+        part = flattened(value, f"{path}{name}.") if isinstance(value, dict) and value else {path + name: value}
+        if value is not None:
+            if not flat.keys().isdisjoint(part):
+                raise ValueError("a nested member and one with a dot in its name would be the same field")
+            flat |= part
+    return flat
+
+
+def holder_of(record: Record, name: str) -> tuple[Record, str]:
+    """The object that has the value with a name such as `address.city`, and the value's name there."""
+    if name not in record:
+        for at, character in enumerate(name):
+            if character == "." and isinstance(inner := record.get(name[:at]), dict):
+                return holder_of(inner, name[at + 1 :])
+    return record, name
+
+
+def value_of(record: Record, name: str) -> Any:
+    holder, name = holder_of(record, name)
+    return holder.get(name)

@@ -1,0 +1,238 @@
+"""Gives the records of a file in any format, with the types that were settled for their columns."""
+
+from __future__ import annotations
+
+import argparse
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from itertools import repeat
+from typing import IO, Any, Final
+
+from miniredis.transfer.columns import KEPT, Conversion, FileMarks, Survey, Type, Wish
+from miniredis.transfer.csv_rows import CsvRows, Quoting
+from miniredis.transfer.files import Format, ending_of, format_of
+from miniredis.transfer.json_records import WHOLE, JsonRecords, is_json
+from miniredis.transfer.keys import ID_COLUMNS
+from miniredis.transfer.parquet import ParquetRecords
+from miniredis.transfer.records import AS_MEMBER, KEY_COLUMN, Batch, Number, holder_of, to_text, value_of
+from miniredis.transfer.report import Findings, Notes, TransferError, progress, shown
+from miniredis.transfer.tables import Table, from_cell
+from miniredis.transfer.text_file import FALLBACK, TextFile
+from miniredis.transfer.workbooks import Sheet
+
+#: Names of members that are remembered, for messages and previews.
+MAX_NAMES: Final = 1000
+_QUOTING_NOTES: Final = {
+    Quoting.BACKSLASH: "A backslash before a quotation mark or a backslash is read as an escape.",
+    Quoting.NONE: "Quotation marks are read as text.",
+}
+
+
+class Source(ABC):
+    """Call `survey` first; it finds `count` and `names`."""
+
+    def __init__(self, notes: Notes, decimal: str | None) -> None:
+        self.count = 0
+        self.names: list[str] = []
+        #: Whether its records become JSON documents unless something else is asked for.
+        self.has_documents = False
+        #: "hash" or "json", if the first record says what it was.
+        self.stored_as: str | None = None
+        self._notes = notes
+        self._mark = {"point": ".", "comma": ",", None: None}[decimal]
+        self._conversions: dict[str, Conversion] = {}
+
+    @abstractmethod
+    def survey(self, wishes: Mapping[str, Wish], guesses: Sequence[Type]) -> None:
+        """Read the file and settle the types.  `guesses` are those that may be guessed, beside numbers."""
+
+    @abstractmethod
+    def batches(self, skipped: Findings, is_json: bool, key: str | None = None) -> Iterator[tuple[Batch, list[str]]]:
+        """The records, and their unconverted texts in the column `key`.  `is_json`: they are to be JSON documents."""
+
+    @abstractmethod
+    def ids(self, column: str) -> Iterator[tuple[str, int]]:
+        """The unconverted text of a column in each record, with its line."""
+
+    def _settle(self, surveys: Sequence[Survey], skipped: Findings, has_semicolons: bool = False) -> None:
+        if self.count == 0:
+            raise TransferError("\n".join(["the file has no records", *skipped.lines()]))
+        marks = FileMarks(surveys, self._mark, has_semicolons)
+        self._conversions = {each.name: found for each in surveys if (found := each.conversion(marks, self._notes))}
+
+    def no_column(self, option: str, name: str) -> TransferError:
+        return TransferError(f"{option}: no column {shown(name)}, only {', '.join(map(shown, self.names[:100]))}")
+
+
+class TableSource(Source):
+    """A table, whose cells are all texts.  With `keeps_texts`, nothing is guessed."""
+
+    def __init__(self, table: Table, notes: Notes, decimal: str | None, keeps_texts: bool, delimiter: str) -> None:
+        super().__init__(notes, decimal)
+        self.names = table.names
+        self._table = table
+        self._keeps_texts = keeps_texts
+        self._delimiter = delimiter
+
+    def survey(self, wishes: Mapping[str, Wish], guesses: Sequence[Type]) -> None:
+        for name, wish in wishes.items():
+            if wish.is_option and name not in self.names:
+                raise self.no_column("--type", name)
+        kept = Wish(Type.TEXT)
+        wishes = {**wishes, KEY_COLUMN: kept}
+        surveys = [Survey(name, wishes.get(name, kept if self._keeps_texts else None), guesses) for name in self.names]
+        skipped = Findings()
+        with progress("Reading") as bar:
+            for lines, columns in self._table.columns(skipped):
+                self.count += len(lines)
+                bar.update(len(lines))
+                for survey, cells in zip(surveys, columns, strict=True):
+                    survey.add(lines, cells)
+        if self.names[0] == KEY_COLUMN and not self._mark:
+            # An export has its values as they were stored; only numbers that need no change get their type.
+            surveys = [each for each in surveys if each.wish or not self._table.is_exact or not each.changes_cells()]
+        self._settle(surveys, skipped, self._delimiter == ";")
+
+    def batches(self, skipped: Findings, is_json: bool, key: str | None = None) -> Iterator[tuple[Batch, list[str]]]:
+        for lines, cells in self._table.columns(skipped):
+            columns: list[Sequence[Any]] = [
+                self._conversions[name].values(lines, column, is_json, self._notes)
+                if name in self._conversions
+                else column
+                for name, column in zip(self.names, cells, strict=True)
+            ]
+            records = [*map(dict, map(zip, repeat(self.names), zip(*columns, strict=True)))]
+            for name, column in zip(self.names, columns, strict=True):
+                if "" in column:
+                    for record, value in zip(records, column, strict=True):
+                        if value == "":
+                            del record[name]
+            yield Batch(lines, records), [] if key is None else list(cells[self.names.index(key)])
+
+    def ids(self, column: str) -> Iterator[tuple[str, int]]:
+        at = self.names.index(column)
+        for lines, cells in self._table.columns(Findings()):
+            yield from zip(cells[at], lines, strict=True)
+
+
+class RecordSource(Source):
+    """JSON or Parquet.  Its values have types, which only the user's options change."""
+
+    def __init__(self, read: Callable[[Findings], Iterator[Batch]], notes: Notes, options: argparse.Namespace) -> None:
+        super().__init__(notes, options.decimal)
+        self._read = read
+        self._all_text: bool = options.all_text
+        self._key: str | None = options.key
+        self._texts: list[str] = []
+        first = next(read(Findings()), None)
+        if first is not None and first.records[0].get(AS_MEMBER) in ("hash", "json"):
+            self.stored_as = first.records[0][AS_MEMBER]
+
+    def survey(self, wishes: Mapping[str, Wish], guesses: Sequence[Type]) -> None:
+        wishes = {name: wish for name, wish in wishes.items() if wish.is_option}
+        surveys = [Survey(name, wish, ()) for name, wish in wishes.items()]
+        self._texts = [name for name, wish in wishes.items() if wish.type in KEPT]
+        names: dict[str, None] = {}
+        nested = {*wishes, "_id.$oid", *filter(None, [self._key])}
+        with_ids: set[str] = set()
+        skipped = Findings()
+        with progress("Reading") as bar:
+            for lines, records in self._read(skipped):
+                self.count += len(lines)
+                bar.update(len(lines))
+                fresh = dict.fromkeys(name for record in records for name in record)
+                ids = {name for name in fresh if name.lower() in ID_COLUMNS} - with_ids
+                with_ids.update(name for name in ids if any(isinstance(each.get(name), str) for each in records))
+                names.update(fresh if len(names) < MAX_NAMES else dict.fromkeys(ids))
+                for name in nested - names.keys():
+                    if ("." not in name or name.partition(".")[0] in fresh) and any(
+                        _has(each, name) for each in records
+                    ):
+                        names[name] = None
+                        with_ids.add(name)
+                for survey in surveys:
+                    survey.add(lines, [_text(value_of(record, survey.name)) for record in records])
+        # An ID that is always an object, a list or null gives no keys.
+        self.names = [name for name in names if name.lower() not in ID_COLUMNS or name in with_ids or name in nested]
+        for name in wishes.keys() - names.keys() if self.count else ():
+            raise self.no_column("--type", name)
+        self._settle(surveys, skipped)
+
+    def batches(self, skipped: Findings, is_json: bool, key: str | None = None) -> Iterator[tuple[Batch, list[str]]]:
+        for lines, records in self._read(skipped):
+            ids = [] if key is None else [_id(value_of(record, key)) for record in records]
+            if self._all_text:
+                records[:] = map(_as_texts, records)
+            for name in self._texts:
+                for holder, member in (holder_of(record, name) for record in records):
+                    if member in holder:
+                        holder[member] = _as_texts(holder[member])
+            for name, conversion in self._conversions.items():
+                holders = [holder_of(record, name) for record in records]
+                cells = [_text(holder.get(member)) for holder, member in holders]
+                values = conversion.values(lines, cells, is_json, self._notes)
+                for (holder, member), value in zip(holders, values, strict=True):
+                    if member in holder:
+                        holder[member] = None if value == "" else value
+            yield Batch(lines, records), ids
+
+    def ids(self, column: str) -> Iterator[tuple[str, int]]:
+        for lines, records in self._read(Findings()):
+            yield from zip([_id(value_of(record, column)) for record in records], lines, strict=True)
+
+
+def _has(record: dict[str, Any], name: str) -> bool:
+    return value_of(record, name) is not None
+
+
+def _text(value: object) -> str:
+    return "" if value is None else to_text(value)
+
+
+def _id(value: object) -> str:
+    return str(value) if isinstance(value, str) else ""
+
+
+def _as_texts(value: Any) -> Any:
+    """A value whose numbers and truth values have become texts."""
+    if isinstance(value, dict):
+        return {name: _as_texts(each) for name, each in value.items()}
+    if isinstance(value, list):
+        return [*map(_as_texts, value)]
+    return str(to_text(value)) if isinstance(value, Number | bool) else value
+
+
+def open_source(data: IO[bytes], options: argparse.Namespace, notes: Notes) -> Source:
+    form = format_of(data, options.file)
+    if form is Format.PARQUET:
+        return RecordSource(ParquetRecords(data, notes).batches, notes, options)
+    rows: Sheet | CsvRows
+    if form is Format.XLSX:
+        rows = Sheet(data, options.sheet, options.header_line, notes)
+    else:
+        file = TextFile(data, options.encoding)
+        if file.encoding == FALLBACK and not options.encoding:
+            notes.add("The file is not UTF-8 and is read as Windows-1252; --encoding names another encoding.")
+        if not options.delimiter and is_json(file):
+            member = options.records or (WHOLE if ending_of(options.file) in (".jsonl", ".ndjson") else None)
+            source = RecordSource(JsonRecords(file, member, notes).batches, notes, options)
+            source.has_documents = True
+            return source
+        if ending_of(options.file) in (".json", ".jsonl", ".geojson") and file.head.startswith(("[", "{")):
+            raise TransferError("the file is JSON without objects; each record must be an object")
+        quoting = Quoting(options.quoting) if options.quoting else None
+        rows = CsvRows(file, options.delimiter, quoting, options.header_line, options.all_text)
+        if quoting is None and rows.quoting in _QUOTING_NOTES:
+            notes.add(_QUOTING_NOTES[rows.quoting] + "  --quoting names another way.")
+    is_csv = isinstance(rows, CsvRows)
+    table = Table(
+        rows.batches,
+        notes,
+        names=options.columns,
+        has_no_titles=bool(options.header_line) or rows.is_exported,
+        exactly=from_cell if rows.is_exported and is_csv else str if rows.is_exported or options.all_text else None,
+        has_exact_names=rows.is_exported,
+    )
+    return TableSource(
+        table, notes, options.decimal, options.all_text, rows.delimiter if isinstance(rows, CsvRows) else ""
+    )

@@ -1,0 +1,133 @@
+"""Reads and writes xlsx files with openpyxl, a row at a time."""
+
+from __future__ import annotations
+
+import datetime
+import re
+import warnings
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import contextmanager
+from decimal import Decimal
+from typing import IO, Any, Final
+
+from miniredis.transfer.files import Format, library
+from miniredis.transfer.records import BATCH_RECORDS, KEY_COLUMN
+from miniredis.transfer.report import Notes, TransferError, shown
+from miniredis.transfer.tables import Rows
+
+#: The limits of Excel.
+MAX_ROWS: Final = 1_048_576
+MAX_COLUMNS: Final = 16_384
+MAX_CELL_LENGTH: Final = 32_767
+MAX_DIGITS: Final = 15
+#: ECMA-376 writes a character that XML cannot hold as _xHHHH_, and so an underscore that begins such a text.
+_ESCAPED: Final = re.compile(r"_x([\dA-Fa-f]{4})_")
+_TO_ESCAPE: Final = re.compile(r"[\0-\x08\x0b-\x1f\ufffe\uffff]|_(?=x[\dA-Fa-f]{4})")
+_NUMBER: Final = re.compile(r"-?(?:0|[1-9]\d*)(?:\.(\d+))?", re.ASCII)
+#: Number formats that add zeros: 00000 for postal codes, 0.00 for prices.
+_PADDING: Final = re.compile(r"(0+)(?:\.(0+))?")
+
+
+@contextmanager
+def _reading() -> Iterator[None]:
+    """openpyxl warns of styles that it drops, and has no exception of its own for a damaged file."""
+    try:
+        with warnings.catch_warnings(action="ignore"):
+            yield
+    except Exception as problem:
+        raise TransferError(f"the workbook is damaged: {problem}") from None
+
+
+def _text_of(cell: Any) -> str:
+    value = cell.value
+    if value is None:
+        return ""
+    if isinstance(value, str):
+        return _ESCAPED.sub(lambda found: chr(int(found[1], 16)), value) if "_x" in value else value
+    if isinstance(value, bool):
+        return "true" if value else "false"
+    if isinstance(value, datetime.datetime):
+        return value.isoformat(" ").removesuffix(" 00:00:00")
+    if not isinstance(value, int | float):
+        return str(value)
+    # Excel has 15 digits; more are the noise of a sum such as 0.1 + 0.2.
+    text = str(value) if isinstance(value, int) else format(Decimal(f"{value:.{MAX_DIGITS}g}"), "f")
+    if padding := _PADDING.fullmatch(cell.number_format):
+        whole, _, fraction = text.partition(".")
+        fraction = fraction.ljust(len(padding[2] or ""), "0")
+        return whole.zfill(len(padding[1])) + ("." + fraction if fraction else "")
+    return text
+
+
+class Sheet:
+    """The rows of a sheet from `first_line` on, as texts.  A formula gives the value that was saved with it."""
+
+    def __init__(self, data: IO[bytes], name: str | None, first_line: int, notes: Notes) -> None:
+        openpyxl = library("openpyxl", Format.XLSX)
+        with _reading():
+            book = openpyxl.load_workbook(data, read_only=True, data_only=True, keep_links=False)
+        sheets = {sheet.title: sheet for sheet in book.worksheets}
+        visible = [title for title, sheet in sheets.items() if sheet.sheet_state == "visible"]
+        if (name or next(iter(visible), None)) not in sheets:
+            raise TransferError(f"--sheet: no sheet {shown(name)}, only {', '.join(map(shown, sheets))}")
+        if name is None and len(visible) > 1:
+            notes.add(f"The sheet {shown(visible[0])} is read; --sheet names one of {', '.join(map(shown, visible))}.")
+        self._sheet = sheets[name or visible[0]]
+        # Some programs write wrong dimensions, at which the reading would end.
+        self._sheet.reset_dimensions()
+        self._first_line = max(first_line, 1)
+        first = next(self.batches()).cells
+        #: Whether the sheet begins as `export` writes it.
+        self.is_exported = bool(first) and first[0][:1] == [KEY_COLUMN]
+
+    def batches(self) -> Iterator[Rows]:
+        rows = self._sheet.iter_rows(min_row=self._first_line)
+        line = self._first_line
+        while True:
+            with _reading():
+                batch = [[*map(_text_of, row)] for _, row in zip(range(BATCH_RECORDS), rows, strict=False)]
+            # A row ends at its last value; it is filled up so that it does not look like a line of text.
+            width = max([2, *map(len, batch)])
+            yield Rows([*range(line, line + len(batch))], [row + [""] * (width - len(row)) for row in batch])
+            line += len(batch)
+            if len(batch) < BATCH_RECORDS:
+                return
+
+
+def is_exact_number(text: str) -> bool:
+    """Whether a spreadsheet keeps all digits of a text as a number."""
+    return len(text) <= MAX_DIGITS and _NUMBER.fullmatch(text) is not None and (text[0] != "-" or float(text) != 0)
+
+
+def write_sheet(file: IO[bytes], rows: Iterable[Sequence[str]], numeric: Sequence[bool]) -> None:
+    """`rows` begin with the header.  Cells of the `numeric` columns become numbers; no cell becomes a formula."""
+    openpyxl = library("openpyxl", Format.XLSX)
+    book = openpyxl.Workbook(write_only=True)
+    sheet = book.create_sheet("Records")
+    sheet.freeze_panes = "A2"
+
+    def cell_of(text: str, is_number: bool) -> Any:
+        if not text:
+            return None
+        if is_number:
+            cell = openpyxl.cell.WriteOnlyCell(sheet, Decimal(text))
+            decimals = len(text.partition(".")[2])
+            cell.number_format = "0." + "0" * decimals if decimals else "0"
+            return cell
+        escaped = _TO_ESCAPE.sub(lambda found: f"_x{ord(found[0]):04X}_", text)
+        if len(escaped) > MAX_CELL_LENGTH:
+            raise TransferError(f"{shown(text)} is longer than a cell's {MAX_CELL_LENGTH:,} characters; export to CSV")
+        cell = openpyxl.cell.WriteOnlyCell(sheet, escaped)
+        cell.data_type = "s"
+        return cell
+
+    try:
+        for number, row in enumerate(rows):
+            if number >= MAX_ROWS or len(row) > MAX_COLUMNS:
+                raise TransferError(f"a sheet has only {MAX_ROWS:,} rows and {MAX_COLUMNS:,} columns; export to CSV")
+            sheet.append(
+                [cell_of(text, is_number and number > 0) for text, is_number in zip(row, numeric, strict=True)]
+            )
+    finally:
+        # Saving also removes openpyxl's temporary file.
+        book.save(file)

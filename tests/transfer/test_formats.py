@@ -1,0 +1,169 @@
+"""The files that people have: other quoting and headers, wrapped JSON, workbooks and Parquet."""
+
+from __future__ import annotations
+
+import datetime
+import gzip
+import io
+import json
+import sys
+from decimal import Decimal
+
+import openpyxl
+import pyarrow as pa
+import pyarrow.parquet as pq
+import pytest
+
+from miniredis.transfer import exporting, json_records
+
+
+@pytest.mark.parametrize(
+    ("content", "first"),
+    [
+        ('id\ttitle\n1\t"Blue" Monday\n2\t"12 inch\n', {"id": "1", "title": '"Blue" Monday'}),
+        ('id,title\n1,"Blue" Monday\n2,Rain\n', {"id": "1", "title": '"Blue" Monday'}),
+        ('id,title\n1,"say \\"hi\\", C:\\new\\\\"\n', {"id": "1", "title": 'say "hi", C:\\new\\'}),
+        ('id,path\n1,"C:\\"\n', {"id": "1", "path": "C:\\"}),
+        ('id,text\r\n1,"a\r\nb"\r\n', {"id": "1", "text": "a\nb"}),
+        ('id,text\n1,"a\r\nb"\n', {"id": "1", "text": "a\r\nb"}),
+        ("name,city,\nann,Rome,x\nbob,Oslo,y\n", {"name": "ann", "city": "Rome", "column3": "x"}),
+        ("name,,\nann,5,x\nbob,6,y\n", {"name": "ann", "column2": "5", "column3": "x"}),
+        ("Price list,\nname,city\nann,Rome\n", {"name": "ann", "city": "Rome"}),
+        ("Price list,by Ann,\nname,city,n\nann,Rome,5\n", {"name": "ann", "city": "Rome", "n": "5"}),
+        (",0,1\n0,5,6\n1,7,8\n", {"column1": "0", "0": "5", "1": "6"}),
+        (",2025,2026\nRome,5,6\n", {"column1": "Rome", "2025": "5", "2026": "6"}),
+        ("firm,seat\nTotal,Paris\n", {"firm": "Total", "seat": "Paris"}),
+    ],
+)
+def test_a_table_is_read_as_its_writer_meant_it(desk, content, first):
+    assert desk.load(content) == 0, desk.output
+    assert desk.hashes()["shop:1"] == first
+
+
+def test_options_name_the_quoting_and_a_header_of_numbers(desk):
+    assert desk.load('1,2\n"a,b"\n', "--quoting", "none", "--header-line", "1", "--delimiter", ",") == 0
+    assert desk.hashes() == {"shop:1": {"1": '"a', "2": 'b"'}}
+
+
+RECORDS = [{"id": "a", "text": 'x, "y" ]}' * 9, "n": 123456789.25}, {"id": "b", "parts": [{"n": 1}]}]
+
+
+@pytest.mark.parametrize("indent", [None, 1])
+@pytest.mark.parametrize(
+    "whole",
+    [
+        {"data": RECORDS},
+        {"total": 2, "errors": [], "sizes": [1, 2], "hits": {"hits": RECORDS}, "next": None},
+        {"type": "FeatureCollection", "id": "map", "features": RECORDS, "links": [{"href": "x"}]},
+    ],
+    ids=["wrapped", "nested", "GeoJSON"],
+)
+def test_the_records_inside_an_object_are_found(desk, monkeypatch, whole, indent):
+    monkeypatch.setattr(json_records, "PIECE", 7)
+    assert desk.load(json.dumps(whole, indent=indent), name="shop.json") == 0, desk.output
+    assert desk.documents() == {"shop:a": RECORDS[0], "shop:b": RECORDS[1]}
+
+
+def test_a_record_with_an_array_is_no_wrapper_unless_the_user_says_so(desk):
+    assert desk.load(json.dumps(RECORDS[1])) == 0
+    assert desk.load('{"parts": [{"n": 2}]}\n', name="shop.jsonl") == 0
+    assert desk.load('{"parts": [{"n": 3}]}\n', "--records", ".") == 0
+    assert desk.load(json.dumps(RECORDS[1]), "--records", "parts") == 0
+    numbered = {"shop:1": {"parts": [{"n": 2}]}, "shop:2": {"parts": [{"n": 3}]}, "shop:3": {"n": 1}}
+    assert desk.documents() == {"shop:b": RECORDS[1], **numbered}
+    assert desk.load(json.dumps(RECORDS[1]), "--records", "data") == 2
+    assert "no array of objects 'data', only 'parts'" in desk.output
+
+
+def test_members_that_would_be_one_field_are_not_merged(desk):
+    assert desk.load('{"a.b": 1, "a": {"b": 2}}\n{"a": NaN, "b": 1}', "--as", "hash") == 1
+    assert "would be the same field (line 1)" in desk.output
+    assert "NaN is not JSON" in desk.output
+
+
+def workbook(**sheets):
+    book = openpyxl.Workbook()
+    book.remove(book.active)
+    for title, rows in sheets.items():
+        sheet = book.create_sheet(title)
+        for row in rows:
+            sheet.append(row)
+    return book
+
+
+def saved(book):
+    data = io.BytesIO()
+    book.save(data)
+    return data.getvalue()
+
+
+def test_a_workbook_gives_what_its_cells_show(desk):
+    header = ["id", "zip", "price", "sum", "day", "sold", "note"]
+    row = [1, 1067, 19.9, 0.1 + 0.2, datetime.date(2026, 1, 2), True, "a_x000D_b"]
+    book = workbook(Prices=[["Price list"], [], header, row, [2]], Other=[["id"], ["x"]])
+    book["Prices"]["B4"].number_format, book["Prices"]["C4"].number_format = "00000", "0.00"
+    assert desk.load(saved(book), name="shop.xlsx") == 0, desk.output
+    assert "--sheet names one of 'Prices', 'Other'" in desk.output
+    assert desk.load(saved(book), "--sheet", "Other") == 0
+    texts = ["1", "01067", "19.90", "0.3", "2026-01-02", "true", "a\rb"]
+    assert desk.hashes() == {
+        "shop:1": dict(zip(header, texts, strict=True)),
+        "shop:2": {"id": "2"},
+        "shop:x": {"id": "x"},
+    }
+    assert desk.load(saved(book), "--sheet", "None") == 2
+
+
+def test_text_stays_text_in_an_exported_workbook(desk):
+    desk.client.hset("shop:1", mapping={"id": "1", "f": "=1+1", "zip": "007", "big": "9" * 18, "price": "19.90"})
+    sheet = openpyxl.load_workbook(io.BytesIO(desk.export("out.xlsx"))).active
+    cells = [(1, "n"), ("=1+1", "s"), ("007", "s"), ("9" * 18, "s"), (19.9, "n")]
+    assert [(cell.value, cell.data_type) for cell in sheet[2]] == cells
+    desk.client.hset("shop:1", "f", "x" * 40_000)
+    assert desk.run(exporting, "long.xlsx", "--prefix", "shop:") == 2
+    assert [path.name for path in desk.folder.iterdir()] == ["out.xlsx"]
+
+
+def test_the_types_of_parquet_become_those_of_json(desk):
+    columns = {
+        "id": pa.array([2**60]),
+        "single": pa.array([0.1], pa.float32()),
+        "v": pa.array([[0.1, 0.2]], pa.list_(pa.float32())),
+        "price": pa.array([Decimal("19.90")]),
+        "at": pa.array([1_700_000_000_000_000_001], pa.timestamp("ns")),
+        "day": pa.array([datetime.date(2026, 1, 2)]),
+        "maker": pa.array([{"name": "x", "sold": True}]),
+        "map": pa.array([[("a", 1)]], pa.map_(pa.string(), pa.int64())),
+        "raw": pa.array([b"\xff"]),
+        "nan": pa.array([float("nan")]),
+        "missing": pa.array([None], pa.string()),
+    }
+    data = io.BytesIO()
+    pq.write_table(pa.table(columns), data)
+    assert desk.load(data.getvalue(), "--as", "json") == 0, desk.output
+    values = [2**60, 0.1, [0.1, 0.2], 19.9, "2023-11-14 22:13:20.000000001", "2026-01-02", {"name": "x", "sold": True}]
+    assert desk.documents() == {f"shop:{2**60}": dict(zip(columns, [*values, {"a": 1}, "/w==", None], strict=False))}
+
+
+def test_exported_parquet_has_typed_columns(desk):
+    desk.client.hset("shop:1", mapping={"id": "1", "zip": "007", "share": "0.5"})
+    assert pq.read_table(io.BytesIO(desk.export("out.parquet"))).to_pylist() == [{"id": 1, "zip": "007", "share": 0.5}]
+
+
+@pytest.mark.parametrize(("module", "extra"), [("openpyxl", "xlsx"), ("pyarrow", "parquet")])
+def test_a_missing_library_is_named_with_its_extra(desk, monkeypatch, module, extra):
+    monkeypatch.setitem(sys.modules, module, None)
+    assert desk.run(exporting, f"shop.{extra}") == 2
+    assert f"pip install 'miniredis[{extra}]'" in desk.output
+
+
+def test_other_formats_are_refused_by_their_names(desk):
+    assert desk.load("- id: 1\n  name: a, b\n", name="shop.yaml") == 2
+    assert "the file is YAML" in desk.output
+    assert desk.run(exporting, "shop.xls") == 2
+    assert ".xls files are not written" in desk.output
+
+
+def test_the_size_limit_is_that_of_the_unpacked_file(desk):
+    assert desk.load(gzip.compress(b"a\n" * 600_000), "--max-size", "1") == 2
+    assert "more than 1 MB" in desk.output

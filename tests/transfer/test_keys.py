@@ -1,0 +1,164 @@
+"""Which keys import writes, and in which database."""
+
+from __future__ import annotations
+
+import json
+import random
+
+import pytest
+import redis
+
+from miniredis.testing import MiniRedis
+from miniredis.transfer import exporting, sorting
+from miniredis.transfer.database import url_of
+from miniredis.transfer.replies import Refusal, ReplyReader
+from miniredis.transfer.report import TransferError
+
+from system.crowds import until
+
+
+def names(desk):
+    return {key: record["name"] for key, record in desk.hashes().items()}
+
+
+@pytest.mark.parametrize("update", ["id,name\n7,dee\n7,dee\n", "id,name\n7,dee\n,eve\n", "name\ndee\n"])
+def test_replace_leaves_the_records_that_the_file_does_not_name(desk, update):
+    desk.load("id,name\n1,ann\n2,bob\n")
+    assert desk.load(update, "--replace") == 2
+    assert "--key" in desk.output
+    assert names(desk) == {"shop:1": "ann", "shop:2": "bob"}
+
+
+def test_a_file_without_ids_is_appended_but_not_twice_by_mistake(desk):
+    assert desk.load("name\nann\nbob\n") == 0
+    assert desk.load("name\ncy\n") == 0
+    assert "numbered from 3" in desk.output
+    assert desk.load("name\nann\nbob\n") == 1
+    assert "--append" in desk.output
+    assert desk.load("name\nann\nbo\n", "--replace") == 0
+    assert desk.load("name\nann\n", "--append") == 0
+    assert desk.load("name\nan\n", "--row-keys", "--replace") == 0
+    assert names(desk) == {"shop:1": "an", "shop:2": "bo", "shop:3": "cy", "shop:4": "ann"}
+
+
+def test_documents_without_ids_are_appended_too(desk):
+    assert [desk.load(f'{{"n": {n}}}') for n in (1, 2, 1)] == [0, 0, 1]
+    assert desk.documents() == {"shop:1": {"n": 1}, "shop:2": {"n": 2}}
+
+
+def test_a_key_is_the_cell_whatever_the_other_cells_are(desk):
+    desk.load('id,name\n"1,5",ann\n')
+    desk.load('id,name\n"1,5",bob\nx,cy\n', "--replace")
+    assert names(desk) == {"shop:1,5": "bob", "shop:x": "cy"}
+
+
+def test_keys_may_be_nested(desk):
+    assert desk.load('{"_id": {"$oid": "5f"}, "p": {"code": 7}}') == 0
+    assert desk.load('{"id": [1], "p": {"code": 7}}', "--key", "p.code") == 0
+    assert desk.load('{"id": [1]}', "--prefix", "other:") == 0
+    assert sorted(desk.documents()) == ["other:1", "shop:5f", "shop:7"]
+
+
+@pytest.mark.parametrize("words", [[], ["--replace"]])
+def test_a_dry_run_says_what_the_real_run_does(desk, words):
+    desk.load("id,name\n1,ann\n")
+    content = "id,name,price\n" + "".join(f'{n},x,"1,5"\n' for n in [*range(1, 1100), 2]) + ",y,\n"
+    results = []
+    for more in (["--dry-run"], []):
+        assert desk.client.dbsize() == 1
+        assert desk.load(content, "--key", "id", "--json", *words, *more) == 1
+        results.append(json.loads(desk.output.replace("Would store", "Stored").replace("would replace", "replaced")))
+    assert results[0] == results[1]
+    assert results[0]["columns"][2] == {"name": "price", "type": "number", "field": None, "values": ["1.5"] * 5}
+
+
+@pytest.mark.parametrize(
+    ("database", "url"),
+    [
+        ("7000", "redis://127.0.0.1:7000"),
+        (":7000/2", "redis://127.0.0.1:7000/2"),
+        ("localhost", "redis://localhost"),
+        ("10.0.0.1", "redis://10.0.0.1"),
+        ("cache:7000/0", "redis://cache:7000/0"),
+        ("[::1]:7000", "redis://[::1]:7000"),
+        ("ann:secret@cache:7000", "redis://ann:secret@cache:7000"),
+        ("shop.db", None),
+        ("./localhost", None),
+        ("C:\\data\\2026", None),
+    ],
+)
+def test_a_server_is_told_from_a_folder(database, url):
+    assert url_of(database) == url
+
+
+def test_a_host_name_without_a_port_makes_no_folder():
+    with pytest.raises(TransferError, match=r"write cache\.example\.com:6379 for a server"):
+        url_of("cache.example.com")
+
+
+def test_neither_a_dry_run_nor_a_refused_file_makes_a_folder(desk):
+    desk.address = str(desk.folder / "new")
+    assert desk.load("name\nann\n", "--dry-run") == 0
+    assert "Would create the folder" in desk.output
+    assert desk.load('n\n"1,234"\n') == 2
+    assert desk.run(exporting, "out.csv") == 2
+    assert not (desk.folder / "new").exists()
+
+
+def test_a_user_with_few_rights_can_export(desk, monkeypatch):
+    desk.load("id,name\n1,ann\n")
+    desk.client.execute_command(*["ACL", "SETUSER", "reader", "on", ">secret", "~shop:*", "+scan", "+type", "+hgetall"])
+    monkeypatch.setenv("REDISCLI_AUTH", "secret")
+    desk.address = f"redis://reader@{desk.address}"
+    assert desk.export("out.csv") == b"id,name\r\n1,ann\r\n"
+    assert desk.load("id,name\n2,bob\n") == 2
+    assert "NOPERM" in desk.output
+
+
+@pytest.mark.slow
+def test_a_cluster_takes_and_gives_all_records_while_a_slot_moves(desk):
+    directives = {"cluster_enabled": True, "cluster_node_timeout": 1000}
+    with MiniRedis("thread", **directives) as one, MiniRedis("thread", **directives) as other:
+        clients = [redis.Redis(each.host, each.port, protocol=2) for each in (one, other)]
+        ids = [client.execute_command("CLUSTER", "MYID") for client in clients]
+        clients[0].execute_command("CLUSTER", "ADDSLOTSRANGE", 0, 9999)
+        clients[1].execute_command("CLUSTER", "ADDSLOTSRANGE", 10000, 16383)
+        bus = clients[1].execute_command("CLUSTER", "NODES").split()[1].partition(b"@")[2].split(b",")[0]
+        clients[0].execute_command("CLUSTER", "MEET", other.host, other.port, bus)
+        until(
+            lambda: all(b"cluster_state:ok" in each.execute_command("CLUSTER", "INFO") for each in clients), "a cluster"
+        )
+        slot = next(
+            n
+            for n in (clients[0].execute_command("CLUSTER", "KEYSLOT", f"shop:{n}") for n in range(1, 30))
+            if n < 10000
+        )
+        clients[1].execute_command("CLUSTER", "SETSLOT", slot, "IMPORTING", ids[0])
+        clients[0].execute_command("CLUSTER", "SETSLOT", slot, "MIGRATING", ids[1])
+        desk.address = f"{one.host}:{one.port}"
+        content = "id,name\r\n" + "".join(f"{n},name {n}\r\n" for n in range(1, 30))
+        assert desk.load(content, "--index") == 0, desk.output
+        assert clients[1].execute_command("CLUSTER", "COUNTKEYSINSLOT", slot) == 1
+        assert desk.export("out.csv").decode() == content
+        for client in clients:
+            client.close()
+
+
+def test_keys_are_sorted_on_disk_with_numbers_in_their_order(monkeypatch):
+    monkeypatch.setattr(sorting, "RUN_ITEMS", 10)
+    monkeypatch.setattr(sorting, "PAGE_ITEMS", 5)
+    ordered = [b"", b"-", *(b"%d" % n for n in range(30)), b"9" * 48, b"9" * 300, b"a", b"a9", b"a9:0", b"a10\n"]
+    assert list(sorting.in_natural_order(random.Random(1).sample(ordered, len(ordered)))) == ordered
+
+
+@pytest.mark.parametrize("size", [1, 3, 1000])
+def test_replies_may_arrive_in_any_pieces_and_contain_line_ends(size):
+    data = b"*2\r\n$1\r\na\r\n$8\r\nb\r\n$1\r\nc\r\n*2\r\n$0\r\n\r\n$1\r\n\n\r\n"
+    data += b"*2\r\n$-1\r\n*0\r\n:5\r\n+OK\r\n-ERR no\r\n"
+    pieces = (data[at : at + size] for at in range(0, len(data), size))
+    reader = ReplyReader(lambda _: next(pieces, b""))
+    replies = [reader.read() for _ in range(6)]
+    assert replies == [[b"a", b"b\r\n$1\r\nc"], [b"", b"\n"], [None, []], 5, b"OK", "ERR no"]
+    assert isinstance(replies[-1], Refusal)
+    with pytest.raises(TransferError, match="closed the connection"):
+        reader.read()
