@@ -198,7 +198,8 @@ class SnapshotLoader:
 
     def __init__(self, keyspace: Keyspace, drop_expired: bool, verify: bool = True, total_size: int = -1) -> None:
         self._keyspace: Keyspace = keyspace
-        self._drop_expired: bool = drop_expired
+        # For a stream of events, expired keys are loaded too; they get their entries when they are deleted.
+        self._drop_expired: bool = drop_expired and not keyspace.effects.keeps_removed
         self.reader: RdbReader = RdbReader(keyspace.values, verify, total_size)
         self.functions: list[bytes] = []
         self.aux: dict[bytes, bytes] = {}

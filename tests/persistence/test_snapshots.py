@@ -538,3 +538,21 @@ def test_a_failed_copy_of_replaced_data_is_logged(
     server.disk.fails = lambda number, name: False
     assert server.engine.storage.keep_copy()
     assert start(dbfilename="dump.rdb.unread-1").digest() == server.digest()
+
+
+@pytest.mark.parametrize("appendonly", ["no", "yes"])
+def test_what_expires_while_the_server_is_stopped_gets_its_entry_in_the_stream_of_events(start, appendonly) -> None:
+    options = {"stream_keyspace_events": "x", "appendonly": appendonly}
+    first = start(**options)
+    client = first.client()
+    for command in ("SET cart books EX 5", "RPUSH list a", "EXPIRE list 5", "HSETEX h EX 5 FIELDS 1 f v", "SAVE"):
+        client.run(command)
+    first.poll()
+    server = DiskServer(first.folder, **options)
+    server.set_wall_ms(first.wall_ms() + 10_000)
+    client = server.load().client()
+    server.engine.active_expiry.run(lambda: True)
+    server.engine.deliver_background(client.session)
+    assert client.run("KEYS *") == b"*1\r\n$10\r\n__events__\r\n"
+    assert client.run("XLEN __events__") == b":3\r\n"
+    assert b"books" in client.run("XRANGE __events__ - +")

@@ -17,8 +17,11 @@ from miniredis.keyspace.effects import NOTIFY_KEY_MISS, NOTIFY_STREAM, Event
 from miniredis.keyspace.keyspace import Keyspace
 from miniredis.resp.glob import Glob
 
-#: The stream takes at most this part of maxmemory: otherwise evicting a key, whose value it keeps, would free nothing.
+#: The streams of all databases together take at most this part of maxmemory: otherwise evicting a key, whose value
+#: they keep, would free nothing.
 MEMORY_DIVISOR: Final = 10
+#: No text in an entry takes more than this part of that memory, so that one event cannot displace all unread ones.
+TEXT_DIVISOR: Final = 16
 
 
 def entries_of(event: Event) -> list[list[bytes]]:
@@ -29,6 +32,15 @@ def entries_of(event: Event) -> list[list[bytes]]:
         return [head]
     name = b"value" if event.name in (b"expired", b"evicted") else b"field" if event.name == b"hexpired" else b"member"
     return [[*head, name, each] for each in removed]
+
+
+def without_long_texts(entry: list[bytes], longest: int) -> list[bytes]:
+    """The entry, with `value-size` and a number of bytes instead of a long `value`; likewise for a key or an item."""
+    shortened = entry[:2]
+    for at in range(2, len(entry), 2):
+        name, text = entry[at], entry[at + 1]
+        shortened += [name, text] if len(text) <= longest else [name + b"-size", b"%d" % len(text)]
+    return shortened
 
 
 class EventStream:
@@ -52,6 +64,8 @@ class EventStream:
         self._pattern = Glob(pattern)
         self._max_length = max_length
         self._max_bytes = maxmemory // MEMORY_DIVISOR
+        #: By how many bytes the streams may grow before all of them are measured again.
+        self._room: int = 0
         self._has_warned = False
 
     def append(self, events: list[Event]) -> list[Replay]:
@@ -62,8 +76,8 @@ class EventStream:
                 database = self._keyspace.databases[event.db_index]
                 for entry in entries_of(event):
                     self._add(database, entry, commands)
-        for db_index in dict.fromkeys([command.db_index for command in commands]):
-            self._keyspace.effects.changed_event(db_index, NOTIFY_STREAM, b"xadd", self._key)
+        for db_index, name in dict.fromkeys([(command.db_index, command.argv[0]) for command in commands]):
+            self._keyspace.effects.changed_event(db_index, NOTIFY_STREAM, name.lower(), self._key)
         self._keyspace.effects.dirty += len(commands)
         return commands
 
@@ -71,15 +85,42 @@ class EventStream:
         stream = self._stream_in(database)
         if stream is None:
             return
+        is_limited = self._max_bytes > 0
+        if is_limited:
+            entry = without_long_texts(entry, self._max_bytes // TEXT_DIVISOR)
+        before = stream.memory() if is_limited and stream.size() > 0 else 0
         entry_id = stream.next_id(database.clock.now_ms)
         stream.add(entry_id, entry)
         stream.trim_to_length(self._max_length, approximate=False, limit=0)
-        while 0 < self._max_bytes < stream.memory() and stream.size() > 1:
-            stream.trim_to_length(stream.size() * 7 // 8, approximate=False, limit=0)
-        if database.memory.active:
-            database.recount(stream)
         argv = [b"XADD", self._key, b"MAXLEN", b"%d" % stream.size(), format_id(entry_id), *entry]
         commands.append(Replay(database.index, argv, None))
+        if is_limited:
+            database.recount_key(self._key)
+            self._room -= stream.memory() - before
+            if self._room < 0:
+                self._trim_streams(stream, commands)
+
+    def _trim_streams(self, newest: StreamValue, commands: list[Replay]) -> None:
+        """Trim the largest streams until all fit together; `newest` keeps the entry that it has just got."""
+        streams: dict[Database, StreamValue] = {}
+        for database in self._keyspace.databases:
+            value = database.table.get(self._key)
+            if isinstance(value, StreamValue):
+                streams[database] = value
+        total = sum([stream.memory() for stream in streams.values()])
+        while total > self._max_bytes:
+            trimmable = [each for each, stream in streams.items() if stream.size() > (1 if stream is newest else 0)]
+            if not trimmable:
+                break
+            sizes = [streams[each].memory() for each in trimmable]
+            largest = trimmable[sizes.index(max(sizes))]
+            stream = streams[largest]
+            stream.trim_to_length(stream.size() * 7 // 8, approximate=False, limit=0)
+            total -= max(sizes) - stream.memory()
+            largest.recount_key(self._key)
+            commands.append(Replay(largest.index, [b"XTRIM", self._key, b"MAXLEN", b"%d" % stream.size()], None))
+        # Clients can make the streams grow too, so measure them again even if there is more room.
+        self._room = min(self._max_bytes - total, self._max_bytes // TEXT_DIVISOR)
 
     def _stream_in(self, database: Database) -> StreamValue | None:
         """The stream, which is created if need be; None, with one warning, while this server cannot write it."""

@@ -17,14 +17,17 @@ class Transactions(LogSink):
     def __init__(self):
         self.units = []
         self.commands = []
+        self.databases = []
 
     def append(self, db_index, argv, raw):
         self.units.append(argv[0].decode())
         self.commands.append(argv)
+        self.databases.append(db_index)
 
     def append_block(self, commands):
         self.units.append(" ".join(each.argv[0].decode() for each in commands))
         self.commands += [each.argv for each in commands]
+        self.databases += [each.db_index for each in commands]
 
 
 @pytest.fixture
@@ -135,6 +138,42 @@ def test_evicted_values_do_not_crowd_out_the_other_keys(server, client):
     info = parsed(client.run("XINFO STREAM __events__"))
     assert info[info.index(b"entries-added") + 1] == server.engine.keyspace.statistics.evicted
     assert entries(client)[-1].startswith("evicted k")
+
+
+def test_a_large_value_or_name_does_not_displace_the_unread_entries(server, client):
+    client.run("CONFIG SET maxmemory 10mb")
+    large = "x" * (2 << 20)
+    for command in ("SET small v EX 1", f"SET report {large} EX 3", f"HSETEX {large} EX 5 FIELDS 1 {large} v"):
+        client.run(command)
+    for _ in range(3):
+        expire_actively(server, client)
+    assert [fields[2:] for _, fields in parsed(client.run("XRANGE __events__ - +"))] == [
+        [b"key", b"small", b"value", b"v"],
+        [b"key", b"report", b"value-size", b"2097152"],
+        [b"key-size", b"2097152", b"field-size", b"2097152"],
+    ]
+
+
+def test_the_streams_of_all_databases_share_their_memory_and_a_replica_gets_the_same(server, client, log):
+    limit = server.engine.counted_memory() + 400_000
+    client.run(f"CONFIG SET maxmemory {limit} maxmemory-policy allkeys-lru")
+    for index in range(16):
+        client.run(f"SELECT {index}")
+        for number in range(120):
+            assert client.run(f"SET k{number} {'x' * 1000}") == b"+OK\r\n"
+            server.advance(0.001)
+    streams = [database.table.get(b"__events__") for database in server.engine.keyspace.databases]
+    assert sum(stream is not None for stream in streams) > 10
+    assert sum(stream.memory() for stream in streams if stream is not None) <= limit // 10
+
+    replica = CommandServer().replaying_client()
+    for index, argv in zip(log.databases, log.commands, strict=True):
+        replica.run(f"SELECT {index}")
+        replica(*argv)
+    for index in range(16):
+        client.run(f"SELECT {index}")
+        replica.run(f"SELECT {index}")
+        assert entries(replica) == entries(client)
 
 
 @pytest.mark.parametrize("is_in_cluster", [False, True])
