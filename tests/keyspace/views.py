@@ -66,7 +66,9 @@ def load_rdb(data: bytes, now_ms: int) -> MemoryServer:
 
 def load_commands(data: bytes, now_ms: int) -> MemoryServer:
     server = new_server(now_ms)
-    server.connect().send(data)
+    client = server.connect()
+    client.session.is_replaying = True
+    client.send(data)
     assert server.engine.stats.error_counts == {}
     return server
 
