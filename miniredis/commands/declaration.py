@@ -8,7 +8,7 @@
 
 COMMAND, ACL, cluster routing, client tracking and the docs use the result.  ACL categories follow from the
 flags and the group; `acl` adds other ones ("dangerous") or removes one ("-keyspace").  If `acl` begins with "only", it
-lists them all: the modules of Redis 8 choose their categories regardless of their flags.
+lists all that COMMAND and ACL CAT show: the modules of Redis 8 choose their categories regardless of their flags.
 """
 
 from __future__ import annotations
@@ -130,6 +130,11 @@ GROUP_CATEGORIES: Final[dict[str, str]] = {
     "array": "array",
     "pathhash": "pathhash",
 }
+#: These were in @fast in miniredis 0.1.
+FAST_IN_FIRST_RELEASE: Final = (
+    b"bf.add", b"cf.add", b"cf.addnx", b"json.type", b"json.arrlen", b"json.objlen", b"json.strlen", b"json.numincrby",
+    b"json.nummultby", b"json.toggle",
+)  # fmt: skip
 MAX_ARITY: Final = 1 << 30
 #: The same limit as in Redis.
 MAX_CATEGORIES: Final = 64
@@ -239,6 +244,7 @@ class Command:
                     self.key_step = spec.step
         self.has_one_key = (
             len(self.key_specs) == 1
+            and self.min_arguments > 1
             and self.first_key == 1
             and self.last_key == 1
             and self.key_search is None
@@ -247,19 +253,32 @@ class Command:
         if self.has_one_key and "variable_flags" not in self.key_specs[0].flags:
             self.key_access = access_of(self.key_specs[0].flags)
 
-    def is_denied_with(self, category: str) -> bool:
-        """Whether the ACL rule -@category removes the command.
+    def is_allowed_with(self, category: str) -> bool:
+        """Whether the ACL rule +@category allows the command.
 
-        A command that lists its categories counts as in those that its flags imply, too: a user with -@write must not
-        create indexes, although +@write does not allow that.
+        A command that lists its categories counts as in those that its flags imply, too: the rules that users wrote
+        for miniredis 0.2 rely on that.
         """
         if category in self.categories:
             return True
         if not self.acl.startswith("only ") or self.subcommands is not None:
             return False
         if category == "slow":
-            return "fast" not in self.categories
+            return not self.flags & FAST or "fast" not in self.categories
+        if category == "fast":
+            return self.flags & FAST != 0 or self.full_name in FAST_IN_FIRST_RELEASE
         return category in ("read", "write") and self.flags & (READONLY if category == "read" else WRITE) != 0
+
+    def is_denied_with(self, category: str) -> bool:
+        """Whether the ACL rule -@category removes the command; a user with -@write must not create indexes.
+
+        A command that is in both @fast and @slow is removed by -@fast only if it lists that category.
+        """
+        if category in self.categories:
+            return True
+        if category == "fast" or (category == "slow" and self.is_allowed_with("fast")):
+            return False
+        return self.is_allowed_with(category)
 
     def _derive_categories(self) -> list[str]:
         if self.acl.startswith("only "):

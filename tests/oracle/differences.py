@@ -39,6 +39,13 @@ class Difference:
 
 DIFFERENCES: tuple[Difference, ...] = (
     Difference(
+        VALKEY,
+        rb"ACL DRYRUN \S+ CLUSTER (GET|COUNT)KEYSINSLOT .*",
+        rb"\+OK\r\n",
+        rb".*no permissions to access database.*",
+        "CLUSTER GETKEYSINSLOT and COUNTKEYSINSLOT read the current database, so the user must be allowed to use it.",
+    ),
+    Difference(
         REDIS8,
         rb"(FLUSHALL|FLUSHDB)( SYNC)?",
         rb">2\r\n.*|\+OK\r\n",

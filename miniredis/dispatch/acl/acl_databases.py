@@ -13,7 +13,11 @@ from miniredis.commands.declaration import READONLY, WRITE, Command
 from miniredis.resp.numbers import parse_int64
 
 #: Commands that use every database.
-OF_ALL: Final = frozenset((b"flushall", b"cluster|flushslot", b"cluster|migrateslots", b"cluster|cancelslotmigrations"))
+OF_ALL: Final = frozenset(
+    (b"flushall", b"trimslots", b"cluster|flushslot", b"cluster|migrateslots", b"cluster|cancelslotmigrations")
+)
+#: Commands that read the current database, although they have no keys and no flag says so.
+OF_CURRENT: Final = frozenset((b"cluster|getkeysinslot", b"cluster|countkeysinslot"))
 #: Commands whose arguments name databases -> the positions of these arguments.
 NAMED: Final[dict[bytes, list[int]]] = {b"select": [1], b"swapdb": [1, 2], b"move": [2]}
 
@@ -36,7 +40,7 @@ def denied_database(command: Command, argv: list[bytes], current: int, count: in
                     return 0 if name == b"copy" else position
         if name in (b"select", b"swapdb"):
             return -1
-    return 0 if current not in allowed and uses_current(command) else -1
+    return 0 if current not in allowed and uses_current(command, argv) else -1
 
 
 def copy_targets(argv: list[bytes]) -> list[int]:
@@ -54,6 +58,8 @@ def copy_targets(argv: list[bytes]) -> list[int]:
     return found
 
 
-def uses_current(command: Command) -> bool:
+def uses_current(command: Command, argv: list[bytes]) -> bool:
     """Whether the command accesses keys, even if a call names none, as with EVAL."""
+    if command.full_name in OF_CURRENT or (command.full_name == b"exec" and len(argv) > 1):  # EXEC with conditions
+        return True
     return command.flags & (READONLY | WRITE) != 0 or "keyspace" in command.categories or command.may_have_keys()

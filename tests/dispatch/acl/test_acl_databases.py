@@ -187,3 +187,10 @@ def test_databases_named_by_copy_and_move() -> None:
     assert denied_database(commands.find(argv), argv, 0, 16, [0]) == 2
     assert denied_database(commands.find(argv), argv, 0, 16, [2]) == 0
     assert denied_database(commands.find(argv), argv, 0, 2, [0]) == -1
+
+
+def test_commands_about_slots_need_permission_for_their_databases() -> None:
+    client = client_with(MemoryServer(), "db=1")
+    assert ask(client, "CLUSTER GETKEYSINSLOT 0 1") == ask(client, "CLUSTER COUNTKEYSINSLOT 0") == DENIED
+    ask(client, "SELECT 1")
+    assert ask(client, "TRIMSLOTS RANGES 1 0 0") == DENIED

@@ -1,0 +1,131 @@
+"""No command reaches data that its user may not use, and no user loses a command by an upgrade."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Final
+
+import pytest
+
+from miniredis.commands.declaration import ADMIN, BLOCKING, NOSCRIPT
+from miniredis.dispatch.sinks import EventSink
+from miniredis.keyspace.effects import Effects
+from miniredis.testing.memory import MemoryServer
+from modules.servers import call, serving
+
+from oracle.side_effects import MAKING, Words, calls_of, every_command, name_of
+
+#: Their replies have counters of the whole server.
+ABOUT_THE_SERVER: Final = (
+    "INFO",
+    "MEMORY STATS",
+    "MEMORY DOCTOR",
+    "MEMORY MALLOC-STATS",
+    "CLIENT INFO",
+    "COMMAND",
+    "VINFO",
+)
+#: As in Redis, key patterns do not restrict these: they list or flush a whole database.  RM has a cursor in it.
+ON_ALL_KEYS: Final = ("KEYS", "SCAN", "RANDOMKEY", "DBSIZE", "BLESS SCAN", "FLUSHDB", "FLUSHALL", "SWAPDB", "RM")
+#: Calls whose keys or databases do not follow from a declaration.
+HIDDEN_ACCESS: Final = (
+    "MULTI; EXEC XX text2", "MULTI; EXEC IFEQ text2 12", "SORT list1 BY text*", "SORT_RO list1 GET text*",
+    "SORT list1 STORE text2", "GEORADIUS places1 1 1 1 km STORE text2", "MULTI; SELECT 0; GET text2; EXEC",
+    "EVAL redis.call('select',0)return(redis.call('get','text2')) 0", "FT.SEARCH index *",
+    "FT.AGGREGATE index * LOAD *", "TS.MGET FILTER a=b", "TS.QUERYINDEX a=b", "TS.QUERYLABELS LABELS",
+    "RM 0 COUNT 1000",
+)  # fmt: skip
+
+
+def released_categories() -> dict[str, set[bytes]]:
+    found: dict[str, set[bytes]] = {}
+    for line in Path(__file__).with_name("released_categories.txt").read_text().splitlines()[1:]:
+        _, category, *names = line.split()
+        found.setdefault(category, set()).update(name.encode() for name in names)
+    return found
+
+
+def test_each_category_allows_what_it_allowed_in_any_release() -> None:
+    server, admin = serving(b"miniredis.modules.ratelimit")
+    table = server.engine.commands
+    lost = []
+    for category, names in released_categories().items():
+        assert call(admin, f"ACL SETUSER u reset ~* &* +@{category}") == b"+OK\r\n"
+        for name in names:
+            command = table.find_original(name) or table.find_original(name.partition(b"|")[0])
+            assert command is not None, name
+            can_run = command.subcommands is None or command.code is not None
+            if can_run and server.engine.acl.users[b"u"].check(command, [name, b"0", b"0"], 0, 16):
+                lost.append((category, name))
+    assert lost == []
+
+
+def test_write_allows_an_index_only_within_the_users_patterns() -> None:
+    _, client = serving()
+    call(client, "ACL SETUSER default resetkeys ~app:* -@all +@read +@write")
+    assert call(client, "FT.CREATE own PREFIX 1 app: SCHEMA t TEXT") == b"+OK\r\n"
+    assert not call(client, "FT.INFO own").startswith(b"-")
+    assert call(client, "FT.CREATE other PREFIX 1 other: SCHEMA t TEXT").startswith(b"-NOPERM")
+
+
+class Changes(EventSink):
+    """The databases and keys that have changed; an empty key stands for a whole database."""
+
+    def __init__(self) -> None:
+        self.places: list[tuple[int, bytes]] = []
+
+    def on_effects(self, effects: Effects, client_id: int) -> None:
+        self.places += [(event.db_index, event.key) for event in effects.events if event.modified]
+        self.places += [(index, b"") for pair in (effects.flushed, *effects.swapped) for index in pair]
+
+
+class Restricted:
+    """A server whose user may use the keys that end in 1, or database 1.  The other keys exist if `has_secrets`."""
+
+    def __init__(self, rules: str, database: int, has_secrets: bool) -> None:
+        self.server = MemoryServer()
+        self._database = database
+        admin = self.server.connect()
+        self._by_database = rules.startswith("db=")
+        for index in (1, 0):
+            call(admin, f"SELECT {index}")
+            for number in "12":
+                if has_secrets or not self.is_secret(index, number.encode()):
+                    for line in [*(line for lines in MAKING.values() for line in lines), "TS.ALTER series% LABELS a b"]:
+                        call(admin, line.replace("%", number))
+        call(admin, "FT.CREATE index PREFIX 1 hash SCHEMA a TEXT")
+        call(admin, f"ACL SETUSER u on nopass &* +@all {rules}")
+        self.changes = Changes()
+        self.server.engine.event_sinks.append(self.changes)
+        self.server.engine.refresh_listening()
+
+    def is_secret(self, index: int, key: bytes) -> bool:
+        return index != 1 if self._by_database else not key.endswith(b"1")
+
+    def run(self, commands: list[Words]) -> list[bytes]:
+        self.server.engine.keyspace.random.seed(0)
+        client = self.server.connect()
+        call(client, f"SELECT {self._database}")
+        call(client, "AUTH u x")
+        replies = [client.call(*words) for words in commands]
+        client.disconnect()
+        return replies
+
+
+@pytest.mark.parametrize(("rules", "database"), [("db=1 ~*", 0), ("db=1 ~*", 1), ("~*1", 0)])
+def test_no_call_reads_or_changes_what_its_user_may_not_use(rules: str, database: int) -> None:
+    """A call is refused, or its reply is the same whether those keys exist or not, and none of them changes."""
+    left_out = ABOUT_THE_SERVER + (() if rules.startswith("db=") else ON_ALL_KEYS) + ("MIGRATE", "RESET", "PFSELFTEST")
+    steps = [[line.encode().split() for line in text.split("; ")] for text in HIDDEN_ACCESS]
+    # Those that delete all come last.
+    for command in sorted(every_command(), key=lambda each: "dangerous" in each.categories):
+        if not command.flags & ADMIN and not name_of(command).startswith(left_out):
+            is_queued = command.flags & BLOCKING and not command.flags & NOSCRIPT
+            steps += [[[b"MULTI"], each, [b"EXEC"]] if is_queued else [each] for each in calls_of(command, 3)]
+    steps.append(steps.pop(len(HIDDEN_ACCESS) - 1))
+    servers = [Restricted(rules, database, has_secrets) for has_secrets in (True, False)]
+    for commands in steps:
+        with_secrets, without = (each.run(commands) for each in servers)
+        assert with_secrets == without or with_secrets[-1].startswith(b"-NOPERM"), commands
+        assert not [place for place in servers[0].changes.places if servers[0].is_secret(*place)], commands
+        servers[0].changes.places.clear()
