@@ -74,6 +74,8 @@ class ScriptRunner(ScriptHost):
         self.run: Run | None = None
         #: Registers a function: (number in the sandbox, name, description, flags) -> an error message or None.
         self.register_function: Callable[[int, bytes, bytes | None, bytes], bytes | None] | None = None
+        #: Gets the lines of redis.log too, each with its level from 0 to 3.
+        self.on_log: Callable[[int, str], None] | None = None
         #: Clients that asked for the debugger by SCRIPT DEBUG.
         self.debuggers: set[int] = set()
         self.is_killed = False
@@ -398,7 +400,10 @@ class ScriptRunner(ScriptHost):
         return not caller.gates & GATE_ACL or self.engine.acl.allows(caller, command, argv, database)
 
     def log(self, level: int, text: bytes) -> None:
-        self.engine.log(LOG_LEVELS[level], text.decode("utf-8", "backslashreplace"))
+        line = text.decode("utf-8", "backslashreplace")
+        self.engine.log(LOG_LEVELS[level], line)
+        if self.on_log is not None:
+            self.on_log(level, line)
 
     def setresp(self, version: int) -> None:
         self.session.context.resp = version

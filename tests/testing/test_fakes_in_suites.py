@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import gc
+import logging
 import os
 import socket
 import subprocess
@@ -12,6 +13,7 @@ import threading
 import time
 import warnings
 from pathlib import Path
+from random import Random
 from typing import Any
 from unittest.mock import patch
 
@@ -228,6 +230,59 @@ def test_a_scan_misses_no_key_while_keys_are_deleted_and_others_scan():
         client.delete(key)
         list(client.scan_iter())
     assert client.dbsize() == 0
+
+
+@pytest.mark.parametrize(
+    ("scan", "add", "remove"),
+    [
+        ("SCAN", "SET {} 1", "DEL {}"),
+        ("HSCAN k", "HSET k {} 1", "HDEL k {}"),
+        ("SSCAN k", "SADD k {}", "SREM k {}"),
+        ("ZSCAN k", "ZADD k 1 {}", "ZREM k {}"),
+    ],
+)
+def test_overlapping_scans_return_once_what_exists_throughout_and_nothing_that_is_gone(scan, add, remove):
+    client, random = FakeRedis(decode_responses=True), Random(scan)
+    present = {f"n{number}" for number in range(40)}
+    for name in present:
+        client.execute_command(*add.format(name).split())
+    scans: list[tuple[int, set[str], set[str]]] = []  # the cursor, what is still due, and what was returned
+    ended = 0
+    for _ in range(400):
+        is_new = not scans or random.random() < 0.2
+        cursor, due, seen = (0, set(present), set()) if is_new else scans.pop(random.randrange(len(scans)))
+        cursor, page = client.execute_command(*scan.split(), cursor)
+        names = set(dict(page) if scan.startswith("Z") else page)
+        assert names <= present - seen
+        if cursor:
+            scans.append((cursor, due - names, seen | names))
+        else:
+            assert due <= names
+            ended += 1
+        name = f"n{random.randrange(80)}"
+        client.execute_command(*(remove if name in present else add).format(name).split())
+        present ^= {name}
+        for _, due, _ in scans:
+            due.discard(name)
+    assert ended > 50
+
+
+def test_a_scan_returns_present_values_and_counts_as_one_hit():
+    client = FakeRedis(decode_responses=True)
+    client.hset("hash", mapping={"a": 1, "b": 1})
+    cursor, _ = client.hscan("hash", count=1)
+    client.hset("hash", "b", 2)
+    assert client.hscan("hash", cursor) == (0, {"b": "2"})
+    assert client.info()["keyspace_hits"] == 2
+
+
+@pytest.mark.parametrize("config", [{}, {"databases": "2"}])
+def test_what_a_script_logs_reaches_pythons_logging(caplog, config):
+    with caplog.at_level(logging.DEBUG):
+        script = "redis.log(redis.LOG_DEBUG, '100%', 2) redis.log(redis.LOG_WARNING, 'late')"
+        FakeRedis(server=FakeServer(config=config)).eval(script, 0)
+    lines = [each[1:] for each in caplog.record_tuples if each[0] == "fakeredis"]
+    assert lines == [(logging.DEBUG, "100% 2"), (logging.WARNING, "late")]
 
 
 # -- the server on a port

@@ -1,7 +1,8 @@
-"""Where a `FakeServer` replies differently from miniredis: its version and its missing disk."""
+"""Where a `FakeServer` replies differently from miniredis: its version, its missing disk and its log."""
 
 from __future__ import annotations
 
+import logging
 from functools import cache
 from typing import Final, NamedTuple
 
@@ -15,6 +16,8 @@ Version = tuple[int, ...]
 
 #: Valkey reports the version of Redis from which it was forked.
 REDIS_VERSION_OF_VALKEY: Final = b"7.2.4"
+#: For LOG_DEBUG, LOG_VERBOSE, LOG_NOTICE and LOG_WARNING of redis.log.
+LOGGING_LEVELS: Final = (logging.DEBUG, logging.INFO, logging.INFO, logging.WARNING)
 
 
 class Variant(NamedTuple):
@@ -38,8 +41,16 @@ def _parse_version(text: str) -> Version:
 
 def adapt_commands(engine: Engine, variant: Variant) -> None:
     """Adapt an engine that has all its commands."""
+    from miniredis.scripting.runner import ScriptRunner
+
     answer_without_disk(engine)
     show_variant(engine, variant)
+    engine.parts.get(ScriptRunner).on_log = _log_script_line
+
+
+def _log_script_line(level: int, line: str) -> None:
+    """Tests look for these lines under the name of fakeredis's logger."""
+    logging.getLogger("fakeredis").log(LOGGING_LEVELS[level], "%s", line)
 
 
 def show_variant(engine: Engine, variant: Variant) -> None:

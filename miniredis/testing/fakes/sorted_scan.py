@@ -1,23 +1,29 @@
 """SCAN, HSCAN, SSCAN and ZSCAN in sorted order, with pages of COUNT matches.
 
-Redis promises no order, but tests that were written for fakeredis compare the results with sorted lists.
+Redis promises no order, but tests that were written for fakeredis compare the results with sorted lists, and cursors
+with positions.  A position alone would skip names after a deletion.  So each cursor stands for the last name of its
+page, for as long as the server exists: a scan returns every name that exists throughout, whatever other scans do.
 """
 
 from __future__ import annotations
 
+from bisect import bisect_right
 from typing import Any, Final
 
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandCode
-from miniredis.commands.scanning import DEFAULT_COUNT, parse_cursor, scan_reply
+from miniredis.commands.lookup import type_name
+from miniredis.commands.scanning import ScanOptions, parse_cursor, scan_reply
+from miniredis.datatypes.hashes import HashValue
+from miniredis.datatypes.sets import SetValue
+from miniredis.datatypes.sorted_sets.sorted_sets import SortedSet
 from miniredis.dispatch.executor import Engine
+from miniredis.resp.numbers import format_double
 
-SCANS: Final = (b"scan", b"hscan", b"sscan", b"zscan")
-#: Unfinished scans that are remembered; an older one continues at its position among the present elements.
-MAX_SCANS: Final = 64
-
-#: Each element: a name, and its value or score if the reply has one.
-Elements = list[list[Any]]
+#: Each command, and its option besides MATCH and COUNT.
+SCANS: Final = {b"scan": b"TYPE", b"hscan": b"NOVALUES", b"sscan": b"", b"zscan": b"NOSCORES"}
+#: The size of the pages in which the names of a collection are read.
+PAGE: Final = 10_000
 
 
 def sort_scans(engine: Engine) -> None:
@@ -25,67 +31,90 @@ def sort_scans(engine: Engine) -> None:
     for name in SCANS:
         command = engine.commands.named(name)
         if command is not None and command.code is not None:
-            command.run = SortedScan(command.code)
+            command.run = SortedScan(name, command.code)
+
+
+class Scans:
+    """What all scans of one database or key with the same filters share."""
+
+    def __init__(self) -> None:
+        #: The sorted names when a scan last began; they include those that older scans must still return.
+        self.names: list[bytes] | None = None
+        self._last_names: dict[int, bytes] = {}
+        self._cursors: dict[bytes, int] = {}
+        self._highest = 0
+
+    def position(self, cursor: int, names: list[bytes]) -> int:
+        """Where a cursor continues; one that no call has returned is a position."""
+        last = self._last_names.get(cursor)
+        return cursor if last is None else bisect_right(names, last)
+
+    def cursor_after(self, name: bytes, position: int) -> int:
+        """The cursor for a page that ends with this name: its position, unless that stands for another name."""
+        if name not in self._cursors:
+            cursor = self._highest + 1 if position in self._last_names else position
+            self._highest = max(self._highest, cursor)
+            self._cursors[name] = cursor
+            self._last_names[cursor] = name
+        return self._cursors[name]
 
 
 class SortedScan:
-    """Replaces the code of a scan command.  The first call takes all elements, and the cursor is a position in them."""
+    """Replaces the code of a scan command."""
 
-    def __init__(self, code: CommandCode) -> None:
+    def __init__(self, name: bytes, code: CommandCode) -> None:
+        self._name = name
         self._code = code
-        #: (database, arguments without cursor and count, cursor) -> the elements, and the position in them.
-        self._unfinished: dict[tuple[int, tuple[bytes, ...], int], tuple[Elements, int]] = {}
+        #: By database, key, pattern and type.
+        self._scans: dict[tuple[int, bytes | None, bytes | None, bytes | None], Scans] = {}
 
     def __call__(self, ctx: Context, argv: list[bytes]) -> object:
-        name = argv[0].lower()
-        cursor_at = 1 if name == b"scan" else 2
+        key = None if self._name == b"scan" else argv[1]
+        cursor_at = 1 if key is None else 2
         cursor = parse_cursor(argv[cursor_at])
-        first: Any = self._code(ctx, [*argv[:cursor_at], b"0", *argv[cursor_at + 1 :]])  # checks the arguments
+        # The server's own code checks the arguments and the type, removes what has expired, and counts the use.
+        first = self._code(ctx, [*argv[:cursor_at], b"0", *argv[cursor_at + 1 :]])
         if first == scan_reply(0, []):
             return first
-        count, filters, flags = _options(argv[cursor_at + 1 :])
-        scan = (*argv[1:cursor_at], *filters, *flags)
-        known = self._unfinished.pop((ctx.db.index, scan, cursor), None)
-        if known is None:
-            width = 2 if name in (b"hscan", b"zscan") and not flags else 1
-            known = self._elements(ctx, argv[:cursor_at], [*filters, *flags], width), cursor
-        elements, start = known
-        end = start + count
-        page = [each for each in elements[start:end] if name != b"scan" or ctx.db.peek(each[0]) is not None]
-        cursor = self._remember(ctx.db.index, scan, elements, end) if end < len(elements) else 0
-        return scan_reply(cursor, [item for each in page for item in each])
-
-    def _elements(self, ctx: Context, command: list[bytes], options: list[bytes], width: int) -> Elements:
-        found: dict[bytes, list[Any]] = {}
-        cursor = b"0"
-        while True:
-            reply: Any = self._code(ctx, [*command, cursor, *options, b"COUNT", b"10000"])
-            cursor, items = reply
-            found.update({items[at]: items[at : at + width] for at in range(0, len(items), width)})
-            if cursor == b"0":
-                return [found[name] for name in sorted(found)]
-
-    def _remember(self, db: int, scan: tuple[bytes, ...], elements: Elements, position: int) -> int:
-        """Return the cursor for a position: the position itself, unless a scan of other elements is there."""
-        cursor = position
-        while self._unfinished.setdefault((db, scan, cursor), (elements, position)) != (elements, position):
-            cursor += 1
-        if len(self._unfinished) > MAX_SCANS:
-            del self._unfinished[next(iter(self._unfinished))]
-        return cursor
+        options = ScanOptions(argv, cursor_at + 1, SCANS[self._name])
+        place = (ctx.db.index, key, None if options.pattern is None else options.pattern.pattern, options.type_name)
+        scans = self._scans.get(place) or Scans()
+        value = None if key is None else ctx.db.peek(key)
+        names = scans.names
+        if cursor == 0 or names is None:
+            names = sorted(options.matching(ctx.db.table.keys() if value is None else _names_in(value)))
+            names = [name for name in names if _items(ctx, value, name, options)]
+        start = scans.position(cursor, names)
+        end = start + options.count
+        page = [item for name in names[start:end] for item in _items(ctx, value, name, options)]
+        if end >= len(names):
+            scans.names = None
+            return scan_reply(0, page)
+        scans.names = names
+        self._scans[place] = scans
+        return scan_reply(scans.cursor_after(names[end - 1], end), page)
 
 
-def _options(words: list[bytes]) -> tuple[int, list[bytes], list[bytes]]:
-    """Split valid options into the count, MATCH and TYPE with their values, and NOVALUES or NOSCORES."""
-    count = DEFAULT_COUNT
-    filters: list[bytes] = []
-    flags: list[bytes] = []
-    rest = iter(words)
-    for word in rest:
-        if word.upper() == b"COUNT":
-            count = int(next(rest))
-        elif word.upper() in (b"MATCH", b"TYPE"):
-            filters += [word, next(rest)]
-        else:
-            flags.append(word)
-    return count, filters, flags
+def _names_in(collection: Any) -> list[bytes]:
+    found: set[bytes] = set()
+    cursor = 0
+    while True:
+        cursor, names = collection.scan(cursor, PAGE)
+        found.update(names)
+        if cursor == 0:
+            return list(found)
+
+
+def _items(ctx: Context, collection: object, name: bytes, options: ScanOptions) -> list[object]:
+    """What the reply has for a key, or for a name in a collection, as it is now; nothing if it is gone."""
+    if isinstance(collection, SetValue):
+        return [name] if collection.contains(name) else []
+    if isinstance(collection, HashValue):
+        detail = collection.get(name)
+    elif isinstance(collection, SortedSet):
+        score = collection.score(name)
+        detail = None if score is None else format_double(score)
+    else:
+        value = ctx.db.peek(name)
+        return [name] if value is not None and options.type_name in (None, type_name(value).lower()) else []
+    return [] if detail is None else [name] if options.no_values else [name, detail]
