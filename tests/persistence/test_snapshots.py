@@ -552,7 +552,7 @@ def test_what_expires_while_the_server_is_stopped_gets_its_entry_in_the_stream_o
     server.set_wall_ms(first.wall_ms() + 10_000)
     client = server.load().client()
     server.engine.active_expiry.run(lambda: True)
-    server.engine.deliver_background(client.session)
+    server.engine.delivery.deliver_background(client.session)
     assert client.run("KEYS *") == b"*1\r\n$10\r\n__events__\r\n"
     assert client.run("XLEN __events__") == b":3\r\n"
     assert b"books" in client.run("XRANGE __events__ - +")

@@ -96,8 +96,8 @@ class Restricted:
         call(admin, "FT.CREATE index PREFIX 1 hash SCHEMA a TEXT")
         call(admin, f"ACL SETUSER u on nopass &* +@all {rules}")
         self.changes = Changes()
-        self.server.engine.event_sinks.append(self.changes)
-        self.server.engine.refresh_listening()
+        self.server.engine.delivery.event_sinks.append(self.changes)
+        self.server.engine.delivery.refresh_listening()
 
     def is_secret(self, index: int, key: bytes) -> bool:
         return index != 1 if self._by_database else not key.endswith(b"1")
