@@ -56,6 +56,7 @@ KINDS: Final = {
 
 #: A kind and its commands; a line that starts with a space continues the one before.
 REPLIES: Final = """
+any zrange(xx) zrangebylex(xx) zrangebyscore(xx) zrevrange(xx) zrevrangebylex(xx) zrevrangebyscore(xx)
 rank-and-score? zrank(withscore) zrevrank(withscore)
 scored zdiff(withscores) zinter(withscores) zunion(withscores) zrandmember(withscores) zrange(withscores)
  zrangebyscore(withscores) zrevrange(withscores) zrevrangebyscore(withscores) zpopmax zpopmin
@@ -87,7 +88,7 @@ mapping-int pubsub|numsub pubsub|shardnumsub
 mapping-any? acl|getuser acl|getrole
 mapping-any arinfo client|trackinginfo command|docs function|stats latency|histogram memory|stats xinfo|stream lcs(idx)
 mappings cluster|links cluster|shards cluster|getslotmigrations function|list module|list xinfo|consumers xinfo|groups
- acl|log
+ acl|log config|info
 status himport|set himport|prepare acl|load acl|log(reset) acl|save acl|setuser acl|dryrun bgrewriteaof bgsave
  client|capa client|import-source
  client|no-evict client|no-touch client|pause client|setinfo client|setname client|unpause client|kill(address)
@@ -117,7 +118,8 @@ ints bitrangeintarray sexpire sexpireat sexpiretime spersist spexpire spexpireat
 ints? bitfield bitfield_ro
 int? arnext lpos zrank zrevrank memory|usage object|freq object|idletime object|refcount
 texts-or-none blmovem lpop(count) rpop(count) blpop brpop
-text acl|genpass acl|whoami client|info client|list cluster|info cluster|myid cluster|myshardid cluster|nodes echo
+text acl|digest
+ acl|genpass acl|whoami client|info client|list cluster|info cluster|myid cluster|myshardid cluster|nodes echo
  function|dump function|load getrange info latency|graph lcs lolwut memory|doctor memory|malloc-stats ping script|load
  script|show substr
 text? phset phmset

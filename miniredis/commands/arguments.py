@@ -14,6 +14,7 @@ from miniredis.resp.errors import (
     timeout_not_a_float,
     timeout_not_an_integer,
     timeout_out_of_range,
+    wrong_number_of_arguments,
 )
 from miniredis.resp.numbers import parse_double, parse_int64, parse_long_double
 
@@ -122,3 +123,15 @@ def parse_milliseconds(argument: bytes, now_ms: int) -> int:
     if timeout_ms + now_ms > INT64_MAX:
         raise timeout_out_of_range()
     return timeout_ms
+
+
+def ends_with_option(argv: list[bytes], words: int, option: bytes) -> bool:
+    """Whether a command that has so many words in Redis is followed by the option that Valkey adds.
+
+    Any other argument is one too many, as in Redis.
+    """
+    if len(argv) == words:
+        return False
+    if len(argv) > words + 1 or argv[words].upper() != option:
+        raise wrong_number_of_arguments(argv[0].lower())
+    return True

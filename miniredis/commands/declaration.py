@@ -52,6 +52,7 @@ SKIP_MONITOR: Final = 1 << 16
 SKIP_COMMANDLOG: Final = 1 << 17
 NO_MANDATORY_KEYS: Final = 1 << 18
 MODULE: Final = 1 << 19  # set for the commands of a module, never declared
+SCRIPT_RUNNER: Final = 1 << 24  # tells clients not to cache the reply
 # Flags that COMMAND INFO does not show.
 MAY_REPLICATE: Final = 1 << 20  # not a write command, but its effects are replicated (PUBLISH, EVAL)
 SENTINEL_ONLY: Final = 1 << 21
@@ -79,6 +80,7 @@ FLAG_BITS: Final[dict[str, int]] = {
     "allow_busy": ALLOW_BUSY,
     "no_async_loading": NO_ASYNC_LOADING,
     "no_mandatory_keys": NO_MANDATORY_KEYS,
+    "script_runner": SCRIPT_RUNNER,
 }
 HIDDEN_FLAG_BITS: Final[dict[str, int]] = {
     "may_replicate": MAY_REPLICATE,

@@ -181,7 +181,12 @@ SNAPSHOTS: Final = Group(
             "Valkey needs this for forkless-policy; here snapshots without a fork need no preparation.",
             "valkey recent accepted fixed",
         ),
-        Directive("rdbcompression", _YES_NO, "yes", "Compress long strings in RDB files."),
+        Directive(
+            "rdbcompression",
+            Flag(also_yes=[b"lzf", b"lz4", b"zstd"]),
+            "yes",
+            "Compress long strings in RDB files with LZF.  Valkey's lzf, lz4 and zstd mean yes.",
+        ),
         Directive(
             "rdbchecksum",
             _YES_NO,

@@ -6,17 +6,21 @@ from typing import Final
 
 from miniredis.config.directive import Directive, Group
 from miniredis.config.structured import OutputLimits
-from miniredis.config.values import INT_MAX, LONG_MAX, UINT_MAX, ULONG_MAX, Choice, Flag, Integer, Memory
+from miniredis.config.values import INT_MAX, LONG_MAX, UINT_MAX, ULONG_MAX, Choice, Flag, Integer, Memory, Words
 
 _COUNT: Final = Integer(0, INT_MAX)
 _LONG_COUNT: Final = Integer(0, LONG_MAX)
 _YES_NO: Final = Flag()
+_VALKEY_9_2: Final = "accepted valkey recent"
 
 CLIENTS: Final = Group(
     "Clients",
     "Limits for clients, so that one of them cannot exhaust the server.",
     [
         Directive("maxclients", Integer(1, UINT_MAX), "10000", "Most clients connected at the same time."),
+        Directive("maxclients-reserved", Integer(0, UINT_MAX), "0", "Connections kept free for priority-subnets.", _VALKEY_9_2),
+        Directive("priority-subnets", Words("subnet ..."), "", "Networks whose clients come first.", _VALKEY_9_2),
+        Directive("priority-preemptive-poll-interval-us", _COUNT, "2000", "Microseconds after which connections with priority are served again.", _VALKEY_9_2),
         Directive(
             "client-output-buffer-limit",
             OutputLimits(),
@@ -109,6 +113,10 @@ MEMORY: Final = Group(
             "Let SCAN and RANDOMKEY delete expired keys within a transaction or script.",
             "hidden accepted recent",
         ),
+        Directive("maxmemory-scripts", Memory(0, ULONG_MAX, percent=True), "0", "Most memory for the scripts of EVAL.", _VALKEY_9_2),
+        Directive("hotkeys-top-k", Integer(0, 1000), "0", "Hot keys that are tracked all the time.", _VALKEY_9_2),
+        Directive("hotkeys-sampling-percentage", Integer(1, 100), "1", "Accesses sampled for hot keys.", _VALKEY_9_2),
+        Directive("hotkeys-window-seconds", Integer(1, 300), "1", "Time over which hot keys are counted.", _VALKEY_9_2),
         Directive("stream-stats", _YES_NO, "no", "Add histograms of streams to INFO.", "accepted recent"),
         Directive("activerehashing", _YES_NO, "yes", "Rehash tables in idle time.", "accepted"),
         Directive("activedefrag", _YES_NO, "no", "Defragment memory.", "accepted"),

@@ -6,13 +6,14 @@ from typing import Final
 
 from miniredis.config.directive import Directive, Group
 from miniredis.config.structured import Choices, Hostname, IpAddress, ReplicaOf, ShownName
-from miniredis.config.values import INT_MAX, LONG_MAX, UINT_MAX, Choice, Flag, Integer, Lines, Memory, Text
+from miniredis.config.values import INT_MAX, LONG_MAX, UINT_MAX, Choice, Flag, FlagOr, Integer, Lines, Memory, Text
 
 _PORT: Final = Integer(0, 65535)
 _COUNT: Final = Integer(0, INT_MAX)
 _LONG_COUNT: Final = Integer(0, LONG_MAX)
 _YES_NO: Final = Flag()
 _PATH: Final = Text("path")
+_VALKEY_9_2: Final = "accepted valkey recent"
 
 REPLICATION: Final = Group(
     "Replication",
@@ -188,6 +189,7 @@ REPLICATION: Final = Group(
             "Most milliseconds for which data waits to be compressed.",
             "hidden accepted recent",
         ),
+        Directive("repl-throttling-enabled", _YES_NO, "no", "Slow down writes while a replica lags.", _VALKEY_9_2),
         Directive("repl-mptcp", _YES_NO, "no", "Use multipath TCP for replication.", "fixed accepted valkey"),
         Directive(
             "import-mode",
@@ -235,11 +237,13 @@ CLUSTER: Final = Group(
         ),
         Directive(
             "cluster-replica-no-failover",
-            _YES_NO,
+            FlagOr(b"if-empty"),
             "no",
-            "Never start a failover automatically; CLUSTER FAILOVER still works.",
+            "Never start a failover automatically, or with if-empty not before data came from the primary; CLUSTER"
+            " FAILOVER still works.",
             aliases=["cluster-slave-no-failover"],
         ),
+        Directive("cluster-replica-priority", Integer(0, UINT_MAX), "0", "Order in which replicas take over.", _VALKEY_9_2),
         Directive(
             "cluster-migration-barrier",
             _COUNT,
@@ -433,6 +437,9 @@ TLS: Final = Group(
         Directive("tls-cert-file", _PATH, "", "Certificate of this server.", "reread"),
         Directive("tls-key-file", _PATH, "", "Private key for tls-cert-file.", "reread"),
         Directive("tls-key-file-pass", Text("password"), "", "Password of tls-key-file.", "sensitive"),
+        Directive("tls-alt-cert-file", _PATH, "", "Second certificate, with another type of key.", _VALKEY_9_2),
+        Directive("tls-alt-key-file", _PATH, "", "Private key for tls-alt-cert-file.", _VALKEY_9_2),
+        Directive("tls-alt-key-file-pass", Text("password"), "", "Password of tls-alt-key-file.", f"sensitive {_VALKEY_9_2}"),
         Directive(
             "tls-client-cert-file",
             _PATH,

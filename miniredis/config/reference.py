@@ -12,7 +12,7 @@ Directives
 ==========
 
 Write directives in the configuration file or on the command line (``--name value ...``). ``CONFIG SET`` can change
-those that are not marked *at the start only*. The names are those of Redis up to 8.12 and of Valkey up to 9.1; a few
+those that are not marked *at the start only*. The names are those of Redis up to 8.12 and of Valkey up to 9.2; a few
 exist in miniredis only. Defaults are those of Redis 7.0 unless a note says otherwise.
 """
 

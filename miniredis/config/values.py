@@ -21,6 +21,8 @@ UINT_MAX: Final = 4294967295
 LONG_MAX: Final = 9223372036854775807
 ULONG_MAX: Final = 18446744073709551615
 
+NOT_YES_OR_NO: Final = b"argument must be 'yes' or 'no'"
+
 _UNITS: Final = {
     b"": 1,
     b"b": 1,
@@ -114,15 +116,18 @@ class OneWord(Kind):
 
 
 class Flag(OneWord):
-    """yes or no."""
+    """yes or no.  The words of `also_yes` mean yes."""
+
+    def __init__(self, also_yes: Sequence[bytes] = ()) -> None:
+        self.also_yes = list(also_yes)
 
     def parse_word(self, word: bytes) -> object:
         lowered = word.lower()
-        if lowered == b"yes":
+        if lowered == b"yes" or lowered in self.also_yes:
             return True
         if lowered == b"no":
             return False
-        raise Refused(b"argument must be 'yes' or 'no'")
+        raise Refused(NOT_YES_OR_NO)
 
     def render(self, value: object) -> bytes:
         return b"yes" if value else b"no"
@@ -294,6 +299,16 @@ class Choice(OneWord):
 
     def describe(self) -> str:
         return self.form or "|".join(name.decode() for name in self.names)
+
+
+class FlagOr(Choice):
+    """yes, no, or a third value that Valkey adds.  The error is that of Redis."""
+
+    def __init__(self, third: bytes) -> None:
+        super().__init__([b"yes", b"no", third])
+
+    def refusal(self) -> bytes:
+        return NOT_YES_OR_NO
 
 
 class Text(OneWord):

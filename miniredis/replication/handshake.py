@@ -28,7 +28,7 @@ class Outcome(Enum):
 
 
 #: The version that we announce: primaries choose a format that it can read, and we read all formats of this Valkey.
-FORMAT_VERSION: Final = b"9.1.0"
+FORMAT_VERSION: Final = b"9.2.0"
 RETRY_ERRORS: Final = (b"-NOMASTERLINK", b"-LOADING", b"-MASTERDOWN", b"-BUSY")
 NEEDS_NAME: Final = (b"-NOAUTH", b"-NOPERM", b"-ERR operation not permitted")
 

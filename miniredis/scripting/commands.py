@@ -18,8 +18,8 @@ group = CommandGroup("scripting")
 
 KEYS: Final = "index:2>keynum:idx0/first1/step1[RW+access+update]"
 READ_KEYS: Final = "index:2>keynum:idx0/first1/step1[RO+access]"
-RUNS: Final = "noscript stale skip_monitor no_mandatory_keys movablekeys may_replicate"
-READS: Final = "readonly noscript stale skip_monitor no_mandatory_keys movablekeys"
+RUNS: Final = "noscript stale skip_monitor no_mandatory_keys movablekeys script_runner may_replicate"
+READS: Final = "readonly noscript stale skip_monitor no_mandatory_keys movablekeys script_runner"
 COMPLEXITY: Final = "Depends on the script that is executed."
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from hashlib import sha256
 from typing import Final
 
 from miniredis.commands.context import Context
@@ -72,6 +73,17 @@ def acl_list(ctx: Context, argv: list[bytes]) -> object:
     lines: list[object] = []
     lines += engine_of(ctx).acl.describe()
     return lines
+
+
+@group.command(
+    "ACL DIGEST",
+    flags=ADMIN_ALWAYS,
+    since="9.2.0",
+    complexity="O(N) where N is the number of users and roles.",
+    summary="Returns a fingerprint of all that ACL LIST shows.",
+)
+def acl_digest(ctx: Context, argv: list[bytes]) -> object:
+    return sha256(b"\n".join(engine_of(ctx).acl.describe())).hexdigest().encode()
 
 
 def _describe_selector(selector: Selector) -> list[object]:

@@ -7,7 +7,9 @@ from typing import Final
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.config.config import SetFailed
+from miniredis.config.directive import Directive
 from miniredis.config.reader import ConfigError
+from miniredis.config.values import Choice, Flag, Integer, Text
 from miniredis.dispatch.acl.protected_commands import is_local
 from miniredis.dispatch.contexts import engine_of, session_of
 from miniredis.dispatch.executor import Engine
@@ -38,6 +40,53 @@ def config_get(ctx: Context, argv: list[bytes]) -> object:
         flat.append(name)
         flat.append(value)
     return MapReply(flat)
+
+
+@group.command(
+    "CONFIG INFO",
+    flags=ADMIN_ALWAYS,
+    since="9.2.0",
+    complexity="O(N) where N is the number of directives and patterns",
+    summary="Returns the type, flags and valid values of the directives that match patterns.",
+    syntax="parameter [parameter ...]",
+)
+def config_info(ctx: Context, argv: list[bytes]) -> object:
+    config = ctx.server.config
+    described: list[object] = []
+    for name in sorted([given.lower() for given, _ in config.get(argv[2:])]):
+        directive = config.find(name.decode())
+        assert directive is not None
+        described.append(_describe(name, directive))
+    return described
+
+
+def _describe(name: bytes, directive: Directive) -> MapReply:
+    kind = directive.kind
+    is_alias = name != directive.name.encode()
+    flags: list[object] = [
+        flag
+        for flag, is_set in (
+            (b"immutable", directive.fixed),
+            (b"sensitive", directive.sensitive),
+            (b"multi-arg", kind.several),
+            (b"hidden", directive.hidden),
+            (b"protected", directive.protected),
+            (b"alias", is_alias),
+            (b"volatile", directive.reread),
+        )
+        if is_set
+    ]
+    details: list[object] = []
+    if is_alias or directive.aliases:
+        details += [b"alias", (directive.name if is_alias else directive.aliases[0]).encode()]
+    type_name = b"bool" if isinstance(kind, Flag) else b"string" if isinstance(kind, Text) else b"special"
+    if isinstance(kind, Choice):
+        type_name = b"enum"
+        details += [b"values", [*kind.names, *kind.also]]
+    elif isinstance(kind, Integer):
+        type_name = b"numeric"
+        details += [b"range", [b"%d" % kind.low, b"%d" % kind.high]]
+    return MapReply([b"name", name, b"type", type_name, b"flags", flags, *details])
 
 
 @group.command(

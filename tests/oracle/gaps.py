@@ -136,6 +136,18 @@ WITHOUT_EFFECT: Final[dict[str, str]] = {
     "Arrays choose the encoding of their blocks themselves.": "array-slice-size array-sparse-kmax array-sparse-kmin",
     "Bitmaps are strings; compressed ones of Redis 8.12 are loaded as such.": "bitmap-default-roaring",
     "Accepted for configurations of Redis 8.12.": "off-cpu-tracking stream-stats",
+    "All connections are served alike, and ``maxclients`` applies to all.": (
+        "maxclients-reserved priority-subnets priority-preemptive-poll-interval-us"
+    ),
+    "HOTKEYS is that of Redis: HOTKEYS START begins the counting.": (
+        "hotkeys-top-k hotkeys-sampling-percentage hotkeys-window-seconds"
+    ),
+    "The last 500 scripts of EVAL are kept, whatever their size.": "maxmemory-scripts",
+    "Writes are not slowed down for a replica that lags.": "repl-throttling-enabled",
+    "Replicas are ranked only by how much data they have.": "cluster-replica-priority",
+    "The server has one certificate, that of ``tls-cert-file``.": (
+        "tls-alt-cert-file tls-alt-key-file tls-alt-key-file-pass"
+    ),
     "Files of full synchronisations are removed as soon as they are open.": "rdb-del-sync-files",
     "The server always behaves as with ``yes``.": (
         "replica-lazy-flush lazyfree-lazy-eviction lazyfree-lazy-expire lazyfree-lazy-server-del lazyfree-lazy-user-del"
@@ -187,6 +199,9 @@ NOT_IMPLEMENTED: Final[dict[str, str]] = {}
 DIFFERENT_DIRECTIVES: Final[dict[str, str]] = {
     "It names a Python module, or the library of a module that is built in.  A directive after that line overrides"
     " its arguments; in Redis the arguments win.": "loadmodule",
+    "``lz4`` and ``zstd`` of Valkey 9.2 mean ``yes``: strings are compressed with LZF, not the file as a whole.": (
+        "rdbcompression"
+    ),
     "``cluster-secret`` satisfies it, too.": "cluster-bus-port-protected-mode",
     "``legacy`` is another name for ``text``.  Only miniredis has ``json``.": "log-format",
     "It limits the memory of data, indexes, scripts and clients as the server estimates it.": "maxmemory",

@@ -24,6 +24,9 @@ DOCUMENTED_OTHERWISE: dict[str, str] = {
     "ours says what can be asked for": "pfdebug",
     "SAFE and FAILOVER come with replication": "shutdown",
     "the times are times there, as elsewhere": "hexpireat hpexpireat",
+    "these have options of Valkey 9.2": (
+        "move sismember increx zrange zrevrange zrangebyscore zrevrangebyscore zrangebylex zrevrangebylex"
+    ),
     "COUNT stands within FULL": "xinfo|stream",
     "these have options of later Redis": "xadd xread xreadgroup xtrim",
     "the key is one, though no command reads it": "cluster|keyslot",
@@ -41,6 +44,8 @@ DECLARED_OTHERWISE: dict[str, str] = {
     "Redis's module names none; with them rules like +@read mean these commands as well": (
         "categories: vadd vcard vdim vemb vgetattr vinfo vismember vlinks vrandmember vrange vrem vsetattr vsim"
     ),
+    "they have an option of Valkey 9.2": "arity: move sismember",
+    "script_runner came with Redis 8.10": "flags: eval eval_ro evalsha evalsha_ro fcall fcall_ro",
     "NO ONE, and the debugger's words, are arguments too": "arity: cluster|replicate script|debug",
 }
 

@@ -133,6 +133,7 @@ class Election:
             or primary is None
             or not (primary.has_failed or is_manual)
             or (settings.no_failover and not is_manual)
+            or (settings.no_failover_if_empty and not is_manual and world.offset() == 0)
             or not primary.slots
         ):
             self._reason = Obstacle.NONE

@@ -23,6 +23,7 @@ class Settings:
     migration_barrier: int = 1
     allow_migration: bool = True
     no_failover: bool = False
+    no_failover_if_empty: bool = False
     full_coverage: bool = True
     manual_failover_timeout_ms: int = 5000
     blacklist_ms: int = 60_000

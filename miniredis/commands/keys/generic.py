@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from miniredis.commands.arguments import parse_int32
+from miniredis.commands.arguments import ends_with_option, parse_int32
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.commands.key_specs import CHANGE_KEY, REMOVE_KEYS, TEST_KEY, TEST_KEYS
@@ -185,18 +185,28 @@ def _same_objects() -> Exception:
     "MOVE",
     flags="write fast",
     keys=CHANGE_KEY,
-    summary="Moves a key to another database, unless it exists there.",
-    syntax="key db",
+    summary="Moves a key to another database, unless it exists there and REPLACE is not given.",
+    syntax="key db [REPLACE]",
 )
 def move(ctx: Context, argv: list[bytes]) -> object:
     key = argv[1]
     db = ctx.db
+    replaces = ends_with_option(argv, 3, b"REPLACE")
     target = _database(ctx, argv[2])
     if target is db:
         raise _same_objects()
     value = db.lookup_write(key)
-    if value is None or target.lookup_write(key) is not None:
+    if value is None:
         return 0
+    if target.lookup_write(key) is not None:
+        if not replaces:
+            return 0
+        if target.notifies_overwriting:
+            target.notify_overwriting(key, value)
+        target.remove(key)
+        ctx.effects.replay_before(target.index, [b"DEL", key])
+    if replaces:
+        ctx.replay_as(argv[:3])  # only Valkey 9.2 knows the option
     _transfer(db, key, target, key, value)
     ctx.changed(NOTIFY_GENERIC, b"move_from", key)
     if ctx.effects.listening:

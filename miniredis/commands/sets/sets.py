@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final, cast
 
-from miniredis.commands.arguments import INT64_MAX, INT64_MIN, parse_int
+from miniredis.commands.arguments import INT64_MAX, INT64_MIN, ends_with_option, parse_int
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.commands.item_expiry import set_expiries
@@ -119,12 +119,15 @@ def smove(ctx: Context, argv: list[bytes]) -> object:
     "SISMEMBER",
     flags="readonly fast",
     keys=TEST_KEY,
-    summary="Returns whether a set has a member.",
-    syntax="key member",
+    summary="Returns whether a set has a member; with XX, -1 if the key does not exist.",
+    syntax="key member [XX]",
 )
 def sismember(ctx: Context, argv: list[bytes]) -> object:
+    tells_missing = len(argv) > 3 and ends_with_option(argv, 3, b"XX")
     value = read_set(ctx, argv[1])
-    return 1 if value is not None and value.contains(argv[2]) else 0
+    if value is None:
+        return -1 if tells_missing else 0
+    return 1 if value.contains(argv[2]) else 0
 
 
 @group.command(

@@ -27,7 +27,7 @@ from miniredis.formats.member_expiry import parse_expiry_command
 from miniredis.keyspace.effects import NOTIFY_GENERIC, NOTIFY_ZSET
 from miniredis.resp.errors import error, syntax_error
 from miniredis.resp.numbers import parse_double, round_double
-from miniredis.resp.replies import EncodedItems
+from miniredis.resp.replies import NULL_ARRAY, EncodedItems
 
 group = CommandGroup("sorted_set")
 
@@ -129,6 +129,8 @@ class RangeQuery:
         self.kind = kind
         self.direction = direction
         self.with_scores = False
+        #: XX of Valkey 9.2: the reply for a missing key is null.
+        self.tells_missing = False
         self.offset = 0
         self.count = -1
         self._parse_options(argv, first + 2, storing)
@@ -170,6 +172,8 @@ class RangeQuery:
                 self.kind = BY_LEX
             elif word == b"byscore" and self.kind == AUTO:
                 self.kind = BY_SCORE
+            elif word == b"xx" and not storing:
+                self.tells_missing = True
             else:
                 raise syntax_error()
             at += 1
@@ -194,7 +198,7 @@ def range_reply(ctx: Context, argv: list[bytes], kind: int, direction: int) -> o
     query = RangeQuery(argv, 2, kind, direction, storing=False)
     value = read_sorted_set(ctx, argv[1])
     if value is None:
-        return []
+        return NULL_ARRAY if query.tells_missing else []
     start, stop = query.ranks(value)
     if ctx.may_block:
         pieces = value.replies(start, stop, query.with_scores, query.reverse, ctx.resp)
@@ -215,7 +219,7 @@ def range_reply(ctx: Context, argv: list[bytes], kind: int, direction: int) -> o
     since="1.2.0",
     complexity="O(log(N)+M) where N is the size of the sorted set and M the number of members returned.",
     summary="Returns members of a sorted set within a range of ranks or scores, or a lexicographical range.",
-    syntax="key start:string stop:string [BYSCORE | BYLEX] [REV] [LIMIT offset count] [WITHSCORES]",
+    syntax="key start:string stop:string [BYSCORE | BYLEX] [REV] [LIMIT offset count] [WITHSCORES] [XX]",
 )
 def zrange(ctx: Context, argv: list[bytes]) -> object:
     return range_reply(ctx, argv, AUTO, AUTO)
@@ -228,7 +232,7 @@ def zrange(ctx: Context, argv: list[bytes]) -> object:
     since="1.2.0",
     complexity="O(log(N)+M) where N is the size of the sorted set and M the number of members returned.",
     summary="Returns members of a sorted set within a range of ranks, the highest score first.",
-    syntax="key start stop [WITHSCORES]",
+    syntax="key start stop [WITHSCORES] [XX]",
     deprecated="6.2.0, ZRANGE with REV",
 )
 def zrevrange(ctx: Context, argv: list[bytes]) -> object:
@@ -242,7 +246,7 @@ def zrevrange(ctx: Context, argv: list[bytes]) -> object:
     since="1.0.5",
     complexity="O(log(N)+M) where N is the size of the sorted set and M the number of members returned.",
     summary="Returns members of a sorted set within a range of scores.",
-    syntax="key min:double max:double [WITHSCORES] [LIMIT offset count]",
+    syntax="key min:double max:double [WITHSCORES] [LIMIT offset count] [XX]",
     deprecated="6.2.0, ZRANGE with BYSCORE",
 )
 def zrangebyscore(ctx: Context, argv: list[bytes]) -> object:
@@ -256,7 +260,7 @@ def zrangebyscore(ctx: Context, argv: list[bytes]) -> object:
     since="2.2.0",
     complexity="O(log(N)+M) where N is the size of the sorted set and M the number of members returned.",
     summary="Returns members of a sorted set within a range of scores, the highest first.",
-    syntax="key max:double min:double [WITHSCORES] [LIMIT offset count]",
+    syntax="key max:double min:double [WITHSCORES] [LIMIT offset count] [XX]",
     deprecated="6.2.0, ZRANGE with REV and BYSCORE",
 )
 def zrevrangebyscore(ctx: Context, argv: list[bytes]) -> object:
@@ -270,7 +274,7 @@ def zrevrangebyscore(ctx: Context, argv: list[bytes]) -> object:
     since="2.8.9",
     complexity="O(log(N)+M) where N is the size of the sorted set and M the number of members returned.",
     summary="Returns members within a lexicographical range; all scores must be equal.",
-    syntax="key min max [LIMIT offset count]",
+    syntax="key min max [LIMIT offset count] [XX]",
     deprecated="6.2.0, ZRANGE with BYLEX",
 )
 def zrangebylex(ctx: Context, argv: list[bytes]) -> object:
@@ -284,7 +288,7 @@ def zrangebylex(ctx: Context, argv: list[bytes]) -> object:
     since="2.8.9",
     complexity="O(log(N)+M) where N is the size of the sorted set and M the number of members returned.",
     summary="Returns members within a lexicographical range, the last first; all scores must be equal.",
-    syntax="key max min [LIMIT offset count]",
+    syntax="key max min [LIMIT offset count] [XX]",
     deprecated="6.2.0, ZRANGE with REV and BYLEX",
 )
 def zrevrangebylex(ctx: Context, argv: list[bytes]) -> object:

@@ -136,6 +136,8 @@ class CounterOptions:
         self.saturate = False
         self.only_without_expiry = False
         self.persist = False
+        #: NX or XX of Valkey 9.2; empty: neither.
+        self.condition = b""
         self.unit = b""
         self.time = b""
         seen: set[bytes] = set()
@@ -147,7 +149,9 @@ class CounterOptions:
             if kind in seen:
                 raise syntax_error()
             seen.add(kind)
-            if word == b"SATURATE":
+            if word in (b"NX", b"XX") and not self.condition:
+                self.condition = word
+            elif word == b"SATURATE":
                 self.saturate = True
             elif word == b"ENX":
                 self.only_without_expiry = True
@@ -208,16 +212,24 @@ class _IntegerCounter:
         if self._low > self._high:
             raise _crossed_bounds()
 
-    def add(self, old: bytes) -> tuple[bytes, list[object]]:
-        """The new text, empty if a bound forbids the change, and the reply."""
+    def _parse(self, old: bytes) -> int:
         current = parse_int64(old)
         if current is None:
             raise not_an_integer()
+        return current
+
+    def unchanged(self, old: bytes) -> list[object]:
+        """The reply if nothing is added."""
+        return [self._parse(old), 0]
+
+    def add(self, old: bytes) -> tuple[bytes, list[object]]:
+        """The new text, empty if a bound forbids the change, and the reply."""
+        current = self._parse(old)
         total = current + self._amount
         if self._low <= total <= self._high:
             return format_int(total), [total, self._amount]
         if not self._saturate:
-            return b"", [current, 0]
+            return b"", self.unchanged(old)
         total = self._low if total < self._low else self._high
         if not INT64_MIN <= total - current <= INT64_MAX:
             raise error(b"applied increment would overflow")
@@ -235,13 +247,21 @@ class _FloatCounter:
         if self._high.is_less(self._low):
             raise _crossed_bounds()
 
-    def add(self, old: bytes) -> tuple[bytes, list[object]]:
-        """The new text, empty if a bound forbids the change, and the reply."""
+    def _parse(self, old: bytes) -> LongDouble:
         current = parse_long_double(old)
         if current is None:
             raise not_a_float()
         if not current.is_finite:
             raise error(b"value cannot be Infinity")
+        return current
+
+    def unchanged(self, old: bytes) -> list[object]:
+        """The reply if nothing is added."""
+        return [Double(self._parse(old).format()), Double(b"0")]
+
+    def add(self, old: bytes) -> tuple[bytes, list[object]]:
+        """The new text, empty if a bound forbids the change, and the reply."""
+        current = self._parse(old)
         total = current.plus(self._amount)
         if total.is_less(self._low):
             bound = self._low
@@ -250,7 +270,7 @@ class _FloatCounter:
         else:
             return total.format(), [Double(total.format()), Double(self._amount.format())]
         if not self._saturate:
-            return b"", [Double(current.format()), Double(b"0")]
+            return b"", self.unchanged(old)
         change = bound.plus(LongDouble(-current.mantissa, current.exponent))
         if not change.is_finite:
             raise error(b"applied increment would be Infinity")
@@ -265,7 +285,8 @@ class _FloatCounter:
     since="8.8.0",
     summary="Adds to the number at a key within bounds, and sets or removes its expiry.",
     syntax="key [BYFLOAT float:double | BYINT integer:integer] [SATURATE] [LBOUND lowerbound] [UBOUND upperbound]"
-    " [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | PERSIST] [ENX]",
+    " [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | PERSIST] [ENX]"
+    " [NX | XX]",
 )
 def increx(ctx: Context, argv: list[bytes]) -> object:
     options = CounterOptions(argv)
@@ -280,6 +301,8 @@ def increx(ctx: Context, argv: list[bytes]) -> object:
         when_ms = expiry_time(ctx, options.time, seconds, absolute, b"increx")
     value = write_string(ctx, key)
     old = b"0" if value is None else bytes(value)
+    if options.condition == (b"XX" if value is None else b"NX"):
+        return counter.unchanged(old)
     text, reply = counter.add(old)
     if not text:
         return reply

@@ -7,6 +7,7 @@ from typing import Final, NamedTuple
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import Command
 from miniredis.commands.lookup import read_string
+from miniredis.resp.errors import error
 
 _LENGTHS: Final = {b"IFEQ": 3, b"IFNE": 3, b"NX": 2, b"XX": 2}
 
@@ -32,8 +33,12 @@ def parse_conditions(argv: list[bytes]) -> list[Condition] | None:
 
 
 def has_conditions(command: Command, argv: list[bytes]) -> bool:
-    """Whether this is an EXEC with valid conditions; other arguments are too many, as in Redis."""
-    return command.full_name == b"exec" and parse_conditions(argv) is not None
+    """Whether this is an EXEC with conditions; raises for invalid ones.  Other arguments are too many, as in Redis."""
+    if command.full_name != b"exec" or argv[1].upper() not in _LENGTHS:
+        return False
+    if parse_conditions(argv) is None:
+        raise error(b"invalid check condition syntax")
+    return True
 
 
 def condition_keys(argv: list[bytes]) -> list[bytes]:

@@ -272,6 +272,17 @@ def test_replicas_cannot_forget_their_primary_nor_be_replicated() -> None:
     assert other.replication.primary == ("127.0.0.1", third.port)
 
 
+@pytest.mark.parametrize("offset", [0, 14])
+def test_with_if_empty_only_a_replica_that_has_data_takes_over(offset: int) -> None:
+    joined = formed(3, 1)
+    first, _, _, replica, *_ = nodes_of(joined)
+    replica.call("CONFIG", "SET", "cluster-replica-no-failover", "if-empty")
+    replica.replication.position = offset
+    first.is_down = True
+    joined.run(5)
+    assert replica.view.myself.is_primary == (offset > 0)
+
+
 def test_cluster_failover_needs_a_reachable_primary() -> None:
     joined = formed(3, 1)
     first, _, _, replica, *_ = nodes_of(joined)
