@@ -445,3 +445,22 @@ def test_a_root_in_parentheses_is_the_root(client: MemoryClient) -> None:
     assert call(client, "JSON.DEL new ($)") == b":1\r\n"
     assert call(client, "EXISTS new") == b":0\r\n"
     assert call(client, "JSON.DEL d ($.a)") == b":1\r\n"
+
+
+@pytest.mark.parametrize(
+    ("path", "position", "marked", "expected"),
+    [
+        ("$.a.", 4, "$.a. <<<<----", "<string>, '*'"),
+        ("$.a!", 3, "$.a ---->>>> !", "EOI, '..'"),
+        ("$['\u00e9',]", 7, "$['\u00e9', ---->>>> ]", "'<string>'"),
+        ("$[1:2", 5, "$[1:2 <<<<----", "']'"),
+        ("$[?(@.a=1)]", 7, "$[?(@.a ---->>>> =1)]", "ge, gt, le, lt, eq, ne, re, and, or, ')'"),
+        ("$[?(length(@)>1)", 16, "$[?(length(@)>1) <<<<----", "ge, gt, le, lt, eq, ne, re, and, or, ']'"),
+    ],
+)
+def test_the_error_of_a_path_points_at_the_mistake(
+    client: MemoryClient, path: str, position: int, marked: str, expected: str
+) -> None:
+    call(client, "JSON.SET d $ {}")
+    error = f'-Error occurred on position {position}, "{marked}", expected one of the following: {expected}.\r\n'
+    assert call(client, f"JSON.GET d {path}") == error.encode()

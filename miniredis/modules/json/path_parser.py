@@ -2,6 +2,9 @@
 
 $.a["b"][0, -1][1:5:2].*..name[?(@.price < 10 && @.tags anyof ["x"])]      selects nodes
 $.a + 1    length($.list)    $.list.sum() / 2    $.object~                 computes values
+
+This is the one grammar of paths, and the source of their error texts.  native/json/json_path_parser.h repeats its
+common part for speed, and leaves all else to it.  first_release_paths.py is another language, kept only for old logs.
 """
 
 from __future__ import annotations
@@ -14,7 +17,6 @@ from typing import Final, NamedTuple, NoReturn
 
 from miniredis.modules.json.functions import FUNCTIONS, TESTS, call
 from miniredis.modules.json.operators import NEGATIONS, RELATIONS, calculation, comparison
-from miniredis.modules.json.path_errors import describe_path_error
 from miniredis.modules.json.query import (
     OPERATIONS_PER_VISIT,
     Condition,
@@ -48,10 +50,19 @@ FUNCTION: Final = re.compile(r"([A-Za-z][A-Za-z0-9_]*)\(")
 WORD: Final = re.compile(r"(subsetof|noneof|anyof|sizeof|size|empty|nin|in)(?![A-Za-z0-9_])")
 SYMBOL: Final = re.compile(r">=|>|<=|<|==|!=|=~")
 STRING: Final = re.compile(r'"((?:[^"\\]|\\["\\])*)"|' + r"'((?:[^'\\]|\\['\\])*)'", re.DOTALL)
-#: Common paths, which are parsed without `PathParser`.
+#: Paths that get a plan without C.
 SIMPLE: Final = re.compile(rb"\$(?:\.[A-Za-z_]\w*|\[-?[0-9]{1,9}\])*")
 SIMPLE_STEP: Final = re.compile(rb"\.(\w+)|\[(-?[0-9]+)\]")
 CONSTANTS: Final[dict[str, Json]] = {"true": True, "false": False, "null": None}
+
+# What an error says was expected, in the words of RedisJSON.
+A_NAME: Final = "<string>, '*'"
+A_STEP: Final = "EOI, '..'"
+A_SELECTOR: Final = "'<string>[,<string>,...]', '<number>', ['start:end:steps'], '*'"
+A_STRING: Final = "'<string>'"
+A_NUMBER: Final = "'<number>'"
+AN_OPERATOR: Final = "ge, gt, le, lt, eq, ne, re, and, or"
+A_VALUE: Final = "decimal, from_current, from_root, boolean_true, boolean_false, null"
 
 
 class NotAPath(Exception):
@@ -110,6 +121,9 @@ class PathParser:
         self._depth = 0
         self._calculations = 0
         self._currents = 0  # how often @ was read in the innermost filter
+        #: The furthest position at which something was missing, and what; for the error.
+        self.furthest = 0
+        self.expected: list[str] = []
 
     def path(self) -> list[Step] | None:
         """Parse a plain path; return None if the text is something else."""
@@ -117,19 +131,30 @@ class PathParser:
         if not self._takes("$"):
             return None
         steps = self._steps()
-        return steps if self._is_at_end() else None
+        if self._is_at_end():
+            return steps
+        self._miss(A_STEP)
+        return None
 
     def expression(self) -> Part:
         """Parse an expression that computes values, or a path in parentheses."""
         self._at = 0
         part = self._sum()
         if part.operand is None or not self._is_at_end():
-            self._fail()
+            self._fail(A_STEP)
         return part
 
     # -- characters
 
-    def _fail(self) -> NoReturn:
+    def _miss(self, expected: str) -> None:
+        """Record what is missing here, unless the parser has come further on another way."""
+        if self._at > self.furthest:
+            self.furthest, self.expected = self._at, []
+        if self._at == self.furthest and expected not in self.expected:
+            self.expected.append(expected)
+
+    def _fail(self, expected: str = A_VALUE) -> NoReturn:
+        self._miss(expected)
         raise NotAPath
 
     def _skip(self) -> None:
@@ -149,7 +174,7 @@ class PathParser:
 
     def _demand(self, word: str) -> None:
         if not self._takes(word):
-            self._fail()
+            self._fail(f"'{word}'")
 
     def _match(self, pattern: re.Pattern[str]) -> str:
         """Read the text that matches the pattern at this position; "" if it does not match."""
@@ -186,11 +211,11 @@ class PathParser:
         self._skip()
         if self._text.startswith("..", self._at):
             self._at += 2
-            following = self._name() or self._bracket()
+            following = self._after_dot()
             return [Descent(), following] if following is not None else None
         if self._text.startswith(".", self._at):
             self._at += 1
-            found = self._name() or self._bracket()
+            found = self._after_dot()
             return [found] if found is not None else None
         if self._text.startswith("[", self._at):
             found = self._bracket()
@@ -199,6 +224,12 @@ class PathParser:
             found = self._name()
             return [found] if found is not None else None
         return None
+
+    def _after_dot(self) -> Step | None:
+        found = self._name() or self._bracket()
+        if found is None:
+            self._miss(A_STEP if LITERAL.match(self._text, self._at - 1) else A_NAME)
+        return found
 
     def _name(self) -> Step | None:
         """Parse a name without quotes, or *; return None for a function name, which a parenthesis follows."""
@@ -237,7 +268,7 @@ class PathParser:
         self._skip()
         found = STRING.match(self._text, self._at)
         if found is None:
-            self._fail()
+            self._fail(A_STRING)
         self._at = found.end()
         quote = found[0][0]
         return found[0][1:-1].replace("\\\\", "\\").replace("\\" + quote, quote)
@@ -250,12 +281,12 @@ class PathParser:
             step = self._match(POSITIVE) if self._takes(":") else ""
             return Slice(int(first or 0), int(end) if end else None, int(step or 1))
         if not first:
-            self._fail()
+            self._fail(A_SELECTOR)
         indexes = [int(first)]
         while self._takes(","):
             number = self._match(NUMBER)
             if not number:
-                self._fail()
+                self._fail(A_NUMBER)
             indexes.append(int(number))
         return Indexes(indexes)
 
@@ -288,6 +319,7 @@ class PathParser:
         left = self._sum()
         operator = self._match(SYMBOL) or self._match(WORD)
         if not operator:
+            self._miss(AN_OPERATOR)
             return left
         right = self._sum()
         if left.operand is None or right.operand is None:
@@ -366,7 +398,7 @@ class PathParser:
             arguments.append(part.operand)
         self._depth -= 1
         if name not in FUNCTIONS and name not in TESTS:
-            self._fail()
+            self._fail("a known function")
         operand = call(name, arguments)
         return Part(_is_true(operand) if name in TESTS else _exists(operand), operand)
 
@@ -441,7 +473,16 @@ class ParsedPath(NamedTuple):
 
 
 def not_a_path(full: bytes) -> ReplyError:
-    shown = describe_path_error(full.decode("utf-8", "replace")).encode()
+    """The error for a text that is no JSONPath, with an arrow at the furthest position that the parser reaches."""
+    words = full.decode("utf-8", "replace")
+    parser = PathParser(words)
+    if len(words) <= LONGEST_PATH:
+        with suppress(NotAPath):
+            parser.path()
+    before, after = words[: parser.furthest], words[parser.furthest :]
+    marked = f"{before} ---->>>> {after}" if after else f"{before} <<<<----"
+    reason = "expected one of the following: " + ", ".join(parser.expected) if parser.expected else "parsing error"
+    shown = f'Error occurred on position {len(before.encode())}, "{marked}", {reason}.'.encode()
     return ReplyError(shown.replace(b"\r", b" ").replace(b"\n", b" "))
 
 
@@ -451,8 +492,6 @@ def parse_path(text: bytes, full: bytes) -> ParsedPath:
         words = full.decode()
         if len(words) > LONGEST_PATH:
             raise NotAPath
-        if SIMPLE.fullmatch(full):
-            return ParsedPath([Names([key]) if isinstance(key, str) else Indexes([key]) for key in _simple_keys(full)])
         with suppress(NotAPath):
             steps = PathParser(words).path()
             if steps is not None:
@@ -467,13 +506,11 @@ def parse_path(text: bytes, full: bytes) -> ParsedPath:
         raise not_a_path(full) from None
 
 
-def _simple_keys(full: bytes) -> list[str | int]:
-    return [name.decode() if name else int(index) for name, index in SIMPLE_STEP.findall(full)]
-
-
 def plan_of_in_python(full: bytes) -> list[object] | None:
     """The steps of a JSONPath for `select`, or None.  Those are names and indexes; the version in C has more kinds."""
-    return [*_simple_keys(full)] if SIMPLE.fullmatch(full) else None
+    if SIMPLE.fullmatch(full) is None:
+        return None
+    return [name.decode() if name else int(index) for name, index in SIMPLE_STEP.findall(full)]
 
 
 plan_of: Final[Callable[[bytes], list[object] | None]] = from_native("json_paths", "plan_of", plan_of_in_python)
