@@ -69,7 +69,7 @@ def test_config_get_accepts_patterns() -> None:
     found = dict(config.get([b"maxmemory*"]))
     assert found[b"maxmemory"] == b"0"
     assert found[b"maxmemory-policy"] == b"noeviction"
-    assert len(found) == 5
+    assert len(found) == 6
     assert config.get([b"nosuch"]) == config.get([b"nosuch*"]) == []
     assert config.get([b"[l]oglevel", b"hz"]) == [(b"loglevel", b"notice"), (b"hz", b"10")]
 
@@ -78,12 +78,12 @@ def test_config_get_shows_a_name_as_requested_and_only_once() -> None:
     config = Config()
     assert config.get([b"MAXMEMORY", b"maxmemory"]) == [(b"MAXMEMORY", b"0")]
     assert config.get([b"slave-priority"]) == [(b"slave-priority", b"100")]
-    assert len(config.get([b"maxmemory", b"maxmemory*", b"maxmemory*"])) == 5
+    assert len(config.get([b"maxmemory", b"maxmemory*", b"maxmemory*"])) == 6
 
 
 def test_config_get_shows_aliases() -> None:
     names = [name for name, _ in Config().get([b"*priority"])]
-    assert names == [b"replica-priority", b"slave-priority"]
+    assert names == [b"replica-priority", b"slave-priority", b"cluster-replica-priority"]
 
 
 def test_config_get_patterns_hide_test_directives_and_file_directives() -> None:

@@ -52,7 +52,7 @@ def test_move_replace_is_replicated_in_commands_that_redis_knows() -> None:
     server.engine.log_sinks.append(log)
     server.engine.refresh_listening()
     ask(client, "MOVE k 1 REPLACE")
-    lines = ["DEL k", "SELECT 0", "MOVE k 1", "EXEC"]
+    lines = ["COPY k k DB 1 REPLACE", "DEL k", "EXEC"]
     assert log.take().endswith(b"".join(encode_command(line.encode().split()) for line in lines))
 
 

@@ -204,9 +204,11 @@ def move(ctx: Context, argv: list[bytes]) -> object:
         if target.notifies_overwriting:
             target.notify_overwriting(key, value)
         target.remove(key)
-        ctx.effects.replay_before(target.index, [b"DEL", key])
-    if replaces:
-        ctx.replay_as(argv[:3])  # only Valkey 9.2 knows the option
+        # Only Valkey 9.2 knows the option.
+        ctx.replay_as([b"COPY", key, key, b"DB", argv[2], b"REPLACE"])
+        ctx.replay_as([b"DEL", key])
+    elif replaces:
+        ctx.replay_as(argv[:3])
     _transfer(db, key, target, key, value)
     ctx.changed(NOTIFY_GENERIC, b"move_from", key)
     if ctx.effects.listening:
