@@ -18,9 +18,17 @@ CLIENTS: Final = Group(
     "Limits for clients, so that one of them cannot exhaust the server.",
     [
         Directive("maxclients", Integer(1, UINT_MAX), "10000", "Most clients connected at the same time."),
-        Directive("maxclients-reserved", Integer(0, UINT_MAX), "0", "Connections kept free for priority-subnets.", _VALKEY_9_2),
+        Directive(
+            "maxclients-reserved", Integer(0, UINT_MAX), "0", "Connections kept free for priority-subnets.", _VALKEY_9_2
+        ),
         Directive("priority-subnets", Words("subnet ..."), "", "Networks whose clients come first.", _VALKEY_9_2),
-        Directive("priority-preemptive-poll-interval-us", _COUNT, "2000", "Microseconds after which connections with priority are served again.", _VALKEY_9_2),
+        Directive(
+            "priority-preemptive-poll-interval-us",
+            _COUNT,
+            "2000",
+            "Microseconds after which connections with priority are served again.",
+            _VALKEY_9_2,
+        ),
         Directive(
             "client-output-buffer-limit",
             OutputLimits(),
@@ -113,7 +121,13 @@ MEMORY: Final = Group(
             "Let SCAN and RANDOMKEY delete expired keys within a transaction or script.",
             "hidden accepted recent",
         ),
-        Directive("maxmemory-scripts", Memory(0, ULONG_MAX, percent=True), "0", "Most memory for the scripts of EVAL.", _VALKEY_9_2),
+        Directive(
+            "maxmemory-scripts",
+            Memory(0, ULONG_MAX, percent=True),
+            "0",
+            "Most memory for the scripts of EVAL.",
+            _VALKEY_9_2,
+        ),
         Directive("hotkeys-top-k", Integer(0, 1000), "0", "Hot keys that are tracked all the time.", _VALKEY_9_2),
         Directive("hotkeys-sampling-percentage", Integer(1, 100), "1", "Accesses sampled for hot keys.", _VALKEY_9_2),
         Directive("hotkeys-window-seconds", Integer(1, 300), "1", "Time over which hot keys are counted.", _VALKEY_9_2),

@@ -243,7 +243,9 @@ CLUSTER: Final = Group(
             " FAILOVER still works.",
             aliases=["cluster-slave-no-failover"],
         ),
-        Directive("cluster-replica-priority", Integer(0, UINT_MAX), "0", "Order in which replicas take over.", _VALKEY_9_2),
+        Directive(
+            "cluster-replica-priority", Integer(0, UINT_MAX), "0", "Order in which replicas take over.", _VALKEY_9_2
+        ),
         Directive(
             "cluster-migration-barrier",
             _COUNT,
@@ -439,7 +441,9 @@ TLS: Final = Group(
         Directive("tls-key-file-pass", Text("password"), "", "Password of tls-key-file.", "sensitive"),
         Directive("tls-alt-cert-file", _PATH, "", "Second certificate, with another type of key.", _VALKEY_9_2),
         Directive("tls-alt-key-file", _PATH, "", "Private key for tls-alt-cert-file.", _VALKEY_9_2),
-        Directive("tls-alt-key-file-pass", Text("password"), "", "Password of tls-alt-key-file.", f"sensitive {_VALKEY_9_2}"),
+        Directive(
+            "tls-alt-key-file-pass", Text("password"), "", "Password of tls-alt-key-file.", f"sensitive {_VALKEY_9_2}"
+        ),
         Directive(
             "tls-client-cert-file",
             _PATH,

@@ -49,8 +49,8 @@ def test_move_replace_is_replicated_in_commands_that_redis_knows() -> None:
     for line in ("SET k old", "MOVE k 1", "SET k new"):
         ask(client, line)
     log = LogBuffer()
-    server.engine.log_sinks.append(log)
-    server.engine.refresh_listening()
+    server.engine.delivery.log_sinks.append(log)
+    server.engine.delivery.refresh_listening()
     ask(client, "MOVE k 1 REPLACE")
     lines = ["COPY k k DB 1 REPLACE", "DEL k", "EXEC"]
     assert log.take().endswith(b"".join(encode_command(line.encode().split()) for line in lines))

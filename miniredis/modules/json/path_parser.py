@@ -61,6 +61,7 @@ A_STEP: Final = "EOI, '..'"
 A_SELECTOR: Final = "'<string>[,<string>,...]', '<number>', ['start:end:steps'], '*'"
 A_STRING: Final = "'<string>'"
 A_NUMBER: Final = "'<number>'"
+A_STRIDE: Final = "pos_number"
 AN_OPERATOR: Final = "ge, gt, le, lt, eq, ne, re, and, or"
 A_VALUE: Final = "decimal, from_current, from_root, boolean_true, boolean_false, null"
 
@@ -278,7 +279,7 @@ class PathParser:
         first = self._match(NUMBER)
         if self._takes(":"):
             end = self._match(NUMBER)
-            step = self._match(POSITIVE) if self._takes(":") else ""
+            step = self._stride() if self._takes(":") else ""
             return Slice(int(first or 0), int(end) if end else None, int(step or 1))
         if not first:
             self._fail(A_SELECTOR)
@@ -289,6 +290,13 @@ class PathParser:
                 self._fail(A_NUMBER)
             indexes.append(int(number))
         return Indexes(indexes)
+
+    def _stride(self) -> str:
+        """Parse the third number of a range; "" if it is left out."""
+        stride = self._match(POSITIVE)
+        if not stride and not self._text.startswith("]", self._at):
+            self._fail(A_STRIDE)
+        return stride
 
     # -- conditions
 
