@@ -456,6 +456,8 @@ class Engine(Server):
             waiter = self.clients.waiting.waiters.get(session.id)
             if waiter is not None:
                 waiter.argv = argv
+            if session.port.has_input_ended:
+                session.port.wake()  # it is given up if it is blocked now
         return reply
 
     def _find(self, session: Session, argv: list[bytes]) -> Command | None:

@@ -106,6 +106,7 @@ class Replying:
 
     def _resume(self, reply: object, session: Session) -> None:
         session.waiting = None
+        session.is_blocked = False
         if session.closed:
             return
         if session.reply_mode == REPLY_ON:

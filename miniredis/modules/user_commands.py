@@ -110,6 +110,7 @@ class AsyncCall:
         """Run the first step, whose effects the engine delivers; return the reply or a Deferred of it."""
         reply = self._step(None)
         if reply is self._reply:
+            self._session.is_blocked = True
             self._session.on_closed.append(self._schedule)
         return reply
 

@@ -151,7 +151,7 @@ class PrimaryStream:
     def _mark(self) -> None:
         """Count the command that was read last as applied."""
         decoder = self.session.decoder
-        self.applied = self.received - (len(decoder.data) - int(decoder.position))
+        self.applied = self.received - decoder.unparsed_bytes()
 
     def _fails_with_disk(self, commands: list[list[bytes]]) -> bool:
         """Whether to stop because these commands write data while our disk fails; if so, end the server.

@@ -8,6 +8,7 @@ authentication 10 arguments of 16 KiB.
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Callable
 from typing import Final
 
@@ -29,6 +30,9 @@ BIG_ARGUMENT: Final = 32 * 1024
 #: Initial size of the buffer for a big argument, and its growth factor.
 FIRST_ROOM: Final = 4096
 WIDER: Final = 16
+
+#: A queued chunk below this size is joined with the next, so that tiny ones do not multiply the memory.
+SMALL_CHUNK: Final = 4096
 
 #: Requests that the C version parses at once.
 SPLIT: Final = 32
@@ -74,10 +78,16 @@ class RequestDecoder:
         self._room: bytes | bytearray | None = None  # buffer of a big argument
         self._filled: i64 = 0  # bytes received of it, with its CRLF
         self._argv_bytes: i64 = 0  # total size of `_argv`
+        #: Chunks that follow `data`, if they arrived while much was unparsed: joining them would take quadratic time.
+        self._queue: deque[bytes] | None = None
+        self._queue_bytes: i64 = 0
+
+    def unparsed_bytes(self) -> int:
+        return len(self.data) - int(self.position) + int(self._queue_bytes)
 
     def pending_bytes(self) -> int:
         """Bytes received but not yet returned; client-query-buffer-limit applies to them."""
-        total = len(self.data) - int(self.position)
+        total = self.unparsed_bytes()
         if self._room is not None:
             total += int(self._filled)
         if self._argv is not None:
@@ -88,7 +98,7 @@ class RequestDecoder:
 
     def is_gathering(self) -> bool:
         """Whether a big argument is incomplete, so that `receive_from` can receive it in place."""
-        return self._room is not None
+        return self._room is not None and self._filled < self._bulk_length + 2 and self._queue is None
 
     def upcoming(self) -> list[list[bytes]]:
         """Requests parsed at once with the one that `next` returned, which is the first; not to be changed."""
@@ -97,9 +107,45 @@ class RequestDecoder:
 
     def is_idle(self) -> bool:
         """Whether no incomplete request is held."""
-        return self.position >= len(self.data) and self._argv is None and len(self._ready) == 0
+        return self.position >= len(self.data) and self._argv is None and len(self._ready) == 0 and self._queue is None
 
     def feed(self, data: bytes) -> None:
+        """Add received bytes, also while earlier requests wait."""
+        unparsed = len(self.data) - self.position
+        if self._queue is None and (unparsed == 0 or (unparsed <= MAX_LINE and self._room is None)):
+            self._append(data)
+        else:
+            self._enqueue(data)
+
+    def _enqueue(self, data: bytes) -> None:
+        queue = self._queue
+        if queue is None:
+            queue = self._queue = deque()
+        self._queue_bytes += len(data)
+        if len(queue) > 0 and len(queue[-1]) < SMALL_CHUNK:
+            data = queue.pop() + data
+        queue.append(data)
+
+    def _next_of_queue(self) -> list[bytes] | None:
+        """Parse queued chunks until a request is complete; `data` has none."""
+        queue = self._queue
+        if queue is None:
+            return None
+        self._queue = None  # so that `next` does not call this again
+        argv: list[bytes] | None = None
+        try:
+            while argv is None and len(queue) > 0:
+                data = queue.popleft()
+                self._queue_bytes -= len(data)
+                self._append(data)
+                argv = self.next()
+        finally:
+            if len(queue) > 0:
+                self._queue = queue
+        return argv
+
+    def _append(self, data: bytes) -> None:
+        self._split = True  # the last request may be a delayed one, whose bytes `raw` can no longer find
         if self._room is not None:
             # The missing bytes of the argument and its CRLF; the rest starts a new buffer.
             needed = int(self._bulk_length + 2 - self._filled)
@@ -176,6 +222,7 @@ class RequestDecoder:
         """Add a request that was parsed elsewhere; call only when no bytes are pending."""
         self._ready.append(request)
         self.whole = True
+        self._split = True
 
     def next(self) -> list[bytes] | None:
         """Return the next request, or None if it is incomplete.  Empty requests are skipped."""
@@ -203,12 +250,12 @@ class RequestDecoder:
                 if position >= end:
                     self.data = b""
                     self.position = 0
-                    return None
+                    return self._next_of_queue()
                 self.start = position
                 if data[position] != STAR:
                     inline = self._next_inline()
                     if inline is None:
-                        return None
+                        return self._next_of_queue()
                     if len(inline) > 0:
                         return inline
                     position = self.position
@@ -223,7 +270,7 @@ class RequestDecoder:
                         if end - position > MAX_LINE:
                             raise ProtocolError(b"ERR Protocol error: too big mbulk count string")
                         self.position = position
-                        return None
+                        return self._next_of_queue()
                     missing = self._multibulk_length(data[position + 1 : line_end])
                     position = line_end + 2
                     if missing <= 0:
@@ -240,7 +287,7 @@ class RequestDecoder:
             room = self._room
             if room is not None:
                 if self._filled < length + 2:
-                    return None
+                    return self._next_of_queue()
                 argv.append(bytes(room))
                 self._room = None
                 length = -1
@@ -287,7 +334,7 @@ class RequestDecoder:
         self._argv = argv
         self._missing = missing
         self._bulk_length = length
-        return None
+        return self._next_of_queue()
 
     def _take(self, ready: list[list[bytes]]) -> list[bytes]:
         """Return the next request of `ready`, and empty it after the last."""

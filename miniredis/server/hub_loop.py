@@ -39,6 +39,8 @@ REST_WAIT_S: Final = 0.005
 READABLE: Final = 0x01
 WRITABLE: Final = 0x04
 BROKEN: Final = 0x18
+#: EPOLLONESHOT without an event: only an error is reported, and only once.
+DORMANT: Final = 1 << 30
 
 
 class Hub:
@@ -341,7 +343,7 @@ class HubConnection(ClientConnection):
         """Send more output: the kernel accepts data again."""
 
     def hang_up(self) -> None:
-        """Close: the peer has disconnected, or an error occurred."""
+        """The peer has disconnected, or an error occurred."""
 
     def proceed(self) -> None:
         """Continue after `Hub.put_off`."""

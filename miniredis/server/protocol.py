@@ -1,7 +1,8 @@
-"""Sessions over any Twisted transport: TLS, unix sockets, and reactors without epoll.
+"""Sessions over any Twisted transport, for servers without the hub.
 
-The protocol passes received bytes to the engine and writes the replies.  While the peer does not read its replies, the
-protocol reads no more requests from it, which limits the transport's buffer.
+The protocol passes received bytes to the engine and writes the replies.  As in the hub, it goes on while replies are
+unsent, and stops reading only while the server itself is behind.  A session can outlast its transport, until the
+received requests have run.
 """
 
 from __future__ import annotations
@@ -12,8 +13,9 @@ from contextlib import suppress
 from typing import Any, Final, cast
 from typing import Protocol as Shape
 
+from twisted.internet.abstract import FileDescriptor
 from twisted.internet.address import IPv4Address, IPv6Address, UNIXAddress
-from twisted.internet.interfaces import IAddress, IPushProducer, ITCPTransport, IWriteDescriptor
+from twisted.internet.interfaces import IAddress, IHalfCloseableProtocol, IPushProducer, ITCPTransport, IWriteDescriptor
 from twisted.internet.protocol import Factory, Protocol
 from twisted.protocols.policies import ProtocolWrapper
 from twisted.python.failure import Failure
@@ -21,6 +23,7 @@ from zope.interface import implementer
 
 from miniredis import operating_system
 from miniredis.dispatch.clients.connection import ClientConnection
+from miniredis.dispatch.clients.departure import close_if_done
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
 from miniredis.private_names import unsent_bytes
@@ -30,6 +33,11 @@ from miniredis.server.interfaces import IDirectSessions
 COMMANDS_A_TURN: Final = 512
 #: The most turns to reply to received requests before the server stops.
 REST_TURNS: Final = 1000
+#: Bytes to give the transport at once: it copies, and TLS encrypts, all that it has in one step.
+WRITE_BYTES: Final = 256 * 1024
+#: The most reads of what the kernel still holds of a broken connection; its buffer is smaller.
+LAST_READS: Final = 1024
+LAST_READ_BYTES: Final = 64 * 1024
 
 
 class Transport(Shape):
@@ -93,12 +101,14 @@ class ProtocolPort(ClientConnection):
 
     def resumeProducing(self) -> None:
         self.is_paused = False
-        self.protocol.schedule()
+        self.protocol.write_more()
 
     def stopProducing(self) -> None:
         self.is_paused = True
+        self.protocol.receive_rest()
 
 
+@implementer(IHalfCloseableProtocol)
 class SessionProtocol(Protocol):
     """One client that is connected through a Twisted transport."""
 
@@ -108,6 +118,14 @@ class SessionProtocol(Protocol):
 
     def __init__(self) -> None:
         self.port = ProtocolPort(self)
+        #: Whether received requests are left for the next turn.
+        self._has_more = False
+        self._is_reading = True
+        #: Whether the transport was told to close.
+        self._is_closing = False
+        #: Output that waits for room in the transport.
+        self._queue: deque[bytes | memoryview] = deque()
+        self._queue_bytes = 0
 
     def connectionMade(self) -> None:
         transport = self.out = cast(Transport, self.transport)
@@ -148,10 +166,71 @@ class SessionProtocol(Protocol):
             return
         session.bytes_in += len(data)
         session.reads += 1
+        if session.closing:
+            return
         session.decoder.feed(data)
-        self._run_turn()
+        if self.port.is_output_lost:
+            return  # `connectionLost` follows
+        if self._has_more or self.port.is_held:
+            self._set_reading(on=False)
+        else:
+            self._run_turn()
+
+    def _set_reading(self, on: bool) -> None:
+        self._is_reading = on
+        below = self._lowest_transport()
+        if IPushProducer.providedBy(below) and not (self.port.has_input_ended or self._is_closing):
+            if on:
+                below.resumeProducing()
+            else:
+                below.pauseProducing()
+
+    def receive_rest(self) -> None:
+        """Read what the kernel still holds: after a write has failed, Twisted closes the socket without that."""
+        self._lose_output()
+        below = self._lowest_transport()
+        client = getattr(below, "socket", None)
+        if client is None or self.session is None or self.session.closing:
+            return
+        with suppress(OSError):
+            for _ in range(LAST_READS):
+                data = client.recv(LAST_READ_BYTES)
+                if not data:
+                    break
+                below.protocol.dataReceived(data)
+
+    def _lose_output(self) -> None:
+        self.port.is_output_lost = True
+        self._queue.clear()
+        self._queue_bytes = 0
+
+    def readConnectionLost(self) -> None:
+        self.port.has_input_ended = True
+        if self.session is None or self._is_closing:
+            self._lowest_transport().loseConnection()
+        elif self.session.is_replica:
+            self.abort()
+        else:
+            self._run_turn()
+
+    def writeConnectionLost(self) -> None:
+        """Part of the interface; the server never closes only this half."""
 
     def connectionLost(self, reason: Failure | None = None) -> None:
+        self.connected = False
+        self.port.has_input_ended = True
+        self._lose_output()
+        session = self.session
+        if session is None:
+            return
+        if session.closing or session.is_replica or session.is_done():
+            self._end_session()
+        elif self.port.is_running:
+            self.schedule()
+        else:
+            self._run_turn()
+
+    def _end_session(self) -> None:
         if self.session is not None:
             self.factory.engine.begin_turn()
             self.factory.engine.disconnect(self.session)
@@ -173,18 +252,26 @@ class SessionProtocol(Protocol):
         session = self.session
         if session is None or self.port.is_held:
             return
-        self.port.is_running = True
-        has_more = not self.port.is_paused and self.factory.engine.proceed(session, COMMANDS_A_TURN)
-        self.port.is_running = False
-        if has_more:
+        engine = self.factory.engine
+        if self.port.is_paused and session.waits_for_reader(self.unsent_bytes()):
+            self._has_more = False
+        else:
+            self.port.is_running = True
+            self._has_more = engine.proceed(session, COMMANDS_A_TURN)
+            self.port.is_running = False
+        if self._has_more:
             self.schedule()
-        elif not session.decoder.is_idle() and self.factory.engine.client_limits.query_exceeded(session):
-            self.out.abortConnection()
+        elif not (session.decoder.is_idle() or session.closing) and engine.client_limits.query_exceeded(session):
+            self.abort()
             return
-        barrier = self.factory.engine.replying.reply_barrier
+        elif self.port.has_input_ended:
+            close_if_done(engine, session)
+        elif not self._is_reading:
+            self._set_reading(on=True)
+        barrier = engine.replying.reply_barrier
         if barrier is not None and barrier.take(session, is_in_turn=False):
             return
-        log = self.factory.engine.replying.log_buffer
+        log = engine.replying.log_buffer
         if log is not None and log.is_behind() and (session.out or session.closing) and not self.factory.is_busy:
             log.hold(self.port)
             log.settle()
@@ -196,19 +283,59 @@ class SessionProtocol(Protocol):
         session = self.session
         if session is None:
             return
-        if session.out:
-            self.factory.engine.stats.counters.writes += 1
-            self.out.write(session.take_output())
+        limits = self.factory.engine.client_limits
+        if self.port.is_output_lost or self._is_closing:
+            session.drop_output()
+        elif session.out:
+            if limits.checks_replies and limits.reply_exceeded(session):
+                self.abort()
+                return
+            pieces = session.take_pieces()
+            self._queue += pieces
+            self._queue_bytes += sum(map(len, pieces))
+            self._write_queue()
             unsent = self.unsent_bytes()
-            if unsent > 0 and self.factory.engine.client_limits.output_exceeded(session, unsent):
-                self.out.abortConnection()
+            if unsent > 0 and limits.output_exceeded(session, unsent):
+                self.abort()
                 return
         elif session.buffer_bytes > 0:
-            self.factory.engine.client_limits.recount(session)
-        if session.closing:
+            limits.recount(session)
+        if session.closing and not self._queue:
+            self._close()
+
+    def _write_queue(self) -> None:
+        queue = self._queue
+        while queue and not self.port.is_paused:
+            piece = queue.popleft()
+            if len(piece) > WRITE_BYTES:
+                queue.appendleft(memoryview(piece)[WRITE_BYTES:])
+                piece = piece[:WRITE_BYTES]
+            self._queue_bytes -= len(piece)
+            self.factory.engine.stats.counters.writes += 1
+            self.out.write(bytes(piece))
+
+    def write_more(self) -> None:
+        """The transport has sent all that it had."""
+        if self.session is not None:
+            self.session.active_ms = self.factory.engine.keyspace.clock.now_ms  # a slow reader is not idle
+        self._write_queue()
+        if not self._queue:
+            self.schedule()
+
+    def _close(self) -> None:
+        """Close the connection once the transport has sent its buffer."""
+        if not self.connected:
+            self._end_session()
+        elif not self._is_closing:
+            self._is_closing = True
             # With a registered producer, TLS would wait for more data and not close.
             self.out.unregisterProducer()
             self.out.loseConnection()
+            below = self._lowest_transport()
+            if self.port.has_input_ended:
+                below.loseConnection()  # TLS would wait for the client's notice
+            elif isinstance(below, FileDescriptor) and below.connected:
+                below.startReading()  # the client may send all before it reads the last replies
 
     def schedule(self) -> None:
         """Continue in the reactor's next turn."""
@@ -221,8 +348,17 @@ class SessionProtocol(Protocol):
         self._run_turn()
 
     def abort(self) -> None:
-        if self.session is not None:
+        """Close the connection at once, and run nothing more."""
+        if self.session is None:
+            return
+        self.session.closing = True
+        self._queue.clear()
+        self._queue_bytes = 0
+        if self.connected:
+            self._is_closing = True
             self.out.abortConnection()
+        else:
+            self.schedule()
 
     def close_at_stop(self) -> None:
         """Send what the kernel accepts now, since the reactor may not run again, and close the connection."""
@@ -235,12 +371,11 @@ class SessionProtocol(Protocol):
         if self.unsent_bytes() > 0:
             self.abort()
         else:
-            self.out.unregisterProducer()
-            self.out.loseConnection()
-        self.connectionLost()
+            self._close()
+        self._end_session()
 
     def unsent_bytes(self) -> int:
-        return unsent_bytes(self.transport)
+        return 0 if self.port.is_output_lost else self._queue_bytes + unsent_bytes(self.transport)
 
 
 def _admit_all(host: str) -> bytes:

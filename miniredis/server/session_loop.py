@@ -1,6 +1,7 @@
 """One client of the hub: its socket, its session and its unsent output.
 
-In one turn it receives requests, runs a limited number of them and sends the replies.  Compiled together with the hub.
+In one turn it receives requests, runs a limited number of them and sends the replies.  It goes on while replies are
+unsent, since many clients send a whole pipeline before they read.  Compiled together with the hub.
 """
 
 from __future__ import annotations
@@ -9,10 +10,11 @@ from collections import deque
 from socket import IPPROTO_TCP, TCP_NODELAY, socket
 from typing import Final, cast
 
+from miniredis.dispatch.clients.departure import close_if_done
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
 from miniredis.operating_system import GatheringSocket
-from miniredis.server.hub_loop import BROKEN, READABLE, WRITABLE, Hub, HubConnection
+from miniredis.server.hub_loop import DORMANT, READABLE, WRITABLE, Hub, HubConnection
 from miniredis.server.receiving import receive_into
 
 COMMANDS_AT_ONCE: Final = 128  # per connection, before other connections run
@@ -23,6 +25,8 @@ RECEIVE_BIG_BYTES: Final = 256 * 1024
 SEND_BYTES: Final = 128 * 1024
 #: The most pieces for one system call.
 PIECES_AT_ONCE: Final = 64
+#: Unsent chunks are joined up to this size, since each takes a system call.
+JOINED_BYTES: Final = 16 * 1024
 
 
 def add_client(hub: Hub, sock: socket, peer: bytes, local: bytes) -> SessionConnection:
@@ -74,19 +78,25 @@ class SessionConnection(HubConnection):
     # -- events
 
     def release(self) -> None:
+        self.flush()
         if self.is_lost:
             return  # its descriptor may belong to another connection by now
-        self.flush()
-        if self.unsent_size == 0 and not self.is_lost:
-            self.watch(READABLE)
-            session = self.session
-            if session is not None and (self.has_more or not session.decoder.is_idle()):
-                self.has_more = True
-                self.hub.put_off(self)
+        self.renew_interest()
+        session = self.session
+        if session is not None and (self.has_more or self.has_input_ended or not session.decoder.is_idle()):
+            self.has_more = True
+            self.hub.put_off(self)
+
+    def renew_interest(self) -> None:
+        """Watch for the events that can be handled now; epoll would report any other in every turn."""
+        interest = 0 if self.is_held or self.has_input_ended else READABLE
+        if self.unsent_size > 0:
+            interest |= WRITABLE
+        self.watch(DORMANT if interest == 0 else interest)
 
     def receive(self) -> None:
         if self.is_held:
-            self.watch(BROKEN)  # with READABLE, epoll would report the unread data in every turn
+            self.renew_interest()
             return
         session = self.session
         assert session is not None
@@ -100,27 +110,40 @@ class SessionConnection(HubConnection):
         except BlockingIOError:
             return
         except OSError:
-            self.lose()
+            self.end_input(session, is_broken=True)
             return
         if not data:
-            self.lose()
+            self.end_input(session, is_broken=False)
             return
         session.bytes_in += len(data)
-        session.decoder.feed(data)
-        self.proceed()
+        if not session.closing:  # otherwise only read it: the client may send all before it reads the last replies
+            session.decoder.feed(data)
+            self.proceed()
 
     def receive_big(self, session: Session) -> None:
         """Receive more of a large argument directly into its buffer."""
         try:
             received = session.decoder.receive_from(self.fd, RECEIVE_BIG_BYTES, receive_into)
         except OSError:
-            self.lose()
+            self.end_input(session, is_broken=True)
             return
         if received > 0:
             session.bytes_in += received
             self.proceed()
         elif received == 0:
+            self.end_input(session, is_broken=False)
+
+    def end_input(self, session: Session, is_broken: bool) -> None:
+        """The client has sent its last byte; unless the connection `is_broken`, it may still read."""
+        self.has_input_ended = True
+        is_answered = is_broken or (not session.out and self.unsent_size == 0)
+        if session.is_replica or (is_answered and session.is_done()):
             self.lose()
+        elif is_broken:
+            self.lose_output()
+        else:
+            self.renew_interest()
+            self.proceed()
 
     def proceed(self) -> None:
         """Run received requests and send the replies."""
@@ -128,17 +151,20 @@ class SessionConnection(HubConnection):
         assert session is not None
         if self.is_lost or self.is_held:
             return
-        # While the peer does not read its replies, run no more of its requests.
-        if self.unsent_size == 0:
+        if self.unsent_size > 0 and session.waits_for_reader(self.unsent_size):
+            self.has_more = False
+        else:
             self.is_running = True
             self.has_more = self.engine.proceed(session, COMMANDS_AT_ONCE, self.hub.in_turn)
             self.is_running = False
-            if self.has_more:
-                self.hub.has_long_pipeline = True
-                self.hub.put_off(self)
-            elif not session.decoder.is_idle() and self.engine.client_limits.query_exceeded(session):
-                self.lose()
-                return
+        if self.has_more:
+            self.hub.has_long_pipeline = True
+            self.hub.put_off(self)
+        elif not session.decoder.is_idle() and not self.is_lost and self.engine.client_limits.query_exceeded(session):
+            self.lose()
+            return
+        elif self.has_input_ended:
+            close_if_done(self.engine, session)
         if session.out or session.closing:
             barrier = self.engine.replying.reply_barrier
             if barrier is not None and barrier.take(session, self.hub.in_turn):
@@ -155,7 +181,9 @@ class SessionConnection(HubConnection):
         assert session is not None
         if self.is_lost:
             return
-        if session.out and not self.is_held:
+        if self.is_output_lost:
+            session.drop_output()
+        elif session.out and not self.is_held:
             limits = self.engine.client_limits
             if limits.checks_replies and limits.reply_exceeded(session):
                 self.lose()
@@ -180,14 +208,14 @@ class SessionConnection(HubConnection):
             self.lose()
 
     def send(self, data: bytes | memoryview) -> int:
-        """The number of bytes that the kernel accepted; -1 if the connection is closed."""
+        """The number of bytes that the kernel accepted; -1 if the client can no longer receive."""
         self.engine.stats.counters.writes += 1
         try:
             return self.sock.send(data)
         except BlockingIOError:
             return 0
         except OSError:
-            self.lose()
+            self.lose_output()
             return -1
 
     def send_pieces(self, pieces: list[bytes]) -> bool:
@@ -203,7 +231,7 @@ class SessionConnection(HubConnection):
                 except BlockingIOError:
                     break
                 except OSError:
-                    self.lose()
+                    self.lose_output()
                     return False
                 budget -= sent
                 while at < len(pieces) and sent >= len(pieces[at]):
@@ -236,24 +264,31 @@ class SessionConnection(HubConnection):
             unsent = self.unsent = deque()
         if self.unsent_size == 0:
             self.sent_of_first = sent
-            self.watch(WRITABLE)
-        unsent.append(data)
         self.unsent_size += len(data) - sent
+        if len(unsent) > 0 and len(unsent[-1]) + len(data) <= JOINED_BYTES:
+            data = unsent.pop() + data
+        unsent.append(data)
+        self.renew_interest()
         session = self.session
         assert session is not None
         if self.engine.client_limits.output_exceeded(session, self.unsent_size):
             self.lose()
 
     def send_kept(self) -> None:
-        """Send stored output after the peer has read some; once all is sent, continue with its requests."""
+        """Send stored output after the peer has read some; once all is sent, continue with what waited for that."""
+        session = self.session
+        assert session is not None
         budget = SEND_BYTES
         unsent = self.unsent
-        while unsent is not None and self.unsent_size > 0 and budget > 0:
+        if unsent is None or self.is_lost:
+            return
+        while self.unsent_size > 0 and budget > 0:
             first = unsent[0]
             piece = memoryview(first)[self.sent_of_first : self.sent_of_first + budget]
             sent = self.send(piece)
             if sent <= 0:
                 return
+            session.active_ms = self.engine.keyspace.clock.now_ms  # a slow reader is not idle
             budget -= sent
             self.unsent_size -= sent
             self.sent_of_first += sent
@@ -265,17 +300,26 @@ class SessionConnection(HubConnection):
         if self.unsent_size > 0:
             return
         self.unsent = None
-        self.watch(READABLE)
-        session = self.session
-        assert session is not None
+        self.renew_interest()
         self.engine.client_limits.recount(session)
-        if session.closing:
-            self.lose()
-        elif session.out or self.has_more or not session.decoder.is_idle():
+        if session.out or session.closing or session.drawn is not None:
             self.hub.put_off(self)
 
     def hang_up(self) -> None:
-        self.lose()
+        self.lose_output()
+
+    def lose_output(self) -> None:
+        """The client can no longer receive.  What it has sent still runs, also the part that the kernel holds."""
+        session = self.session
+        assert session is not None
+        if session.closing or session.is_replica:
+            self.lose()
+            return
+        self.is_output_lost = True
+        self.unsent = None
+        self.unsent_size = 0
+        self.renew_interest()
+        self.hub.put_off(self)
 
     def fail(self, defect: Exception) -> None:
         self.engine.stats.counters.unexpected_errors += 1

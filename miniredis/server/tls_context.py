@@ -124,6 +124,8 @@ def _options(config: Config) -> int:
         if word not in VERSIONS:
             raise BadTls(f"tls-protocols: unknown version {word.decode('utf-8', 'replace')}")
     options: int = NO_RENEGOTIATION | SSL.OP_NO_COMPRESSION | SSL.OP_SINGLE_DH_USE | SSL.OP_NO_SSLv2 | SSL.OP_NO_SSLv3
+    # A client may close its sending half without a notice and still read; a request that was cut off never runs.
+    options |= getattr(SSL, "OP_IGNORE_UNEXPECTED_EOF", 0)
     for name, without in VERSIONS.items():
         if name not in wanted:
             options |= without

@@ -9,12 +9,15 @@ import socket
 from collections.abc import Callable
 from typing import Any
 
+from twisted.internet.error import ConnectionDone
 from twisted.internet.interfaces import (
+    IHalfCloseableProtocol,
     IHandshakeListener,
     IOpenSSLClientConnectionCreator,
     IOpenSSLServerConnectionCreator,
 )
 from twisted.protocols.tls import TLSMemoryBIOFactory, TLSMemoryBIOProtocol
+from twisted.python.failure import Failure
 from zope.interface import implementer
 
 from miniredis.dispatch.clients.session import Session
@@ -55,13 +58,29 @@ class Dialing:
         return connection
 
 
+@implementer(IHalfCloseableProtocol)
+class HalfCloseableTls(TLSMemoryBIOProtocol):
+    """Lets a session send its replies after the client has closed the sending half of the socket."""
+
+    def readConnectionLost(self) -> None:
+        wrapped: Any = self.wrappedProtocol
+        transport: Any = self.transport
+        if isinstance(wrapped, TlsSessionProtocol) and wrapped.has_handshake:
+            wrapped.readConnectionLost()
+        else:
+            transport.connectionLost(Failure(ConnectionDone()))
+
+    def writeConnectionLost(self) -> None:
+        """Part of the interface; the server never closes only this half."""
+
+
 class AtOnce(TLSMemoryBIOFactory):
     """TLS without Twisted's buffer for small writes.
 
     Our protocols write once per turn, and the end of the connection must not overtake buffered data.
     """
 
-    protocol = TLSMemoryBIOProtocol
+    protocol = HalfCloseableTls
 
 
 def wrap_server(factory: Any, context: ContextNow, clock: Any) -> Any:
@@ -78,11 +97,14 @@ def wrap_client(factory: Any, host: str, context: ContextNow, clock: Any) -> Any
 class TlsSessionProtocol(SessionProtocol):
     """A client that is connected through Twisted's TLS."""
 
+    has_handshake = False
+
     def connectionMade(self) -> None:
         self.port.is_tls = True
         super().connectionMade()
 
     def handshakeCompleted(self) -> None:
+        self.has_handshake = True
         transport: Any = self.transport
         below = transport.transport.getHandle()
         if isinstance(below, socket.socket):

@@ -166,6 +166,7 @@ class FaultRule(Rule):
         if fault.kind == LOSE:
             self._run_command(session, argv)
         # DROP and LOSE send no reply, neither to this command nor to the client's later ones.
+        session.is_blocked = True
         no_reply: Deferred[object] = Deferred()
         return no_reply
 
@@ -190,6 +191,7 @@ class FaultRule(Rule):
             else:
                 deferred.callback(reply)
 
+        session.is_blocked = True
         self.engine.time.call_later(seconds, run)
         return deferred
 

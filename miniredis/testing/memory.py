@@ -8,6 +8,8 @@ from random import Random
 from miniredis.config.config import Config
 from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.environment import DelayedCall, Log, TimeSource
+from miniredis.dispatch.clients.departure import close_if_done
+from miniredis.dispatch.clients.session import DRAWN_AHEAD_BYTES
 from miniredis.dispatch.executor import Engine
 from miniredis.resp.encoder import encode_command
 from miniredis.testing.in_memory.memory_clock import MemoryClock
@@ -18,6 +20,8 @@ START_MS = 1_767_225_600_000
 COMMANDS_A_TURN = 1000
 #: Bytes that the protocol adds to a short argument.
 WORD_BYTES = 6
+#: Unread output that counts as sent, like that in the buffers of a socket.
+SOCKET_BYTES = 1 << 20
 
 #: Creates an engine; `build_engine` is one such function.
 Build = Callable[[Config, TimeSource, Random, Log], Engine]
@@ -31,7 +35,8 @@ class MemoryClient(ClientConnection):
         self.peer = b"127.0.0.1:50000"
         self.local = b"127.0.0.1:6379"
         self._server = server
-        self._received = b""
+        self._received: list[bytes] = []
+        self._received_bytes = 0
         self.is_closed = False
         #: Called when there is output to read, or when the connection has ended.
         self.on_output: Callable[[], object] | None = None
@@ -71,10 +76,21 @@ class MemoryClient(ClientConnection):
         server.end_turn()
 
     def received(self) -> bytes:
-        """All output of the server since the last call."""
-        data = self._received
-        self._received = b""
+        """All output of the server since the last call; of an endless reply the next part."""
+        if self.session.drawn is not None and not self._received:
+            self._server.engine.begin_turn()
+            self.wake()
+            self._server.run_woken()
+        data = b"".join(self._received)
+        self._received.clear()
+        self._received_bytes = 0
+        if len(data) > SOCKET_BYTES:
+            self._server.engine.client_limits.recount(self.session)
         return data
+
+    def unsent_bytes(self) -> int:
+        # Nothing would tell the replication that a replica has read its stream.
+        return 0 if self.session.is_replica else max(self._received_bytes - SOCKET_BYTES, 0)
 
     def call(self, *argv: bytes) -> bytes:
         """Send one command; returns the raw bytes that the server sent at once."""
@@ -82,10 +98,20 @@ class MemoryClient(ClientConnection):
         return self.received()
 
     def disconnect(self) -> None:
-        """Close the connection from the client's side."""
-        if not self.is_closed:
-            self.is_closed = True
-            self._server.engine.disconnect(self.session)
+        """Close the connection from the client's side; requests that the server has delayed still run."""
+        server, session = self._server, self.session
+        was_closed, self.is_closed = self.is_closed, True
+        self.has_input_ended = True
+        if session.waiting is not None:
+            close_if_done(server.engine, session)
+        if session.closing or session.is_replica or session.is_done():
+            if not session.closed:
+                server.engine.disconnect(session)
+        else:
+            self.is_output_lost = True
+            self.wake()
+            server.run_woken()
+        if not was_closed:
             self.notify()
 
     def notify(self) -> None:
@@ -94,30 +120,66 @@ class MemoryClient(ClientConnection):
             self.on_output()
 
     def release(self) -> None:
-        self._received += self.session.take_output()
-        self.notify()
+        self._deliver()
         self.wake()
 
     def proceed(self) -> None:
-        session = self.session
-        if self.is_closed or self.is_held:
+        engine, session = self._server.engine, self.session
+        if session.closed or self.is_held:
             return
-        while self._server.engine.proceed(session, COMMANDS_A_TURN):
-            pass
-        barrier = self._server.engine.replying.reply_barrier
+        has_more = self._run()
+        if not (session.decoder.is_idle() or session.closing) and engine.client_limits.query_exceeded(session):
+            session.closing = True
+        if self.has_input_ended and not has_more:
+            close_if_done(engine, session)
+        barrier = engine.replying.reply_barrier
         if barrier is not None and barrier.take(session, is_in_turn=False):
             return
-        log = self._server.engine.replying.log_buffer
+        log = engine.replying.log_buffer
         if log is not None and log.is_behind() and (session.out or session.closing):
             log.hold(self)
             log.settle()
             return
-        if session.out:
-            self._received += session.take_output()
-            if self.on_output is not None:
-                self.on_output()
+        self._deliver()
         if session.closing:
             self.disconnect()
+
+    def _run(self) -> bool:
+        """Run the requests that can run now; return whether a long reply has to wait until the client reads."""
+        session = self.session
+        out = session.out
+        unread = self._received_bytes
+        counted = 0
+        while self._server.engine.proceed(session, COMMANDS_A_TURN):
+            if self.is_output_lost:
+                session.drop_output()
+            elif session.drawn is not None:
+                unread += sum(map(len, out[counted:]))
+                counted = len(out)
+                if unread >= DRAWN_AHEAD_BYTES:
+                    return True
+        return False
+
+    def _deliver(self) -> None:
+        """Make the output readable, unless it exceeds the client's limit."""
+        session = self.session
+        if self.is_output_lost:
+            session.drop_output()
+        elif session.out:
+            data = session.take_output()
+            self._received.append(data)
+            self._received_bytes += len(data)
+            if self._received_bytes > SOCKET_BYTES and self._is_over_limit():
+                self._received.clear()
+                self._received_bytes = 0
+                session.closing = True
+            self.notify()
+
+    def _is_over_limit(self) -> bool:
+        session = self.session
+        return not session.is_replica and self._server.engine.client_limits.output_exceeded(
+            session, self.unsent_bytes()
+        )
 
 
 class MemoryServer:

@@ -87,7 +87,7 @@ def test_a_long_pipeline_is_run_over_several_turns(wire: Wire) -> None:
     assert transport.value() == b"+PONG\r\n" * 1300
 
 
-def test_requests_of_a_client_that_does_not_read_wait(wire: Wire) -> None:
+def test_replies_wait_while_the_transport_is_full(wire: Wire) -> None:
     protocol, transport = wire.connect()
     protocol.port.pauseProducing()
     protocol.dataReceived(b"PING\r\n")

@@ -18,6 +18,9 @@ class ClientConnection:
         #: Output waits until the log is written up to `ticket`; no further requests run meanwhile.
         self.is_held = False
         self.ticket: int = 0
+        #: Whether the client has sent its last byte, and whether it can no longer receive; see departure.py.
+        self.has_input_ended = False
+        self.is_output_lost = False
         #: For min-sync-replicas: whether the next output may reveal data, and whether it continues a reply.
         self.has_used_data = False
         self.is_in_reply = False

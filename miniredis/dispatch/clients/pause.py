@@ -130,8 +130,9 @@ class Pause(Rule):
         """Run the delayed commands; `apply` delays them again if the pause continues."""
         held, self._held = self._held, []
         for session, argv, deferred in held:
-            if session.closed:
+            if session.closing:
                 continue
+            session.is_blocked = False
             reply = self.execute(session, argv)
             if isinstance(reply, Deferred):  # delayed again, by the pause or another rule
                 reply.addCallbacks(deferred.callback, deferred.errback)
@@ -147,6 +148,7 @@ class Pause(Rule):
             # These must run, or clients could not inspect or end the pause.
             return None
         session.last_command = command
+        session.is_blocked = True
         deferred: Deferred[object] = Deferred()
         self._held.append((session, argv, deferred))
         return deferred

@@ -41,6 +41,8 @@ CHUNKS_JOINED: Final = 8192
 #: If the output has more chunks than this, only every seventh is checked for its size.
 ALL_CHECKED_UP_TO: Final = 64
 CHECKED_STEP: Final = 7  # not a multiple of 3: the chunks of a reply often repeat in threes
+#: Unsent bytes up to which a long reply is created ahead of its reader, so that the requests behind it can run.
+DRAWN_AHEAD_BYTES: Final = 16 * 1024 * 1024
 #: Gates of a client that also apply to the commands of its scripts.
 BORROWED_GATES: Final = GATE_TRACKING | GATE_NO_TOUCH | GATE_PRIMARY_LINK | GATE_ACL
 
@@ -81,6 +83,8 @@ class Session(Client):
         self._pushed_meanwhile: list[bytes] = []
         #: The reply that a blocked command waits for; later requests are not read meanwhile.
         self.waiting: Deferred[object] | None = None
+        #: Whether that wait, though not for keys, may never end, as during a pause; see departure.py.
+        self.is_blocked = False
         #: No more requests are read; the connection closes after the output is sent.
         self.closing = False
         self.closed = False
@@ -214,6 +218,20 @@ class Session(Client):
         self.drawn = None
         self.end_answer()
         return False
+
+    def waits_for_reader(self, unsent: int) -> bool:
+        """Whether the reply that is created while it is sent goes on only after the client has read `unsent` bytes."""
+        return self.drawn is not None and unsent > 0 and (unsent >= DRAWN_AHEAD_BYTES or self.decoder.is_idle())
+
+    def is_done(self) -> bool:
+        """Whether all that the client has sent has run, and every reply is complete."""
+        return self.waiting is None and self.drawn is None and self.decoder.is_idle()
+
+    def drop_output(self) -> None:
+        """Discard the output, and the rest of a long reply: the client can no longer receive it."""
+        self.drawn = None
+        self.end_answer()
+        self.out.clear()
 
     def end_answer(self) -> None:
         """Send what was pushed during a command or its reply, unless more of the reply follows."""

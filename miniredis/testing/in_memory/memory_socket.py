@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import errno
+import sys
 from functools import cache
 from typing import Any, ClassVar, Final
 
@@ -32,7 +33,7 @@ class MemorySocket:
         if stage.is_cut:
             raise self._failure
         self.client: MemoryClient = stage.connect()
-        self._unread = b""
+        self._unread = bytearray()
         self._timeout_s: float | None = None
 
     def settimeout(self, seconds: float | None) -> None:
@@ -77,14 +78,15 @@ class MemorySocket:
                 if self._timeout_s == 0:
                     raise BlockingIOError(errno.EWOULDBLOCK, "nothing has been received")
                 raise TimeoutError("timed out")
-            data = self._unread[:size]
+            data = bytes(self._unread[:size])
             if not flags:
-                self._unread = self._unread[size:]
+                del self._unread[:size]
             return data
 
     def _is_readable(self) -> bool:
         """Whether `recv` ends at once: with data, or because the connection has ended or fails."""
-        self._unread += self.client.received()
+        if not self._unread:
+            self._unread += self.client.received()
         return bool(self._unread) or self.client.is_closed or self._stage.is_cut
 
     def _wait(self, timeout_s: float | None) -> bool:
@@ -112,8 +114,10 @@ class MemorySocket:
     def take(self) -> bytes:
         """All data that is available without waiting."""
         with self._stage.lock:
-            data = self._unread + self.client.received()
-            self._unread = b""
+            if not self._unread:
+                return self.client.received()
+            data = bytes(self._unread)
+            self._unread.clear()
             return data
 
     def can_read(self, timeout_s: float | None = 0) -> bool:
@@ -125,9 +129,8 @@ class MemorySocket:
 class MemoryBuffer:
     """Replaces the socket buffer of redis-py's and valkey-py's parsers.  Replies always arrive whole."""
 
-    def __init__(self, socket: MemorySocket, size: int) -> None:
+    def __init__(self, socket: MemorySocket) -> None:
         self._socket: MemorySocket | None = socket
-        self._size = size
         self._data = b""
         self._at = 0
 
@@ -168,7 +171,7 @@ class MemoryBuffer:
         if isinstance(timeout, int | float):
             socket.settimeout(timeout)
         try:
-            data = socket.recv(self._size)
+            data = socket.recv(sys.maxsize)  # in small parts, `_data` would be copied again and again
         except BlockingIOError as problem:
             raise TimeoutError("nothing has been received") from problem
         finally:
@@ -229,7 +232,7 @@ def memory_parser(parser_class: type[Any]) -> type[Any]:
 
     def on_connect(self: Any, connection: Any) -> None:
         parser_class.on_connect(self, connection)
-        self._buffer = MemoryBuffer(connection._sock, self.socket_read_size)
+        self._buffer = MemoryBuffer(connection._sock)
 
     return type(f"Memory{parser_class.__name__}", (parser_class,), {"on_connect": on_connect})
 

@@ -1,0 +1,25 @@
+"""What becomes of a client's requests after it has closed its connection, or the sending half of it.
+
+Redis runs all that it has read before it reads again, so it sees the end of the input after the last request.  Here
+requests may wait for their turn, a snapshot or a slow query, and that must not change which of them run.  So the
+session lasts until all have run.  Only a *blocked* client is given up with its later requests, as in Redis: its wait
+may never end, and BLPOP would take an element that nobody reads.
+"""
+
+from __future__ import annotations
+
+from miniredis.dispatch.clients.session import Session
+from miniredis.dispatch.executor import Engine
+
+
+def close_if_done(engine: Engine, session: Session) -> None:
+    """Let the connection close after its output, unless more will run.
+
+    Call it after the end of the input, whenever the engine has run all requests that it can.
+    """
+    if session.waiting is None:
+        if session.drawn is None:
+            session.closing = True
+    elif session.is_blocked or session.id in engine.clients.waiting.waiters:
+        engine.blocking.forget(session)
+        session.closing = True
