@@ -130,7 +130,9 @@ class Watched(HubConnection):
         if reason is not None:
             self._disconnect(reason, is_read)
 
-    def hang_up(self) -> None:
+    def hang_up(self, is_readable: bool) -> None:
+        if is_readable:
+            return  # the read reports it, after the data
         if self.reads:
             self._disconnect(CONNECTION_DONE, is_read=True)
         else:

@@ -269,11 +269,10 @@ class Hub:
             if ready is None or ready.is_running:
                 continue
             try:
-                if kinds & READABLE:
-                    if not ready.has_more:
-                        ready.receive()
-                elif kinds & BROKEN and ready.registered_at != self.events:
-                    ready.hang_up()
+                if kinds & BROKEN and ready.registered_at != self.events:
+                    ready.hang_up(kinds & READABLE != 0)
+                if kinds & READABLE and not ready.has_more:
+                    ready.receive()
                 if kinds & WRITABLE:
                     ready.send_kept()
             except Exception as defect:
@@ -342,8 +341,8 @@ class HubConnection(ClientConnection):
     def send_kept(self) -> None:
         """Send more output: the kernel accepts data again."""
 
-    def hang_up(self) -> None:
-        """The peer has disconnected, or an error occurred."""
+    def hang_up(self, is_readable: bool) -> None:
+        """The peer has disconnected, or an error occurred.  If `is_readable`, `receive` follows."""
 
     def proceed(self) -> None:
         """Continue after `Hub.put_off`."""

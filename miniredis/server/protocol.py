@@ -332,9 +332,9 @@ class SessionProtocol(Protocol):
             self.out.unregisterProducer()
             self.out.loseConnection()
             below = self._lowest_transport()
-            if self.port.has_input_ended:
+            if below is not self.out:
                 below.loseConnection()  # TLS would wait for the client's notice
-            elif isinstance(below, FileDescriptor) and below.connected:
+            if isinstance(below, FileDescriptor) and below.connected and not self.port.has_input_ended:
                 below.startReading()  # the client may send all before it reads the last replies
 
     def schedule(self) -> None:

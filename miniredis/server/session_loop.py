@@ -95,6 +95,8 @@ class SessionConnection(HubConnection):
         self.watch(DORMANT if interest == 0 else interest)
 
     def receive(self) -> None:
+        if self.is_lost or self.has_input_ended:
+            return
         if self.is_held:
             self.renew_interest()
             return
@@ -305,14 +307,15 @@ class SessionConnection(HubConnection):
         if session.out or session.closing or session.drawn is not None:
             self.hub.put_off(self)
 
-    def hang_up(self) -> None:
-        self.lose_output()
+    def hang_up(self, is_readable: bool) -> None:
+        if not self.is_output_lost:
+            self.lose_output()
 
     def lose_output(self) -> None:
         """The client can no longer receive.  What it has sent still runs, also the part that the kernel holds."""
         session = self.session
         assert session is not None
-        if session.closing or session.is_replica:
+        if session.closing:
             self.lose()
             return
         self.is_output_lost = True

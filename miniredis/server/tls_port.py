@@ -165,8 +165,9 @@ class Handshake(HubConnection):
         if not self.is_ended and self.interest == WRITABLE:
             self.receive()
 
-    def hang_up(self) -> None:
-        self.lose()
+    def hang_up(self, is_readable: bool) -> None:
+        if not is_readable:
+            self.lose()
 
     def lose(self) -> None:
         if not self.is_ended:

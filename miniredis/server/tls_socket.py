@@ -7,6 +7,10 @@ kernel, and epoll reports it.
 If the kernel does not accept a record, OpenSSL requires that the same record is written again.  The caller may split
 its data differently the next time, so the record is kept here.  If it is longer than the data passed then, the rest is
 skipped when the caller passes it.
+
+After a failed write OpenSSL also refuses to read, so the requests that the kernel holds of a client that has left would
+be lost.  Therefore the socket is tested before each write, except directly after a short read, for which epoll has just
+done that.
 """
 
 from __future__ import annotations
@@ -47,6 +51,7 @@ class TlsSocket:
         self._retry: bytes | memoryview = b""
         #: Bytes that were sent with such a record, but that the caller has not passed again yet.
         self._ahead = 0
+        self._is_tested = False
 
     def fileno(self) -> int:
         return self._socket.fileno()
@@ -65,7 +70,8 @@ class TlsSocket:
             except SSL.Error as problem:
                 self._raise_for(problem)
                 return b""
-        if len(data) < RECORD_BYTES:
+        self._is_tested = len(data) < RECORD_BYTES
+        if self._is_tested:
             return data
         return self._receive_more(data, most)
 
@@ -152,6 +158,11 @@ class TlsSocket:
 
     def _write(self, record: bytes | memoryview) -> bool:
         """Write one record; returns False if the kernel does not accept it now."""
+        if self._is_tested:
+            self._is_tested = False
+        else:
+            with suppress(BlockingIOError):
+                self._socket.send(b"")
         if self._calls is not None and self._calls[1](record):
             return True
         try:

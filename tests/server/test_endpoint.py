@@ -342,7 +342,7 @@ def test_a_hang_up_event_closes_the_connection(edge: Edge) -> None:
     factory = Made(Recorder)
     client = edge.connect(edge.listen(factory))
     watched = hub_of(edge.reactor).descriptors._watch(factory.made[0].out)
-    watched.hang_up()
+    watched.hang_up(is_readable=False)
     assert factory.made[0].lost == [ConnectionDone]
     assert edge.read(client, 1 << 30) == b""
 
