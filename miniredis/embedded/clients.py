@@ -8,7 +8,9 @@ server themselves, before the command is sent.
 from __future__ import annotations
 
 import asyncio
+import inspect
 import time
+from functools import cache
 from typing import Any, Final
 
 import redis
@@ -20,6 +22,18 @@ from miniredis.embedded.membership import Membership
 PAUSE_S: Final = 0.01
 #: How often a connection is tried while no reason for the missing server is known: for at least half a minute.
 MAX_ATTEMPTS: Final = 3000
+#: Options that only the client takes, not its pool; and those that both need.
+OF_CLIENT: Final = ("single_connection_client",)
+OF_BOTH: Final = ("event_dispatcher", "credential_provider")
+#: Options that mean nothing for a Unix socket.
+OF_TCP: Final = ("socket_keepalive", "socket_keepalive_options", "socket_type")
+
+
+class UnixConnection(redis.UnixDomainSocketConnection):
+    """redis-py's cache of replies needs a host and a port of every connection."""
+
+    host = "localhost"
+    port = 0
 
 
 class Pool(redis.ConnectionPool):
@@ -63,21 +77,50 @@ class AsyncPool(redis.asyncio.ConnectionPool):
 
 
 def new_client(membership: Membership, options: dict[str, Any]) -> redis.Redis:
-    kind = redis.UnixDomainSocketConnection if membership.socket_path else redis.Connection
-    pool = Pool(**{"connection_class": kind, **_settings(membership), **options})
+    kind = UnixConnection if membership.socket_path else redis.Connection
+    pool = Pool(**_pool_options(membership, redis.ConnectionPool, kind, options))
     pool.membership = membership
-    client = redis.Redis(connection_pool=pool)
+    client = redis.Redis(connection_pool=pool, **_client_options(options))
     client.auto_close_connection_pool = True
     return client
 
 
 def new_async_client(membership: Membership, options: dict[str, Any]) -> redis.asyncio.Redis:
     kind = redis.asyncio.UnixDomainSocketConnection if membership.socket_path else redis.asyncio.Connection
-    pool = AsyncPool(**{"connection_class": kind, **_settings(membership), **options})
+    pool = AsyncPool(**_pool_options(membership, redis.asyncio.ConnectionPool, kind, options))
     pool.membership = membership
-    client = redis.asyncio.Redis(connection_pool=pool)
+    client = redis.asyncio.Redis(connection_pool=pool, **_client_options(options))
     client.auto_close_connection_pool = True
     return client
+
+
+def _client_options(options: dict[str, Any]) -> dict[str, Any]:
+    return {name: value for name, value in options.items() if name in OF_CLIENT or name in OF_BOTH}
+
+
+def _pool_options(membership: Membership, pool: type, connection: type, options: dict[str, Any]) -> dict[str, Any]:
+    """Translate the options as `redis.Redis` does, so that an application can keep those that it has."""
+    left_out = [*OF_CLIENT, *(OF_TCP if membership.socket_path else ())]
+    if not options.get("ssl"):
+        left_out += [name for name in options if name == "ssl" or name.startswith("ssl_")]
+    if membership.socket_path and redis.VERSION < (5,):
+        left_out.append("socket_connect_timeout")
+    left_out += [name for name in ("cache", "cache_config", "retry_on_error") if options.get(name) is None]
+    given = {name: value for name, value in options.items() if name not in left_out}
+    settings = _settings(membership)
+    if "credential_provider" in given:
+        settings.pop("password", None)
+    if _has_maintenance_notifications(pool):
+        # They are for managed servers that move, and some versions fail with them on a Unix socket.
+        from redis.maint_notifications import MaintNotificationsConfig
+
+        settings["maint_notifications_config"] = MaintNotificationsConfig(enabled=False)
+    return {"connection_class": connection, **settings, **given}
+
+
+@cache
+def _has_maintenance_notifications(pool: type) -> bool:
+    return "maint_notifications_config" in inspect.signature(pool).parameters
 
 
 def _settings(membership: Membership) -> dict[str, Any]:

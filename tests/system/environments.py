@@ -41,6 +41,18 @@ def python_environment(name: str) -> Path:
     return _made(name, pins.read_text(), install) / "bin"
 
 
+def redis_py(version: str) -> Path:
+    """A folder for PYTHONPATH with this version of redis-py."""
+    wanted = [f"redis=={version}", "async-timeout==5.0.1"]
+    environment = {word: value for word, value in os.environ.items() if word != "PIP_CONSTRAINT"}
+
+    def install(folder: Path) -> None:
+        command = [sys.executable, "-m", "pip", "install", "-qq", "--disable-pip-version-check", "--no-deps"]
+        subprocess.run([*command, "--no-compile", "--target", str(folder), *wanted], check=True, env=environment)
+
+    return _made(f"redis-py-{version}", " ".join(wanted), install)
+
+
 def node_environment() -> Path:
     """The folder with node_modules that clients/package.json describes."""
     files = [PINS / "package.json", PINS / "package-lock.json"]

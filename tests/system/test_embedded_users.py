@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 
 from system.conftest import ENVIRONMENT, ROOT, program
-from system.environments import node_environment, python_environment
+from system.environments import PINS, node_environment, python_environment, redis_py
 
 PROGRAMS = Path(__file__).with_name("embedded")
 EXAMPLES = ROOT / "examples"
@@ -33,9 +33,18 @@ APPLICATIONS = {
 }
 
 
+#: The last release of each minor version of redis-py, and 8.0.0, which differs on Unix sockets.
+REDIS_PY = """
+    4.6.0 5.0.8 5.1.1 5.2.1 5.3.1 6.0.0 6.1.1 6.2.0 6.3.0 6.4.0 7.0.1 7.1.1 7.2.2 7.3.1 7.4.1 8.0.0 8.0.1 8.1.0 8.2.1
+""".split()  # noqa: SIM905
+
+
 def run(environment: str, command: str, folder: Path) -> None:
     """Run a program in the Python with the wheel, with the packages of an environment; nothing may keep running."""
-    packages = next(python_environment(environment).parent.glob("lib/python*/site-packages"))
+    run_with(next(python_environment(environment).parent.glob("lib/python*/site-packages")), command, folder)
+
+
+def run_with(packages: Path, command: str, folder: Path) -> None:
     name, *words = command.split()
     done = subprocess.run(
         [program("python"), str(PROGRAMS / name), *words],
@@ -61,6 +70,17 @@ def test_an_application_goes_on_after_a_kill(name: str, tmp_path: Path) -> None:
 @pytest.mark.parametrize("environment", ["redis-4", "redis-5", "redis-6", "redis-7"])
 def test_clients_work_with_older_major_versions_of_redis_py(environment: str, tmp_path: Path) -> None:
     run(environment, "clients_kill.py", tmp_path)
+
+
+@pytest.mark.parametrize(
+    "version", [pytest.param(each, marks=() if each == "8.0.0" else pytest.mark.nightly) for each in REDIS_PY]
+)
+def test_clients_take_the_usual_options_in_each_minor_version_of_redis_py(version: str, tmp_path: Path) -> None:
+    run_with(redis_py(version), "client_options.py", tmp_path)
+
+
+def test_the_list_of_versions_ends_with_the_pinned_redis_py() -> None:
+    assert f"redis=={REDIS_PY[-1]}" in (PINS / "redis.txt").read_text().split()
 
 
 def test_under_gevent_a_waiting_client_lets_the_server_be_restarted(tmp_path: Path) -> None:
