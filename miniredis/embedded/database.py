@@ -6,6 +6,7 @@ import os
 import sys
 from contextlib import suppress
 from importlib import import_module
+from threading import Lock
 from types import TracebackType
 from typing import TYPE_CHECKING, Any
 from urllib.parse import quote
@@ -34,7 +35,7 @@ def open(path: str | os.PathLike[str], /, **directives: object) -> Database:
     membership = Membership(folder_at(path), directives_of(directives))
     # This import takes half as long as the start of a server, and the first client needs it.
     membership.join(meanwhile=_import_redis)
-    return Database(membership)
+    return Database(membership.share())
 
 
 def folder_at(path: str | os.PathLike[str]) -> Folder:
@@ -61,6 +62,8 @@ class Database:
 
     def __init__(self, membership: Membership) -> None:
         self._membership = membership
+        #: Held from the first `close` on: the membership may serve other objects, so each leaves it only once.
+        self._closed = Lock()
         self._pools: WeakSet[redis.ConnectionPool] = WeakSet()
 
     @property
@@ -86,7 +89,7 @@ class Database:
         return f"unix://{login}{membership.socket_path}"
 
     def client(self, **options: Any) -> redis.Redis:
-        """A client of redis-py; `options` are those of its `ConnectionPool`, such as `db` or `decode_responses`.
+        """A client of redis-py; `options` are those of `redis.Redis` or its pool, except for the address.
 
         It waits for a server that restarts, but never sends a command twice: after a `ConnectionError` the command has
         run once or not at all.  `close` closes its connections.
@@ -107,10 +110,11 @@ class Database:
         """End this use of the database.  The last one returns when the data is saved and the server has ended."""
         for pool in list(self._pools):
             pool.disconnect()
-        self._membership.leave()
+        if self._closed.acquire(blocking=False):
+            self._membership.leave()
 
     def _open_membership(self) -> Membership:
-        if not self._membership.is_open:
+        if self._closed.locked():
             raise ValueError(f"the database {self.path} is closed")
         return self._membership
 
@@ -127,4 +131,4 @@ class Database:
         return open, (self.path,)
 
     def __repr__(self) -> str:
-        return f"<miniredis.Database {self.path!r}{'' if self._membership.is_open else ', closed'}>"
+        return f"<miniredis.Database {self.path!r}{', closed' if self._closed.locked() else ''}>"

@@ -51,6 +51,8 @@ class Membership:
         #: Why there is no server at present; None if there is one, or one starts.
         self.failure: OpenError | None = None
         self.is_open = False
+        #: How many calls of `leave` end it.
+        self._uses = 1
         self._lock = -1
         self._connection: socket.socket | None = None
         self._thread: threading.Thread | None = None
@@ -77,10 +79,35 @@ class Membership:
                 raise OpenError(self.folder.path, cause_of(problem)) from problem
             raise
 
+    def share(self) -> Membership:
+        """Return this joined membership, or leave it for an equal one that the process has already.
+
+        A program that opens a path again and again without closing it, such as a worker that gets a `Database` with
+        each task, would otherwise run out of threads and descriptors.
+        """
+        with no_fork:
+            equal = next((each for each in _memberships if each is not self and each._can_replace(self)), None)
+            if equal is None:
+                return self
+            equal._uses += 1
+            equal.welcome = self.welcome
+            self._uses = 0
+        self.leave()
+        return equal
+
+    def _can_replace(self, other: Membership) -> bool:
+        return (
+            self._uses > 0
+            and self.failure is None
+            and (self.folder.path, self._directives) == (other.folder.path, other._directives)
+            and self.folder.is_users_lock(self._lock)
+        )
+
     def leave(self) -> None:
         """If no other process has the database open, wait until its server has saved the data and ended."""
         with no_fork:
-            if not self.is_open:
+            self._uses -= 1
+            if self._uses > 0 or not self.is_open:
                 return
             self.is_open = False
         with suppress(OSError):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import gc
 import os
 import pickle
 import shutil
@@ -99,6 +100,32 @@ def test_a_pickled_database_opens_the_same_path(shared: miniredis.Database) -> N
         assert server_pid(copy) == server_pid(shared)
     error = pickle.loads(pickle.dumps(miniredis.OpenError("path", "cause")))
     assert str(error) == "cannot open path: cause"
+
+
+def test_opening_a_path_again_takes_no_thread_and_no_descriptor(shared: miniredis.Database) -> None:
+    def taken() -> tuple[int, int]:
+        return threading.active_count(), len(os.listdir("/dev/fd"))
+
+    gc.collect()  # the clients of other tests
+    before = taken()
+    copies = [pickle.loads(pickle.dumps(shared)) for _ in range(20)]
+    assert taken() == before
+    for copy in copies:
+        copy.close()
+        copy.close()
+    with pytest.raises(ValueError, match="closed"):
+        copies[0].client()
+    assert shared.client().ping()
+
+
+def test_the_last_of_several_opens_in_one_process_ends_the_server(tmp_path: Path) -> None:
+    first, second = miniredis.open(tmp_path), miniredis.open(tmp_path)
+    first.close()
+    first.close()
+    kill_server(second)
+    assert second.client().ping()
+    second.close()
+    assert not is_served(tmp_path)
 
 
 def test_killing_all_clients_does_not_close_the_database(shared: miniredis.Database) -> None:
