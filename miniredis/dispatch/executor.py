@@ -132,7 +132,9 @@ class Engine(Server):
 
         # The rules behind gates.
         self.acl = AccessControl(self.clients, commands, config, self.role)
-        self.pause = Pause(keyspace, self.admission, self.scripting, time, self.execute_delayed, self.begin_turn)
+        self.pause = Pause(
+            keyspace, self.admission, self.scripting, time, self.execute_delayed, self.begin_turn, self._after_delayed
+        )
         self.held_keys = HeldKeys(self.admission, self.execute_delayed)
         self.memory_limit = MemoryLimit(
             self.own_session(ClientConnection()), keyspace, config, self.memory, self.clients, self.admission,
@@ -456,9 +458,14 @@ class Engine(Server):
             waiter = self.clients.waiting.waiters.get(session.id)
             if waiter is not None:
                 waiter.argv = argv
-            if session.port.has_input_ended:
-                session.port.wake()  # it is given up if it is blocked now
+            if session.connection.has_input_ended:
+                session.connection.wake()  # it is given up if it is blocked now
         return reply
+
+    def _after_delayed(self) -> None:
+        """If a command has ended a pause, the changes of the delayed commands are not its own: do not replay it."""
+        if self.delivery.gathers:
+            self.keyspace.effects.replay_nothing()
 
     def _find(self, session: Session, argv: list[bytes]) -> Command | None:
         """Look up a subcommand or an unusual spelling; None if the client is a browser and was disconnected."""

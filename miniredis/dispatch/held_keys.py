@@ -60,6 +60,7 @@ class HeldKeys(Rule):
     def apply(self, session: Session, command: Command, argv: list[bytes]) -> object:
         if not session.context.may_block or session.is_primary or not self._touches(session, command, argv):
             return None
+        session.last_command = command
         deferred: Deferred[object] = Deferred()
         self._waiting.append((session, argv, deferred))
         return deferred

@@ -7,9 +7,9 @@ from random import Random
 
 from miniredis.config.config import Config
 from miniredis.dispatch.clients.connection import ClientConnection
-from miniredis.dispatch.environment import DelayedCall, Log, TimeSource
 from miniredis.dispatch.clients.departure import close_if_done
 from miniredis.dispatch.clients.session import DRAWN_AHEAD_BYTES
+from miniredis.dispatch.environment import DelayedCall, Log, TimeSource
 from miniredis.dispatch.executor import Engine
 from miniredis.resp.encoder import encode_command
 from miniredis.testing.in_memory.memory_clock import MemoryClock
@@ -101,14 +101,13 @@ class MemoryClient(ClientConnection):
         """Close the connection from the client's side; requests that the server has delayed still run."""
         server, session = self._server, self.session
         was_closed, self.is_closed = self.is_closed, True
-        self.has_input_ended = True
+        self.has_input_ended = self.is_output_lost = True
         if session.waiting is not None:
             close_if_done(server.engine, session)
         if session.closing or session.is_replica or session.is_done():
             if not session.closed:
                 server.engine.disconnect(session)
         else:
-            self.is_output_lost = True
             self.wake()
             server.run_woken()
         if not was_closed:

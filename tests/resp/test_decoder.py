@@ -192,3 +192,20 @@ def test_requests_split_off_ahead_are_shown_once() -> None:
     assert not decoder.is_idle()
     assert decoder.next() == requests[1]
     assert decoder.is_idle()
+
+
+@pytest.mark.parametrize("seed", range(20))
+def test_chunks_may_arrive_while_earlier_requests_wait(seed: int) -> None:
+    random = Random(seed)
+    decoder = RequestDecoder()
+    stream, found = STREAM * 5, []
+    while stream:
+        size = random.choice([1, 50, 30_000, 64_000])
+        decoder.feed(stream[:size])
+        stream = stream[size:]
+        assert len(decoder.data) < 140_000, "each chunk would copy all that waits"
+        while random.random() < 0.4 and (request := decoder.next()) is not None:
+            found.append(request)
+    found += iter(decoder.next, None)
+    assert found == REQUESTS * 5
+    assert decoder.is_idle() and decoder.pending_bytes() == 0

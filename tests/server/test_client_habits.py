@@ -11,15 +11,17 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import ExitStack, closing, suppress
 from dataclasses import dataclass, field
 from itertools import chain, product
+from pathlib import Path
 from typing import Any
 
 import pytest
 import redis
 
-from embedded.processes import eventually
+from embedded.processes import eventually, output_of
 from miniredis.resp.encoder import encode_command
-from oracle.servers import redis8_server
 from server.transports import PATIENCE_S, WAYS, Servers, Transport, Way, connected
+
+from oracle.servers import redis8_server
 
 #: More than a kernel buffers for a client that does not read.
 BITMAP_BYTES = 5_000_000
@@ -35,7 +37,7 @@ DEFAULTS = {
 
 @dataclass
 class Circumstance:
-    """A client sends `request` before its pipeline.  If there is a `release`, it is blocked until another sends that."""
+    """A client sends `request` before its pipeline.  With a `release`, it is blocked until another sends that."""
 
     request: bytes = b""
     reply: bytes = b""
@@ -246,6 +248,14 @@ def test_habit(servers: Servers, way: Way, habit: Habit, circumstance: str) -> N
 def test_500_megabytes_are_sent_before_the_first_read(servers: Servers, way: Way, circumstance: str) -> None:
     with closing(Scene(servers.transport(way), CIRCUMSTANCES[circumstance], count=50 * COUNT, size=17_000)) as scene:
         reads_after_sending(scene)
+
+
+@pytest.mark.parametrize(
+    "server", [pytest.param("hub", marks=pytest.mark.slow), pytest.param("twisted", marks=pytest.mark.nightly)]
+)
+def test_clients_for_twisted_send_long_pipelines(servers: Servers, server: str) -> None:
+    program = Path(__file__).with_name("long_pipelines.py").read_text()
+    assert output_of(program, servers.transport(Way(server, "tcp")).port).strip() == "all well"
 
 
 @pytest.mark.nightly

@@ -59,6 +59,10 @@ class PlainSocket:
     def fileno(self) -> int:
         return 7
 
+    def send(self, data: bytes) -> int:
+        assert not data
+        return 0
+
     def shutdown(self, how: int) -> None:
         self.shut.append(how)
 

@@ -22,8 +22,9 @@ from miniredis.embedded.folder import LOG_FILE
 from miniredis.testing.in_memory.memory_socket import MemorySocket
 from miniredis.testing.in_memory.memory_stage import MemoryStage
 from miniredis.testing.in_memory.sockets import memory_pool
-from oracle.servers import ServerProcess, free_port
 from server.tls_edge import make_files, trusting
+
+from oracle.servers import ServerProcess, free_port
 
 #: A call that takes this long hangs.
 PATIENCE_S = 60
@@ -55,6 +56,8 @@ class Transport:
     connect: Callable[[], Any]
     admin: redis.Redis
     log: Callable[[], str]
+    #: The server's plain TCP port, if it has one.
+    port: int = 0
 
 
 def connected(address: tuple[str, int] | str, context: ssl.SSLContext | None = None) -> socket.socket:
@@ -85,9 +88,14 @@ class Servers:
         tls_port = free_port()
         directives = {
             **DIRECTIVES,
-            **{"port": "{port}", "bind": "127.0.0.1", "dir": "{dir}", "unixsocket": "{dir}/s"},
-            **{"tls-port": str(tls_port), "tls-ca-cert-file": f"{files}/ca.crt"},
-            **{"tls-cert-file": f"{files}/redis.crt", "tls-key-file": f"{files}/redis.key"},
+            "port": "{port}",
+            "bind": "127.0.0.1",
+            "dir": "{dir}",
+            "unixsocket": "{dir}/s",
+            "tls-port": str(tls_port),
+            "tls-ca-cert-file": f"{files}/ca.crt",
+            "tls-cert-file": f"{files}/redis.crt",
+            "tls-key-file": f"{files}/redis.key",
             "fast-endpoint": "yes" if name == "hub" else "no",
         }
         words = [word for directive, value in directives.items() for word in (f"--{directive}", value)]
@@ -100,7 +108,7 @@ class Servers:
             "unix": partial(connected, f"{process.folder}/s"),
             "tls": partial(connected, ("127.0.0.1", tls_port), trusting(files)),
         }.items():
-            self._transports[Way(name, kind)] = Transport(connect, admin, lambda: process.output)
+            self._transports[Way(name, kind)] = Transport(connect, admin, lambda: process.output, process.port)
 
     def _open(self, name: str) -> None:
         with pytest.MonkeyPatch.context() as patched:

@@ -8,6 +8,7 @@ may never end, and BLPOP would take an element that nobody reads.
 
 from __future__ import annotations
 
+from miniredis.commands.declaration import READONLY
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
 
@@ -20,6 +21,13 @@ def close_if_done(engine: Engine, session: Session) -> None:
     if session.waiting is None:
         if session.drawn is None:
             session.closing = True
-    elif session.is_blocked or session.id in engine.clients.waiting.waiters:
+    elif session.is_blocked or session.id in engine.clients.waiting.waiters or _reads_for_nobody(session):
         engine.blocking.forget(session)
         session.closing = True
+
+
+def _reads_for_nobody(session: Session) -> bool:
+    """Whether all that is left is a slow query, whose reply cannot be sent."""
+    command = session.last_command
+    is_query = command is not None and command.flags & READONLY != 0
+    return is_query and session.connection.is_output_lost and session.decoder.is_idle()

@@ -53,6 +53,7 @@ class Pause(Rule):
         time: TimeSource,
         execute: Execute,
         begin_turn: Callable[[], None],
+        after_delayed: Callable[[], None],
     ) -> None:
         self._keyspace = keyspace
         self._admission = admission
@@ -60,6 +61,7 @@ class Pause(Rule):
         self._time = time
         self.execute = execute
         self._begin_turn = begin_turn
+        self._after_delayed = after_delayed
         self.writes_only = False
         #: The reason of the pause that ends last.
         self.reason: str = BY_CLIENT
@@ -138,6 +140,8 @@ class Pause(Rule):
                 reply.addCallbacks(deferred.callback, deferred.errback)
             else:
                 deferred.callback(reply)
+        if held:
+            self._after_delayed()
 
     def apply(self, session: Session, command: Command, argv: list[bytes]) -> object:
         if session.is_replica or session.is_primary:

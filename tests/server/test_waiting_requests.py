@@ -1,0 +1,119 @@
+"""Requests that wait, and their senders, in the cases that need a turn at an exact moment."""
+
+from __future__ import annotations
+
+import socket
+from collections.abc import Iterator
+
+import pytest
+
+from miniredis.dispatch.clients.session import DRAWN_AHEAD_BYTES
+from miniredis.dispatch.log_buffer import LogBuffer
+from miniredis.resp.encoder import encode_command
+from miniredis.testing.memory import MemoryServer
+from server.test_hub_loop import SlowLog, Wire
+
+
+@pytest.fixture
+def wire() -> Iterator[Wire]:
+    wire = Wire()
+    yield wire
+    wire.close()
+
+
+def add_log(server: MemoryServer) -> LogBuffer:
+    log = server.engine.replying.log_buffer = SlowLog()
+    server.engine.delivery.log_sinks.append(log)
+    server.engine.delivery.refresh_listening()
+    return log
+
+
+def test_a_delayed_write_is_logged_as_it_was_sent_although_more_has_arrived() -> None:
+    server = MemoryServer()
+    log = add_log(server)
+    client, admin = server.connect(), server.connect()
+    client.session.decoder.may_split = False  # as without the decoder in C
+    admin.call(b"CLIENT", b"PAUSE", b"1000", b"WRITE")
+    client.call(b"SET", b"k", b"v")
+    client.call(b"PING")
+    admin.call(b"CLIENT", b"UNPAUSE")
+    assert log.take() == encode_command([b"SELECT", b"0"]) + encode_command([b"SET", b"k", b"v"])
+
+
+def test_a_client_in_memory_that_closes_behind_a_locked_key_has_its_requests_run() -> None:
+    server = MemoryServer()
+    client = server.connect()
+    server.engine.held_keys.hold(0, [b"n"])
+    client.send(b"INCR n\r\nINCR n\r\n")
+    client.disconnect()
+    server.engine.held_keys.release(0, [b"n"])
+    server.advance(0)
+    assert server.connect().call(b"GET", b"n") == b"$1\r\n2\r\n"
+    assert client.session.closed
+
+
+def test_a_client_that_has_left_is_given_up_when_its_delayed_command_blocks(wire: Wire) -> None:
+    client, connection = wire.connect()
+    wire.engine.held_keys.hold(0, [b"jobs"])
+    client.send(b"BLPOP jobs 0\r\n")
+    client.shutdown(socket.SHUT_WR)
+    wire.turns()
+    assert not connection.is_lost
+    wire.engine.held_keys.release(0, [b"jobs"])
+    wire.turns()
+    assert connection.is_lost
+    assert wire.engine.clients.waiting.is_empty()
+
+
+def test_a_closed_connection_that_waits_for_the_log_reports_no_events(wire: Wire) -> None:
+    log = add_log(wire.memory)
+    client, connection = wire.connect()
+    client.send(b"INCR n\r\n")
+    wire.turns()
+    client.send(b"INCR n\r\n")
+    client.close()
+    wire.turns()
+    assert wire.hub.poll.poll(0, 1) == []
+    for _ in range(3):
+        log.flush()
+        wire.turns()
+    assert connection.is_lost
+    assert wire.memory.connect().call(b"GET", b"n") == b"$1\r\n2\r\n"
+
+
+def test_a_client_that_reads_a_long_reply_slowly_is_not_idle(wire: Wire) -> None:
+    client, connection = wire.connect()
+    wire.engine.client_limits.timeout_s = 10
+    wire.engine.keyspace.databases[0].put(b"k", bytes(3_000_000))
+    client.send(b"GET k\r\n")
+    for _ in range(4):
+        wire.turns()
+        wire.memory.advance(6)
+        wire.engine.client_limits.check_clients()
+        assert not connection.is_lost
+        client.recv(1 << 20)
+
+
+ENDLESS = b"SADD s " + b"m" * 1000 + b"\r\nSRANDMEMBER s -9223372036854775807\r\nINCR n\r\n"
+
+
+def test_requests_behind_an_endless_reply_take_bounded_memory_and_run_at_the_close(wire: Wire) -> None:
+    client, connection = wire.connect()
+    client.send(ENDLESS)
+    wire.turns(50)
+    assert DRAWN_AHEAD_BYTES <= connection.unsent_bytes() < 1.1 * DRAWN_AHEAD_BYTES
+    client.close()
+    wire.turns(5)
+    assert connection.is_lost
+    assert wire.memory.connect().call(b"GET", b"n") == b"$1\r\n1\r\n"
+
+
+def test_an_endless_reply_in_memory_is_created_while_it_is_read() -> None:
+    server = MemoryServer()
+    client = server.connect()
+    client.send(ENDLESS)
+    for _ in range(2):
+        assert DRAWN_AHEAD_BYTES <= len(client.received()) < 1.1 * DRAWN_AHEAD_BYTES
+    client.disconnect()
+    assert client.session.closed
+    assert server.connect().call(b"GET", b"n") == b"$1\r\n1\r\n"
