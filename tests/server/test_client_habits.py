@@ -81,14 +81,19 @@ class Scene:
         admin.pipeline().delete("n", "jobs").setbit("bits", BITMAP_BYTES * 8 - 1, 0).sadd("set", "m" * 1000).execute()
         self._counter_before = before.get(circumstance.counter)
         self.client = transport.connect()
-        self.client.sendall(b"CLIENT ID\r\n")
+        self.sent = 0
+        self.write(b"CLIENT ID\r\n")
         self.id = int(self.client.recv(100)[1:])
 
+    def write(self, data: bytes) -> None:
+        self.client.sendall(data)
+        self.sent += len(data)
+
     def send(self, with_bitmap: bool = True) -> None:
-        self.client.sendall(self.circumstance.request + b"GET bits\r\n" * with_bitmap)
+        self.write(self.circumstance.request + b"GET bits\r\n" * with_bitmap)
         pair = b"INCR n\r\n" + encode_command([b"ECHO", b"x" * self.size])
         for _ in range(self.count // COUNT):
-            self.client.sendall(pair * COUNT)
+            self.write(pair * COUNT)
 
     def replies(self) -> Iterator[bytes]:
         yield self.circumstance.reply
@@ -172,6 +177,9 @@ def closes(scene: Scene) -> None:
     if isinstance(scene.client, socket.socket) and scene.client.family == socket.AF_INET:
         # A close with unread replies resets the connection, and the client's kernel drops what it has not sent.
         eventually(lambda: fcntl.ioctl(scene.client, termios.TIOCOUTQ, bytes(4)) == bytes(4))
+    if isinstance(scene.client, ssl.SSLSocket) and scene.admin.info("server")["multiplexing_api"] == "epoll":
+        # OpenSSL reads nothing after a failed write, and a reset may come right after the hub has tested for one.
+        eventually(lambda: int(scene.listed()[0]["tot-net-in"]) >= scene.sent)
     scene.client.close()
     scene.expect_end()
 

@@ -165,3 +165,15 @@ def test_a_connection_that_breaks_during_send_raises_an_error() -> None:
 
 def test_fileno_is_that_of_the_plain_socket() -> None:
     assert pair()[0].fileno() == 7
+
+
+def test_openssl_does_not_write_to_a_broken_socket_since_it_would_read_no_more(monkeypatch: pytest.MonkeyPatch) -> None:
+    sock, connection, plain = pair()
+
+    def fail(data: bytes) -> int:
+        raise BrokenPipeError
+
+    monkeypatch.setattr(plain, "send", fail)
+    monkeypatch.setattr(connection, "send", pytest.fail)
+    with pytest.raises(BrokenPipeError):
+        sock.send(b"x")
