@@ -89,8 +89,11 @@ class _Node:
         self.read = self.replies.read
 
     def send(self, commands: Sequence[Command]) -> None:
+        self.send_bytes(b"".join(map(_encoded, commands)))
+
+    def send_bytes(self, data: bytes) -> None:
         try:
-            self._socket.sendall(b"".join(map(_encoded, commands)))
+            self._socket.sendall(data)
         except BrokenPipeError:  # not to be taken for a reader of our output that has gone
             raise TransferError("the server has closed the connection") from None
 
@@ -162,7 +165,11 @@ class Database:
         return sum(node.replies.received_bytes for node in (self._first, *self._nodes.values()))
 
     def run_on_each(self, name: bytes, keys: Sequence[bytes]) -> list[Any]:
-        return self.run([[name, key] for key in keys], keys)
+        if self._owners:
+            return self.run([[name, key] for key in keys], keys)
+        form = b"*2\r\n$%d\r\n%b\r\n$%%d\r\n%%b\r\n" % (len(name), name)
+        self._first.send_bytes(b"".join([form % (len(key), key) for key in keys]))
+        return [self._first.read() for _ in keys]
 
     def _redirected(self, command: Command, reply: Any) -> Any:
         """Follow a command to the node that has its slot now."""

@@ -6,9 +6,11 @@ import argparse
 import codecs
 import os
 import sys
+from collections import defaultdict
 from collections.abc import Iterator, Sequence
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from itertools import chain, groupby, islice
+from operator import itemgetter
 from pathlib import Path
 from typing import IO, Any, Final
 
@@ -201,10 +203,10 @@ class Export:
 
     def _texts(self, field: str, values: Sequence[Any], names: list[str]) -> list[Any]:
         if field not in self._vectors:
-            try:
+            with suppress(UnicodeDecodeError):
+                with suppress(TypeError):  # a hash lacks the field
+                    return [*map(bytes.decode, values)]
                 return [None if each is None else each.decode() for each in values]
-            except UnicodeDecodeError:
-                pass
         return [
             None if value is None else self._text(field, value, name) for value, name in zip(values, names, strict=True)
         ]
@@ -224,10 +226,21 @@ class Export:
 
 
 def _columns(hashes: list[list[bytes]]) -> dict[bytes, Sequence[bytes | None]]:
-    """The values of each field, from replies of HGETALL."""
-    if len(set(map(len, hashes))) == 1:
-        places = [*zip(*hashes, strict=True)]
-        if all(names.count(names[0]) == len(names) for names in places[::2]):
-            return {names[0]: values for names, values in zip(places[::2], places[1::2], strict=True)}
-    records = [dict(zip(each[::2], each[1::2], strict=True)) for each in hashes]
-    return {name: [each.get(name) for each in records] for name in dict.fromkeys(chain.from_iterable(records))}
+    """The values of each field, from replies of HGETALL.
+
+    Hashes mostly have one of a few lists of fields, so those with the same list are turned into columns together.
+    """
+    groups: dict[tuple[bytes, ...], list[int]] = defaultdict(list)
+    for at, reply in enumerate(hashes):
+        groups[tuple(reply[::2])].append(at)
+    columns: dict[bytes, list[bytes | None]] = {name: [] for name in dict.fromkeys(chain.from_iterable(groups))}
+    order: list[int] = []
+    for names, members in groups.items():
+        flat = [*chain.from_iterable(map(hashes.__getitem__, members))]
+        for number, name in enumerate(names):
+            columns[name] += [None] * (len(order) - len(columns[name])) + flat[2 * number + 1 :: 2 * len(names)]
+        order += members
+    if len(groups) <= 1:
+        return dict(columns)
+    in_order = itemgetter(*sorted(range(len(order)), key=order.__getitem__))
+    return {name: in_order(column + [None] * (len(order) - len(column))) for name, column in columns.items()}

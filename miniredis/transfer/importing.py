@@ -19,11 +19,12 @@ from miniredis.transfer.database import Command, Database
 from miniredis.transfer.files import open_data, prefix_of
 from miniredis.transfer.indexes import Field, Index, dotted, indexes_at, pairs, read_index
 from miniredis.transfer.keys import highest_number, id_column, repeated_ids
-from miniredis.transfer.records import Number, Record, flattened, to_text
+from miniredis.transfer.records import KEY_COLUMN, Number, Record, flattened, to_text
 from miniredis.transfer.replies import Refusal
 from miniredis.transfer.report import Findings, Notes, TransferError, counted, progress, run_program, shown
 from miniredis.transfer.schema import MAX_FIELDS, Schema, schema_words
-from miniredis.transfer.sources import Source, open_source
+from miniredis.transfer.sorting import Spool
+from miniredis.transfer.sources import Source, TableSource, open_source
 from miniredis.transfer.storing import Shaper, Store
 
 #: What --json shows of the records.
@@ -67,7 +68,7 @@ def main(words: Sequence[str]) -> int:
     )
     add("--header-line", type=_number, default=0, metavar="N", help="the line with the names of the columns")
     add("--columns", type=lambda text: text.split(","), metavar="A,B", help="their names, if the file has no header")
-    add("--sheet", metavar="NAME", help="the sheet of a workbook (default: the first)")
+    add("--sheet", metavar="NAME", help="the sheet of a workbook (default: the first with a table)")
     add("--records", metavar="NAME", help="the array with the records in a JSON object; . for the object itself")
     options = parser.parse_intermixed_args(words)
     return run_program(parser, lambda: _run(options))
@@ -109,7 +110,7 @@ def _run(options: argparse.Namespace) -> int:
     notes = Notes(say)
     with ExitStack() as stack:
         data = stack.enter_context(open_data(options.file, options.max_size and options.max_size << 20))
-        source = open_source(data, options, notes)
+        source = open_source(data, options, notes, stack.enter_context(Spool()))
         database = None
         if not databases.is_missing_folder(options.database):
             try:
@@ -369,13 +370,15 @@ class Import:
             except ValueError:
                 flat.append(record)
         fields = {dotted(each.place): each.type for each in reversed([*self._existing, *self._derived])}
-        unseen = [] if self._source.has_documents else [name for name in self._source.names if name[:1] != "_"]
+        unseen = [name for name in self._source.names if name != KEY_COLUMN and isinstance(self._source, TableSource)]
         names = list(dict.fromkeys([*unseen, *(name for record in flat for name in record)]))[:MAX_FIELDS]
         columns = []
         for name in names:
             values = [record.get(name) for record in flat]
             kinds = {Number: "number", bool: "boolean", str: "text"}
             kind = next((kinds.get(type(each), "json") for each in values if each is not None), "text")
+            if converted := self._source.converted_type(name):
+                kind = converted.value
             texts = [None if each is None else to_text(each)[:PREVIEW_LENGTH] for each in values]
             columns.append({"name": name, "type": kind, "field": fields.get(name), "values": texts})
         return {

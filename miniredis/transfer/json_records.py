@@ -202,6 +202,9 @@ class JsonRecords:
         for line, text in enumerate(_lines(self._file), 1):
             text, at = text.strip().rstrip(","), 0
             try:
+                if text.startswith("{"):
+                    value, at = self._decoder.raw_decode(text)
+                    yield line, value, text
                 # Joined files may have two objects in a line.
                 while gap := at < len(text) and _BETWEEN_VALUES.match(text, at):
                     value, at = self._decoder.raw_decode(text, gap.end())

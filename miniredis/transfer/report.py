@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import argparse
+import gc
 import io
 import sys
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from typing import Any, Final
 
 from redis import RedisError
@@ -82,12 +84,24 @@ class Findings:
         ]
 
 
+@contextmanager
+def _rare_collections() -> Iterator[None]:
+    """A batch has thousands of lists and no cycles, and the garbage collector would walk each of them several times."""
+    thresholds = gc.get_threshold()
+    gc.set_threshold(100_000)
+    try:
+        yield
+    finally:
+        gc.set_threshold(*thresholds)
+
+
 def run_program(parser: argparse.ArgumentParser, work: Callable[[], int]) -> int:
     """The exit status of `work`; what it cannot do ends it with one line and the status 2."""
     if isinstance(sys.stdout, io.TextIOWrapper):
         sys.stdout.reconfigure(errors="backslashreplace")  # the terminal may lack the letters of a file
     try:
-        return work()
+        with _rare_collections():
+            return work()
     except (TransferError, OpenError, RedisError) as problem:
         cause = str(problem)
     except BrokenPipeError:

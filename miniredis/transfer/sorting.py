@@ -11,8 +11,10 @@ from itertools import islice
 from typing import Any, Final
 
 #: Items that are sorted in memory at a time, and that are read at a time from each sorted run.
-RUN_ITEMS: Final = 100_000
-PAGE_ITEMS: Final = 500
+RUN_ITEMS: Final = 20_000
+PAGE_ITEMS: Final = 100
+#: Later versions of `marshal` look for objects that occur twice, which takes most of their time.
+_WITHOUT_REFERENCES: Final = 2
 _DIGITS: Final = re.compile(rb"\d+")
 _SORTABLE: Final = re.compile(rb"0.(\d+)", re.DOTALL)
 
@@ -30,7 +32,7 @@ class Spool:
         self._file.close()
 
     def write(self, value: Any) -> tuple[int, int]:
-        return self._file.seek(0, 2), self._file.write(marshal.dumps(value))
+        return self._file.seek(0, 2), self._file.write(marshal.dumps(value, _WITHOUT_REFERENCES))
 
     def read(self, place: tuple[int, int]) -> Any:
         self._file.seek(place[0])

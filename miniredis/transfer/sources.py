@@ -5,7 +5,7 @@ from __future__ import annotations
 import argparse
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from itertools import repeat
+from itertools import chain, repeat
 from typing import IO, Any, Final
 
 from miniredis.transfer.columns import KEPT, Conversion, FileMarks, Survey, Type, Wish
@@ -14,8 +14,9 @@ from miniredis.transfer.files import Format, ending_of, format_of
 from miniredis.transfer.json_records import WHOLE, JsonRecords, is_json
 from miniredis.transfer.keys import ID_COLUMNS
 from miniredis.transfer.parquet import ParquetRecords
-from miniredis.transfer.records import AS_MEMBER, KEY_COLUMN, Batch, Number, holder_of, to_text, value_of
+from miniredis.transfer.records import AS_MEMBER, KEY_COLUMN, Batch, Number, Record, holder_of, to_text, value_of
 from miniredis.transfer.report import Findings, Notes, TransferError, progress, shown
+from miniredis.transfer.sorting import Spool
 from miniredis.transfer.tables import Table, from_cell
 from miniredis.transfer.text_file import FALLBACK, TextFile
 from miniredis.transfer.workbooks import Sheet
@@ -31,7 +32,7 @@ _QUOTING_NOTES: Final = {
 class Source(ABC):
     """Call `survey` first; it finds `count` and `names`."""
 
-    def __init__(self, notes: Notes, decimal: str | None) -> None:
+    def __init__(self, notes: Notes, options: argparse.Namespace, spool: Spool) -> None:
         self.count = 0
         self.names: list[str] = []
         #: Whether its records become JSON documents unless something else is asked for.
@@ -39,7 +40,12 @@ class Source(ABC):
         #: "hash" or "json", if the first record says what it was.
         self.stored_as: str | None = None
         self._notes = notes
-        self._mark = {"point": ".", "comma": ",", None: None}[decimal]
+        self._mark = {"point": ".", "comma": ",", None: None}[options.decimal]
+        self._all_text: bool = options.all_text
+        self._key: str | None = options.key
+        #: `survey` keeps the IDs there, which saves reading the file once more.
+        self._spool = spool
+        self._id_places: list[tuple[int, int]] = []
         self._conversions: dict[str, Conversion] = {}
 
     @abstractmethod
@@ -50,9 +56,13 @@ class Source(ABC):
     def batches(self, skipped: Findings, is_json: bool, key: str | None = None) -> Iterator[tuple[Batch, list[str]]]:
         """The records, and their unconverted texts in the column `key`.  `is_json`: they are to be JSON documents."""
 
-    @abstractmethod
     def ids(self, column: str) -> Iterator[tuple[str, int]]:
-        """The unconverted text of a column in each record, with its line."""
+        """The unconverted text in each record, with its line, of the column --key or one such as `id`."""
+        for lines, columns in map(self._spool.read, self._id_places):
+            yield from zip(columns.get(column) or repeat(""), lines, strict=False)
+
+    def _may_give_keys(self, name: str) -> bool:
+        return name == self._key if self._key is not None else name.lower() in ID_COLUMNS
 
     def _settle(self, surveys: Sequence[Survey], skipped: Findings, has_semicolons: bool = False) -> None:
         if self.count == 0:
@@ -60,18 +70,20 @@ class Source(ABC):
         marks = FileMarks(surveys, self._mark, has_semicolons)
         self._conversions = {each.name: found for each in surveys if (found := each.conversion(marks, self._notes))}
 
+    def converted_type(self, name: str) -> Type | None:
+        return self._conversions[name].type if name in self._conversions else None
+
     def no_column(self, option: str, name: str) -> TransferError:
         return TransferError(f"{option}: no column {shown(name)}, only {', '.join(map(shown, self.names[:100]))}")
 
 
 class TableSource(Source):
-    """A table, whose cells are all texts.  With `keeps_texts`, nothing is guessed."""
+    """A table, whose cells are all texts."""
 
-    def __init__(self, table: Table, notes: Notes, decimal: str | None, keeps_texts: bool, delimiter: str) -> None:
-        super().__init__(notes, decimal)
+    def __init__(self, table: Table, delimiter: str, notes: Notes, options: argparse.Namespace, spool: Spool) -> None:
+        super().__init__(notes, options, spool)
         self.names = table.names
         self._table = table
-        self._keeps_texts = keeps_texts
         self._delimiter = delimiter
 
     def survey(self, wishes: Mapping[str, Wish], guesses: Sequence[Type]) -> None:
@@ -80,12 +92,16 @@ class TableSource(Source):
                 raise self.no_column("--type", name)
         kept = Wish(Type.TEXT)
         wishes = {**wishes, KEY_COLUMN: kept}
-        surveys = [Survey(name, wishes.get(name, kept if self._keeps_texts else None), guesses) for name in self.names]
+        surveys = [Survey(name, wishes.get(name, kept if self._all_text else None), guesses) for name in self.names]
         skipped = Findings()
         with progress("Reading") as bar:
             for lines, columns in self._table.columns(skipped):
                 self.count += len(lines)
                 bar.update(len(lines))
+                ids = {
+                    name: cells for name, cells in zip(self.names, columns, strict=True) if self._may_give_keys(name)
+                }
+                self._id_places.append(self._spool.write((lines, ids)))
                 for survey, cells in zip(surveys, columns, strict=True):
                     survey.add(lines, cells)
         if self.names[0] == KEY_COLUMN and not self._mark:
@@ -109,20 +125,15 @@ class TableSource(Source):
                             del record[name]
             yield Batch(lines, records), [] if key is None else list(cells[self.names.index(key)])
 
-    def ids(self, column: str) -> Iterator[tuple[str, int]]:
-        at = self.names.index(column)
-        for lines, cells in self._table.columns(Findings()):
-            yield from zip(cells[at], lines, strict=True)
-
 
 class RecordSource(Source):
     """JSON or Parquet.  Its values have types, which only the user's options change."""
 
-    def __init__(self, read: Callable[[Findings], Iterator[Batch]], notes: Notes, options: argparse.Namespace) -> None:
-        super().__init__(notes, options.decimal)
+    def __init__(
+        self, read: Callable[[Findings], Iterator[Batch]], notes: Notes, options: argparse.Namespace, spool: Spool
+    ) -> None:
+        super().__init__(notes, options, spool)
         self._read = read
-        self._all_text: bool = options.all_text
-        self._key: str | None = options.key
         self._texts: list[str] = []
         first = next(read(Findings()), None)
         if first is not None and first.records[0].get(AS_MEMBER) in ("hash", "json"):
@@ -140,27 +151,24 @@ class RecordSource(Source):
             for lines, records in self._read(skipped):
                 self.count += len(lines)
                 bar.update(len(lines))
-                fresh = dict.fromkeys(name for record in records for name in record)
-                ids = {name for name in fresh if name.lower() in ID_COLUMNS} - with_ids
-                with_ids.update(name for name in ids if any(isinstance(each.get(name), str) for each in records))
-                names.update(fresh if len(names) < MAX_NAMES else dict.fromkeys(ids))
-                for name in nested - names.keys():
-                    if ("." not in name or name.partition(".")[0] in fresh) and any(
-                        _has(each, name) for each in records
-                    ):
-                        names[name] = None
-                        with_ids.add(name)
+                fresh = dict.fromkeys(chain.from_iterable(records))
+                inside = [name for name in nested - fresh.keys() if name.partition(".")[0] in fresh]
+                fresh |= {name: None for name in inside if any(value_of(each, name) is not None for each in records)}
+                ids = {name: _ids(records, name) for name in fresh if self._may_give_keys(name)}
+                self._id_places.append(self._spool.write((lines, ids)))
+                with_ids.update(name for name, texts in ids.items() if any(texts))
+                names.update(fresh if len(names) < MAX_NAMES else dict.fromkeys(fresh.keys() & {*ids, *nested}))
                 for survey in surveys:
                     survey.add(lines, [_text(value_of(record, survey.name)) for record in records])
         # An ID that is always an object, a list or null gives no keys.
-        self.names = [name for name in names if name.lower() not in ID_COLUMNS or name in with_ids or name in nested]
+        self.names = [name for name in names if not self._may_give_keys(name) or name in with_ids or name == self._key]
         for name in wishes.keys() - names.keys() if self.count else ():
             raise self.no_column("--type", name)
         self._settle(surveys, skipped)
 
     def batches(self, skipped: Findings, is_json: bool, key: str | None = None) -> Iterator[tuple[Batch, list[str]]]:
         for lines, records in self._read(skipped):
-            ids = [] if key is None else [_id(value_of(record, key)) for record in records]
+            ids = [] if key is None else _ids(records, key)
             if self._all_text:
                 records[:] = map(_as_texts, records)
             for name in self._texts:
@@ -176,21 +184,14 @@ class RecordSource(Source):
                         holder[member] = None if value == "" else value
             yield Batch(lines, records), ids
 
-    def ids(self, column: str) -> Iterator[tuple[str, int]]:
-        for lines, records in self._read(Findings()):
-            yield from zip([_id(value_of(record, column)) for record in records], lines, strict=True)
-
-
-def _has(record: dict[str, Any], name: str) -> bool:
-    return value_of(record, name) is not None
-
 
 def _text(value: object) -> str:
     return "" if value is None else to_text(value)
 
 
-def _id(value: object) -> str:
-    return str(value) if isinstance(value, str) else ""
+def _ids(records: list[Record], name: str) -> list[str]:
+    values = (record[name] if name in record else value_of(record, name) for record in records)
+    return [str(value) if isinstance(value, str) else "" for value in values]
 
 
 def _as_texts(value: Any) -> Any:
@@ -202,10 +203,10 @@ def _as_texts(value: Any) -> Any:
     return str(to_text(value)) if isinstance(value, Number | bool) else value
 
 
-def open_source(data: IO[bytes], options: argparse.Namespace, notes: Notes) -> Source:
+def open_source(data: IO[bytes], options: argparse.Namespace, notes: Notes, spool: Spool) -> Source:
     form = format_of(data, options.file)
     if form is Format.PARQUET:
-        return RecordSource(ParquetRecords(data, notes).batches, notes, options)
+        return RecordSource(ParquetRecords(data, notes).batches, notes, options, spool)
     rows: Sheet | CsvRows
     if form is Format.XLSX:
         rows = Sheet(data, options.sheet, options.header_line, notes)
@@ -215,7 +216,7 @@ def open_source(data: IO[bytes], options: argparse.Namespace, notes: Notes) -> S
             notes.add("The file is not UTF-8 and is read as Windows-1252; --encoding names another encoding.")
         if not options.delimiter and is_json(file):
             member = options.records or (WHOLE if ending_of(options.file) in (".jsonl", ".ndjson") else None)
-            source = RecordSource(JsonRecords(file, member, notes).batches, notes, options)
+            source = RecordSource(JsonRecords(file, member, notes).batches, notes, options, spool)
             source.has_documents = True
             return source
         if ending_of(options.file) in (".json", ".jsonl", ".geojson") and file.head.startswith(("[", "{")):
@@ -233,6 +234,4 @@ def open_source(data: IO[bytes], options: argparse.Namespace, notes: Notes) -> S
         exactly=from_cell if rows.is_exported and is_csv else str if rows.is_exported or options.all_text else None,
         has_exact_names=rows.is_exported,
     )
-    return TableSource(
-        table, notes, options.decimal, options.all_text, rows.delimiter if isinstance(rows, CsvRows) else ""
-    )
+    return TableSource(table, rows.delimiter if isinstance(rows, CsvRows) else "", notes, options, spool)

@@ -5,15 +5,16 @@ from __future__ import annotations
 import datetime
 import re
 import warnings
+import zipfile
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from decimal import Decimal
 from typing import IO, Any, Final
 
-from miniredis.transfer.files import Format, library
+from miniredis.transfer.files import CHUNK, Format, library
 from miniredis.transfer.records import BATCH_RECORDS, KEY_COLUMN
 from miniredis.transfer.report import Notes, TransferError, shown
-from miniredis.transfer.tables import Rows
+from miniredis.transfer.tables import SAMPLE_ROWS, Rows
 
 #: The limits of Excel.
 MAX_ROWS: Final = 1_048_576
@@ -24,6 +25,8 @@ MAX_DIGITS: Final = 15
 _ESCAPED: Final = re.compile(r"_x([\dA-Fa-f]{4})_")
 _TO_ESCAPE: Final = re.compile(r"[\0-\x08\x0b-\x1f\ufffe\uffff]|_(?=x[\dA-Fa-f]{4})")
 _NUMBER: Final = re.compile(r"-?(?:0|[1-9]\d*)(?:\.(\d+))?", re.ASCII)
+#: A formula whose result is the empty text has the type "str".
+_NO_VALUE: Final = re.compile(rb'<c (?![^>]*t="str")[^>]*><f[^<]*</f>(<v ?/>|<v></v>|</c>)')
 #: Number formats that add zeros: 00000 for postal codes, 0.00 for prices.
 _PADDING: Final = re.compile(r"(0+)(?:\.(0+))?")
 
@@ -59,6 +62,20 @@ def _text_of(cell: Any) -> str:
     return text
 
 
+def _has_table(sheet: Any) -> bool:
+    """A cover or a sheet of notes has only lines of text."""
+    with _reading():
+        rows = sheet.iter_rows(max_row=SAMPLE_ROWS, values_only=True)
+        return sum(len(row) - row.count(None) > 1 for row in rows) > 1
+
+
+def _has_formulas_without_values(data: IO[bytes]) -> bool:
+    """Libraries write such formulas, and openpyxl cannot tell them from empty cells.  Looks at the first rows."""
+    with _reading(), zipfile.ZipFile(data) as archive:
+        sheets = (name for name in archive.namelist() if name.startswith("xl/worksheets/"))
+        return any(_NO_VALUE.search(archive.open(name).read(CHUNK)) for name in sheets)
+
+
 class Sheet:
     """The rows of a sheet from `first_line` on, as texts.  A formula gives the value that was saved with it."""
 
@@ -68,13 +85,19 @@ class Sheet:
             book = openpyxl.load_workbook(data, read_only=True, data_only=True, keep_links=False)
         sheets = {sheet.title: sheet for sheet in book.worksheets}
         visible = [title for title, sheet in sheets.items() if sheet.sheet_state == "visible"]
+        for sheet in sheets.values():
+            # Some programs write wrong dimensions, at which the reading would end.
+            sheet.reset_dimensions()
+        if name is None and len(visible) > 1:
+            name = next((title for title in visible if _has_table(sheets[title])), visible[0])
+            notes.add(f"The sheet {shown(name)} is read; --sheet names one of {', '.join(map(shown, visible))}.")
         if (name or next(iter(visible), None)) not in sheets:
             raise TransferError(f"--sheet: no sheet {shown(name)}, only {', '.join(map(shown, sheets))}")
-        if name is None and len(visible) > 1:
-            notes.add(f"The sheet {shown(visible[0])} is read; --sheet names one of {', '.join(map(shown, visible))}.")
+        if _has_formulas_without_values(data):
+            notes.add(
+                "The workbook has formulas without saved values, which are read as empty; save it in a spreadsheet."
+            )
         self._sheet = sheets[name or visible[0]]
-        # Some programs write wrong dimensions, at which the reading would end.
-        self._sheet.reset_dimensions()
         self._first_line = max(first_line, 1)
         first = next(self.batches()).cells
         #: Whether the sheet begins as `export` writes it.

@@ -11,7 +11,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Iterator, Sequence
 from itertools import islice
 from json.encoder import encode_basestring
-from operator import eq
+from operator import eq, itemgetter
 from typing import IO, Any, Final, NamedTuple
 
 from miniredis.transfer.columns import Survey
@@ -263,7 +263,7 @@ class TableWriter(Writer):
 
 
 def _as_cells(texts: Sequence[str]) -> Sequence[str]:
-    starts = "".join([text[:1] for text in texts])
+    starts = "".join(map(itemgetter(0), filter(None, texts)))
     return [*map(as_cell, texts)] if any(each in starts for each in _FORMULA_STARTS) else texts
 
 

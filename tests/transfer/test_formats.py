@@ -100,10 +100,11 @@ def saved(book):
 def test_a_workbook_gives_what_its_cells_show(desk):
     header = ["id", "zip", "price", "sum", "day", "sold", "note"]
     row = [1, 1067, 19.9, 0.1 + 0.2, datetime.date(2026, 1, 2), True, "a_x000D_b"]
-    book = workbook(Prices=[["Price list"], [], header, row, [2]], Other=[["id"], ["x"]])
+    book = workbook(Cover=[["By Ann"], ["=1+1"]], Prices=[["Prices"], [], header, row, [2]], Other=[["id"], ["x"]])
     book["Prices"]["B4"].number_format, book["Prices"]["C4"].number_format = "00000", "0.00"
     assert desk.load(saved(book), name="shop.xlsx") == 0, desk.output
-    assert "--sheet names one of 'Prices', 'Other'" in desk.output
+    assert "--sheet names one of 'Cover', 'Prices', 'Other'" in desk.output
+    assert "formulas without saved values" in desk.output
     assert desk.load(saved(book), "--sheet", "Other") == 0
     texts = ["1", "01067", "19.90", "0.3", "2026-01-02", "true", "a\rb"]
     assert desk.hashes() == {
