@@ -29,7 +29,8 @@ class Assets:
     """All static files by name.  Pages (.html) are templates, which are served under paths of their own."""
 
     def __init__(self) -> None:
-        self.files = {path.name: Asset(path) for path in sorted(FOLDER.iterdir()) if path.suffix in TYPES}
+        paths = (path for path in sorted(FOLDER.rglob("*")) if path.suffix in TYPES)
+        self.files = {path.relative_to(FOLDER).as_posix(): Asset(path) for path in paths}
 
     def find(self, name: str) -> Asset | None:
         return None if name.endswith(".html") else self.files.get(name)

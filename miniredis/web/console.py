@@ -7,6 +7,7 @@
     GET  /api/status    INFO as JSON
     GET  /api/directives  what each directive is for
     POST /api/command   {"argv": [...], "db": 0}
+    POST /api/upload, /api/import   a file for `miniredis import`; see uploads.py
     GET  /socket        the console's WebSocket
 
 Without a login, pages with data and unknown paths answer 401.  Requests with an unknown Host, or from a page of another
@@ -45,6 +46,7 @@ from miniredis.web.logins import Login, Logins
 from miniredis.web.origin import host_is_ours, is_at_this_machine, origin_is_ours
 from miniredis.web.replies import command_of, error_of
 from miniredis.web.site import Page, answer
+from miniredis.web.uploads import UploadError, Uploads
 
 POLICY: Final = (
     "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; "
@@ -87,6 +89,7 @@ class Console:
         self.factory = SessionFactory(engine, partial(reactor.callLater, 0))
         self.live = LiveFigures(engine, figures, reactor)
         self.assets = Assets()
+        self.uploads = Uploads(engine.config, reactor)
         #: Browsers send cookies to all ports of a host, so each server needs a cookie name of its own.
         self.cookie = f"miniredis-{engine.config.int('web-port')}".encode()
 
@@ -101,6 +104,8 @@ class Console:
         api.putChild(b"status", StatusPage(self))
         api.putChild(b"command", CommandPage(self))
         api.putChild(b"directives", DirectivesPage(self))
+        api.putChild(b"upload", UploadPage(self))
+        api.putChild(b"import", ImportPage(self))
         root.putChild(b"api", api)
         return root
 
@@ -347,13 +352,52 @@ class DirectivesPage(ConsolePage):
         return answer_json(request, HTTPStatus.OK, summaries)
 
 
-class CommandPage(ConsolePage):
-    """Runs one command for scripts: JSON in, JSON out, with the token of the login in the header x-token."""
+class ActionPage(ConsolePage):
+    """A page that changes something, and so needs the token of the login in the header x-token."""
 
     def post(self, request: Request, login: Login | None) -> Any:
         assert login is not None
         if not login.has_token(header(request, "x-token")):
             return refuse(request, HTTPStatus.FORBIDDEN, "The header x-token must hold the token of the login.")
+        return self.act(request, login)
+
+    def act(self, request: Request, login: Login) -> Any:
+        raise NotImplementedError
+
+
+class UploadPage(ActionPage):
+    """Takes a piece of a file."""
+
+    def act(self, request: Request, login: Login) -> Any:
+        try:
+            self.console.uploads.append(login, int(field(request, "offset")), body_of(request))
+        except ValueError:
+            return refuse(request, HTTPStatus.BAD_REQUEST, "The offset must be a number.")
+        except (UploadError, OSError) as problem:
+            return answer_json(request, HTTPStatus.OK, {"error": str(problem)})
+        return answer_json(request, HTTPStatus.OK, {})
+
+
+class ImportPage(ActionPage):
+    """Imports the uploaded file, and answers when that is done."""
+
+    def act(self, request: Request, login: Login) -> Any:
+        try:
+            asked = json.loads(body_of(request))
+            running = self.console.uploads.run(login, asked["name"], asked["options"])
+        except (ValueError, KeyError, TypeError, AttributeError, RecursionError) as invalid:
+            return refuse(request, HTTPStatus.BAD_REQUEST, f"Invalid import: {invalid}")
+        except (UploadError, OSError) as problem:
+            return answer_json(request, HTTPStatus.OK, {"error": str(problem)})
+        running.addCallback(lambda result: finish(request, answer_json(request, HTTPStatus.OK, result)))
+        running.addErrback(broken, request, self.console.engine)
+        return NOT_DONE_YET
+
+
+class CommandPage(ActionPage):
+    """Runs one command for scripts: JSON in, JSON out."""
+
+    def act(self, request: Request, login: Login) -> Any:
         try:
             asked = json.loads(body_of(request))
             argv = command_of(asked["argv"])

@@ -10,7 +10,7 @@ Messages are JSON.  From the page:
 
 and events without a request: `{"lane": "feed", "events": [...], "skipped": 0}`.  Each lane is a separate connection to
 the engine, so that MULTI at the command line does not affect the key browser.  While a page does not read, events and
-samples are dropped and its commands are refused, so that no output piles up in memory.
+samples are dropped and its requests wait in a queue, so that no output piles up in memory.
 
 In a cluster a command runs where its keys are; one without keys runs here, or on the node whose ID is given as "node".
 A reply from another node has that node's address as "node".
@@ -19,6 +19,7 @@ A reply from another node has that node's address as "node".
 from __future__ import annotations
 
 import json
+from collections import deque
 from collections.abc import Callable, Coroutine
 from functools import partial
 from typing import Any, Final, TypeVar
@@ -46,7 +47,9 @@ EVENTS_EVERY_S: Final = 0.1
 MAX_EVENTS: Final = 200
 PING_EVERY_S: Final = 20
 PROBE_AFTER_S: Final = 0.5
+#: Requests without a reply, and the characters of those among them that wait in the queue.
 MAX_WAITING: Final = 1000
+MAX_QUEUED_LENGTH: Final = 16 << 20
 #: Our own status codes for closing a WebSocket.
 LOGGED_OUT: Final = 4401
 BAD_MESSAGE: Final = 4400
@@ -92,6 +95,9 @@ class Conversation:
         self._is_paused = False
         self._is_over = False
         self._waiting = 0
+        #: The requests that have not begun, with their numbers and lengths.
+        self._queue: deque[tuple[int, Run, int]] = deque()
+        self._queued_length = 0
         self._heard = True
         self._pings = LoopingCall(self._ping)
         self._pings.clock = reactor
@@ -122,11 +128,13 @@ class Conversation:
         except (ValueError, KeyError, TypeError, AttributeError, OverflowError, RecursionError):
             self._end(BAD_MESSAGE)
             return
-        if self._is_paused or self._waiting >= MAX_WAITING:
+        if self._waiting >= MAX_WAITING or self._queued_length >= MAX_QUEUED_LENGTH:
             self._send({"id": number, "reply": {"error": "ERR too many pending commands: replies are not read"}})
             return
         self._waiting += 1
-        Deferred.fromCoroutine(run()).addErrback(self._failed).addCallback(self._replied, number)
+        self._queue.append((number, run, len(message)))
+        self._queued_length += len(message)
+        self._run_queue()
 
     def bytesMessageReceived(self, data: bytes | bytearray) -> None:
         self._end(BAD_MESSAGE)
@@ -136,6 +144,7 @@ class Conversation:
 
     def connectionLost(self, reason: Failure) -> None:
         self._is_over = True
+        self._queue.clear()
         if self._pings.running:
             self._pings.stop()
         for call in (self._flush, self._probe):
@@ -156,11 +165,19 @@ class Conversation:
 
     def resumeProducing(self) -> None:
         self._is_paused = False
+        self._run_queue()
 
     def stopProducing(self) -> None:
         self._is_paused = True
 
     # -- internal methods
+
+    def _run_queue(self) -> None:
+        """A long reply pauses the connection until it is sent, also if the page reads at once."""
+        while self._queue and not self._is_paused and not self._is_over:
+            number, run, length = self._queue.popleft()
+            self._queued_length -= length
+            Deferred.fromCoroutine(run()).addErrback(self._failed).addCallback(self._replied, number)
 
     def _send(self, message: dict[str, object]) -> None:
         if not self._is_over:

@@ -7,6 +7,7 @@ error, a blocked resource) fails the test. With MINIREDIS_SCREENSHOTS=FOLDER pic
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
+from pathlib import Path
 
 import pytest
 from selenium.webdriver.common.by import By
@@ -439,6 +440,70 @@ def test_indexes_are_seen_and_queried(open_console: Open) -> None:
     browser.wait_for("1 of 1", ".results")
 
 
+DROP = """
+    const files = new DataTransfer();
+    files.items.add(new File([arguments[1]], arguments[0]));
+    document.body.dispatchEvent(new DragEvent("drop", { dataTransfer: files, bubbles: true, cancelable: true }));
+"""
+
+
+def downloaded(browser: Browser, folder: Path, label: str, name: str) -> str:
+    browser.driver.execute_cdp_cmd("Browser.setDownloadBehavior", {"behavior": "allow", "downloadPath": str(folder)})
+    browser.button(label).click()
+    browser.wait(lambda: [path.name for path in folder.glob(f"{name}*")] == [name] and (folder / name).stat().st_size)
+    return (folder / name).read_text("utf-8-sig")
+
+
+def test_a_dropped_file_is_previewed_imported_searched_and_downloaded(open_console: Open, tmp_path: Path) -> None:
+    browser, server = open_console()
+    browser.open("keys")
+    browser.find("#view h1")
+    rows = "".join(f"{number};=<b>sea</b>;1234;19,90\n" for number in range(1, 31))
+    browser.driver.execute_script(DROP, "my shop.csv", "id;title;zip;price\n" + rows)
+    browser.wait_for("'19,90' becomes '19.90'")
+    browser.find("[aria-label='Type of zip'] option[value=tag]").click()
+    browser.wait(lambda: "TAG" in browser.driver.find_elements(By.CSS_SELECTOR, "tbody tr")[2].text.split())
+    assert server.connect()(b"DBSIZE") == b":0\r\n"
+    browser.button("Import 30 records").click()
+    browser.press("//a[text()='Search the records']")
+    browser.wait_for("20 of 30", ".results")
+    lines = downloaded(browser, tmp_path, "CSV", "my_shop.csv").splitlines()
+    assert (len(lines), lines[:2]) == (31, ["_key,id,title,zip,price", "my_shop:1,1,'=<b>sea</b>,1234,19.90"])
+
+
+def test_documents_are_columns_below_the_query_however_many_fields_they_have(
+    open_console: Open, tmp_path: Path
+) -> None:
+    browser, server = open_console()
+    client = server.connect()
+    schema = [word for number in range(60) for word in (b"$.f%d" % number, b"AS", b"field_number_%d" % number, b"TAG")]
+    client(*b"FT.CREATE wide ON JSON SCHEMA".split(), *schema)
+    document = b'"big":9007199254740993,"2":{"a":"x \\" 5"},"tags":["s",1.5],"none":null'
+    client(b"JSON.SET", b"k", b"$", b"{%b}" % document)
+    browser.open("search/wide")
+    browser.wait_for("1 of 1", ".results")
+    browser.button("field_number_0")
+    assert browser.text(".results table").splitlines() == ["Key big 2.a tags", 'k 9007199254740993 x " 5 ["s",1.5]']
+    assert browser.find("[aria-label=Query]").rect["y"] < browser.find(".results").rect["y"] < DESKTOP[1] * 0.6
+    assert (
+        downloaded(browser, tmp_path, "JSON Lines", "wide.jsonl")
+        == f'{{"_key":"k",{document.decode()},"_as":"json"}}\n'
+    )
+
+
+def test_the_page_queues_more_requests_than_the_server_would(open_console: Open) -> None:
+    browser, server = open_console()
+    server.connect()(b"SET", b"long", b"x" * 200_000)
+    browser.open("line")
+    ask_many = """
+        const { command } = await import("/static/wire.js");
+        const commands = [["GET", "long"], ...Array(1200).fill(["EXISTS", "long"])];
+        const replies = await Promise.all(commands.map((each) => command(each)));
+        return replies.filter((reply) => reply === 1).length;
+    """
+    assert browser.driver.execute_script(f"return (async () => {{{ask_many}}})()") == 1200
+
+
 def test_groups_are_seen_on_a_phone(open_console: Open) -> None:
     browser, server = open_console()
     client = server.connect()
@@ -496,6 +561,7 @@ def test_nothing_is_wider_than_the_window(open_console: Open, size: tuple[int, i
         "pubsub",
         "streams",
         "search",
+        "import",
         "config",
         "users",
         "cluster",

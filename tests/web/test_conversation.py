@@ -9,7 +9,7 @@ from wsproto.events import BytesMessage, Pong
 
 from miniredis.commands.context import Context
 from miniredis.resp.errors import ReplyError
-from miniredis.web.conversation import BAD_MESSAGE, LOGGED_OUT, MAX_EVENTS
+from miniredis.web.conversation import BAD_MESSAGE, LOGGED_OUT, MAX_EVENTS, MAX_WAITING
 from web.consoles import ORIGIN, ConsoleUnderTest, WebSocket
 
 
@@ -106,11 +106,15 @@ def test_a_page_that_does_not_read_receives_no_events_or_replies(console: Consol
     console.server.engine.pubsub.publish(b"c", b"m")
     console.advance(0.2)
     assert page.received() == []
+    for number in range(MAX_WAITING):
+        page.send({"id": number, "lane": "page", "argv": ["INCR", "n"]})
+    assert page.received() == []
     assert "too many pending commands" in page.call("PING")["error"]
     conversation.resumeProducing()
-    assert page.call("PING") == {"ok": "PONG"}
+    assert page.received() == [{"id": number, "reply": number + 1} for number in range(MAX_WAITING)]
     conversation.stopProducing()
-    assert "too many pending commands" in page.call("PING")["error"]
+    page.send({"id": 1, "lane": "page", "argv": ["PING"]})
+    assert page.received() == []
 
 
 def test_samples_are_sent_while_the_page_watches(console: ConsoleUnderTest, page: WebSocket) -> None:

@@ -14,12 +14,13 @@ const VIEWS = {
   pubsub: ["p", "Pub/Sub"],
   streams: ["t", "Streams"],
   search: ["i", "Search"],
+  import: ["m", "Import"],
   config: ["f", "Configuration"],
   users: ["u", "Users"],
   cluster: ["r", "Cluster"],
   sentinel: ["n", "Sentinel"],
 };
-const MODULES = { sentinel: "cluster" };
+const MODULES = { sentinel: "cluster", search: "search/search", import: "search/import" };
 
 const view = document.getElementById("view");
 // The function that ends the current view.  With a method `stayFor`, the view can follow a link by itself.
@@ -144,6 +145,17 @@ document.addEventListener("keydown", (event) => {
       navigate(found[0]);
     }
   }
+});
+
+// A file may be dropped on any view.
+const hasFiles = (event) => event.dataTransfer?.types.includes("Files");
+document.addEventListener("dragover", (event) => hasFiles(event) && event.preventDefault());
+document.addEventListener("drop", async (event) => {
+  if (!hasFiles(event)) return;
+  event.preventDefault();
+  const [file] = event.dataTransfer.files;
+  (await import(`./${MODULES.import}.js`)).choose(file);
+  navigate("import");
 });
 
 window.addEventListener("hashchange", show);

@@ -2,7 +2,11 @@
 
 import { text } from "./values.js";
 
+// The server refuses requests beyond its own limit, so those beyond this one wait here.
+const MOST_SENT = 200;
+
 const waiting = new Map();
+const unsent = [];
 const eventListeners = new Map();
 const sampleListeners = new Set();
 const stateListeners = new Set();
@@ -44,6 +48,7 @@ async function closed(event) {
   setState("closed");
   for (const { reject } of waiting.values()) reject(new ReplyError("The connection to the server was lost."));
   waiting.clear();
+  unsent.length = 0;
   if (event.code === 4401) return location.reload();
   try {
     // A browser does not say why a WebSocket was refused: check whether the login has ended.
@@ -61,6 +66,7 @@ function receive(message) {
     const request = waiting.get(message.id);
     waiting.delete(message.id);
     if (request) request.resolve(message);
+    sendUnsent();
   } else if (message.events) {
     for (const listener of eventListeners.get(message.lane) || []) listener(message.events, message.skipped);
   } else if (message.sample || message.refused) {
@@ -116,8 +122,21 @@ async function request(message) {
   return new Promise((resolve, reject) => {
     const id = ++number;
     waiting.set(id, { resolve, reject });
-    tell({ id, ...message });
+    unsent.push({ id, ...message });
+    sendUnsent();
   });
+}
+
+function sendUnsent() {
+  while (unsent.length && waiting.size - unsent.length < MOST_SENT) tell(unsent.shift());
+}
+
+// Send a request to a page of console.py, and return its JSON; throws a ReplyError for an error.
+export async function post(path, body) {
+  const headers = { "x-token": document.querySelector("[name=token]").value, "content-type": "application/octet-stream" };
+  const answer = await fetch(path, { method: "POST", headers, body });
+  if (!answer.ok) throw new ReplyError(await answer.text());
+  return checked(await answer.json());
 }
 
 function checked(reply) {

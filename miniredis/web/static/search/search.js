@@ -1,14 +1,12 @@
 // Search indexes: their fields and progress, and queries with their results and FT.EXPLAIN.
 
-import { command, edit, expect, has, ReplyError } from "./wire.js";
-import { h, fill, head, table, flushCard, card, badge, attempt, confirm, count, size, pairsList, every } from "./dom.js";
-import { text, object, pairs, items, number, isBinary, bytesOf, words } from "./values.js";
-import { clipped, keyLink } from "./rows.js";
-import { vectorFields, similarButtons } from "./vectors.js";
+import { command, edit, expect, has, ReplyError } from "../wire.js";
+import { h, fill, head, table, flushCard, card, badge, attempt, confirm, count, size, pairsList, every } from "../dom.js";
+import { text, object, pairs, items, number, isBinary, words } from "../values.js";
+import { vectorFields, similarButtons } from "../vectors.js";
+import { results, PAGE } from "./results.js";
 
-const PAGE = 20;
 const MEGABYTE = 1048576;
-const LONGEST_VALUE = 400;
 const KINDS = { "FT.SEARCH": "Documents", "FT.AGGREGATE": "Groups and sums" };
 
 // The condition that is added to the query when a field is clicked, by the field's type.
@@ -31,12 +29,6 @@ function fieldOf(reply) {
   return { path: text(about.identifier), name: text(about.attribute), type: text(about.type), options: options.join(", ") };
 }
 
-function shownValue(value) {
-  if (isBinary(value)) return h("span", { className: "muted" }, `${bytesOf(value).length} bytes`);
-  const given = Array.isArray(value) ? value.map(text).join(", ") : text(value);
-  return given.length > LONGEST_VALUE ? `${given.slice(0, LONGEST_VALUE)}…` : clipped(given);
-}
-
 // The PARAMS part of the options, which FT.EXPLAIN needs, too.
 function parametersOf(options) {
   const at = options.findIndex((word) => text(word).toUpperCase() === "PARAMS");
@@ -46,7 +38,7 @@ function parametersOf(options) {
 export function show(view, [givenIndex, givenQuery]) {
   const list = h("ul", { className: "keylist" });
   const detail = h("div", { className: "detail stack" });
-  const split = h("div", { className: "split" }, h("section", { className: "card flush list" }, list), detail);
+  const split = h("div", { className: "split indexes" }, h("section", { className: "card flush list" }, list), detail);
   let stop = null;
   fill(view, head("Search", h("button", { onclick: () => attempt(load) }, "Refresh")), split);
   fill(detail, h("div", { className: "card empty" }, "Choose an index to see its fields and to try queries."));
@@ -62,7 +54,7 @@ export function show(view, [givenIndex, givenQuery]) {
       button.dataset.index = text(name);
       return h("li", {}, button);
     };
-    fill(list, names.length ? names.map(row) : h("li", { className: "empty" }, "There is no index. FT.CREATE makes one."));
+    fill(list, names.length ? names.map(row) : h("li", { className: "empty" }, "There is no index. ", h("a", { href: "#/import" }, "Import a file"), " or use FT.CREATE."));
   }
 
   async function open(name, query) {
@@ -75,11 +67,9 @@ export function show(view, [givenIndex, givenQuery]) {
     split.classList.add("open");
     const about = h("div", {});
     const fields = h("div", {});
-    // The list of fields; it is closed when there are results, so that these appear below the query.
-    const folding = h("details", { className: "card flush", open: true }, h("summary", {}, "Fields"), fields);
-    const ask = queryCard(name, query, folding);
-    fill(detail, about, folding, ask.element);
-    if (query) ask.run();
+    const ask = queryCard(name, query);
+    fill(detail, ask.element, about, flushCard("Fields", fields));
+    ask.run();
     // Update the figures while documents are being indexed.
     let isComplete = false;
     stop = every(1000, async () => {
@@ -89,7 +79,8 @@ export function show(view, [givenIndex, givenQuery]) {
       isComplete = !info || number(info.indexing) === 0;
       if (!info) return;
       fill(about, aboutCard(name, reply));
-      fill(fields, fieldsTable(info, ask.add));
+      fill(fields, fieldsTable(info));
+      ask.offer(info.attributes.map(fieldOf));
     });
   }
 
@@ -112,7 +103,6 @@ export function show(view, [givenIndex, givenQuery]) {
     };
     return h("section", { className: "card" },
       h("div", { className: "row" },
-        h("button", { className: "small back", onclick: () => split.classList.remove("open"), "aria-label": "Back to the list" }, "‹"),
         h("span", { className: "keyname" }, text(name)),
         badge(definition.key_type === undefined ? "" : text(definition.key_type)),
         number(info.indexing) ? badge(`${share}% indexed`, "warn") : badge("complete", "good"),
@@ -129,23 +119,23 @@ export function show(view, [givenIndex, givenQuery]) {
       ]));
   }
 
-  function fieldsTable(info, add) {
+  function fieldsTable(info) {
     const found = info.attributes.map(fieldOf);
     const hasPaths = found.some((field) => field.path !== field.name);
     return table(["Field", "Type", ...(hasPaths ? ["Read from"] : []), "Options"], found.map((field) => [
-      [h("button", { className: "editable", title: "Add it to the query", onclick: () => add(field) }, field.name), "tight"],
+      [field.name, "mono tight"],
       [badge(field.type), "tight"],
-      ...(hasPaths ? [[field.path, "mono"]] : []),
+      ...(hasPaths ? [[field.path, "mono tight"]] : []),
       [field.options, "muted"],
     ]));
   }
 
   // The query, its explanation and its results.
-  function queryCard(name, given, folding) {
+  function queryCard(name, given) {
     const kind = h("select", { "aria-label": "Kind" }, Object.entries(KINDS).map(([value, label]) => h("option", { value }, label)));
     const dialect = h("select", { "aria-label": "Dialect" }, [2, 1, 3, 4].map((each) => h("option", { value: each }, `Dialect ${each}`)));
     const query = h("input", { className: "mono grow", value: given, placeholder: "Query, such as sea @year:[1900 2000]; empty: all documents", "aria-label": "Query", "data-search": true, spellcheck: false, autocapitalize: "none", autocomplete: "off" });
-    const options = h("input", { className: "mono", placeholder: "Options, such as SORTBY year DESC", "aria-label": "Options", spellcheck: false, autocapitalize: "none", autocomplete: "off" });
+    const options = h("input", { className: "mono grow", placeholder: "Options, such as SORTBY year DESC", "aria-label": "Options", spellcheck: false, autocapitalize: "none", autocomplete: "off" });
     const found = h("div", { className: "stack" });
     let turn = 0;
 
@@ -156,16 +146,15 @@ export function show(view, [givenIndex, givenQuery]) {
       try {
         const more = words(options.value);
         if (more === null) throw new ReplyError("A quote in the options is not closed.");
-        const tail = ["DIALECT", dialect.value];
-        const search = (offset) => command([kind.value, name, asked, ...more, ...(hasLimit(more) ? [] : ["LIMIT", String(offset), String(PAGE)]), ...tail]);
+        const [chosen, tail] = [kind.value, ["DIALECT", dialect.value]];
+        const search = (offset, most) => command([chosen, name, asked, ...more, ...(hasLimit(more) ? [] : ["LIMIT", String(offset), String(most)]), ...tail]);
         const explained = command(["FT.EXPLAIN", name, asked, ...parametersOf(more), ...tail]).catch((problem) => problem.message);
         const vectors = command(["FT.INFO", name]).then(vectorFields, () => []);
-        const [plan, first, fields] = await Promise.all([explained, search(0), vectors]);
+        const [plan, first, fields] = await Promise.all([explained, search(0, PAGE), vectors]);
         if (mine !== turn) return;
         const similar = h("section", { className: "card stack similar", tabIndex: -1, hidden: true });
         const actions = fields.length ? (key) => similarButtons(similar, name, fields, key) : null;
-        fill(found, similar, results(first, hasLimit(more) ? null : search, actions), understood(plan));
-        folding.open = false;
+        fill(found, similar, results(text(name), first, hasLimit(more) ? null : search, actions), understood(plan));
       } catch (problem) {
         if (mine === turn) fill(found, h("p", { className: "problem", role: "alert" }, problem.message));
       }
@@ -177,10 +166,18 @@ export function show(view, [givenIndex, givenQuery]) {
       query.focus();
     }
 
+    const choices = h("div", { className: "choices", role: "group", "aria-label": "Fields to add to the query" });
+    const offer = (fields) => {
+      if (choices.childElementCount === fields.length) return;
+      fill(choices, fields.map((field) => h("button", { type: "button", className: "small", title: `${field.type}: add it to the query`, onclick: () => add(field) }, field.name)));
+    };
     const form = h("form", { className: "stack query", onsubmit: (event) => { event.preventDefault(); run(); } },
       h("div", { className: "row" }, query, h("button", { className: "primary" }, "Search")),
-      options, h("div", { className: "row" }, kind, dialect));
-    return { element: h("div", { className: "stack" }, card("Query", form), found), run, add };
+      h("div", { className: "row" }, options, kind, dialect), choices);
+    const title = h("div", { className: "row" },
+      h("button", { className: "small back", onclick: () => split.classList.remove("open"), "aria-label": "Back to the list" }, "‹"),
+      h("h2", {}, "Query ", h("span", { className: "keyname" }, text(name))));
+    return { element: h("div", { className: "stack" }, card(title, form), found), run, offer };
   }
 
   attempt(load).then(() => givenIndex !== undefined && open(givenIndex, givenQuery ?? ""));
@@ -193,41 +190,4 @@ function hasLimit(options) {
 
 function understood(plan) {
   return card("Explanation of the query", h("pre", { className: "plan" }, text(plan)));
-}
-
-// A row for each document or group, and a column for each field that occurs; `search` loads the next page, and
-// `actions`, if given, makes the buttons of a document.
-function results(first, search, actions) {
-  const rows = [];
-  const place = h("div", {});
-  const seen = h("span", { className: "muted small" });
-  const more = h("button", { type: "button", onclick: () => attempt(async () => add(await search(rows.length))) }, "More");
-  const total = number(object(first).total_results);
-
-  function add(reply) {
-    const info = object(reply);
-    const fresh = info.results.map((result) => {
-      const { id, extra_attributes: attributes } = object(result);
-      return { id, values: new Map(pairs(attributes).map(([field, value]) => [text(field), value])) };
-    });
-    rows.push(...fresh);
-    const hasKeys = rows.some((row) => row.id !== undefined);
-    const names = [...new Set(rows.flatMap((row) => [...row.values.keys()]))];
-    const columns = [...(hasKeys ? ["Key"] : []), ...names, ...(hasKeys && actions ? [""] : [])];
-    fill(place, table(columns, rows.map((row) => [
-      ...(hasKeys ? [[keyLink(row.id), "mono"]] : []),
-      ...names.map((name) => (row.values.has(name) ? shownValue(row.values.get(name)) : "")),
-      ...(hasKeys && actions ? [[actions(row.id), "tight"]] : []),
-    ]), "Nothing matches."));
-    for (const line of place.querySelectorAll("tbody tr")) [...line.cells].forEach((cell, at) => { cell.dataset.label = columns[at]; });
-    place.querySelector("table")?.classList.add("stacked", "labelled");
-    const warnings = (info.warning || []).map(text).join(" ");
-    seen.textContent = `${count(rows.length)} of ${count(Math.max(total, rows.length))}${warnings ? ` · ${warnings}` : ""}`;
-    more.hidden = !search || !fresh.length || rows.length >= total;
-  }
-
-  add(first);
-  const made = flushCard(h("div", { className: "row" }, h("h2", {}, "Results"), seen), place, h("div", { className: "row after" }, more));
-  made.classList.add("results");
-  return made;
 }

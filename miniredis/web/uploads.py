@@ -1,0 +1,190 @@
+"""Imports a file that a page has uploaded, by running `miniredis import`.
+
+    POST /api/upload?offset=N     the next piece of the file; offset 0 begins a new one
+    POST /api/import              {"name": "shop.csv", "options": {"dry-run": true, "type": ["zip=text"]}}
+                                  ->  what `miniredis import --json` prints, or {"error": ...}
+
+The program is a process of its own, so that reading a large or a damaged file cannot delay or end the server.  It logs
+in at the server's port as the user of the page, whose permissions therefore apply.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+from collections.abc import Mapping
+from functools import partial
+from pathlib import Path
+from typing import Any, Final
+from urllib.parse import quote
+
+from twisted.internet.defer import Deferred
+
+from miniredis.config.config import Config
+from miniredis.web.logins import Login
+
+MAX_FILE_MB: Final = 256
+MAX_UNPACKED_MB: Final = 1024
+#: Files that are kept at a time; each login has at most one.
+MAX_UPLOADS: Final = 4
+KEPT_S: Final = 15 * 60
+POLL_S: Final = 0.05
+#: A page may set only these options, none of which names a file or a server.
+SWITCHES: Final = ("dry-run", "index", "replace", "append", "row-keys", "all-text")
+OPTIONS: Final = (
+    *("prefix", "as", "key", "type", "decimal"),
+    *("encoding", "delimiter", "quoting", "header-line", "columns", "sheet", "records"),
+)
+_LOOPBACKS: Final = {"*": "127.0.0.1", "0.0.0.0": "127.0.0.1", "::*": "::1", "::": "::1"}
+
+
+class UploadError(Exception):
+    """The message is for the user."""
+
+
+def words_of(options: Mapping[str, Any]) -> list[str]:
+    """The command line for the options of a page.  Each value is joined to its option, so it cannot become one."""
+    words = []
+    for name, value in options.items():
+        values = value if isinstance(value, list) else [value]
+        if name in SWITCHES:
+            words += [f"--{name}"] * bool(value)
+        elif name in OPTIONS and all(isinstance(each, str) for each in values):
+            words += [f"--{name}={each}" for each in values]
+        else:
+            raise UploadError(f"There is no option {name} with such a value.")
+    return words
+
+
+def own_url(config: Config, login: Login) -> str:
+    user = "" if login.password is None else quote(login.user, safe="") + "@"
+    if config.int("port"):
+        # An address with a dash may be missing on this machine.
+        host = min(config.words("bind"), key=lambda word: word.startswith(b"-"), default=b"*").decode().lstrip("-")
+        host = _LOOPBACKS.get(host, host)
+        return f"redis://{user}{f'[{host}]' if ':' in host else host}:{config.int('port')}"
+    if config.text("unixsocket"):
+        return f"unix://{user}{quote(os.path.abspath(config.text('unixsocket')))}"
+    raise UploadError("The console imports through `port` or `unixsocket`, and neither is open; use miniredis import.")
+
+
+class _Upload:
+    """One file in a temporary folder, and the process that reads it."""
+
+    def __init__(self, timer: Any) -> None:
+        self.folder = Path(tempfile.mkdtemp(prefix="miniredis-upload-"))
+        self.path = self.folder / "upload"
+        self.size = 0
+        self.timer = timer
+        self.process: subprocess.Popen[bytes] | None = None
+
+    def result(self, status: int) -> dict[str, Any]:
+        if status in (0, 1) and (output := (self.folder / "output").read_bytes()):
+            return dict(json.loads(output))
+        errors = (self.folder / "errors").read_text("utf-8", "replace")
+        _, is_ours, cause = errors.rpartition("miniredis import: ")
+        return {"error": cause.strip() if is_ours else f"The import ended with status {status}: {errors[-300:]}"}
+
+
+class Uploads:
+    """The uploaded files of one console.  Methods raise `UploadError` and `OSError`."""
+
+    def __init__(self, config: Config, reactor: Any) -> None:
+        self._config = config
+        self._reactor = reactor
+        self._by_login: dict[Login, _Upload] = {}
+        self._watched: set[Login] = set()
+
+    def append(self, login: Login, offset: int, piece: bytes) -> None:
+        if offset == 0:
+            self._begin(login)
+        upload = self._idle(login)
+        if offset != upload.size:
+            raise UploadError("A piece of the file is missing; choose the file again.")
+        if upload.size + len(piece) > MAX_FILE_MB << 20:
+            self._remove(login)
+            raise UploadError(f"The console takes files of up to {MAX_FILE_MB} MB; use miniredis import.")
+        with upload.path.open("ab") as file:
+            upload.size += file.write(piece)
+
+    def _begin(self, login: Login) -> None:
+        if login in self._by_login:
+            self._idle(login)
+            self._remove(login)
+        if len(self._by_login) >= MAX_UPLOADS:
+            idle = [each for each, upload in self._by_login.items() if upload.process is None]
+            if not idle:
+                raise UploadError("Too many imports are running; try again later.")
+            self._remove(idle[0])
+        self._by_login[login] = _Upload(self._reactor.callLater(KEPT_S, self._expire, login))
+        if login not in self._watched:
+            self._watched.add(login)
+            login.on_end.append(partial(self._logged_out, login))
+
+    def _idle(self, login: Login) -> _Upload:
+        upload = self._by_login.get(login)
+        if upload is None:
+            raise UploadError("The server no longer has the file; choose it again.")
+        if upload.process is not None:
+            raise UploadError("The last file is still being read.")
+        upload.timer.reset(KEPT_S)
+        return upload
+
+    def run(self, login: Login, name: str, options: Mapping[str, Any]) -> Deferred[dict[str, Any]]:
+        upload = self._idle(login)
+        words = [own_url(self._config, login), "--json", f"--max-size={MAX_UNPACKED_MB}", *words_of(options)]
+        # Of the name, only its endings tell something about the format.
+        endings = re.search(r"(\.\w{1,10}){0,2}\Z", name[-30:], re.ASCII)
+        path = upload.folder / f"upload{endings[0] if endings else ''}"
+        if path != upload.path:
+            upload.path = Path(shutil.move(upload.path, path))
+        environment = {**os.environ, "PYTHONIOENCODING": "utf-8", "REDISCLI_AUTH": login.password or ""}
+        environment["PYTHONPATH"] = os.pathsep.join(os.path.abspath(place) for place in sys.path if place)
+        with (upload.folder / "output").open("wb") as output, (upload.folder / "errors").open("wb") as errors:
+            upload.process = subprocess.Popen(
+                [sys.executable, "-P", "-m", "miniredis", "import", str(path), *words],
+                stdin=subprocess.DEVNULL,
+                stdout=output,
+                stderr=errors,
+                env=environment,
+            )
+        ended: Deferred[int] = Deferred()
+        self._poll(upload.process, ended)
+        return ended.addCallback(self._ended, login, upload)
+
+    def _poll(self, process: subprocess.Popen[bytes], ended: Deferred[int]) -> None:
+        if process.poll() is None:
+            self._reactor.callLater(POLL_S, self._poll, process, ended)
+        else:
+            ended.callback(process.returncode)
+
+    def _ended(self, status: int, login: Login, upload: _Upload) -> dict[str, Any]:
+        upload.process = None
+        if self._by_login.get(login) is not upload:
+            return {"error": "The import was stopped, because the login has ended."}
+        return upload.result(status)
+
+    def _expire(self, login: Login) -> None:
+        upload = self._by_login[login]
+        if upload.process is None:
+            self._remove(login)
+        else:
+            upload.timer = self._reactor.callLater(KEPT_S, self._expire, login)
+
+    def _logged_out(self, login: Login) -> None:
+        self._watched.discard(login)
+        if login in self._by_login:
+            self._remove(login)
+
+    def _remove(self, login: Login) -> None:
+        upload = self._by_login.pop(login)
+        if upload.timer.active():
+            upload.timer.cancel()
+        if upload.process is not None:
+            upload.process.kill()
+        shutil.rmtree(upload.folder, ignore_errors=True)
