@@ -238,7 +238,8 @@ def _columns(hashes: list[list[bytes]]) -> dict[bytes, Sequence[bytes | None]]:
     for names, members in groups.items():
         flat = [*chain.from_iterable(map(hashes.__getitem__, members))]
         for number, name in enumerate(names):
-            columns[name] += [None] * (len(order) - len(columns[name])) + flat[2 * number + 1 :: 2 * len(names)]
+            columns[name] += [None] * (len(order) - len(columns[name]))
+            columns[name] += flat[2 * number + 1 :: 2 * len(names)]
         order += members
     if len(groups) <= 1:
         return dict(columns)

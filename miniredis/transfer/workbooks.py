@@ -66,7 +66,7 @@ def _has_table(sheet: Any) -> bool:
     """A cover or a sheet of notes has only lines of text."""
     with _reading():
         rows = sheet.iter_rows(max_row=SAMPLE_ROWS, values_only=True)
-        return sum(len(row) - row.count(None) > 1 for row in rows) > 1
+        return len([row for row in rows if len(row) - row.count(None) > 1]) > 1
 
 
 def _has_formulas_without_values(data: IO[bytes]) -> bool:
