@@ -35,7 +35,7 @@ TOO_NEW: Final = (
 )
 
 
-class Group:
+class SnapshotKind:
     """The requirements that replicas must share to get the same snapshot."""
 
     def __init__(self, is_streamed: bool, version: int, has_keys: bool, has_functions: bool) -> None:
@@ -44,7 +44,7 @@ class Group:
         self.has_keys = has_keys
         self.has_functions = has_functions
 
-    def equals(self, other: Group) -> bool:
+    def equals(self, other: SnapshotKind) -> bool:
         return (
             self.is_streamed == other.is_streamed
             and self.version == other.version
@@ -56,8 +56,8 @@ class Group:
 class Job:
     """A snapshot and the replicas that receive it."""
 
-    def __init__(self, group: Group, snapshot: Snapshot, offset: int, mark: bytes) -> None:
-        self.group = group
+    def __init__(self, kind: SnapshotKind, snapshot: Snapshot, offset: int, mark: bytes) -> None:
+        self.kind = kind
         self.snapshot = snapshot
         #: The stream's offset at the time of the snapshot.
         self.offset = offset
@@ -109,13 +109,13 @@ class FullSyncs:
         if not self.waiting:
             self._first_came_ms = self.host.now_ms()
         self.waiting.append(replica)
-        group = self._group_of(replica)
+        kind = self._kind_of(replica)
         for job in self.jobs:
-            if not group.is_streamed and job.group.equals(group) and not job.is_ready and self._may_join(job):
+            if not kind.is_streamed and job.kind.equals(kind) and not job.is_ready and self._may_join(job):
                 self.waiting.remove(replica)
                 self._join(job, replica)
                 return
-        if group.is_streamed:
+        if kind.is_streamed:
             self.engine.log("notice", f"Delay next BGSAVE for diskless SYNC: replica {replica.name()} waits")
         self.tick()
 
@@ -173,19 +173,19 @@ class FullSyncs:
 
     # -- starting snapshots
 
-    def _group_of(self, replica: Replica) -> Group:
+    def _kind_of(self, replica: Replica) -> SnapshotKind:
         version = VALKEY_RDB_VERSION if replica.version >= VALKEY_WITH_FIELD_EXPIRY else 0
         if snapshot_version(self.engine.keyspace) != FIELD_EXPIRY_RDB_VERSION:
             version = 0
         is_streamed = replica.takes_end_mark and self.engine.config.flag("repl-diskless-sync")
         has_functions = not replica.wants_nothing
-        return Group(is_streamed, version, has_functions and not replica.wants_functions_only, has_functions)
+        return SnapshotKind(is_streamed, version, has_functions and not replica.wants_functions_only, has_functions)
 
-    def _is_due(self, group: Group, count: int) -> bool:
+    def _is_due(self, kind: SnapshotKind, count: int) -> bool:
         now_ms = self.host.now_ms()
         if now_ms < self._next_try_ms:
             return False
-        if not group.is_streamed:
+        if not kind.is_streamed:
             return True
         config = self.engine.config
         most = config.int("repl-diskless-sync-max-replicas")
@@ -201,12 +201,12 @@ class FullSyncs:
         """Start the next snapshot if it is due."""
         if not self.waiting or self.is_making():
             return
-        group = self._group_of(self.waiting[0])
-        replicas = [each for each in self.waiting if self._group_of(each).equals(group)]
-        if self._is_due(group, len(replicas)):
-            self._begin(group, replicas)
+        kind = self._kind_of(self.waiting[0])
+        replicas = [each for each in self.waiting if self._kind_of(each).equals(kind)]
+        if self._is_due(kind, len(replicas)):
+            self._begin(kind, replicas)
 
-    def _begin(self, group: Group, replicas: list[Replica]) -> None:
+    def _begin(self, kind: SnapshotKind, replicas: list[Replica]) -> None:
         engine = self.engine
         history = self.history
         # Everything logged so far is included in the snapshot.
@@ -214,7 +214,7 @@ class FullSyncs:
         if not engine.role.is_replica:
             backlog.forget_database()
         aux = self.host.snapshot_origin()
-        request = SnapshotRequest(aux, group.version, group.is_streamed, group.has_keys, group.has_functions)
+        request = SnapshotRequest(aux, kind.version, kind.is_streamed, kind.has_keys, kind.has_functions)
         try:
             snapshot = self.source.begin(request)
         except OSError as problem:
@@ -222,9 +222,9 @@ class FullSyncs:
             self._next_try_ms = self.host.now_ms() + RETRY_MS
             return
         mark = b"%040x" % engine.random.getrandbits(160)
-        job = Job(group, snapshot, backlog.end, mark)
+        job = Job(kind, snapshot, backlog.end, mark)
         self.jobs.append(job)
-        target = "replicas sockets" if group.is_streamed else "disk"
+        target = "replicas sockets" if kind.is_streamed else "disk"
         engine.log("notice", f"Starting BGSAVE for SYNC with target: {target}")
         for replica in replicas:
             self.waiting.remove(replica)
@@ -236,8 +236,8 @@ class FullSyncs:
         replica.offset = job.offset
         replica.sent = 0
         replica.got_new_version = (
-            job.group.has_keys
-            and job.group.version == 0
+            job.kind.has_keys
+            and job.kind.version == 0
             and snapshot_version(self.engine.keyspace) >= FIELD_EXPIRY_RDB_VERSION
         )
         backlog = self.history.backlog
@@ -246,7 +246,7 @@ class FullSyncs:
             backlog.add(replica)
         if not replica.is_plain:
             session.push(b"+FULLRESYNC %s %d\r\n" % (self.history.id, job.offset))
-        if job.group.is_streamed:
+        if job.kind.is_streamed:
             replica.state = ReplicaState.SEND_SNAPSHOT
             session.push(b"$EOF:" + job.mark + b"\r\n")
         self.host.schedule()
@@ -256,7 +256,7 @@ class FullSyncs:
     def pump(self) -> bool:
         """Continue the transfer of snapshots; return whether `pump` must be called again."""
         for job in list(self.jobs):
-            if job.group.is_streamed:
+            if job.kind.is_streamed:
                 self._pump_stream(job)
             else:
                 self._pump_file(job)
