@@ -99,7 +99,7 @@ status himport|set himport|prepare acl|load acl|log(reset) acl|save acl|setuser 
  function|delete function|flush function|kill function|restore hmset latency|doctor lset ltrim memory|purge migrate
  module|load module|loadex module|unload mset pfmerge pfselftest psetex rename replicaof restore restore-asking save
  script|debug script|flush script|kill setex shutdown slaveof slowlog|reset swapdb type xgroup|create xgroup|setid
- xsetid
+ xsetid syncgroup|force syncgroup|forget syncgroup|leave
 places geosearch(withcoord) geosearch(withdist) geosearch(withhash)
 int bless|set bless|clear arcount ardel ardelrange arinsert arlen armset arring arseek arset delex himport|discard
  himport|discardall saddex sdiffcard sunioncard

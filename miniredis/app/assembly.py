@@ -58,6 +58,7 @@ from miniredis.modules.loading import LoadedModules
 from miniredis.persistence import backup_commands
 from miniredis.persistence import commands as persistence_commands
 from miniredis.replication import commands as replication_commands
+from miniredis.replication.synchronous import commands as sync_group_commands
 from miniredis.scripting import commands as scripting_commands
 from miniredis.scripting import function_commands
 from miniredis.scripting.connect import provide_scripting
@@ -152,6 +153,7 @@ COMMAND_GROUPS: Final[list[CommandGroup]] = [
     persistence_commands.group,
     backup_commands.group,
     replication_commands.group,
+    sync_group_commands.group,
     scripting_commands.group,
     function_commands.group,
     module_commands.group,

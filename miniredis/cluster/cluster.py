@@ -65,6 +65,8 @@ class Cluster(LocalNode):
         engine.config.follow(["cluster-slot-stats-enabled"], self.usage.take_config)
         world.routes_changed()
         add_figures(self, self.migrations)
+        if engine.role.replication is not None:
+            engine.role.replication.cluster_node_id = lambda: self.view.myself.id
 
     def begin(self) -> None:
         """Start after the data is loaded: save nodes.conf and follow the same primary as before."""
@@ -73,6 +75,7 @@ class Cluster(LocalNode):
         primary = self.view.myself.primary
         if primary is not None:
             self.world.follow(primary)
+        self.world.has_begun = True
         # If this node has keys of a slot without an owner, it takes the slot.  Keys of another node's slot come from an
         # interrupted migration: mark the slot as importing, so that the migration can continue.
         for slot, owner in enumerate(self.view.owners):

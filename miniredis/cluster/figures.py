@@ -21,6 +21,8 @@ TRIM_FIGURES: Final = (
     "stats_active_trim_completed",
     "stats_active_trim_cancelled",
 )
+#: The fields of INFO that say whether the min-sync-replicas group of this node's shard serves.
+SYNC_FIGURES: Final = ("sync_available", "sync_missing_members", "sync_newest_data", "sync_problem")
 
 
 def cluster_info_fields(cluster: LocalNode, migrations: Migrations) -> Fields:
@@ -51,6 +53,9 @@ def cluster_info_fields(cluster: LocalNode, migrations: Migrations) -> Fields:
     fields += [(name, value()) for name, value in cluster.bus_figures]
     fields.append(("cluster_slot_migration_active_tasks", len(migrations.imports()) + len(migrations.exports())))
     fields += [(f"cluster_slot_migration_{name}", 0) for name in TRIM_FIGURES]
+    if cluster.engine.role.replication is not None:
+        shard = dict(cluster.engine.role.replication.group_fields())
+        fields += [(f"cluster_{name}", shard[name]) for name in SYNC_FIGURES if name in shard]
     return fields
 
 

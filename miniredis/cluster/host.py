@@ -50,6 +50,9 @@ class EngineEnvironment(Environment):
         self.routing = Routing(engine.clients, engine.admission, engine.delivery, NodeDirectory(self))
         #: Whether a full sync with the current primary was ever completed.
         self._was_synced = False
+        #: The node that we follow, and whether the start with the primary of nodes.conf is over.
+        self._followed: ClusterNode | None = None
+        self.has_begun = False
         self._dropping: list[int] = []
         #: Called with each node that becomes known.
         self.on_joined: list[Callable[[ClusterNode], None]] = []
@@ -84,6 +87,9 @@ class EngineEnvironment(Environment):
             return
         port = node.port_by(self.engine.config.flag("tls-replication"))
         if port and node.ip:
+            if self.has_begun and node is not self._followed:
+                replication.allow_other_group()
+            self._followed = node
             replication.follow(node.ip.decode(), port)
 
     def keep_following(self, node: ClusterNode) -> None:
@@ -103,7 +109,12 @@ class EngineEnvironment(Environment):
         if self.engine.role.replication is not None:
             self.engine.role.replication.leave_group()
 
+    def node_forgotten(self, node: ClusterNode) -> None:
+        if self.engine.role.replication is not None:
+            self.engine.role.replication.forget_node(node.id, node.ip, [node.port, node.tls_port])
+
     def promote(self) -> None:
+        self._followed = None
         replication = self.engine.role.replication
         if replication is None:
             self.engine.role.is_replica = False

@@ -46,6 +46,10 @@ class ReplicaStatus:
         self.acked_ms = acked_ms
 
 
+def _no_node() -> bytes:
+    return b""
+
+
 @mypyc_attr(allow_interpreted_subclasses=True)
 class Replication:
     """The replication of one server."""
@@ -57,6 +61,8 @@ class Replication:
         self.on_link_changed: list[Callable[[], None]] = []
         #: Called after a replica has acknowledged a larger offset.
         self.on_acknowledged: list[Callable[[], None]] = []
+        #: Returns the ID of this server's cluster node; empty outside of a cluster.
+        self.cluster_node_id: Callable[[], bytes] = _no_node
 
     # -- the role
 
@@ -74,6 +80,18 @@ class Replication:
 
     def leave_group(self) -> None:
         """Forget the group of min-sync-replicas, before `promote` for a server that gives up its data."""
+        raise NotImplementedError
+
+    def allow_other_group(self) -> None:
+        """Let the data of the next primary replace ours, even if that belongs to another min-sync-replicas group."""
+        raise NotImplementedError
+
+    def forget_node(self, node_id: bytes, host: bytes, ports: list[int]) -> None:
+        """This cluster node is gone for good; it may be a member of our min-sync-replicas group."""
+        raise NotImplementedError
+
+    def group_fields(self) -> list[tuple[str, object]]:
+        """The fields of INFO about min-sync-replicas; none while that is off."""
         raise NotImplementedError
 
     def is_following(self) -> bool:

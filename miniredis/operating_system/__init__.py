@@ -9,6 +9,7 @@ compiled ones could not: mypyc turns a branch for another platform into an error
 from miniredis.operating_system.features import REACTORS, Feature, has, system_name
 from miniredis.operating_system.files import (
     HAS_BACKSLASH_PATHS,
+    boot_id,
     copy_permissions,
     descriptor_bound,
     enlarge_pipe,
@@ -112,6 +113,7 @@ __all__ = [
     "close_locked",
     "try_lock",
     "after_fork_in_child",
+    "boot_id",
     "can_fork",
     "daemonize",
     "fork",

@@ -159,3 +159,12 @@ def descriptor_bound() -> int:
         with suppress(OSError):
             return max(int(name) for name in os.listdir(folder)) + 1
     return os.sysconf("SC_OPEN_MAX")
+
+
+def boot_id() -> bytes:
+    """A word that changes when the system starts, which loses what was written but not synced; empty if it has none."""
+    try:
+        with open("/proc/sys/kernel/random/boot_id", "rb") as file:
+            return file.read().strip()
+    except OSError:
+        return b""

@@ -6,6 +6,7 @@ For users: REPLICAOF, SLAVEOF, ROLE, FAILOVER, WAIT and WAITAOF.  For replicas: 
 from __future__ import annotations
 
 import re
+from collections.abc import Callable
 
 from miniredis.commands.arguments import parse_int, parse_milliseconds
 from miniredis.commands.context import Context
@@ -14,6 +15,7 @@ from miniredis.dispatch.contexts import engine_of, session_of
 from miniredis.replication.info import role_reply
 from miniredis.replication.replica import Replica
 from miniredis.replication.replication import ServerReplication
+from miniredis.replication.synchronous.member_link import RELEASED
 from miniredis.resp.errors import (
     ReplyError,
     error,
@@ -69,28 +71,38 @@ def replicaof(ctx: Context, argv: list[bytes]) -> object:
     if replication.primary_address() == (host, port) and not replication.primary_link.retry_delay.reason:
         engine.log("notice", "REPLICAOF names the master that we follow already.")
         return Status(b"OK Already connected to specified master")
-    replication.follow(host, port)
+    replication.follow_on_order(host, port)
     engine.log("notice", f"REPLICAOF {host}:{port} enabled {asked}")
     return OK
 
 
 def _promote(ctx: Context, replication: ServerReplication, asked: str) -> object:
-    """With min-sync-replicas a takeover comes first; within MULTI the reply does not wait for it."""
-    engine = engine_of(ctx)
+    def begin(done: Callable[[str], None]) -> None:
+        def ended(problem: str) -> None:
+            if not problem:
+                replication.engine.log("notice", f"MASTER MODE enabled {asked}")
+            done(problem)
+
+        replication.request_promotion(ended)
+
+    return wait_for_takeover(ctx, begin, b"NOQUORUM This replica was not promoted: ")
+
+
+def wait_for_takeover(ctx: Context, begin: Callable[[Callable[[str], None]], None], refusal: bytes) -> object:
+    """Reply when the takeover that `begin` starts has ended, or within MULTI at once; `refusal` precedes a problem."""
+    replication = replication_of(ctx)
     problems: list[str] = []
 
     def done(problem: str) -> None:
         problems.append(problem)
-        if not problem:
-            engine.log("notice", f"MASTER MODE enabled {asked}")
         replication.waits.check_all()
 
     def look() -> tuple[object, bool]:
         if problems and problems[0]:
-            return ReplyError(b"NOQUORUM This replica was not promoted: " + problems[0].encode()), True
+            return ReplyError(refusal + problems[0].encode()), True
         return OK, bool(problems)
 
-    replication.request_promotion(done)
+    begin(done)
     return replication.waits.begin(ctx, 0, look)
 
 
@@ -171,8 +183,8 @@ def _check_may_follow(ctx: Context, replication: ServerReplication, replication_
     is_fetching = False
     if replication.group is not None:
         replica = replication.primary.introduce(session)
-        replication.group.admit(replica, replication_id)
-        is_fetching = replication.group.is_fetching(replica)
+        replication.group.admission.admit(replica, replication_id)
+        is_fetching = replication.group.admission.is_fetching(replica)
     if engine_of(ctx).role.is_replica and not replication.is_link_up() and not is_fetching:
         raise ReplyError(b"NOMASTERLINK Can't SYNC while not connected with my master")
     if session.out or session.connection.unsent_bytes() > 0:
@@ -254,23 +266,26 @@ def replconf(ctx: Context, argv: list[bytes]) -> object:
                 replication.primary.acknowledge(replica, parse_int(value), synced)
             return NO_REPLY
         if option == b"fence" and engine_of(ctx).config.int("min-sync-replicas") > 0:
-            return _fence(replication, value)
+            return _fence(replication, value, with_ids=argv[at + 2 : at + 3] == [b"ids"])
         if option == b"getack":
             replication.primary_link.acknowledge()
             return NO_REPLY
         replica = replication.primary.introduce(session)
+        if option == b"member" and replication.group is not None:
+            replica.identity = value
+            return Status(RELEASED) if replication.group.admission.is_released(replica) else OK
         _introduce(ctx, replica, option, value)
     return OK
 
 
-def _fence(replication: ServerReplication, value: bytes) -> Status:
+def _fence(replication: ServerReplication, value: bytes, *, with_ids: bool) -> Status:
     """REPLCONF fence GROUP:TERM, see synchronous/peers.py."""
     found = re.fullmatch(rb"([0-9a-f]{6}):([0-9]{1,16})", value)
     if found is None:
         raise syntax_error()
     if replication.group is None:
         raise loading()
-    return Status(replication.group.testify(int(found[1], 16), int(found[2])).encode())
+    return Status(replication.group.testify(int(found[1], 16), int(found[2])).encode(with_ids=with_ids))
 
 
 def change_replication_id(ctx: Context, argv: list[bytes]) -> object:

@@ -48,16 +48,23 @@ RETRY_MS: Final = 1000
 class LinkGuard:
     """The checks of min-sync-replicas on the link to the primary; synchronous/member_link.py implements them."""
 
-    def capability(self, peer: bytes, local: bytes) -> bytes:
-        """What to announce in the handshake on a connection between these addresses."""
+    def introduction(self, peer: bytes, local: bytes) -> tuple[bytes, bytes]:
+        """The capability and the identity to announce on a connection between these addresses."""
+        raise NotImplementedError
+
+    def refused(self, reply: bytes) -> None:
+        """The handshake has ended with this reply, and the connection is closed."""
         raise NotImplementedError
 
     def may_continue(self) -> bool:
         """Whether to ask for a partial resynchronisation."""
         raise NotImplementedError
 
-    def check_primary(self, replication_id: bytes, *, is_full: bool) -> str:
-        """Why the primary's answer to PSYNC must be refused; empty to accept it."""
+    def check_primary(self, replication_id: bytes, greeting: bytes, *, is_full: bool) -> str:
+        """Why the primary's answer to PSYNC must be refused; empty to accept it.
+
+        `greeting` is its answer to our identity.
+        """
         raise NotImplementedError
 
     def synchronised(self, *, is_full: bool) -> None:
@@ -92,6 +99,8 @@ class PrimaryConnection(ConnectionUser):
         self.heard_ms: int = 0  # monotonic; 0 for never
         self.down_since_ms: int = 0
         self.attempts: Attempts = Attempts()
+        #: Why the last connection to this primary has ended.
+        self.last_problem: str = ""
         #: Whether PSYNC contains FAILOVER: our replica is to take over, and we become its replica.
         self.asks_failover: bool = False
         self.failover_refused: Callable[[], None] = _nothing
@@ -131,6 +140,7 @@ class PrimaryConnection(ConnectionUser):
         self.drop()
         self.retry_delay.forget()
         self.attempts = Attempts()
+        self.last_problem = ""
         self.host, self.port = host, port
         self.down_since_ms = self.now_ms()
         self._enter(LinkState.CONNECT)
@@ -200,6 +210,7 @@ class PrimaryConnection(ConnectionUser):
     def retry(self, why: str) -> None:
         """Log a problem, close the connection and try again."""
         if why:
+            self.last_problem = why
             self.engine.log("warning", why)
         self.drop()
         self._enter(LinkState.CONNECT)

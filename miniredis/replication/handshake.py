@@ -45,6 +45,9 @@ class Handshake:
         self.version: bytes = b""
         #: A further capability to announce.
         self.capability: bytes = b""
+        #: The value of REPLCONF member, if any, and the primary's answer.
+        self.identity: bytes = b""
+        self.greeting: bytes = b""
         self.replication_id: bytes = b"?"
         self.offset: int = -1
         self.asks_failover: bool = False
@@ -70,7 +73,9 @@ class Handshake:
             return Outcome.LATER
         if asked == b"PSYNC":
             return self._take_answer(line, text)
-        if line.startswith(b"-"):
+        if asked == b"member":
+            self.greeting = line[1:] if line.startswith(b"+") else b""
+        elif line.startswith(b"-"):
             self.log("notice", f"(Non critical) Master does not understand REPLCONF {asked.decode()}: {text}")
         if not self._expected:
             return self._ask()
@@ -92,6 +97,8 @@ class Handshake:
         further = [b"capa", self.capability] if self.capability else []
         requests.append((b"capa", [b"REPLCONF", b"capa", b"eof", b"capa", b"psync2", *further]))
         requests.append((b"version", [b"REPLCONF", b"version", self.version]))
+        if self.identity:
+            requests.append((b"member", [b"REPLCONF", b"member", self.identity]))
         self._expected = [name for name, _ in requests]
         self.output = b"".join([encode_command(words) for _, words in requests])
         return Outcome.WAIT
@@ -125,6 +132,9 @@ class Handshake:
             return Outcome.CONTINUE
         if line.startswith(RETRY_ERRORS):
             self.problem = f"Master is currently unable to PSYNC but should be in the future: {text}"
+            return Outcome.LATER
+        if self.identity and line.startswith(NEEDS_NAME):
+            self.problem = f"The master refuses our masteruser and masterauth: {text}"
             return Outcome.LATER
         if self.asks_failover:
             self.problem = f"The failover target did not take over: {text}"

@@ -39,8 +39,7 @@ def replication_fields(replication: ServerReplication) -> Fields:
     fields.append(("replicas_waiting_psync", 0))  # no snapshot uses a connection of its own
     if config.int("min-replicas-to-write") > 0 and config.int("min-replicas-max-lag") > 0:
         fields.append(("min_slaves_good_slaves", primary.good_replicas()))
-    if replication.group is not None:
-        fields += replication.group.fields()
+    fields += replication.group_fields()
     now_ms = primary.now_ms()
     for number, replica in enumerate(primary.replicas):
         lag_s = (now_ms - replica.heard_ms) // 1000 if replica.state == ReplicaState.ONLINE else 0

@@ -6,6 +6,7 @@ and a Clock.  No command waits for them.
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from enum import Enum, auto
 
 
@@ -127,6 +128,14 @@ class Storage:
 
     def load_state(self) -> bytes:
         """The saved state of min-sync-replicas; empty if there is none.  May raise OSError."""
+        return b""
+
+    def adopt_state(self, is_ours: Callable[[bytes], bool]) -> bytes:
+        """Take over the only state that was saved under another port, if `is_ours` accepts it.  May raise OSError."""
+        return b""
+
+    def boot_id(self) -> bytes:
+        """A word that stays the same as long as written data cannot be lost without a sync; empty if there is none."""
         return b""
 
     def save_state(self, text: bytes) -> None:

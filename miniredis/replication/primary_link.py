@@ -39,7 +39,7 @@ class PrimaryLink(PrimaryConnection):
         handshake.asks_failover = self.asks_failover
         guard = self.guard
         if guard is not None:
-            handshake.capability = guard.capability(link.peer, link.local)
+            handshake.capability, handshake.identity = guard.introduction(link.peer, link.local)
         if self.history.is_whole and self.history.backlog is not None and (guard is None or guard.may_continue()):
             handshake.replication_id = self.history.id
             handshake.offset = self.history.offset()
@@ -98,7 +98,7 @@ class PrimaryLink(PrimaryConnection):
         outcome = handshake.take(line)
         if self.guard is not None and outcome in (Outcome.CONTINUE, Outcome.FULL, Outcome.PLAIN):
             offered = b"" if outcome == Outcome.PLAIN else handshake.replication_id or self.history.id
-            problem = self.guard.check_primary(offered, is_full=outcome != Outcome.CONTINUE)
+            problem = self.guard.check_primary(offered, handshake.greeting, is_full=outcome != Outcome.CONTINUE)
             if problem:
                 handshake.problem = f"Not following MASTER {self.host}:{self.port}: {problem}"
                 outcome = Outcome.LATER
@@ -106,6 +106,8 @@ class PrimaryLink(PrimaryConnection):
             if handshake.asks_failover:
                 self.failover_refused()
             self.retry(handshake.problem)
+            if self.guard is not None:
+                self.guard.refused(line)
         elif outcome == Outcome.CONTINUE:
             self._continue_stream(handshake.replication_id)
         elif outcome == Outcome.FULL:

@@ -30,6 +30,9 @@ class Replica(Reader):
         self.wants_nothing = False
         #: Its capability for min-sync-replicas; empty if it does not take part.
         self.claim: bytes = b""
+        #: The value of its REPLCONF member, and its ID in our group; empty if it has none.
+        self.identity: bytes = b""
+        self.member_id: bytes = b""
         # The state since PSYNC.
         self.state: ReplicaState = ReplicaState.WAIT_SNAPSHOT
         #: It used SYNC or wants only a snapshot, so it sends no acknowledgements; SYNC also gets no +FULLRESYNC.

@@ -24,7 +24,8 @@ from miniredis.replication.local_writes import LocalWrites
 from miniredis.replication.primary import Primary
 from miniredis.replication.primary_link import PrimaryLink
 from miniredis.replication.shutdown_wait import ShutdownWait
-from miniredis.replication.synchronous.group import Group
+from miniredis.replication.synchronous.group import SyncGroup
+from miniredis.replication.synchronous.members import NODE_DIGITS, join_address
 from miniredis.replication.waiting import Waits
 from miniredis.resp.errors import ReplyError, error
 
@@ -48,7 +49,7 @@ class ServerReplication(Replication):
         #: (position in our log, offset in the stream) pairs, to find out which offset is on disk.
         self._marks: list[tuple[int, int]] = []
         #: Our part in synchronous replication; None while min-sync-replicas is off.
-        self.group: Group | None = None
+        self.group: SyncGroup | None = None
         self._network = network
         self._storage = storage
         self._has_begun = False
@@ -174,14 +175,14 @@ class ServerReplication(Replication):
     def stop(self) -> None:
         """Close the connection to the primary and abort all snapshots."""
         if self.group is not None:
-            self.group.stop()
+            self.group.stop(dict(self.snapshot_origin()))
         self.primary_link.drop()
         self.primary.full_syncs.stop()
 
     # -- min-sync-replicas
 
-    def _new_group(self) -> Group:
-        self.group = Group(self, self._network, self._storage)
+    def _new_group(self) -> SyncGroup:
+        self.group = SyncGroup(self, self._network, self._storage)
         self.primary_link.on_applied = self.group.stream_advanced
         return self.group
 
@@ -193,11 +194,13 @@ class ServerReplication(Replication):
                 return
             group = self._new_group()
             position, is_from_log = self._loaded_position
-            group.ledger.load(position, is_from_log=is_from_log)
+            db_index = group.ledger.load(position, is_from_log=is_from_log)
         except (OSError, ValueError) as problem:
             self.group = None
             self.engine.process.give_up(f"Can't read the state of min-sync-replicas: {problem}")
             return
+        if db_index >= 0:
+            self.primary_link.db_index = db_index
         group.start()
 
     def _switch_group(self) -> None:
@@ -239,6 +242,35 @@ class ServerReplication(Replication):
         # Sentinels send CONFIG REWRITE at once.  A restart as a primary is safe, since it begins with a takeover.
         config.assign("replicaof", b"no one")
         group.request_promotion(ended)
+
+    def node_id(self) -> bytes:
+        return self.cluster_node_id()
+
+    def group_fields(self) -> list[tuple[str, object]]:
+        return self.group.fields() if self.group is not None else []
+
+    def allow_other_group(self) -> None:
+        if self.group is not None:
+            self.group.ledger.is_leaving = True
+
+    def follow_on_order(self, host: str, port: int) -> None:
+        """REPLICAOF.  A member that is cut off from its group may have the last copy, and so keeps its data."""
+        if self.group is not None and (self.group.is_serving() or self.primary_link.is_up()):
+            self.allow_other_group()
+        self.follow(host, port)
+
+    def redirect(self, host: str, port: int) -> None:
+        """Follow the server to which our primary has handed over."""
+        self.follow(host, port)
+        if self.group is not None:
+            self.group.member_link.is_sent = False
+
+    def forget_node(self, node_id: bytes, host: bytes, ports: list[int]) -> None:
+        roster = self.group.ledger.roster if self.group is not None else None
+        if self.group is not None and roster is not None:
+            addresses = [join_address(host, port) for port in ports]
+            by_id = {each for each in roster.members if each.startswith(node_id[:NODE_DIGITS])}
+            self.group.forget(by_id or {each for each, address in roster.addresses.items() if address in addresses})
 
     def leave_group(self) -> None:
         if self.group is not None:

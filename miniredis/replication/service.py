@@ -9,6 +9,7 @@ from __future__ import annotations
 import errno
 import itertools
 import os
+import re
 from collections.abc import Callable
 from contextlib import suppress
 from typing import Any, Final, Protocol
@@ -309,6 +310,23 @@ class FileStorage(Storage):
         with suppress(FileNotFoundError), open(self._state_path(), "rb") as file:
             return file.read()
         return b""
+
+    def adopt_state(self, is_ours: Callable[[bytes], bool]) -> bytes:
+        folder = self.engine.config.string("dir")
+        names = [name for name in os.listdir(folder) if re.fullmatch(r"sync-[0-9]+\.state", name)]
+        if len(names) != 1:
+            return b""
+        path = os.path.join(folder, names[0])
+        with open(path, "rb") as file:
+            text = file.read()
+        if not is_ours(text):
+            return b""
+        operating_system.replace_file(path, self._state_path())
+        operating_system.sync_folder(folder)
+        return text
+
+    def boot_id(self) -> bytes:
+        return operating_system.boot_id()
 
     def save_state(self, text: bytes) -> None:
         path = self._state_path()

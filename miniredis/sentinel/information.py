@@ -60,6 +60,8 @@ def read_information(text: bytes) -> Information:
 def _read_sync(facts: SyncFacts, name: bytes, value: bytes) -> None:
     if name == b"min_sync_replicas":
         facts.needed = _number(value)
+    elif name == b"sync_tolerated_failures" and _number(value) > 0:
+        facts.needed = _number(value)  # a higher min-sync-replicas does not hold for the earlier writes yet
     elif name == b"sync_state":
         facts.is_member = value in (b"primary", b"candidate", b"replica")
         facts.is_leading = value == b"primary"

@@ -11,7 +11,7 @@ from twisted.internet.task import LoopingCall
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.stats.latency import BUCKETS, percentile_us
 from miniredis.web.figures import ProcessFigures, info_fields
-from miniredis.web.metrics import replicas_of
+from miniredis.web.metrics import replicas_of, sync_members_of
 
 PERIOD_S: Final = 1.0
 #: The number of commands listed beside the charts; those that use the most time are shown.
@@ -164,6 +164,7 @@ class LiveFigures:
             ],
             "replicas": self._replicas(fields),
             "primary": self._primary(fields),
+            "sync_group": self._sync_group(fields),
             "commands": [
                 [name, count / seconds, spent_ns / max(count, 1) / 1000, percentile_us(latencies, 99)]
                 for name, count, spent_ns, latencies in done[:MAX_COMMANDS]
@@ -181,6 +182,15 @@ class LiveFigures:
             }
             for each in replicas_of(fields)
         ]
+
+    def _sync_group(self, fields: dict[str, str]) -> dict[str, object] | None:
+        if "sync_state" not in fields:
+            return None
+        return {
+            "problem": fields["sync_problem"],
+            "newest": fields["sync_newest_data"],
+            "members": sync_members_of(fields),
+        }
 
     def _primary(self, fields: dict[str, str]) -> dict[str, object] | None:
         if "master_host" not in fields:

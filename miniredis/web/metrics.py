@@ -23,6 +23,14 @@ from miniredis.web.histogram import cumulative
 from miniredis.web.names import ALSO_KNOWN_AS, COUNTERS, GAUGES, INSTANCE_LABELS, number
 from miniredis.web.sentinel_metrics import watched_families
 
+SYNC_GAUGES = {
+    "sync_available": "1: this server is the primary with enough replicas, or a replica that is connected.",
+    "sync_missing_members": "Members of the min-sync-replicas group that this server knows to be missing.",
+    "sync_tolerated_failures": "Members that a failover may miss.",
+    "sync_witness": "1: this server has everything that it ever acknowledged.",
+    "sync_waiting_clients": "Clients whose replies wait for replicas.",
+}
+
 
 class ServerCollector(Collector):
     """All metric families of one server."""
@@ -48,6 +56,7 @@ class ServerCollector(Collector):
         yield from self._commands()
         yield from self._logs()
         yield from self._replication(fields)
+        yield from self._sync_group(fields)
         yield from self._sentinel(fields)
         yield from self._process()
         yield CounterMetricFamily("redis_exporter_scrapes", "Scrapes so far.", value=self._scrapes)
@@ -232,6 +241,26 @@ class ServerCollector(Collector):
 
     # -- metrics of miniredis only
 
+    def _sync_group(self, fields: dict[str, str]) -> Iterator[Metric]:
+        if "sync_state" not in fields:
+            return
+        for field, text in SYNC_GAUGES.items():
+            yield GaugeMetricFamily(f"miniredis_{field}", text, value=int(fields[field]))
+        yield CounterMetricFamily(
+            "miniredis_sync_unconfirmed_replies",
+            "Replies that became UNCONFIRMED.",
+            value=int(fields["sync_unconfirmed_replies"]),
+        )
+        members = GaugeMetricFamily(
+            "miniredis_sync_member_info",
+            "A member of the min-sync-replicas group, as this server sees it.",
+            labels=["id", "address", "voter", "status", "has_newest_data"],
+        )
+        for each in sync_members_of(fields):
+            is_newest = each["address"] == fields["sync_newest_data"]
+            members.add_metric([each["id"], each["address"], each["voter"], each["status"], str(int(is_newest))], 1)
+        yield members
+
     def _process(self) -> Iterator[Metric]:
         edge = self.edge
         yield _seconds(
@@ -269,6 +298,11 @@ def _seconds(name: str, text: str, counts: list[int], total_us: int) -> Metric:
 
 def _is_numbered(name: str, word: str) -> bool:
     return name.startswith(word) and name[len(word) :].isdecimal()
+
+
+def sync_members_of(fields: dict[str, str]) -> list[dict[str, str]]:
+    """The members of the min-sync-replicas group in these fields of INFO."""
+    return [subfields(text) for name, text in fields.items() if _is_numbered(name, "sync_member")]
 
 
 def replicas_of(fields: dict[str, str]) -> Iterable[dict[str, str]]:

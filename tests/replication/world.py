@@ -473,6 +473,10 @@ class MemoryStorage(Storage):
         self.is_closed = False
         self.stores: list[MemoryStore] = []
         self.state = b""
+        self.boots = 0
+
+    def boot_id(self) -> bytes:
+        return b"boot-%d" % self.boots
 
     def load_state(self) -> bytes:
         return self.state

@@ -60,6 +60,7 @@ def forget(ctx: Context, argv: list[bytes]) -> object:
         raise error(b"Can't forget my master!")
     view.blacklist[node.id] = view.world.now_ms() + view.world.settings.blacklist_ms
     view.remove(node)
+    view.world.node_forgotten(node)
     cluster.participant.settle()
     return OK
 

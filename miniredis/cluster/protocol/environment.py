@@ -79,6 +79,9 @@ class Environment:
         """Whether we have every write of min-sync-replicas and have fenced the primary; if not, work toward that."""
         return True
 
+    def node_forgotten(self, node: ClusterNode) -> None:
+        """An operator has removed this node from the cluster."""
+
     def leave_shard(self) -> None:
         """Our data will no longer be that of our shard."""
 

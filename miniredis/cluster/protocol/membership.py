@@ -173,6 +173,7 @@ class Membership:
             return
         view.blacklist[node_id] = now_ms + for_ms
         view.remove(node)
+        view.world.node_forgotten(node)
 
     # -- gossip
 

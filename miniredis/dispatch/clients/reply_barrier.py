@@ -23,6 +23,8 @@ UNCONFIRMED: Final = (
 #: Sentinels must be able to talk to each other through a server that has no replicas.
 HELLO_CHANNEL: Final = b"__sentinel__:hello"
 USES_DATA: Final = WRITE | READONLY | MAY_REPLICATE
+#: Subcommands that show replicated data, although their flags do not say so.
+SHOWS_DATA: Final = frozenset([b"function|list", b"function|dump", b"bless|get", b"bless|scan"])
 RECEIVES_PUSHES: Final = GATE_SUBSCRIBED | GATE_TRACKING
 OK_LINE: Final = b"+OK\r\n"
 QUEUED_LINE: Final = b"+QUEUED\r\n"
@@ -172,10 +174,10 @@ def _uses_data(session: Session, command: Command, argv: list[bytes]) -> bool:
     if command.flags & USES_DATA:
         return command.name != b"publish" or argv[1] != HELLO_CHANNEL
     if command.name != b"exec":
-        return False
+        return command.full_name in SHOWS_DATA
     if len(session.watched) > 0 or len(argv) > 1:
         return True
-    return any(each.command.flags & USES_DATA for each in session.queued)
+    return any(each.command.flags & USES_DATA or each.command.full_name in SHOWS_DATA for each in session.queued)
 
 
 def _receives_pushes(session: Session) -> bool:

@@ -10,6 +10,7 @@ Redis ignores the argument of GETACK, so it carries news for our own replicas: t
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import replace
 from functools import partial
 from typing import Final
 
@@ -20,10 +21,12 @@ from miniredis.formats.aof import encode_command
 from miniredis.replication.primary import PING, Primary
 from miniredis.replication.replica import Replica
 from miniredis.replication.synchronous.ledger import Ledger
-from miniredis.replication.synchronous.members import Roster, is_name, name_of, own_name
+from miniredis.replication.synchronous.members import Roster, is_address, is_id, join_address, own_address
+from miniredis.replication.synchronous.peers import Standing
+from miniredis.replication.synchronous.survey import Finding
+from miniredis.replication.synchronous.terms import Position
 
 TOO_FEW_REPLICAS: Final = b"NOREPLICAS Not enough replicas are connected for min-sync-replicas."
-TOO_FEW_DISKS: Final = TOO_FEW_REPLICAS + b" Under appendfsync always, only those with appendonly yes count."
 HEARTBEAT_MS: Final = 1000
 #: Replicas acknowledge at least once a second; one that was silent for this long and for the time limit is missing.
 SILENCE_MS: Final = 2000
@@ -56,14 +59,18 @@ class Commits:
         self._roster_end = 0
         #: Replica -> its name, and the first offset that counts: after a roster, so that it has one.
         self._counted: dict[Replica, tuple[bytes, int]] = {}
-        #: When each voter was last present.
+        #: The replicas that count now, with their addresses; when each member was last among them.
+        self._present: dict[bytes, bytes] = {}
         self._seen_ms: dict[bytes, int] = {}
         self._round_ms = 0
         self._has_follow_up = False
         self._is_short = True
         self._needed = 0
         self._is_durable = False
-        #: If every commit needs every member, no other primary can commit without us: our data cannot be stale.
+        self._is_voter = False
+        #: The error for commands while too few replicas are connected.
+        self.shortage = TOO_FEW_REPLICAS
+        #: In a pair no other primary can commit without us: our data cannot be stale.
         self._may_be_stale = True
 
     def begin(self) -> None:
@@ -71,13 +78,13 @@ class Commits:
         self._read_config()
         self.barrier.refusal = TOO_FEW_REPLICAS
         if roster is not None:
-            self._install(Roster((self.term, 0), roster.needed, roster.members, roster.voters))
+            self._install(replace(roster, version=(self.term, 0), author=self.ledger.id))
 
     def _read_config(self) -> None:
         roster = self.ledger.roster
         self._needed = max(self.engine.config.int("min-sync-replicas"), roster.needed if roster else 0)
         self._is_durable = self.ledger.is_durable()
-        self._may_be_stale = roster is None or len(roster.members) > roster.needed + 1
+        self._may_be_stale = roster is None or len(roster.members) > 2 or not self._is_voter
 
     # -- rounds
 
@@ -181,19 +188,18 @@ class Commits:
         return offsets
 
     def _confirmed_offset(self) -> int:
-        ledger = self.ledger
-        roster = ledger.roster
+        roster = self.ledger.roster
         if roster is None or roster.version[0] != self.term:
             return 0
-        offsets = [offset for name, offset in self._offsets().items() if name in roster.voters and name != ledger.name]
-        count = self._replicas_needed(roster)
+        offsets = [offset for name, offset in self._offsets().items() if name in roster.voters]
+        count = self._replicas_needed()
         if len(offsets) < count:
             return 0
         offsets.sort()
         return min(offsets[-count], self._durable_offset()) if self._is_durable else offsets[-count]
 
-    def _replicas_needed(self, roster: Roster) -> int:
-        return self._needed + (self.ledger.name not in roster.voters)
+    def _replicas_needed(self) -> int:
+        return self._needed + (not self._is_voter)
 
     # -- replicas and the roster
 
@@ -209,49 +215,128 @@ class Commits:
                 self._round()
             self.ask()
 
+    def _name_of(self, replica: Replica) -> bytes:
+        roster, address = self.ledger.roster, address_of(replica)
+        return roster.identify(replica.member_id, address) if roster else replica.member_id or address
+
+    def _may_count(self, replica: Replica) -> bool:
+        is_usable = replica.is_streaming() and not replica.is_plain and is_address(address_of(replica))
+        return is_usable and self._name_of(replica) != self.ledger.me()
+
+    def _lacks_log(self, replica: Replica) -> bool:
+        return self._is_durable and replica.has_acked and replica.synced_offset < 0
+
     def _review_replicas(self) -> None:
         replicas = self.primary.replicas
         self._counted = {each: entry for each, entry in self._counted.items() if each in replicas}
-        new = [
-            each
-            for each in replicas
-            if each not in self._counted and each.is_streaming() and not each.is_plain and is_name(_name(each))
-        ]
+        new = [each for each in replicas if each not in self._counted and self._may_count(each)]
         if new and self._may_write():
             first = self._send_roster()
-            self._counted |= {each: (_name(each), first) for each in new}
+            self._counted |= {each: (self._name_of(each), first) for each in new}
         now_ms = self.primary.now_ms()
-        silence_ms = max(SILENCE_MS, self.engine.config.int("sync-replication-timeout"))
-        heard = {name for each, (name, _) in self._counted.items() if now_ms - each.heard_ms <= silence_ms}
-        present = (self._offsets().keys() & heard) - {self.ledger.name}
-        self._review_roster(present, now_ms)
+        self._find_present(now_ms)
+        if self._may_write():
+            self._review_roster(now_ms)
         roster = self.ledger.roster
-        self._is_short = roster is None or len(present & roster.voters) < self._replicas_needed(roster)
+        voters = roster.voters if roster else frozenset()
+        self._is_short = len(self._present.keys() & voters) < self._replicas_needed()
         # A voter that has just connected will count in a moment: let commands wait for it.
-        may_run = roster is not None and len(heard & roster.voters) >= self._replicas_needed(roster)
-        self.barrier.refusal = b"" if may_run else TOO_FEW_DISKS if self._is_durable else TOO_FEW_REPLICAS
+        may_run = len(self._heard(now_ms).keys() & voters) >= self._replicas_needed()
+        self.barrier.refusal = b"" if may_run else self.shortage
 
-    def _review_roster(self, present: set[bytes], now_ms: int) -> None:
+    def _heard(self, now_ms: int) -> dict[bytes, bytes]:
+        """The addresses of the replicas that count, or will after their next acknowledgement."""
+        silence_ms = max(SILENCE_MS, self.engine.config.int("sync-replication-timeout"))
+        return {
+            name: address_of(each)
+            for each, (name, _) in self._counted.items()
+            if now_ms - each.heard_ms <= silence_ms and not self._lacks_log(each)
+        }
+
+    def _find_present(self, now_ms: int) -> None:
+        offsets = self._offsets()
+        self._present = {name: address for name, address in self._heard(now_ms).items() if name in offsets}
+        self.ledger.forgotten -= self._present.keys()
+
+    def _review_roster(self, now_ms: int) -> None:
         """Found the group, or take a step toward a roster of the replicas that are there."""
-        ledger = self.ledger
+        ledger, present = self.ledger, self._present
         roster = ledger.roster
-        if not self._may_write():
-            return
         if roster is None:
-            if len(present) >= self._needed:
-                ledger.name = own_name(self.engine.config, next(iter(self._counted)).session.connection.local)
-                names = frozenset([*present, ledger.name])
-                if is_name(ledger.name):
-                    self._install(Roster((self.term, 0), self._needed, names, names))
+            if len(present) >= self._needed and is_address(address := self._own_address()):
+                ledger.address = address
+                addresses, number = {**present, ledger.id: address}, self._needed
+                self._install(Roster((self.term, 0), ledger.id, number, number, addresses, frozenset(addresses)))
             return
-        self._seen_ms = {name: now_ms if name in present else self._seen_ms.get(name, now_ms) for name in roster.voters}
-        if self.barrier.committed < self._roster_end:
+        self._seen_ms = {
+            name: now_ms if name in present else self._seen_ms.get(name, now_ms) for name in roster.members
+        }
+        is_committed = self.barrier.committed >= self._roster_end
+        if is_committed and not ledger.is_unrivalled and len(roster.voters) == 2:
+            ledger.is_unrivalled = True
+            ledger.save()
+        if not is_committed and not self.can_outvote(self.names_beyond(self._roster_end - 1)):
             return
-        patience_ms = self.engine.config.int("repl-timeout") * 1000
-        wanted = {ledger.name, *present, *(name for name, ms in self._seen_ms.items() if now_ms - ms <= patience_ms)}
-        following = roster.step_toward(wanted)
+        ids = {name: each.member_id for each, (name, _) in self._counted.items() if name in present}
+        ids[ledger.me()] = ledger.id
+        ids = {name: member_id for name, member_id in ids.items() if member_id and not is_id(name)}
+        if ids:
+            self._install(roster.with_ids(ids, ledger.id))
+            return
+        ledger.address = self._own_address()
+        following = roster.step_toward(self._wanted_voters(roster, now_ms), self._number(), is_committed=is_committed)
         if following is not None:
             self._install(following)
+
+    def _own_address(self) -> bytes:
+        """Our address as the replicas reach us; it stays while it is right for one of them."""
+        found = [own_address(self.engine.config, each.session.connection.local) for each in self._counted]
+        found = [address for address in found if is_address(address)]
+        return found[0] if found and self.ledger.address not in found else self.ledger.address
+
+    def _wanted_voters(self, roster: Roster, now_ms: int) -> dict[bytes, bytes]:
+        """Those that are here, and the voters that may come back."""
+        ledger = self.ledger
+        here = {**self._present, ledger.id: ledger.address}
+        patience_ms = self.engine.config.int("repl-timeout") * 1000
+        awaited = {
+            name: roster.addresses[name]
+            for name in sorted(roster.voters - ledger.forgotten)
+            if now_ms - self._seen_ms[name] <= patience_ms and roster.addresses[name] not in here.values()
+        }
+        return {**awaited, **here}
+
+    def _number(self) -> int:
+        """The min-sync-replicas to go to.  It stays while a member may be a miniredis that knows only one number."""
+        roster = self.ledger.roster
+        assert roster is not None
+        foreign = {name for each, (name, _) in self._counted.items() if not each.claim}
+        if all(is_id(name) or name in foreign for name in roster.members):
+            return self.engine.config.int("min-sync-replicas")
+        return roster.needed
+
+    def can_outvote(self, replicas: set[bytes]) -> bool:
+        """Whether we and these replicas can settle a roster without the other voters."""
+        ledger = self.ledger
+        roster = ledger.roster
+        if roster is None or not roster.has_ids() or not roster.is_majority({ledger.id, *replicas}):
+            return False
+        if len(roster.voters) > 2 or roster.voters <= {ledger.id, *replicas}:
+            return True
+        # A new server that has our address in the roster takes us for dead.
+        return ledger.is_unrivalled and roster.addresses.get(ledger.id) == self._own_address()
+
+    def can_take_in(self) -> bool:
+        """Whether a new replica would become a voter."""
+        roster, present = self.ledger.roster, set(self._present)
+        return roster is None or roster.can_go_on({self.ledger.me(), *present}) or self.can_outvote(present)
+
+    def is_stranded(self) -> bool:
+        """Whether we wait only for members that an operator has declared gone for good."""
+        ledger = self.ledger
+        if not ledger.forgotten or ledger.roster is None or self.can_take_in():
+            return False
+        return ledger.roster.members <= {ledger.me(), *self._present, *ledger.forgotten}
 
     def _install(self, roster: Roster) -> None:
         before = self.ledger.roster
@@ -259,18 +344,24 @@ class Commits:
             self.is_over = True
             self._may_be_stale = True
             return
+        self._is_voter = self.ledger.me() in roster.voters
         self._read_config()
-        if before is None or before.voters != roster.voters:
-            self.engine.log("notice", f"Servers that count for commits: {b' '.join(sorted(roster.voters)).decode()}")
+        if before is None or (before.voters, before.needed) != (roster.voters, roster.needed):
+            voters = b" ".join(roster.addresses_of(roster.voters)).decode()
+            self.engine.log("notice", f"A commit needs {roster.needed + 1} of these servers: {voters}")
         self._roster_end = self._send_roster()
-        if before is None:
-            self._counted = {each: (name, self._roster_end) for each, (name, _) in self._counted.items()}
+        self._counted = {
+            each: (self._name_of(each), self._roster_end if before is None else first)
+            for each, (_, first) in self._counted.items()
+        }
+        self._find_present(self.primary.now_ms())
 
     def _send_roster(self) -> int:
         """Add the roster and a round to the stream; return an offset that only a replica with this roster has."""
         roster = self.ledger.roster
         if roster is not None:
-            self.backlog.write(encode_command([b"REPLCONF", b"GETACK", roster.encode()]))
+            for text in (roster.encode(), roster.encode_by_address()):
+                self.backlog.write(encode_command([b"REPLCONF", b"GETACK", text]))
         first = self.backlog.end + len(PING)
         self._round()
         return first
@@ -279,6 +370,22 @@ class Commits:
         """The replicas that have acknowledged more than this offset."""
         return {name for name, reached in self._offsets().items() if reached > offset}
 
+    def findings(self) -> dict[bytes, Finding]:
+        """What we know about the replicas that are connected."""
+        found: dict[bytes, Finding] = {}
+        heard = self._heard(self.primary.now_ms())
+        for replica in self.primary.replicas:
+            name, address = self._name_of(replica), address_of(replica)
+            if name in self._present:
+                found[name] = Finding(self._present[name], Standing.OK, Position(self.term, replica.acked_offset))
+            elif not is_address(address):
+                continue
+            elif self._lacks_log(replica):
+                found[name] = Finding(address, Standing.NO_LOG)
+            elif name in heard or replica not in self._counted:
+                found[name] = Finding(address, Standing.SYNCHRONISING)
+        return found
 
-def _name(replica: Replica) -> bytes:
-    return name_of(replica.host(), replica.announced_port)
+
+def address_of(replica: Replica) -> bytes:
+    return join_address(replica.host(), replica.announced_port)

@@ -5,7 +5,7 @@ the commit of everything that it may reveal (commits.py, dispatch/clients/reply_
 operators only choose who tries to become the primary; the servers themselves decide whether that is safe.
 
 1. *Quorum.*  A commit involves N + 1 members.  A candidate needs all but N of the members as witnesses, so at least one
-   of them took part in any given commit (takeover.py).  Members change in steps that keep this true (members.py).
+   of them took part in any given commit.  It also needs the promises of a majority of the voters, for 5 (takeover.py).
 2. *Fencing.*  A witness first promises the new term, on disk, and then tells its position.  From then on it follows no
    primary of an earlier term; if it is that primary, it stops committing.  So the old primary can commit nothing that
    the testimonies do not cover, and it cannot answer a read either, which needs a commit of its own.
@@ -15,22 +15,42 @@ operators only choose who tries to become the primary; the servers themselves de
    data for a full synchronisation is no witness (ledger.py).  It counts among the N that may be missing, until it has
    the data of a primary whose term is not below its promise, from a snapshot that is not older than its request
    (full_sync.py).  A full synchronisation beside the old data changes nothing until it is complete.
-5. *Restarted primaries.*  No server keeps a term over a restart.  A primary serves neither clients nor replicas until
+5. *Changes of membership* are the single-server changes of Raft (Ongaro, "Consensus: Bridging Theory and Practice",
+   2014, chapter 4), with rosters ordered by term and version outside of the data (Schultz et al., "Design and Analysis
+   of a Logless Dynamic Reconfiguration Protocol", 2021).  The primary takes a step (members.py) only when the present
+   roster is *settled* in its term: committed, or stored by a majority of the voters.  Every later takeover meets that
+   commit or that majority, so a candidate knows the roster of any commit or a neighbour of it.  That is enough:
+   - A server becomes a member before it votes, and stops voting before it leaves.  So the voters of a roster are
+     members of its neighbours.  Voters change one at a time, so the majorities of neighbours overlap.
+   - A higher N holds for commits before it does for takeovers; a lower N for takeovers first.
+   - A step that lets takeovers do with fewer servers needs a commit, not only a majority.  That commit brings all
+     earlier writes to enough of the servers that remain.
+6. *Pairs.*  One of two voters is no majority, so the roster's author has the casting vote, as in Jajodia and Mutchler,
+   "Dynamic Voting Algorithms for Maintaining the Consistency of a Replicated Database" (1990).  It uses that vote for a
+   step only if the other has stored a roster of this author, and has got no promise from it since: then the other can
+   begin no term alone.  So a primary replaces its dead replica by itself, and a replica cannot replace its primary.
+7. *Restarted primaries.*  No server keeps a term over a restart.  A primary serves neither clients nor replicas until
    it has taken over again, which also brings back what it has lost.
-6. *Lost disks.*  A replica without its state file has forgotten its promise, so a primary accepts it only after the
-   other members have confirmed the term.  A primary without the file takes itself for the founder of a new group; the
-   first member that connects tells it better, and no member accepts another group from that address.
-7. *Manual failovers.*  REPLICAOF NO ONE, SENTINEL FAILOVER and CLUSTER FAILOVER are takeovers.  FAILOVER passes the
+8. *Lost disks.*  A member's ID is stored with its promise, so a server that has forgotten one is a new server, at any
+   address.  A primary without its state file takes itself for the founder of a new group; the first member that
+   connects tells it better (admission.py).  A member takes another group's data only on an order (member_link.py).
+9. *Manual failovers.*  REPLICAOF NO ONE, SENTINEL FAILOVER and CLUSTER FAILOVER are takeovers.  FAILOVER passes the
    next term to a replica that has the whole stream; no takeover can lie between the two terms.
-8. *Reads on replicas* wait until the primary has announced the commit of what they saw.  They may be old.
+10. *Reads on replicas* wait until the primary has announced the commit of what they saw.  They may be old.
 
-Servers that do not take part (Redis, Valkey) count for commits and as witnesses, but keep no promise: they are fenced
-by REPLICAOF, which anybody can undo.  If one of them becomes the primary, replication is asynchronous.
+Where these rules allow nothing, an operator can give up the missing members (SYNCGROUP FORCE and FORGET, CLUSTER
+FORGET).  The candidate then founds a *new group* with the best data within reach.  Terms and rosters of the old group
+mean nothing there, so a member that comes back cannot undo later writes.  One case needs no order: the server that is
+asked for a pair's data, and has the address of the missing member but not its state, takes that member for dead.
+
+Servers without an ID are known by their address, and a group with one of them settles rosters only by commits.  Redis
+and Valkey count for commits and as witnesses, but keep no promise: they are fenced by REPLICAOF, which anybody can
+undo.  If one of them becomes the primary, replication is asynchronous.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Set
 from typing import Final, Protocol
 
 from miniredis.dispatch.clients.reply_barrier import ReplyBarrier
@@ -38,15 +58,16 @@ from miniredis.dispatch.gates import GATE_BUSY, GATE_SYNC
 from miniredis.replication.interfaces import Network, Storage
 from miniredis.replication.primary import Primary
 from miniredis.replication.primary_link import PrimaryLink
-from miniredis.replication.replica import Replica
-from miniredis.replication.synchronous.commits import Commits
-from miniredis.replication.synchronous.ledger import Ledger
-from miniredis.replication.synchronous.member_link import MemberLink, parse_claim
-from miniredis.replication.synchronous.members import Roster, is_name, name_of, own_name
-from miniredis.replication.synchronous.peers import Testimony
-from miniredis.replication.synchronous.takeover import Phase, Takeover
+from miniredis.replication.synchronous.admission import Admission
+from miniredis.replication.synchronous.commits import TOO_FEW_REPLICAS, Commits
+from miniredis.replication.synchronous.diagnosis import Diagnosis
+from miniredis.replication.synchronous.ledger import MAX_REMEMBERED, Ledger
+from miniredis.replication.synchronous.member_link import MemberLink
+from miniredis.replication.synchronous.members import is_address, join_address
+from miniredis.replication.synchronous.peers import OTHER_GROUP, Testimony
+from miniredis.replication.synchronous.takeover import Motive, Phase, Takeover, Verdict
 from miniredis.replication.synchronous.terms import Position, Reign, new_group, next_term, parse_reign
-from miniredis.resp.errors import ReplyError, error
+from miniredis.resp.errors import error
 
 NOT_CONFIRMED: Final = b"MASTERDOWN This server is not confirmed as the primary of its min-sync-replicas group."
 #: A primary that was fenced gives the candidate so long before it tries to take over again.
@@ -55,8 +76,6 @@ PATIENCE_MS: Final = 3000
 RETRY_MS: Final = 600
 #: A prepared promotion is given up if nobody has asked for it for this long.
 INTEREST_MS: Final = 1000
-#: A replica without its state file counts as present for this long after its PSYNC.
-APPLICANT_MS: Final = 5000
 #: The ticket of output that can never be confirmed.
 NEVER: Final = 1 << 62
 
@@ -67,7 +86,11 @@ class Roles(Protocol):
     primary: Primary
     primary_link: PrimaryLink
 
+    def node_id(self) -> bytes: ...
+
     def promote(self) -> None: ...
+
+    def redirect(self, host: str, port: int) -> None: ...
 
     def borrow(self, host: str, port: int) -> None: ...
 
@@ -76,7 +99,7 @@ class Roles(Protocol):
     def durable_offset(self) -> int: ...
 
 
-class Group:
+class SyncGroup:
     """This server's part in its group, while min-sync-replicas is on."""
 
     def __init__(self, roles: Roles, network: Network, storage: Storage) -> None:
@@ -86,26 +109,26 @@ class Group:
         self.link = roles.primary_link
         self.engine = engine = self.primary.engine
         self.history = self.primary.history
-        self.ledger = Ledger(engine, self.history, storage)
+        self.ledger = Ledger(engine, self.history, storage, roles.node_id)
         self.barrier = ReplyBarrier(
             self._ticket, self._ask_replicas, lambda call: engine.time.call_later(0, call), engine.stats.count_error
         )
         self.barrier.now_ms = self.primary.now_ms()
-        self.member_link = MemberLink(self.link, self.ledger, self.barrier)
+        self.member_link = MemberLink(self.link, self.ledger, self.barrier, roles.redirect)
         #: Set while we are the confirmed primary.
         self.commits: Commits | None = None
         self.takeover: Takeover | None = None
         #: Why the last attempt to take over has failed.
         self.problem = ""
+        self._lacks_only_majority = False
         self._next_attempt_ms = 0
         #: Until when a promotion is wanted, and who waits for it; without anybody it is only prepared.
         self._wanted_until_ms = 0
         self._on_promotion: list[Callable[[str], None]] = []
         self._handed_term = 0
-        #: The term of the candidate that has our testimony, and may fetch our data.
-        self._testified_to = 0
-        #: Replicas without their state file: name -> (the offset at their first PSYNC, the time of their last).
-        self._applicants: dict[bytes, tuple[int, int]] = {}
+        self._is_forced = False
+        self.admission = Admission(self)
+        self.diagnosis = Diagnosis(self.ledger, network)
 
     def start(self, former_group: int = 0, former_term: int = 0) -> None:
         """Begin after the ledger is loaded.  A primary without a group founds one, or renews the former one."""
@@ -114,17 +137,22 @@ class Group:
         engine.admission.gates |= GATE_SYNC
         self.history.open_backlog()
         self.link.guard = self.member_link
-        if self.ledger.group:
-            self.ledger.mark()
+        ledger = self.ledger
+        if ledger.is_founding and engine.role.is_replica:
+            ledger.join(0, 0)
+        if ledger.is_founding:
+            self._found(ledger.group, ledger.promised, ledger.released if ledger.position() is not None else [])
+        elif ledger.group:
+            ledger.mark()
         elif not engine.role.is_replica:
-            self._found(former_group, former_term)
+            self._found(former_group, former_term, [])
         self._choose_refusal()
 
-    def stop(self) -> None:
-        """The server stops: nothing more is committed."""
+    def stop(self, origin: dict[bytes, bytes]) -> None:
+        """The server stops with the data that these aux fields describe: nothing more is committed."""
         self._cancel("the server stops")
         self._step_down()
-        self.ledger.close()
+        self.ledger.close(origin)
 
     def leave(self) -> None:
         """Forget the group."""
@@ -140,8 +168,11 @@ class Group:
         self.barrier.expire(now_ms, self.engine.config.int("sync-replication-timeout"))
         if self.commits is not None:
             self.commits.tick()
-            if self.commits.is_over:
+            if self.commits.is_over or (now_ms >= self._next_attempt_ms and self.commits.is_stranded()):
+                is_stranded = not self.commits.is_over
                 self._step_down()
+                if is_stranded:
+                    self._attempt()
         elif self.takeover is not None:
             if self.takeover.phase == Phase.READY and now_ms > self._wanted_until_ms:
                 self._cancel("nobody has asked for it any more")
@@ -149,9 +180,22 @@ class Group:
                 self.takeover.advance()
         elif self.engine.role.is_replica and now_ms > self._wanted_until_ms:
             self._end_promotion(self.problem)
-        elif now_ms >= self._next_attempt_ms and not any(map(self.is_fetching, self.primary.replicas)):
+        elif now_ms >= self._next_attempt_ms and not any(map(self.admission.is_fetching, self.primary.replicas)):
             self._attempt()
+        is_alone = self.engine.role.is_replica and not self.link.is_up() and self.takeover is None
+        is_short = self.commits is not None and not self.is_serving()
+        if self.ledger.roster is not None and (is_alone or is_short):
+            self.diagnosis.probe(now_ms, self.further_addresses())
+        elif self.commits is not None or self.link.is_up():
+            self.diagnosis.take({})
         self._choose_refusal()
+
+    def is_serving(self) -> bool:
+        """Whether we are the primary, and have enough replicas."""
+        return self.commits is not None and not self.barrier.refusal
+
+    def is_candidate(self) -> bool:
+        return self.commits is None and (self.takeover is not None or not self.engine.role.is_replica)
 
     def _ticket(self, has_used_data: bool) -> int:
         """The ticket while we do not lead; `Commits.ticket` takes its place for a term."""
@@ -162,21 +206,42 @@ class Group:
             self.commits.ask()
 
     def _choose_refusal(self) -> None:
+        """Sentinels take MASTERDOWN for a sign of life; NOQUORUM to PING makes them replace a primary that is stuck."""
+        barrier, commits = self.barrier, self.commits
+        barrier.ping_refusal = b""
+        if commits is not None:
+            if barrier.refusal:
+                barrier.refusal = commits.shortage = b"%s %s" % (TOO_FEW_REPLICAS, self.explain().encode())
+            else:
+                commits.shortage = TOO_FEW_REPLICAS
+            if self.ledger.roster is None and not self.ledger.released and self.admission.strangers():
+                barrier.ping_refusal = b"NOQUORUM Not confirmed as primary: a replica has data that this server lacks"
+        elif self.engine.role.is_replica:
+            barrier.refusal = self.member_link.refusal()
+        elif self.problem:
+            barrier.refusal = b"%s: %s" % (NOT_CONFIRMED.removesuffix(b"."), self.problem.encode())
+            if not self._lacks_only_majority:
+                barrier.ping_refusal = b"NOQUORUM Not confirmed as primary: " + self.problem.encode()
+        else:
+            barrier.refusal = NOT_CONFIRMED
+
+    def explain(self) -> str:
+        """Why this server does not serve, as one line; empty if it does."""
         if self.commits is not None:
-            return
-        is_replica = self.engine.role.is_replica
-        self.barrier.refusal = self.member_link.refusal() if is_replica else NOT_CONFIRMED
-        # Sentinels take MASTERDOWN for a sign of life, and must replace a primary that cannot take over.
-        is_stuck = not is_replica and self.problem
-        self.barrier.ping_refusal = b"NOQUORUM Not confirmed as primary: " + self.problem.encode() if is_stuck else b""
+            return "" if self.is_serving() else self.diagnosis.of_primary(self.commits, self.admission.strangers())
+        if self.is_candidate():
+            return f"Not confirmed as primary: {self.problem or 'taking over.'}"
+        return "" if self.link.is_up() else self.diagnosis.of_replica(self.link)
 
     # -- being the primary
 
-    def _found(self, group: int, above_term: int) -> None:
+    def _found(self, group: int, above_term: int, released: list[bytes]) -> None:
         """Begin a group with our data; it is saved when the first replicas have joined."""
-        random = self.engine.random
-        self.ledger.join(group or new_group(random), next_term(above_term, random))
+        ledger, random = self.ledger, self.history.random
+        ledger.join(group or new_group(random), next_term(above_term, self.engine.random))
+        ledger.is_founding, ledger.released = True, released[-MAX_REMEMBERED:]
         self._lead()
+        ledger.mark()
 
     def _lead(self) -> None:
         """Begin the term that we have promised."""
@@ -187,11 +252,12 @@ class Group:
         history.id = Reign(ledger.group, ledger.promised, history.offset()).replication_id()
         ledger.reach(Position(ledger.promised, history.offset()))
         self.problem = ""
-        self.barrier.ping_refusal = b""
-        self._applicants = {}
+        self.admission.begin_term()
+        self.diagnosis.take({})
         self.commits = Commits(self.primary, ledger, self.barrier, ledger.promised, self.roles.durable_offset)
         self.barrier.ticket = self.commits.ticket
         self.commits.begin()
+        self._choose_refusal()
         self.engine.log("notice", f"This server is the primary of term {ledger.promised} (min-sync-replicas)")
 
     def _step_down(self) -> None:
@@ -219,8 +285,14 @@ class Group:
 
     def following(self) -> None:
         """We were told to follow a primary."""
-        if self.ledger.roster is None and self.commits is not None:
-            self.ledger.join(0, 0)  # nobody has joined the group that we founded
+        ledger = self.ledger
+        if ledger.is_founding:
+            ledger.join(0, 0)  # nobody has joined the group that we founded
+        elif ledger.group:
+            ledger.is_unrivalled = False
+            ledger.save()
+        self.problem, self.member_link.is_sent = "", True
+        self.diagnosis.take({})
         self._cancel("this server was told to follow another")
         self._step_down()
 
@@ -232,12 +304,16 @@ class Group:
         if takeover is not None:
             self.takeover = None
             takeover.close()
+        ledger.is_leaving = False
         if not ledger.group:
-            self._found(0, 0)
-        elif term == ledger.promised:
-            self._lead()
-        else:
+            self._found(0, 0, [])
+        elif term != ledger.promised or not term:
             self._step_down()
+        elif takeover is not None and takeover.verdict == Verdict.NEW_GROUP:
+            self.engine.log("warning", "Beginning a new min-sync-replicas group without the missing members")
+            self._found(0, 0, [*ledger.released, *takeover.released])
+        else:
+            self._lead()
         self._end_promotion("")
 
     def accept_handover(self, offset: int) -> None:
@@ -272,34 +348,58 @@ class Group:
         if self.takeover is not None and self.takeover.phase == Phase.READY:
             self.roles.promote()
 
+    def force(self, done: Callable[[str], None]) -> None:
+        """Become the primary with the members that answer; `done` gets the reason if that fails."""
+        if self.ledger.is_founding:
+            done("")
+            return
+        self.engine.log("warning", "SYNCGROUP FORCE: members that do not answer will be given up")
+        self._drop_takeover()
+        self._step_down()
+        self._is_forced = True
+        self.request_promotion(done)
+
+    def forget(self, members: Set[bytes]) -> bool:
+        """These members are gone for good; False if all of them are known to run."""
+        running = {self.ledger.me(), *(self.commits.findings() if self.commits is not None else ())}
+        if members <= running:
+            return False
+        self.ledger.forgotten |= members - running
+        self.ledger.save()
+        return True
+
     def _end_promotion(self, problem: str) -> None:
-        self._wanted_until_ms = 0
+        self._wanted_until_ms, self._is_forced = 0, False
         waiting, self._on_promotion = self._on_promotion, []
         for done in waiting:
             done(problem)
 
     # -- taking over
 
+    def further_addresses(self) -> list[bytes]:
+        dialled = join_address(self.link.host.encode(), self.link.port)
+        return [*self.admission.contacts(), *([dialled] if is_address(dialled) else [])]
+
     def _attempt(self) -> None:
-        is_requested = self.engine.role.is_replica
-        self.takeover = Takeover(
-            self, lambda: self._attempt_ended(is_requested=is_requested), is_requested=is_requested
-        )
+        motive = Motive.FORCED if self._is_forced else Motive.REQUESTED if self.engine.role.is_replica else Motive.OWN
+        self.takeover = Takeover(self, self._attempt_ended, motive)
         self.takeover.advance()
 
-    def _attempt_ended(self, *, is_requested: bool) -> None:
+    def _attempt_ended(self) -> None:
         takeover = self.takeover
         assert takeover is not None
         if takeover.phase == Phase.FAILED:
             if takeover.problem != self.problem:
                 self.engine.log("warning", f"This server cannot become the primary: {takeover.problem}")
-            self.problem = takeover.problem
+            self.problem, self._lacks_only_majority = takeover.problem, takeover.verdict == Verdict.NO_MAJORITY
+            self.diagnosis.take(takeover.findings)
             self._drop_takeover()
-            if is_requested and self.primary.now_ms() > self._wanted_until_ms:
+            if takeover.motive != Motive.OWN and self.primary.now_ms() > self._wanted_until_ms:
                 self._end_promotion(self.problem)
         elif not self.engine.role.is_replica:
             self.promoted()
-        elif self._on_promotion or not is_requested:
+        elif self._on_promotion or takeover.motive == Motive.OWN:
+            self.problem = ""
             self.roles.promote()
 
     def _drop_takeover(self) -> None:
@@ -338,88 +438,40 @@ class Group:
     def testify(self, group: int, term: int) -> Testimony:
         """Answer REPLCONF fence.  Raises `ReplyError`."""
         ledger = self.ledger
-        if group != ledger.group or self.engine.admission.gates & GATE_BUSY:
-            raise error(b"This server is busy or belongs to another group.")
+        if group != ledger.group:
+            raise error(OTHER_GROUP)
+        if self.engine.admission.gates & GATE_BUSY:
+            raise error(b"This server is busy.")
         if term > ledger.promised:
             self.engine.log("notice", f"Fenced for term {term}: no earlier primary gets acknowledgements any more")
+            ledger.is_unrivalled = ledger.is_founding = False
             if not self.fence(term):
                 raise error(b"The state cannot be saved.")
-            self._testified_to = term
+            self.admission.testified_to = term
             self._next_attempt_ms = self.primary.now_ms() + PATIENCE_MS
             if self.takeover is not None:
                 self._cancel("another server takes over")
         elif term and not ledger.save():
             raise error(b"The state cannot be saved.")
         incoming = self.link.incoming
-        position = None if incoming is not None and incoming.has_begun else ledger.position()
-        return Testimony(ledger.promised, position, self.history.offset(), self.commits is not None, ledger.roster)
-
-    def is_fetching(self, replica: Replica) -> bool:
-        """Whether this is the candidate that has fenced us, and now fetches our data."""
-        claim = parse_claim(replica.claim)
-        return (
-            claim is not None and claim.is_fetching and 0 < claim.promised == self._testified_to == self.ledger.promised
+        position, held = (
+            (None, None) if incoming is not None and incoming.has_begun else (ledger.position(), ledger.held())
         )
+        is_leading, end = self.commits is not None, self.history.offset()
+        return Testimony(ledger.promised, position, end, is_leading, ledger.roster, ledger.id, held, ledger.is_intact)
 
-    def admit(self, replica: Replica, replication_id: bytes) -> None:
-        """Check a PSYNC or SYNC.  Raises `ReplyError` if our data must not replace the replica's."""
-        if self.is_fetching(replica) or replica.wants_snapshot_only:
-            return
+    def give_way(self, term: int) -> None:
         ledger = self.ledger
-        name = name_of(replica.host(), replica.announced_port)
-        claim = parse_claim(replica.claim)
-        if claim is not None and claim.is_fetching:
-            raise _later(b"this server has not testified in that term")
-        if self.engine.role.is_replica:
-            # We may lag behind what a member has acknowledged to the primary.
-            if ledger.group and (self.takeover is not None or ledger.roster is None or name in ledger.roster.members):
-                raise _later(b"members of the group follow only its primary")
-            return
-        if self.commits is None:
-            raise _later(b"this server is not confirmed as the primary")
-        reign = parse_reign(replication_id)
-        group, term = (claim.group, claim.promised) if claim else (reign.group, reign.term) if reign else (0, 0)
-        if group == ledger.group and term > ledger.promised:
-            self.engine.log("warning", f"Replica {replica.name()} knows of a later term: this server may be deposed")
-            if ledger.roster is None:
-                self._found(group, term)
-            else:
-                self.fence(term)
-            raise _later(b"this server is not confirmed as the primary")
-        if ledger.roster is None and group not in (0, ledger.group) and (claim is None or claim.knows_us):
-            self._recover(replica, name, group, term)
-            raise _later(b"this server has lost its data")
-        if claim is not None and group != ledger.group and not self._may_readmit(name, self.commits):
-            raise _later(b"the other members must first confirm this primary")
+        if ledger.roster is None:
+            self._found(ledger.group, term, ledger.released)
+        else:
+            self.fence(term)
 
-    def _recover(self, replica: Replica, name: bytes, group: int, term: int) -> None:
-        """We are no founder: a replica shows that we were a member of its group, and have lost our state file."""
-        if not replica.claim or not is_name(name):
-            # It cannot name the members.  Sentinels must replace us.
-            self.barrier.ping_refusal = b"NOQUORUM Not confirmed as primary: a replica has data that this server lacks"
-            return
-        self.engine.log("warning", f"Replica {replica.name()} shows that this server has lost its data")
-        ledger = self.ledger
-        ledger.join(group, term)
-        ledger.name = own_name(self.engine.config, replica.session.connection.local)
-        ledger.learn(Roster((0, 0), 0, frozenset([name]), frozenset()))
+    def recover(self, group: int, term: int) -> None:
+        self.ledger.join(group, term)
+        self.ledger.save()
         self._step_down()
         self._next_attempt_ms = 0
-
-    def _may_readmit(self, name: bytes, commits: Commits) -> bool:
-        """Whether a server without the group's state may synchronise: as a member it may have promised a later term."""
-        roster = self.ledger.roster
-        if roster is None or name not in roster.members:
-            return True
-        now_ms = self.primary.now_ms()
-        self._applicants = {each: seen for each, seen in self._applicants.items() if now_ms - seen[1] <= APPLICANT_MS}
-        offset, _ = self._applicants.get(name, (self.history.offset(), 0))
-        self._applicants[name] = offset, now_ms
-        is_everybody_here = roster.members <= {self.ledger.name, *self._applicants, *commits.names_beyond(offset)}
-        if self.barrier.committed <= offset and not is_everybody_here:
-            return False
-        del self._applicants[name]
-        return True
 
     def fields(self) -> list[tuple[str, object]]:
         """The fields of INFO replication."""
@@ -427,23 +479,22 @@ class Group:
         roster = ledger.roster
         if self.commits is not None:
             state = "primary" if roster is not None else "founding"
-        elif self.takeover is not None or not self.engine.role.is_replica:
-            state = "candidate"
         else:
-            state = "replica" if ledger.group else "none"
+            state = "candidate" if self.is_candidate() else "replica" if ledger.group else "none"
+        problem = self.explain()
         return [
             ("min_sync_replicas", max(self.engine.config.int("min-sync-replicas"), roster.needed if roster else 0)),
             ("sync_state", state),
+            ("sync_available", int(not problem)),
+            ("sync_problem", problem),
+            ("sync_id", ledger.id if ledger.group else b""),
             ("sync_term", ledger.promised),
             ("sync_witness", int(ledger.position() is not None)),
-            ("sync_members", b",".join(sorted(roster.members)) if roster else b""),
-            ("sync_voters", b",".join(sorted(roster.voters)) if roster else b""),
+            ("sync_members", b",".join(roster.addresses_of(roster.members)) if roster else b""),
+            ("sync_voters", b",".join(roster.addresses_of(roster.voters)) if roster else b""),
+            ("sync_tolerated_failures", roster.tolerated if roster else 0),
+            *self.diagnosis.fields(self.commits),
             ("sync_committed_offset", self.barrier.committed),
             ("sync_waiting_clients", len(self.barrier.held)),
             ("sync_unconfirmed_replies", self.barrier.unconfirmed_replies),
         ]
-
-
-def _later(why: bytes) -> ReplyError:
-    """NOMASTERLINK makes every kind of replica keep its data and try again."""
-    return ReplyError(b"NOMASTERLINK Can't SYNC now: " + why + b" (min-sync-replicas)")

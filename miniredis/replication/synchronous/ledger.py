@@ -3,56 +3,98 @@
 The state file has lines like those of redis.conf, and is written only at a change of primary or members:
 
     group 6d01c2                          the group that the server belongs to
-    name 10.0.0.2:6379                    its own name there
+    id 9f2c41d07be3a655                   its ID there; it is lost and made anew together with the promise
+    name 10.0.0.2:6379                    its last address
     promised 402653184                    it acknowledges to no primary of an earlier term
-    roster 402653184,2,1,+10.0.0.1:6379   the members, see members.py
-    former 10.0.0.3:6379                  servers that were members; one may come back without its data
-    logged 402653184:5120                 see below; or `stopped`, or neither
+    members v2,402653184,2,1,1,...        the roster, see members.py
+    roster 402653184,2,1,+10.0.0.1:6379   the same by addresses, for a miniredis without IDs
+    former 10.0.0.3:6379                  addresses that members had; one may come back without its data
+    forgotten 41d07be3a6559f2c            members that an operator has declared gone for good
+    released 7be3a6559f2c41d0             members of the group that this one replaces; they may give up their data
+    flags unrivalled,leaving,founding     see the attributes
+    stopped 402653184:5120                see below
+    logged 402653184:5120
+    written 402653184:5120 BOOT-ID
+    resume REPLICATION-ID OFFSET DB HEX   the end of the stream at a shutdown: its last bytes, and where they begin
 
 A server is a *witness* if it has everything that it ever acknowledged.  After a restart it must prove that: its data
 must be at or after the position of `stopped`, which a shutdown writes; or it must come from the append-only file and be
 at or after that of `logged`, since which the server has synced everything before acknowledging it.  RDB files have
 their position in an aux field, the append-only file in annotations.  Any other server becomes a witness again by a
 full synchronisation.
+
+Since the position of `written`, the server has written everything to its log before acknowledging it, without a sync.
+If only the process has ended and the operating system has the same boot ID, that log is *intact*.
 """
 
 from __future__ import annotations
 
+import re
+from collections.abc import Callable
 from typing import Final
 
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.log_buffer import LogBuffer
+from miniredis.dispatch.write_refusals import disk_refuses_writes
 from miniredis.formats.aof import POSITION_FIELD, position_line
 from miniredis.replication.history import History
 from miniredis.replication.interfaces import Storage
-from miniredis.replication.synchronous.members import Roster, is_name, parse_roster
+from miniredis.replication.synchronous.members import Roster, is_address, is_id, new_member_id, parse_roster
 from miniredis.replication.synchronous.terms import Position, parse_position, position_of
 
 DAMAGED: Final = "The state file of min-sync-replicas is damaged; without it this server would join as a new one."
-#: So many former members are remembered.
-MAX_FORMER: Final = 64
+#: So many former addresses, and so many released members, are remembered.
+MAX_REMEMBERED: Final = 64
+#: So much of the stream after the last change of data is kept over a shutdown, for replicas that have missed it.
+TAIL_BYTES: Final = 4096
+_RESUME: Final = re.compile(rb"([0-9a-f]{40}) ([0-9]{1,19}) ([0-9]{1,10}) ((?:[0-9a-f]{2})*)\Z")
 
 
 class Ledger:
     """Methods that return a bool say whether the change is on disk; if not, nothing may depend on it."""
 
-    def __init__(self, engine: Engine, history: History, storage: Storage) -> None:
+    def __init__(self, engine: Engine, history: History, storage: Storage, node_id: Callable[[], bytes]) -> None:
         self.engine = engine
         self.history = history
         self.storage = storage
+        self._node_id = node_id
         self.group = 0
-        self.name = b""
+        self.id = b""
+        self.address = b""
         self.promised = 0
         self.roster: Roster | None = None
         self.former: list[bytes] = []
+        self.forgotten: set[bytes] = set()
+        self.released: list[bytes] = []
+        #: We wrote the roster, its voters have committed, and we have let no other server begin a term since.
+        self.is_unrivalled = False
+        #: An operator has sent us to another group, whose data may replace ours.
+        self.is_leaving = False
+        #: We have begun this group, and it has no roster yet.  Nothing is promised, so only a shutdown saves that.
+        self.is_founding = False
+        #: The group that the loaded data belongs to, with or without a state file.
+        self.loaded_group = 0
+        #: Whether the loaded data is from an intact log.
+        self.is_intact = False
+        #: The position of the loaded data, until that is replaced.
+        self._loaded: Position | None = None
         #: A position that our data has reached; None if we are no witness.
         self._known: Position | None = None
         self._logged: Position | None = None
+        self._written: Position | None = None
         self._stopped: Position | None = None
+        self._resume = b""
         #: The position at the last change of data that may have been acknowledged, and how a change is detected.
         self._marked: Position | None = None
         self._marked_at: tuple[LogBuffer | None, int, int] = (None, -1, 0)
         self._saved = b""
+
+    def me(self) -> bytes:
+        """Our name in the roster."""
+        return self.id if self.roster is None else self.roster.identify(self.id, self.address)
+
+    def draw_id(self) -> bytes:
+        return new_member_id(self.history.random, self._node_id())
 
     # -- the position
 
@@ -61,15 +103,28 @@ class Ledger:
         history = self.history
         if not history.is_whole:
             self._known = None
+            self.forget_loaded()
         if self._known is not None:
             present = position_of(self.group, history.id, history.second_id, history.offset())
             if present is not None and present > self._known:
                 self._known = present
         return self._known
 
+    def held(self) -> Position | None:
+        """The position of our data, even if we have once acknowledged more; None if it is not known."""
+        history = self.history
+        found = self.position() or self._loaded
+        if found is None and history.is_whole:
+            return position_of(self.group, history.id, history.second_id, history.offset())
+        return found
+
     def reach(self, position: Position) -> None:
         """Our data has at least this position."""
         self._known = max(position, self.position() or position)
+        self.forget_loaded()
+
+    def forget_loaded(self) -> None:
+        self._loaded, self.is_intact = None, False
 
     def is_durable(self) -> bool:
         """Whether acknowledgements mean "on disk"."""
@@ -90,11 +145,23 @@ class Ledger:
                 log.annotate(position_line(self._text_of(position)))
                 changes = log.appended
             self._marked, self._marked_at = position, (log, changes, position.term)
-        logged = (self._logged or position) if position is not None and self.is_durable() else None
-        if logged is self._logged and self._saved:
+        logged = written = None
+        if position is None:
+            written = self._written if self.is_intact else None
+        elif self.is_durable():
+            logged = self._logged or position
+        elif log is not None and self._write_out(log):
+            written = self._written or position
+        if logged is self._logged and written is self._written and self._saved:
             return True
-        self._logged = logged
+        self._logged, self._written = logged, written
         return self.save()
+
+    def _write_out(self, log: LogBuffer) -> bool:
+        """Write the log now, not at the end of the turn; return whether a new process would find all of it."""
+        if log.is_behind():
+            log.settle()
+        return not log.is_behind() and log.durable() >= 0 and not disk_refuses_writes(self.engine.admission)
 
     def aux_fields(self) -> list[tuple[bytes, bytes]]:
         position = self.position()
@@ -105,36 +172,55 @@ class Ledger:
 
     # -- changes
 
-    def join(self, group: int, term: int) -> None:
-        """Enter a group, or none for 0, without any of its data."""
+    def join(self, group: int, term: int, member_id: bytes = b"") -> None:
+        """Enter a group, or none for 0, as a new server without any of its data."""
         self.group, self.promised, self.roster = group, term, None
-        self.former = []
-        self._known = self._logged = self._marked = None
+        self.id = member_id or self.draw_id()
+        self.former, self.forgotten, self.released = [], set(), []
+        self.is_unrivalled = self.is_leaving = self.is_founding = False
+        self._known = self._logged = self._written = self._marked = None
         self._marked_at = (None, -1, 0)
+        self.forget_loaded()
 
     def promise(self, term: int) -> bool:
         self.promised = max(self.promised, term)
         return self.save()
 
     def learn(self, roster: Roster) -> bool:
-        """Adopt a roster if it is newer than ours."""
-        if self.roster is None or roster.version > self.roster.version:
-            before = [*self.former, *sorted(self.roster.members if self.roster else ())]
-            self.former = [name for name in before if name not in roster.members][-MAX_FORMER:]
-            self.roster = roster
+        """Adopt a roster if it is newer than ours, or is ours with IDs."""
+        before = self.roster
+        if before is None or (roster.version, bool(roster.author)) > (before.version, bool(before.author)):
+            known = dict.fromkeys([*self.former, *(before.addresses_of(before.members) if before else ())])
+            self.former = [each for each in known if each not in roster.addresses.values()][-MAX_REMEMBERED:]
+            self.forgotten &= roster.members
+            self.released = [each for each in self.released if each not in roster.addresses.values()]
+            if before is None or (before.author, before.voters) != (roster.author, roster.voters):
+                self.is_unrivalled = False
+            self.roster, self.is_founding = roster, False
         return self.save()
 
     # -- the file
 
     def save(self) -> bool:
+        if self.is_founding and self._stopped is None:
+            return True
+        flags = {b"unrivalled": self.is_unrivalled, b"leaving": self.is_leaving, b"founding": self.is_founding}
+        boot_id = self.storage.boot_id()
         lines = [
             (b"group", b"%06x" % self.group),
-            (b"name", self.name),
+            (b"id", self.id),
+            (b"name", self.address),
             (b"promised", b"%d" % self.promised),
-            (b"roster", self.roster.encode() if self.roster else b""),
+            (b"members", self.roster.encode() if self.roster else b""),
+            (b"roster", self.roster.encode_by_address() if self.roster else b""),
             (b"former", b",".join(self.former)),
-            (b"logged", self._logged.encode() if self._logged else b""),
+            (b"forgotten", b",".join(sorted(self.forgotten))),
+            (b"released", b",".join(self.released)),
+            (b"flags", b",".join([name for name, is_set in flags.items() if is_set])),
             (b"stopped", self._stopped.encode() if self._stopped else b""),
+            (b"logged", self._logged.encode() if self._logged else b""),
+            (b"written", b"%s %s" % (self._written.encode(), boot_id) if self._written and boot_id else b""),
+            (b"resume", self._resume),
         ]
         text = b"".join([b"%s %s\n" % line for line in lines if line[1]]) if self.group else b""
         if text and text == self._saved:
@@ -148,29 +234,88 @@ class Ledger:
         self._saved = text
         return True
 
-    def load(self, loaded_position: bytes, *, is_from_log: bool) -> None:
-        """Read the file, after the data was loaded.  Raises OSError, and ValueError if the file is damaged."""
-        text = self.storage.load_state()
+    def load(self, loaded_position: bytes, *, is_from_log: bool) -> int:
+        """Read the file, after the data was loaded.  Raises OSError, and ValueError if the file is damaged.
+
+        If the data is that of a shutdown, the history continues from there, and the stream's database is returned;
+        otherwise -1.
+        """
+        group, _, rest = loaded_position.partition(b":")
+        position = parse_position(rest)
+        if position is not None and len(group) == 6 and not group.strip(b"0123456789abcdef"):
+            self.loaded_group = int(group, 16)
+
+        def is_ours(text: bytes) -> bool:
+            """Whether a file for another port goes with our data, and its server cannot be running."""
+            values = _values_of(text)
+            return values.get(b"group") == group and b"id" in values and (is_from_log or b"stopped" in values)
+
+        text = self.storage.load_state() or (self.storage.adopt_state(is_ours) if self.loaded_group else b"")
         if not text:
-            return
-        values = {name: value for name, _, value in (line.partition(b" ") for line in text.splitlines())}
+            return -1
+        values = _values_of(text)
+        self._read(values)
+        if position is None or self.loaded_group != self.group:
+            return -1
+        self._loaded = position
+        least = parse_position(values.get(b"stopped") or (values.get(b"logged", b"") if is_from_log else b""))
+        if least is not None and position >= least:
+            self.reach(position)
+            return self._resume_history(values.get(b"resume", b""))
+        since, _, boot_id = values.get(b"written", b"").partition(b" ")
+        written = parse_position(since)
+        if is_from_log and written is not None and position >= written and boot_id == self.storage.boot_id():
+            self._written, self.is_intact = written, b"stopped" not in values
+        return -1
+
+    def _resume_history(self, text: bytes) -> int:
+        found, history = _RESUME.match(text), self.history
+        if found is None:
+            return -1
+        history.take_over(found[1], int(found[2]))
+        history.open_backlog().write(bytes.fromhex(found[4].decode()))
+        self.position()
+        if not self.engine.role.is_replica:
+            history.part()  # keys may expire before we have a term
+        return int(found[3])
+
+    def _read(self, values: dict[bytes, bytes]) -> None:
+        def words(name: bytes) -> list[bytes]:
+            return [word for word in values.get(name, b"").split(b",") if word]
+
         try:
             self.group, self.promised = int(values[b"group"], 16), int(values[b"promised"])
         except (KeyError, ValueError):
             raise ValueError(DAMAGED) from None
-        self.name = values.get(b"name", b"")
-        self.former = [name for name in values.get(b"former", b"").split(b",") if name]
-        self.roster = parse_roster(values.get(b"roster", b""))
-        if (b"roster" in values and self.roster is None) or (self.name and not is_name(self.name)):
+        self.id = values.get(b"id") or self.draw_id()
+        self.address = values.get(b"name", b"")
+        roster = values.get(b"members", values.get(b"roster"))
+        self.roster = None if roster is None else parse_roster(roster)
+        if (roster is not None and self.roster is None) or not is_id(self.id):
             raise ValueError(DAMAGED)
-        group, _, rest = loaded_position.partition(b":")
-        position = parse_position(rest) if group == values[b"group"] else None
-        least = parse_position(values.get(b"stopped") or (values.get(b"logged", b"") if is_from_log else b""))
-        if position is not None and least is not None and position >= least:
-            self._known = position
+        if self.address and not is_address(self.address):
+            raise ValueError(DAMAGED)
+        self.former, self.forgotten, self.released = words(b"former"), set(words(b"forgotten")), words(b"released")
+        flags = words(b"flags")
+        self.is_unrivalled, self.is_leaving = b"unrivalled" in flags, b"leaving" in flags
+        self.is_founding = b"founding" in flags
 
-    def close(self) -> None:
-        """The server stops, and acknowledges nothing more."""
-        if self.position() is not None:
-            self._stopped = self._marked
-            self.save()
+    def close(self, origin: dict[bytes, bytes]) -> None:
+        """The server stops, and acknowledges nothing more.  `origin` has the aux fields of its data."""
+        position, history, log = self.position(), self.history, self.engine.replying.log_buffer
+        if position is None:
+            return
+        self._stopped = self._marked
+        changes = self.engine.effects.dirty if log is None else log.appended
+        is_in_stream = position == position_of(self.group, history.id, b"", history.offset())
+        backlog = history.backlog
+        if origin and is_in_stream and backlog and self._marked and self._marked_at == (log, changes, position.term):
+            start = max(backlog.start, self._marked.offset, backlog.end - TAIL_BYTES)
+            tail = backlog.read(start, TAIL_BYTES) if start < backlog.end else b""
+            if start + len(tail) == backlog.end:
+                self._resume = b"%s %d %s %s" % (history.id, start, origin[b"repl-stream-db"], tail.hex().encode())
+        self.save()
+
+
+def _values_of(text: bytes) -> dict[bytes, bytes]:
+    return {name: value for name, _, value in (line.partition(b" ") for line in text.splitlines())}

@@ -1,7 +1,8 @@
 """A candidate's connection to another member: asks for its state, and fences it.
 
-    REPLCONF fence GROUP:TERM     +PROMISED POSITION END LEADS ROSTER; term 0 only asks
+    REPLCONF fence GROUP:TERM ids yes     +PROMISED POSITION END LEADS ROSTER ID HELD INTACT; term 0 only asks
 
+A miniredis without IDs neither sends nor reads `ids yes`, and its reply ends with the roster.
 A server that does not know this option (Redis, Valkey, or miniredis without min-sync-replicas) is asked with INFO, and
 fenced by making it our replica: we do not let it synchronise before we are the primary.
 """
@@ -10,13 +11,14 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from enum import Enum
 from typing import Final
 
 from miniredis.dispatch.executor import Engine
 from miniredis.formats.aof import encode_command
 from miniredis.replication.interfaces import ConnectionUser, Network
-from miniredis.replication.synchronous.members import Roster, address_of, own_name, parse_roster
+from miniredis.replication.synchronous.members import Roster, is_id, own_address, parse_roster, split_address
 from miniredis.replication.synchronous.terms import Position, parse_position, position_of
 from miniredis.resp.numbers import parse_int64
 
@@ -24,6 +26,27 @@ from miniredis.resp.numbers import parse_int64
 UNKNOWN_OPTION: Final = b"-ERR Unrecognized REPLCONF option"
 LONGEST_REPLY: Final = 1 << 20
 CONNECT_TIMEOUT_S: Final = 2.0
+OTHER_GROUP: Final = b"This server belongs to another group."
+LOGIN_ERRORS: Final = (b"-NOAUTH", b"-WRONGPASS", b"-NOPERM", b"-DENIED")
+
+
+class Standing(Enum):
+    """What one server knows about a member: the word in INFO, and the reason in errors."""
+
+    OK = "ok", ""
+    UNKNOWN = "unknown", ""
+    UNREACHABLE = "unreachable", "no answer"
+    LOGIN_REFUSED = "login-refused", "refuses our masteruser and masterauth"
+    BUSY = "busy", "loading, busy, or unable to save its state"
+    REPLACED = "replaced", "a server without this member's state answers there"
+    UNPROVEN = "unproven", "has restarted, and may have lost writes"
+    ELSEWHERE = "not-following", "runs, but does not follow this server: see its INFO replication"
+    SYNCHRONISING = "synchronising", "is synchronising"
+    NO_LOG = "no-log", "has no append-only file, which appendfsync always requires"
+
+    def __init__(self, word: str, reason: str) -> None:
+        self.word = word
+        self.reason = reason
 
 
 @dataclass(frozen=True)
@@ -38,43 +61,61 @@ class Testimony:
     is_leading: bool
     roster: Roster | None
 
-    def encode(self) -> bytes:
-        position = self.position.encode() if self.position else b"-"
+    member_id: bytes = b""
+    #: The position of its data, and whether that is from an intact log; see ledger.py.
+    held: Position | None = None
+    is_intact: bool = False
+
+    def encode(self, *, with_ids: bool) -> bytes:
+        head = b"%d %s %d %d" % (self.promised, _word(self.position), self.end, self.is_leading)
+        if not with_ids:
+            return b"%s %s" % (head, self.roster.encode_by_address() if self.roster else b"-")
         roster = self.roster.encode() if self.roster else b"-"
-        return b"%d %s %d %d %s" % (self.promised, position, self.end, self.is_leading, roster)
+        return b"%s %s %s %s %d" % (head, roster, self.member_id, _word(self.held), self.is_intact)
+
+
+def _word(position: Position | None) -> bytes:
+    return position.encode() if position else b"-"
 
 
 def parse_testimony(text: bytes) -> Testimony | None:
     words = text.split(b" ")
-    if len(words) != 5:
+    if len(words) < 5:
         return None
-    promised, end = parse_int64(words[0]), parse_int64(words[2])
+    promised, position, end = parse_int64(words[0]), parse_position(words[1]), parse_int64(words[2])
     if promised is None or end is None:
         return None
-    return Testimony(promised, parse_position(words[1]), end, words[3] == b"1", parse_roster(words[4]))
+    found = Testimony(promised, position, end, words[3] == b"1", parse_roster(words[4]), held=position)
+    if len(words) == 5:
+        return found
+    if len(words) < 8 or not is_id(words[5]):
+        return None
+    return replace(found, member_id=words[5], held=parse_position(words[6]), is_intact=words[7] == b"1")
 
 
 class Peer(ConnectionUser):
     """After a request, `on_change` is called when `is_waiting` ends; `testimony` is then None if it is of no use."""
 
     def __init__(
-        self, engine: Engine, network: Network, name: bytes, group: int, on_change: Callable[[], None]
+        self, engine: Engine, network: Network, address: bytes, group: int, on_change: Callable[[], None]
     ) -> None:
         self.engine = engine
-        self.name = name
+        self.address = address
         self.group = group
         self.on_change = on_change
         self.testimony: Testimony | None = None
+        #: Why there is no testimony.
+        self.standing = Standing.UNREACHABLE
         self.is_waiting = True
         #: Whether it does not take part in the protocol.
         self.is_foreign = False
-        #: Our own name, as this member sees us.
-        self.our_name = b""
+        #: Our own address, as this member sees us.
+        self.our_address = b""
         self._is_open = True
         self._is_lent = False
         self._received = b""
         self._handlers: deque[Callable[[bytes], None]] = deque()
-        self._link = network.connect(*address_of(name), self, CONNECT_TIMEOUT_S)
+        self._link = network.connect(*split_address(address), self, CONNECT_TIMEOUT_S)
 
     # -- requests
 
@@ -84,7 +125,7 @@ class Peer(ConnectionUser):
         if self.is_foreign:
             self._follow_us(self._take_repointed)
         else:
-            self._send([b"REPLCONF", b"fence", b"%06x:%d" % (self.group, term)], self._take_testimony)
+            self._send([b"REPLCONF", b"fence", b"%06x:%d" % (self.group, term), b"ids", b"yes"], self._take_testimony)
 
     def lend(self) -> None:
         """Let a foreign server send us its data: as a replica without a primary it would refuse."""
@@ -104,7 +145,7 @@ class Peer(ConnectionUser):
             self._link.close()
 
     def _follow_us(self, handler: Callable[[bytes], None]) -> None:
-        host, port = address_of(self.our_name)
+        host, port = split_address(self.our_address)
         self._send([b"REPLICAOF", host.encode(), b"%d" % port], handler)
 
     def _send(self, argv: list[bytes], handler: Callable[[bytes], None]) -> None:
@@ -121,14 +162,23 @@ class Peer(ConnectionUser):
         if reply.startswith(UNKNOWN_OPTION):
             self.is_foreign = True
             self._send([b"INFO", b"replication"], self._take_information)
+        elif reply.startswith(b"+"):
+            self._finish(parse_testimony(reply[1:]))
         else:
-            self._finish(parse_testimony(reply[1:]) if reply.startswith(b"+") else None)
+            self._refused(reply)
+
+    def _refused(self, reply: bytes) -> None:
+        if reply.startswith(LOGIN_ERRORS):
+            self.standing = Standing.LOGIN_REFUSED
+        else:
+            self.standing = Standing.REPLACED if b"another group" in reply else Standing.BUSY
+        self._finish(None)
 
     def _take_repointed(self, reply: bytes) -> None:
         if reply.startswith(b"+OK"):
             self._send([b"INFO", b"replication"], self._take_information)
         else:
-            self._finish(None)
+            self._refused(reply)
 
     def _take_information(self, text: bytes) -> None:
         fields = {name: value for name, _, value in (line.partition(b":") for line in text.splitlines())}
@@ -140,15 +190,16 @@ class Peer(ConnectionUser):
         if fields.get(b"role") == b"master":
             self._finish(Testimony(0, None, 0, is_leading=True, roster=None))
         elif position is None:
+            self.standing = Standing.UNPROVEN
             self._finish(None)
         else:
-            self._finish(Testimony(position.term, position, offset, is_leading=False, roster=None))
+            self._finish(Testimony(position.term, position, offset, is_leading=False, roster=None, held=position))
 
     # -- the connection
 
     def link_made(self) -> None:
         config = self.engine.config
-        self.our_name = own_name(config, self._link.local)
+        self.our_address = own_address(config, self._link.local)
         user, password = config.text("masteruser"), config.text("masterauth")
         if password:
             self._send([b"AUTH", user, password] if user else [b"AUTH", password], lambda reply: None)

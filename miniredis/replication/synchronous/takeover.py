@@ -1,32 +1,34 @@
 """One attempt of a server to become the primary of a new term.
 
-    SURVEY --a quorum of witnesses answers--> FENCE --a quorum has promised--> CATCH_UP --has the best data--> READY
-       +--------------------------------------+-------------------------------+--> FAILED
+    SURVEY --a quorum answers--> FENCE --a quorum has promised--> CATCH_UP --has the best data--> READY
+       +-------------------------+-------------------------------+--> FAILED
 
 The survey changes nothing, so an attempt without a chance does not disturb a working primary.  This is the view change
 of Liskov and Cowling, "Viewstamped Replication Revisited" (2012), with quorums of different sizes for commits and for
-takeovers as in Howard et al., "Flexible Paxos" (2016).
+takeovers as in Howard et al., "Flexible Paxos" (2016).  group.py says what a quorum is, and why.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from enum import Enum, auto
 from typing import Final, Protocol
 
 from miniredis.replication.interfaces import Network
 from miniredis.replication.primary_link import PrimaryLink
+from miniredis.replication.synchronous.diagnosis import FORCE_ADVICE, describe_missing, describe_newest, own_finding
 from miniredis.replication.synchronous.ledger import Ledger
-from miniredis.replication.synchronous.members import address_of
+from miniredis.replication.synchronous.members import split_address
 from miniredis.replication.synchronous.peers import Peer, Testimony
+from miniredis.replication.synchronous.survey import ANSWER_MS, Finding, Survey
 from miniredis.replication.synchronous.terms import Position, next_term
 
-#: The limit for the answers of one phase.
-ANSWER_MS: Final = 1500
 #: With a quorum, the other members get so long to answer: one of them may have more than a damaged disk has kept.
 GRACE_MS: Final = 200
 #: A server that prepares a snapshot for us sends an empty line every second.
 SILENCE_MS: Final = 3000
+
+Answers = dict[bytes, tuple[Peer, Testimony]]
 
 
 class Phase(Enum):
@@ -37,12 +39,30 @@ class Phase(Enum):
     FAILED = auto()
 
 
+class Motive(Enum):
+    OWN = auto()  # we have the role of a primary without a term, and leave a working primary alone
+    REQUESTED = auto()  # a replica is to be promoted
+    FORCED = auto()  # SYNCGROUP FORCE
+
+
+class Verdict(Enum):
+    """What the servers that have answered allow."""
+
+    QUORUM = auto()
+    NEW_GROUP = auto()  # no quorum, but an operator has given up the others
+    NO_MAJORITY = auto()
+    NO_WITNESSES = auto()
+
+
 class Candidate(Protocol):
     """The server that makes the attempt."""
 
     ledger: Ledger
     network: Network
     link: PrimaryLink
+
+    def further_addresses(self) -> Iterable[bytes]:
+        """Where members may be, beside their addresses in the roster."""
 
     def fence(self, term: int) -> bool:
         """Promise this term, and stop acknowledging to earlier ones; False if that cannot be saved."""
@@ -52,37 +72,46 @@ class Candidate(Protocol):
 
 
 class Takeover:
-    """`on_end` is called at READY and at FAILED.  `is_requested`: it may depose a working primary."""
+    """`on_end` is called at READY and at FAILED.
 
-    def __init__(self, candidate: Candidate, on_end: Callable[[], None], *, is_requested: bool) -> None:
+    A replica that finds enough witnesses but no majority is READY without a term.  It takes the role of a primary, so
+    that the missing members can be sent to it, and serves nobody until a further attempt succeeds.
+    """
+
+    def __init__(self, candidate: Candidate, on_end: Callable[[], None], motive: Motive) -> None:
         self.candidate = candidate
         self.ledger = candidate.ledger
         self.engine = self.ledger.engine
         self.on_end = on_end
-        self.is_requested = is_requested
+        self.motive = motive
         self.phase = Phase.SURVEY
+        self.verdict = Verdict.NO_WITNESSES
         self.term = 0
         self.problem = ""
-        self._peers: dict[bytes, Peer] = {}
+        #: What the last answers said about the members.
+        self.findings: dict[bytes, Finding] = {}
+        #: For a new group: the servers of the old one that may give up their data.
+        self.released: list[bytes] = []
+        self._survey = Survey(self.ledger, candidate.network, self.advance)
         self._source: Peer | None = None
-        self._best: Testimony | None = None
+        self._best = Position(-1, 0)
+        self._end = 0
         self._is_borrowing = False
         self._since_ms = candidate.link.now_ms()
 
     def advance(self) -> None:
         """Take the next step if it is possible; called after each answer, and ten times a second."""
         if self.term and self.ledger.promised != self.term and self.phase != Phase.FAILED:
-            self._fail("another server has begun a later term")
+            self._fail("another server has begun a later term.")
         elif self.phase == Phase.SURVEY:
-            self._survey()
+            self._ask()
         elif self.phase == Phase.FENCE:
             self._count_promises()
         elif self.phase == Phase.CATCH_UP:
             self._catch_up()
 
     def close(self) -> None:
-        for peer in self._peers.values():
-            peer.close()
+        self._survey.close()
 
     def _enter(self, phase: Phase) -> None:
         self.phase = phase
@@ -95,96 +124,138 @@ class Takeover:
 
     # -- answers
 
-    def _testimonies(self) -> dict[bytes, Testimony]:
-        found = {name: peer.testimony for name, peer in self._peers.items() if peer.testimony is not None}
-        for testimony in found.values():
-            if testimony.roster is not None:
-                self.ledger.learn(testimony.roster)
-        return found
-
-    def _has_quorum(self, testimonies: dict[bytes, Testimony]) -> bool:
-        """Whether the phase is over with a quorum of witnesses; if it is over without one, the attempt fails."""
+    def _answers(self) -> Answers:
         ledger = self.ledger
-        witnesses = {name for name, each in testimonies.items() if each.position is not None}
-        if ledger.position() is not None:
-            witnesses.add(ledger.name)
+        for peer in self._survey.peers.values():
+            if peer.testimony is not None:
+                ledger.address = ledger.address or peer.our_address
+                if peer.testimony.roster is not None:
+                    ledger.learn(peer.testimony.roster)
+        answers = self._survey.answers()
+        ledger.forgotten -= answers.keys()
+        return answers
+
+    def _witnesses(self, answers: Answers) -> dict[bytes, Position]:
+        """The servers that have all that they ever acknowledged, with their positions."""
+        ledger = self.ledger
+        # Nothing shows whether somebody has cut an intact log short, so it is trusted only if no member is left out.
+        trusts_logs = ledger.roster is not None and ledger.roster.members <= {ledger.me(), *answers}
+        positions = {
+            name: each.held if each.is_intact and trusts_logs else each.position for name, (_, each) in answers.items()
+        }
+        positions[ledger.me()] = ledger.held() if ledger.is_intact and trusts_logs else ledger.position()
+        return {name: position for name, position in positions.items() if position is not None}
+
+    def _judge(self, answers: Answers) -> Verdict:
+        ledger = self.ledger
         roster = ledger.roster
-        assert roster is not None
-        is_quorum = roster.is_quorum(witnesses) and len(roster.voters) > 0
-        waited_ms = self.candidate.link.now_ms() - self._since_ms
-        if any(peer.is_waiting for peer in self._peers.values()) and waited_ms < (GRACE_MS if is_quorum else ANSWER_MS):
-            return False
-        if not is_quorum:
-            missing = b" ".join(sorted(roster.members - witnesses)).decode()
-            self._fail(f"acknowledged writes may be only on servers that do not answer or have lost data: {missing}")
-        return is_quorum
+        if roster is None:
+            return Verdict.NEW_GROUP if self.motive == Motive.FORCED else Verdict.NO_WITNESSES
+        present, witnesses = {ledger.me(), *answers}, self._witnesses(answers).keys()
+        has_witnesses = roster.meets_every_commit(witnesses)
+        if has_witnesses and roster.can_go_on(present):
+            return Verdict.QUORUM
+        given_up = set(ledger.forgotten)
+        if len(roster.members) == 2 and ledger.me() not in roster.members:
+            # We may be the primary of a pair, back without its disk.
+            given_up.update(each for each in roster.members if roster.addresses[each] == ledger.address)
+        if self.motive == Motive.FORCED or (roster.members & witnesses and roster.members - witnesses <= given_up):
+            return Verdict.NEW_GROUP
+        if not has_witnesses:
+            return Verdict.NO_WITNESSES
+        return Verdict.QUORUM if roster.is_majority(present) else Verdict.NO_MAJORITY
 
-    def _survey(self) -> None:
-        ledger = self.ledger
-        testimonies = self._testimonies()
-        if ledger.roster is None:
-            self._fail("this server has not learnt the members of its group")
-            return
-        for name in sorted(ledger.roster.members - self._peers.keys() - {ledger.name}):
-            self._peers[name] = Peer(self.engine, self.candidate.network, name, ledger.group, self.advance)
-        for name, each in testimonies.items():
-            if not self.is_requested and each.is_leading and not 0 < each.promised < ledger.promised:
-                self._fail(f"{name.decode()} is the primary")
+    def _may_proceed(self, answers: Answers) -> bool:
+        """Whether the phase is over with success; if it is over without, the attempt ends."""
+        self.verdict = verdict = self._judge(answers)
+        waited_ms = self.candidate.link.now_ms() - self._since_ms
+        if self._survey.is_waiting() and waited_ms < (GRACE_MS if verdict == Verdict.QUORUM else ANSWER_MS):
+            return False
+        if self.phase == Phase.SURVEY or verdict in (Verdict.NO_MAJORITY, Verdict.NO_WITNESSES):
+            self.findings = self._survey.findings()
+        if verdict == Verdict.NO_MAJORITY and self.phase == Phase.SURVEY and self.motive == Motive.REQUESTED:
+            self._succeed()
+        elif verdict in (Verdict.NO_MAJORITY, Verdict.NO_WITNESSES):
+            self._fail(self._explain())
+        else:
+            return True
+        return False
+
+    def _explain(self) -> str:
+        if self.ledger.roster is None:
+            return f"this server has not learnt the members of its group. {FORCE_ADVICE}"
+        findings = {**self.findings, self.ledger.me(): own_finding(self.ledger)}
+        if self.verdict == Verdict.NO_MAJORITY:
+            return f"the group may have gone on without this server. {describe_missing(self.findings)} {FORCE_ADVICE}"
+        missing, newest = describe_missing(findings), describe_newest(findings)
+        return f"acknowledged writes may be only on missing members. {missing} {newest} {FORCE_ADVICE}"
+
+    def _ask(self) -> None:
+        ledger, survey = self.ledger, self._survey
+        answers = self._answers()
+        survey.ask(self.candidate.further_addresses())
+        for peer, each in answers.values():
+            if self.motive == Motive.OWN and each.is_leading and not 0 < each.promised < ledger.promised:
+                self.verdict, self.findings = Verdict.NO_WITNESSES, survey.findings()
+                self._fail(f"{peer.address.decode()} is the primary. Let this server follow it.")
                 return
-        if not self._has_quorum(testimonies):
+        if not self._may_proceed(answers):
             return
-        ledger.name = ledger.name or self._peers[min(testimonies)].our_name
-        term = next_term(max([ledger.promised, *(each.promised for each in testimonies.values())]), self.engine.random)
+        term = next_term(max([ledger.promised, *(each.promised for _, each in answers.values())]), self.engine.random)
         if not self.candidate.fence(term):
-            self._fail("the state cannot be saved")
+            self._fail("the state cannot be saved.")
             return
         self.term = term
         self._enter(Phase.FENCE)
-        for name, peer in list(self._peers.items()):
-            if peer.testimony is None or (peer.is_foreign and peer.testimony.position is None):
-                self._peers.pop(name).close()
-            else:
+        asked = [peer for peer, each in answers.values() if not peer.is_foreign or each.position is not None]
+        for peer in survey.peers.values():
+            if peer in asked:
                 peer.fence(term)
+            else:
+                peer.close()
+                peer.testimony, peer.is_waiting = None, False
         self._count_promises()
 
     def _count_promises(self) -> None:
-        testimonies = self._testimonies()
-        if any(each.promised > self.term for each in testimonies.values()):
-            self._fail("another server has begun a later term")
+        ledger, answers = self.ledger, self._answers()
+        if any(each.promised > self.term for _, each in answers.values()):
+            self._fail("another server has begun a later term.")
             return
-        if not self._has_quorum(testimonies):
+        if not self._may_proceed(answers):
             return
-        nothing = Position(-1, 0)
-        highest = self.ledger.position() or nothing
+        positions = self._witnesses(answers)
+        if self.verdict == Verdict.NEW_GROUP:
+            held = {ledger.me(): ledger.held(), **{name: each.held for name, (_, each) in answers.items()}}
+            positions = {name: position for name, position in held.items() if position is not None}
+            absent = ledger.roster.members if ledger.roster and self.motive == Motive.FORCED else ledger.forgotten
+            self.released = sorted({*answers, *absent})
+        self._best = positions.get(ledger.me(), self._best)
         # Among equals, prefer a server that can send its data as it is.
-        for name in sorted(testimonies, key=lambda name: self._peers[name].is_foreign):
-            position = testimonies[name].position or nothing
-            if position > highest:
-                highest, self._source, self._best = position, self._peers[name], testimonies[name]
+        for name, (peer, testimony) in sorted(answers.items(), key=lambda each: each[1][0].is_foreign):
+            if name in positions and positions[name] > self._best:
+                self._best, self._source, self._end = positions[name], peer, testimony.end
         if self._source is None:
             self._succeed()
             return
-        self.engine.log("notice", f"Fetching the newest writes from {self._source.name.decode()}")
+        self.engine.log("notice", f"Fetching the newest writes from {self._source.address.decode()}")
         self._enter(Phase.CATCH_UP)
         if self._source.is_foreign:
             self._source.lend()
         self._catch_up()
 
     def _catch_up(self) -> None:
-        source, best, link = self._source, self._best, self.candidate.link
+        source, link = self._source, self.candidate.link
         assert source is not None
-        assert best is not None
-        assert best.position is not None
-        if self._is_borrowing and link.is_up() and self.ledger.history.offset() >= best.end:
-            self.ledger.reach(best.position)
+        if self._is_borrowing and link.is_up() and self.ledger.history.offset() >= self._end:
+            self.ledger.reach(self._best)
             self._succeed()
         elif source.testimony is None or link.silent_ms(self._since_ms) > SILENCE_MS:
-            self._fail(f"{source.name.decode()} has not sent its data")
+            self._fail(f"{source.address.decode()} has not sent its data.")
         elif self._is_borrowing and link.is_between_attempts():
-            self._fail(f"{source.name.decode()} refuses to send its data")
+            self._fail(f"{source.address.decode()} refuses to send its data.")
         elif not self._is_borrowing and not source.is_waiting:
             self._is_borrowing = True
-            self.candidate.borrow(*address_of(source.name))
+            self.candidate.borrow(*split_address(source.address))
 
     def _succeed(self) -> None:
         self._enter(Phase.READY)

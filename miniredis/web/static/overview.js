@@ -58,14 +58,19 @@ export function show(view) {
   const lag = new Chart(["lag"], { format: (value) => `${Number(value.toFixed(1))} s`, label: "Replication lag, the last minutes" });
   lag.element.hidden = true;
   const server = h("div", {});
+  const stuck = h("p", { className: "problem" });
+  const members = h("div", {});
+  const syncGroup = flushCard("Synchronous group", members);
+  syncGroup.hidden = true;
   const charts = h("div", { className: "stack" },
     h("div", { className: "grid" }, panels.map(({ element }) => element)),
     h("div", { className: "grid two" },
       flushCard("Busiest commands", busiest),
-      h("div", { className: "stack" }, flushCard("Databases", databases), card("Replication", links, lag.element), card("Server", server))));
+      h("div", { className: "stack" }, flushCard("Databases", databases), syncGroup, card("Replication", links, lag.element), card("Server", server))));
   fill(view,
     h("div", { className: "head" }, h("h1", {}, "Overview"), h("div", { className: "spacer" }), h("span", { className: "muted small" }, "one sample a second, while you look")),
     refused,
+    stuck,
     charts);
   fill(busiest, h("p", { className: "empty" }, "The first sample comes in a second."));
 
@@ -73,6 +78,7 @@ export function show(view) {
   const stop = onSample((sample, refusal) => {
     refused.textContent = refusal || "";
     charts.hidden = Boolean(refusal);
+    stuck.textContent = sample?.sync_group?.problem ? `min-sync-replicas: ${sample.sync_group.problem}` : "";
     if (!sample) return;
     for (const { take } of panels) take(sample);
     const most = Math.max(...sample.commands.map(([, calls, mean]) => calls * mean), 1e-9);
@@ -85,6 +91,8 @@ export function show(view) {
     fill(databases, table(["Database", ["Keys", "num"], ["With a TTL", "num"]],
       sample.keys.map(([index, keys, expires]) => [h("a", { href: `#/keys/${index}` }, `db${index}`), [count(keys), "num"], [count(expires), "num"]]), "All databases are empty."));
     fill(links, replication(sample));
+    syncGroup.hidden = !sample.sync_group;
+    if (sample.sync_group) fill(members, memberTable(sample.sync_group));
     const late = lagOf(sample);
     lag.element.hidden = late === null && !lag.points.length;
     if (late !== null || lag.points.length) lag.push(sample.t, [late]);
@@ -109,6 +117,16 @@ export function show(view) {
 function lagOf(sample) {
   if (sample.primary) return sample.primary.link === "up" ? sample.primary.silent : null;
   return sample.replicas.length ? Math.max(...sample.replicas.map((each) => each.lag)) : null;
+}
+
+function memberTable({ members, newest, problem }) {
+  const tone = { ok: "good", unknown: "", synchronising: "warn" };
+  return table(["Member", "Status", ["Offset", "num"]],
+    members.map((each) => [
+      [each.address, "mono"],
+      h("span", {}, badge(each.status, tone[each.status] ?? "bad"), each.voter === "1" ? "" : " no vote", problem && each.address === newest ? " newest data" : ""),
+      [each.offset === "-1" ? "–" : each.offset, "num"],
+    ]), "No replica has joined yet.");
 }
 
 function replication(sample) {

@@ -66,6 +66,29 @@ class Elector:
     def mend(self) -> None:
         """Called every second after the faults are over."""
 
+    def stuck_primary(self) -> Server | None:
+        """The server on which to run SYNCGROUP FORCE, if it asks for that."""
+        primaries = [each for each in self.world.running() if not each.engine.role.is_replica]
+        return next((each for each in primaries if "SYNCGROUP FORCE" in each.problem()), None)
+
+    def other_owners(self) -> list[Server]:
+        """Servers outside of the group that may serve the clients' key."""
+        return []
+
+    def files_to_join(self, number: int, primary: Server) -> Files:
+        """The directory of a new replica."""
+        return Files(primary=primary.number)
+
+    def introduce(self) -> None:
+        """Tell everybody about the servers that have come and gone."""
+
+    def own_jobs(self) -> list[Callable[[Server], bool]]:
+        """Further jobs for maintenance.py."""
+        return []
+
+    def forget(self, number: int) -> None:
+        """This server is gone for good."""
+
 
 class Operator(Elector):
     """Promotes and repoints servers at random, whatever their state: more than any sentinel would do."""
@@ -117,6 +140,15 @@ class Operator(Elector):
         for each in servers:
             each.connect().call(b"FAILOVER", b"ABORT")
             _order(each, *((b"NO", b"ONE") if each is chosen else (HOST.encode(), b"%d" % chosen.number)))
+
+    def stuck_primary(self) -> Server | None:
+        chosen = self.chosen
+        if chosen is None or not chosen.replication.group.ledger.roster:
+            return None
+        if "SYNCGROUP FORCE" not in chosen.problem() + chosen.replication.group.problem:
+            return None
+        self.waited_s = -SETTLING_S
+        return chosen
 
 
 def _order(server: Server, host: bytes, port: bytes) -> None:
@@ -272,6 +304,7 @@ class ClusterNodes(Elector):
     def __init__(self, world: Simulation) -> None:
         super().__init__(world)
         self.clusters: dict[Server, Cluster] = {}
+        self.gone: list[int] = []
         for port in self.ports:
             self.started(Server(world, port, self.first_files(port), self.options()))
 
@@ -315,6 +348,30 @@ class ClusterNodes(Elector):
         link.is_up = twin.is_up = True
         server.clock.callLater(0, self.clusters[server].participant.link_up, link)
         return link
+
+    def _nodes(self) -> list[Server]:
+        return [server for server in self.clusters if server.is_up]
+
+    def files_to_join(self, number: int, primary: Server) -> Files:
+        own = f"{number:040x} {HOST}:{number}@{number + 10000} myself,slave {primary.number:040x} 0 0 0 connected\n"
+        return Files(nodes=own.encode() + primary.files.nodes.replace(b"myself,", b""))
+
+    def forget(self, number: int) -> None:
+        self.gone.append(number)
+        self.introduce()
+
+    def mend(self) -> None:
+        self.introduce()
+
+    def introduce(self) -> None:
+        for server in self._nodes():
+            known = self.clusters[server].view.nodes
+            for number in self.gone:
+                if b"%040x" % number in known:
+                    server.call("CLUSTER", "FORGET", f"{number:040x}")
+            for number in self.world.servers:
+                if b"%040x" % number not in known:
+                    server.call("CLUSTER", "MEET", HOST, number)
 
     def is_ready(self) -> bool:
         return all(cluster.view.is_up for server, cluster in self.clusters.items() if server.is_up)

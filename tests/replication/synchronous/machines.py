@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import deque
 from dataclasses import dataclass, replace
 from enum import Enum, auto
 
@@ -16,7 +17,8 @@ HOST = "10.0.0.1"
 
 
 class Restart(Enum):
-    CRASH = auto()  # keeps the files as far as they were synced
+    CRASH = auto()  # of the machine: keeps the files as far as they were synced
+    KILL = auto()  # of the process: keeps them as far as they were written
     STOP = auto()  # SHUTDOWN, which saves everything
     WIPE = auto()  # loses the whole directory
 
@@ -33,6 +35,8 @@ class Files:
     #: The primary in its configuration file; 0 for none.
     primary: int = 0
     nodes: bytes = b""
+    #: How often the machine has crashed.
+    boots: int = 0
 
 
 class SlowLog(LogBuffer):
@@ -74,6 +78,19 @@ class SlowLog(LogBuffer):
         return self.released if self.has_base else -1
 
 
+class QuickLog(SlowLog):
+    """An append-only file under `appendfsync everysec`: written at once, and synced later."""
+
+    def __init__(self, server: Server, base: bytes | None) -> None:
+        super().__init__(server, base)
+        #: The last writes, which a crash of the machine may lose.
+        self.unsynced: deque[bytes] = deque(maxlen=5)
+
+    def settle(self) -> None:
+        self.unsynced.append(self.take())
+        self._synced(self.unsynced[-1], self.appended)
+
+
 class Server(Node):
     """A server that starts from its files."""
 
@@ -84,10 +101,10 @@ class Server(Node):
         world.nodes[HOST, number] = self
         self.files = files
         self.options = {name: value for name, value in options.items() if name != "replicaof"}
-        self.storage.state = files.state
+        self.storage.state, self.storage.boots = files.state, files.boots
         self.engine.process.rewrite_config = self._rewrite_config
         self.replication.prepare()
-        if options.get("appendfsync") == "always":
+        if options.get("appendfsync") == "always" or options.get("appendonly") == "yes":
             self._load_log()
             self._open_log(None)
             self.engine.storage.on_data_replaced.append(lambda functions: self._open_log(self._dump()))
@@ -110,7 +127,7 @@ class Server(Node):
         if old is not None:
             engine.delivery.log_sinks.remove(old)
             old.release(old.appended)
-        engine.replying.log_buffer = SlowLog(self, base)
+        engine.replying.log_buffer = (SlowLog if self.options.get("appendfsync") == "always" else QuickLog)(self, base)
         engine.delivery.log_sinks.append(engine.replying.log_buffer)
         engine.delivery.refresh_listening()
 
@@ -135,10 +152,14 @@ class Server(Node):
 
     def end(self, how: Restart) -> Files:
         """End the process; return the files that the next one finds."""
+        log = self.engine.replying.log_buffer
+        if how == Restart.CRASH:
+            self.files.boots += 1
+            if isinstance(log, QuickLog) and log.has_base:
+                self.files.log = self.files.log.removesuffix(b"".join(log.unsynced))
         if how == Restart.STOP:
             self.replication.stop()
             self.files.snapshot = self.save()
-            log = self.engine.replying.log_buffer
             if isinstance(log, SlowLog):
                 self.files.base, self.files.log = self._dump(), log.annotation
         self.crash()
@@ -148,7 +169,11 @@ class Server(Node):
 
     def is_leading(self) -> bool:
         group = self.replication.group
-        return group is not None and group.commits is not None and not group.barrier.refusal
+        return group is not None and group.is_serving()
+
+    def problem(self) -> str:
+        """What INFO tells an operator."""
+        return self.info("sync_problem")
 
     def is_witness(self) -> bool:
         group = self.replication.group
@@ -197,13 +222,15 @@ def is_settled(servers: list[Server]) -> bool:
     rosters = {group.ledger.roster for group in groups}
     return not groups or (
         len(rosters) == 1
-        and all(roster is not None and len(roster.voters) == len(servers) for roster in rosters)
+        and all(each is not None and len(each.members) == len(each.voters) == len(servers) for each in rosters)
+        and all(group.ledger.me() in group.ledger.roster.voters for group in groups)
         and any(each.is_leading() for each in servers)
     )
 
 
-def restart(server: Server, how: Restart) -> Server:
-    return Server(server.world, server.number, server.end(how), server.options)
+def restart(server: Server, how: Restart, number: int = 0) -> Server:
+    """`number` is its new port, if it gets one."""
+    return Server(server.world, number or server.number, server.end(how), server.options)
 
 
 def isolate(world: World, *inside: Node) -> None:

@@ -2,8 +2,9 @@
 
 Clients append numbers to a list and read it, on every server that calls itself a primary, however deposed it is.  Reads
 on replicas and published numbers may be old, but must never be undone.  One seed decides the size of the group, the
-disks, who chooses the primary (electors.py), and the faults: partitions, broken connections, pauses, crashes,
-shutdowns, lost disks and manual failovers.  Then the group must serve again, unless too many servers have lost data.
+disks, who chooses the primary (electors.py), the faults (partitions, broken connections, pauses, crashes, shutdowns,
+lost disks, manual failovers) and the maintenance among them (maintenance.py).  Then the faults end, an operator does
+what the servers' errors say, and every server must follow one primary that serves within RECOVERY_S.
 
     python tests/replication/synchronous/simulation.py FIRST LAST      (with PYTHONPATH=.:tests)
 """
@@ -22,10 +23,16 @@ import hiredis
 from history.checker import NEVER, Append, Seen, check_appends
 from replication.synchronous.electors import DEPOSED_S, ClusterNodes, Elector, Operator, Sentinels
 from replication.synchronous.machines import Client, Files, Restart, Server, is_settled
+from replication.synchronous.maintenance import Maintenance
 from replication.world import World
 
 FAULTS_S = 6.0
+#: Runs with maintenance are longer, and have pauses between the faults in which the group can become whole.
+MAINTENANCE_S = 10.0
+CALM_S = 2.0
 RECOVERY_S = 40
+#: The operator waits so long for the group to mend itself.
+SELF_HELP_S = 12
 CLIENTS = 3
 #: (servers, min-sync-replicas)
 SHAPES = ((3, 1), (3, 1), (3, 1), (2, 1), (3, 2), (4, 1), (4, 2), (5, 2))
@@ -55,7 +62,7 @@ class Worker:
         if world.is_over:
             return
         world.clock.callLater(self.chance.uniform(0.05, 0.35), self.begin)
-        servers = world.running()
+        servers = [*world.running(), *world.elector.other_owners()]
         on_replica = self.chance.random() < 0.15
         servers = [each for each in servers if each.engine.role.is_replica == on_replica]
         if not servers:
@@ -119,10 +126,14 @@ class Simulation(World):
         self.seed = seed
         self.faults = chance = Random(f"{seed} faults")
         self.count, self.needed = shape or chance.choice(SHAPES)
+        #: The lowest min-sync-replicas of the run.
+        self.least_needed = self.needed
         self.is_durable = chance.random() < 0.4
         #: Whether more servers may lose their data than the promise of availability allows.
         self.is_reckless = chance.random() < 0.15
         self.is_on = is_on
+        self.has_log = self.is_durable or Random(f"{seed} log").random() < 0.4
+        self.maintenance = Maintenance(self)
         self.is_over = False
         self.counts: Counter[str] = Counter()
         self.appends: dict[int, Append] = {}
@@ -158,6 +169,7 @@ class Simulation(World):
             "min_sync_replicas": str(self.needed if self.is_on else 0),
             "sync_replication_timeout": "1500",
             "appendfsync": "always" if self.is_durable else "everysec",
+            "appendonly": "yes" if self.has_log else "no",
             "repl_timeout": "3",
             "repl_ping_replica_period": "1",
             "repl_diskless_load": self.faults.choice(["disabled", "swapdb", "flushdb"]),
@@ -183,6 +195,13 @@ class Simulation(World):
 
     def strike(self) -> None:
         if self.is_over:
+            return
+        if self.is_on and self.maintenance.try_something():
+            self.clock.callLater(self.faults.uniform(0, 0.6), self.strike)
+            return
+        if self.maintenance.is_planned and self.faults.random() < 0.25:
+            self.clock.callLater(CALM_S, self.strike)
+            self.heal()
             return
         if self.faults.random() < 0.25:
             self.clock.callLater(DEPOSED_S + self.faults.uniform(0, 1), self.strike)
@@ -226,16 +245,28 @@ class Simulation(World):
 
     def kill(self) -> None:
         server = self.faults.choice(list(self.servers.values()))
-        how = self.faults.choice([Restart.CRASH, Restart.CRASH, Restart.STOP, Restart.WIPE])
-        if how == Restart.WIPE and (self.is_reckless or isinstance(self.elector, ClusterNodes)):
+        how = self.faults.choice([Restart.CRASH, Restart.KILL, Restart.STOP, Restart.WIPE])
+        if how == Restart.WIPE and (isinstance(self.elector, ClusterNodes) or not self.may_wipe()):
             how = Restart.CRASH  # a cluster node without nodes.conf is another node
-        loses = how == Restart.WIPE or (how == Restart.CRASH and not self.is_durable)
+        loses = how == Restart.WIPE or (how != Restart.STOP and not self.is_durable)
+        if how == Restart.KILL and self.has_log and not self.maintenance.has_lost_servers:
+            loses = server.is_up and server.engine.replying.log_buffer.durable() < 0
         others = [each for each in self.servers.values() if each is not server]
-        if loses and self.is_on and not self.is_reckless and sum(map(self.lacks_data, others)) >= self.needed:
+        if loses and self.is_on and not self.is_reckless and sum(map(self.lacks_data, others)) >= self.least_needed:
             return
+        self.maintenance.has_lost_servers |= how == Restart.WIPE
         if server.is_up and server.is_whole() and self.faults.random() < 0.3:
             server.files.snapshot = server.save()
         self.end(server, how, loses=loses)
+
+    def may_wipe(self) -> bool:
+        """An empty primary that meets only empty or removed servers founds a group, which is a stated limit."""
+        return not self.is_on or self.is_whole()
+
+    def is_whole(self) -> bool:
+        """Whether all servers run, have the data, and are the voters."""
+        servers = list(self.servers.values())
+        return not self.stopped and is_settled(servers) and not any(map(self.lacks_data, servers))
 
     def blackout(self) -> None:
         if self.is_durable or self.is_reckless:
@@ -248,7 +279,8 @@ class Simulation(World):
         log = server.engine.replying.log_buffer
         group = server.replication.group
         is_new = group is None or group.ledger.roster is None or (log is not None and log.durable() < 0)
-        return is_new or not server.is_witness() or server.replication.primary_link.is_loading()
+        has_data = server.is_witness() or (group is not None and group.ledger.is_intact)
+        return is_new or not has_data or server.replication.primary_link.is_loading()
 
     def end(self, server: Server, how: Restart, *, loses: bool) -> None:
         if server.is_up:
@@ -273,21 +305,28 @@ class Simulation(World):
         self.is_over = True
         self.heal()
         lacking = {each for each in self.servers.values() if self.is_on and self.lacks_data(each)}
-        final = None
-        for _ in range(5 if len(lacking) > self.needed else RECOVERY_S):
+        final, forced = None, False
+        for second in range(RECOVERY_S):
             self.elector.mend()
+            self.maintenance.finish()
+            if second >= SELF_HELP_S and second % 4 == 0:
+                forced |= self.follow_advice()
             self.run(1)
             # The operator can interrupt a full synchronisation that has deleted the old data.
             lacking |= {each for each in self.servers.values() if not each.is_whole()}
-            final = self.final_read()
+            final = self.final_read() if self.is_mended() else None
             if final is not None:
                 break
         for server in self.servers.values():
             self.note(server)
+        self.counts["forced"] += forced
         if final is None:
-            self.counts["without a primary"] += 1
-            if len(lacking) <= self.needed:
-                return [f"no primary after {RECOVERY_S} s"]
+            return [f"the group does not serve after {RECOVERY_S} s"]
+        is_within_promise = len(lacking) + self.maintenance.lost_for_good <= self.least_needed
+        if forced and is_within_promise and not self.maintenance.has_lost_servers:
+            return ["the group has needed SYNCGROUP FORCE"]
+        if forced and not is_within_promise:
+            final = None
         else:
             self.reads.append(final)
         appends = list(self.appends.values())
@@ -299,9 +338,25 @@ class Simulation(World):
             problems += [f"{value} was published and is lost" for value in self.published - set(final.values)]
         return problems
 
+    def follow_advice(self) -> bool:
+        """Run the commands that the servers name; return whether SYNCGROUP FORCE was one."""
+        servers = self.running()
+        if any(each.is_leading() for each in servers):
+            for each in servers:
+                if each.engine.role.is_replica and "SYNCGROUP LEAVE" in each.problem():
+                    self.counts["left"] += each.call("SYNCGROUP", "LEAVE") == b"+OK\r\n"
+            return False
+        stuck = self.elector.stuck_primary()
+        if stuck is not None:
+            Client(stuck).call("SYNCGROUP FORCE")
+        return stuck is not None
+
+    def is_mended(self) -> bool:
+        return not self.is_on or is_settled(list(self.servers.values()))
+
     def final_read(self) -> Seen | None:
-        for server in self.running():
-            if not server.engine.role.is_replica and (server.is_leading() or not self.is_on):
+        for server in [*self.running(), *self.elector.other_owners()]:
+            if not server.engine.role.is_replica and (server.is_leading() or server.replication.group is None):
                 began = self.now()
                 client = Client(server)
                 data = client.send("LRANGE list 0 -1")
@@ -327,7 +382,7 @@ def simulate(seed: int, elector: type[Elector] | None = None, *, is_on: bool = T
     for number in range(CLIENTS):
         Worker(world, number)
     world.clock.callLater(0.3, world.strike)
-    world.run(FAULTS_S)
+    world.run(MAINTENANCE_S if world.maintenance.is_planned else FAULTS_S)
     problems = world.finish()
     world.counts[type(world.elector).__name__] += 1
     return Outcome([*problems, world.story()] if problems else [], world.trace.hexdigest(), world.counts)

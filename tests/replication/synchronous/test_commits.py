@@ -50,6 +50,8 @@ def test_a_write_is_answered_when_enough_replicas_have_it(world: World):
         ["EVAL return(redis.call('GET','k')) 0"],
         ["EVAL_RO return(redis.call('GET','k')) 0"],
         ["PUBLISH news v"],
+        ["FUNCTION LIST"],
+        ["MULTI", "FUNCTION DUMP", "EXEC"],
     ],
 )
 def test_no_command_reveals_an_unconfirmed_write(world: World, commands: list[str]):

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import pytest
 
-from miniredis.replication.synchronous.members import Roster, parse_roster
 from miniredis.replication.synchronous.terms import Position, Reign, position_of
 from replication.synchronous.machines import HOST, Client, Files, Restart, Server, formed, is_settled, isolate, restart
 from replication.world import World
@@ -72,16 +71,8 @@ def test_a_replica_that_has_lost_its_promise_does_not_help_the_old_primary(world
     witness = restart(witness, Restart.WIPE)
     isolate(world, new)
     world.run(5)
-    assert not witness.is_in_step()
+    assert witness.info("sync_id").encode() not in old.replication.group.ledger.roster.voters
     assert Client(old).call("SET k v").startswith(b"-NOREPLICAS")
-
-
-def test_all_replicas_may_lose_their_disks(world: World):
-    primary, *replicas = formed(world, 3)
-    Client(primary).call("SET k v")
-    servers = [primary, *(restart(each, Restart.WIPE) for each in replicas)]
-    world.run_until(lambda: is_settled(servers))
-    assert Client(primary).call("GET k") == VALUE
 
 
 def test_a_replica_that_has_restarted_empty_is_no_witness(world: World):
@@ -266,17 +257,6 @@ def test_a_replica_is_in_a_term_only_when_it_has_what_the_term_inherited():
     assert position_of(1, new, old, 100) == Position(6, 100)
     assert position_of(1, new, new, 99) is None
     assert position_of(2, new, old, 100) is None
-
-
-def test_the_voters_of_each_roster_are_members_of_its_neighbours():
-    a, b, c, d = (b"host:%d" % port for port in range(1, 5))
-    roster = Roster((1, 0), 1, frozenset([a, b, c]), frozenset([a, b, c]))
-    while (following := roster.step_toward({a, d})) is not None:
-        assert roster.voters | following.voters <= roster.members & following.members
-        assert parse_roster(following.encode()) == following
-        roster = following
-    assert roster.members == roster.voters == {a, d}
-    assert parse_roster(b"1,0,1,+no port") is None
 
 
 def test_a_replica_does_not_reveal_what_a_new_primary_has_inherited_but_not_committed(world: World):
