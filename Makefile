@@ -41,7 +41,7 @@ pip = $(1) -m pip --disable-pip-version-check -qq --log build/pip.log $(2) \
 
 .PHONY: test lint types types-macos types-windows windows quick extended coverage unit compiled system simulations processes alone thorough targets
 .PHONY: clients serial nightly
-.PHONY: run sanitize profile crash fuzz soak long bench docs dist news newest lowest latest-python pins clean
+.PHONY: run sanitize sanitize-whole profile crash fuzz soak long bench docs dist news newest lowest latest-python pins clean
 
 ## run: serve on 127.0.0.1:6379 from an environment in .venv
 run: $(RUN_VENV)/installed
@@ -182,6 +182,10 @@ build/dist/installed: $(TEST_VENV)/installed $(SOURCES)
 ## sanitize: the tests of the C code and the fuzz targets with ASan and UBSan; fails if a C function is never called
 sanitize: $(CLIENT_METHODS) $(TEST_VENV)/complete
 	@MAKEFLAGS= PYTHONPATH=. $(PY) tests/sanitize.py --no-skips -q $(ARGS)
+
+## sanitize-whole: the whole compiled build with both sanitizers and leak detection
+sanitize-whole: $(CLIENT_METHODS)
+	@MAKEFLAGS= PYTHONPATH=. $(PY) tests/sanitize.py --whole --no-skips -q $(ARGS)
 
 ## profile: find the functions that the C compiler is to optimise fully; writes tools/compiler/hot_functions.txt
 profile: build/compiled/installed

@@ -2,11 +2,15 @@
 
 It builds all of native/ into a copy of the package, in build/sanitized.  The build also counts calls, and the run fails
 if a C function was never called: a test that compares Python with itself cannot pass for a test of C.
-Further words go to pytest.
+
+With --whole (`make sanitize-whole`) it builds the compiled wheel in that way, mypyc's code too, runs the quick tests of
+the inner packages and modules on it, and looks for leaks at their end.  Further words go to pytest.
 """
 
 from __future__ import annotations
 
+import atexit
+import ctypes
 import json
 import os
 import re
@@ -16,11 +20,14 @@ import sys
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+import tiers
 from native_build import COMPILER, compile_native
 from tools.compiler.selection import ROOT, native_modules
 
 FOLDER = ROOT / "build" / "sanitized"
-FLAGS = ["-g", "-fsanitize=address,undefined", "-fno-sanitize-recover=all", "-fno-omit-frame-pointer", "--coverage"]
+WHOLE = ROOT / "build" / "sanitized-whole"
+SANITIZERS = ["-fsanitize=address,undefined", "-fno-sanitize-recover=all", "-fno-omit-frame-pointer"]
+FLAGS = ["-g", *SANITIZERS, "--coverage"]
 TESTS = ROOT / "tests"
 #: These tests count the pages of glibc's allocator, which AddressSanitizer replaces.
 ABOUT_THE_ALLOCATOR = ("without_being_copied", "large_values_is_reused", "leaves_the_process")
@@ -39,6 +46,26 @@ def build() -> None:
         list(pool.map(build_module, *zip(*native_modules().items(), strict=True)))
 
 
+def build_whole() -> Path:
+    """The folder with the unpacked wheel.  It is built from a copy, to keep its object files apart from the usual."""
+    source, package = WHOLE / "source", WHOLE / "package"
+    for name in ("miniredis", "native", "tools", "twisted"):
+        shutil.rmtree(source / name, ignore_errors=True)
+        shutil.copytree(ROOT / name, source / name, ignore=shutil.ignore_patterns("__pycache__"))
+    for name in ("LICENSE", "README.rst", "pyproject.toml", "setup.cfg", "setup.py"):
+        shutil.copy(ROOT / name, source)
+    variables = {"MINIREDIS_COMPILE": "1", "MINIREDIS_OPT_LEVEL": "g", "CFLAGS": " ".join(["-fwrapv", *SANITIZERS])}
+    shutil.rmtree(package, ignore_errors=True)
+    pip = [sys.executable, "-m", "pip", "-q", "install", "--no-deps", "--no-build-isolation", "--target", package]
+    subprocess.run([*pip, source], env=os.environ | variables, check=True)
+    return package
+
+
+def pytest_configure() -> None:
+    """As a plugin of pytest: look for leaks before Python takes itself apart, which leaves many objects behind."""
+    atexit.register(lambda: ctypes.CDLL(None).__lsan_do_recoverable_leak_check() and os._exit(1))
+
+
 def tests_of_c() -> list[str]:
     """The files with tests that build a module in C.  Those tests are in the tier `extended`."""
     files = [
@@ -49,18 +76,19 @@ def tests_of_c() -> list[str]:
     return [*map(str, files), "--tier", "extended", "-k", f"not ({' or '.join(ABOUT_THE_ALLOCATOR)})"]
 
 
-def run_tests(package: Path, words: list[str]) -> int:
+def run_tests(package: Path, words: list[str], *, finds_leaks: bool = False) -> int:
     runtime = subprocess.check_output([*COMPILER, "-print-file-name=libasan.so"], text=True).strip()
     environment = {
         **os.environ,
-        "PYTHONPATH": str(package),
+        "PYTHONPATH": os.pathsep.join([str(package), str(TESTS)]),
         "MINIREDIS_NATIVE_FOLDER": str(FOLDER / "native"),
         # Python itself is not built with the sanitizers.  Libraries in C++ need their runtime loaded as early.
         "LD_PRELOAD": f"{runtime} libstdc++.so.6",
         # Each object gets an allocation of its own, so that its bounds are checked.
         "PYTHONMALLOC": "malloc",
         # Python frees little at its exit, and tests ask for more memory than there is.
-        "ASAN_OPTIONS": "detect_leaks=0:allocator_may_return_null=1:malloc_context_size=0",
+        "ASAN_OPTIONS": "allocator_may_return_null=1:"
+        + ("leak_check_at_exit=0:malloc_context_size=8" if finds_leaks else "detect_leaks=0:malloc_context_size=0"),
         "UBSAN_OPTIONS": "print_stacktrace=1",
     }
     # A report ends the process, so pytest must not capture it.
@@ -81,7 +109,15 @@ def calls() -> dict[str, int]:
     return found
 
 
+def run_whole(words: list[str]) -> int:
+    folders = [str(TESTS / name) for name in (*tiers.COMPILED, "fuzz") if name not in tiers.ONLY_COMPILED]
+    choice = ["-p", "sanitize", "--tier", "quick", "--compiled", "--timeout=1200", *folders]
+    return run_tests(build_whole(), [*choice, *words], finds_leaks=True)
+
+
 def main() -> int:
+    if sys.argv[1:2] == ["--whole"]:
+        return run_whole(sys.argv[2:])
     build()
     with ThreadPoolExecutor() as pool:
         # These tests compare C with the package's own Python; the fuzz targets need the package that uses C.

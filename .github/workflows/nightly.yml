@@ -23,6 +23,16 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
       - run: make nightly
 
+  sanitize-whole:
+    runs-on: ubuntu-latest
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-python@v5
+        with:
+          python-version: "3.11"
+      - run: make sanitize-whole
+
   latest-python:
     runs-on: ubuntu-latest
     timeout-minutes: 30

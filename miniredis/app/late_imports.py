@@ -1,7 +1,8 @@
 """Delays the execution of modules that Twisted imports but a server seldom uses.
 
 Twisted imports asyncio, for example, for three names in its annotations and checks, and asyncio imports ssl, subprocess
-and logging: 4 MB of memory.  The modules below are executed when something uses a name of theirs for the first time.
+and logging.  The modules below are executed when something uses a name of theirs for the first time.  docs/tricks.rst
+has the gain.
 """
 
 from __future__ import annotations
@@ -9,7 +10,7 @@ from __future__ import annotations
 import importlib.util
 import sys
 from _thread import RLock
-from collections.abc import Awaitable, Callable, Coroutine
+from collections.abc import Awaitable, Coroutine
 from types import CoroutineType, GeneratorType, ModuleType
 from typing import Any, Final
 
@@ -67,16 +68,6 @@ def load_late(name: str, **substitutes: object) -> None:
         setattr(sys.modules[package], own_name, module)
 
 
-def called_late(module: str, name: str) -> Callable[..., Any]:
-    """A substitute for a function or class that is only called: it executes the module first."""
-
-    def call(*args: Any, **kwargs: Any) -> Any:
-        execute(sys.modules[module])
-        return getattr(sys.modules[module], name)(*args, **kwargs)
-
-    return call
-
-
 def is_coroutine(value: object) -> bool:
     """Substitute for asyncio.iscoroutine(), which Twisted calls for results of inlineCallbacks functions.
 
@@ -88,9 +79,6 @@ def is_coroutine(value: object) -> bool:
 def load_unused_late() -> None:
     """Delay the modules that a server seldom uses.  Call this before Twisted is imported; later it has no effect."""
     load_late("http.cookiejar")
-    load_late("ipaddress")
-    load_late("html", escape=called_late("html", "escape"))
-    load_late("zipfile", ZipFile=called_late("zipfile", "ZipFile"))
     # Twisted uses the two classes in annotations only.
     load_late("asyncio", iscoroutine=is_coroutine, Future=Awaitable, AbstractEventLoop=object)
 

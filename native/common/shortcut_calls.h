@@ -4,8 +4,6 @@
 
 #include <string.h>
 
-#include "digits.h"
-
 /* -- integers */
 
 /* Most integers that become objects are lengths, offsets and counts; Python keeps only those up to 256. */
@@ -37,16 +35,6 @@ box_tagged(CPyTagged number)
     if (CPyTagged_CheckShort(number) && number >> 1 < KEPT_INTEGERS)
         return box_int64((long long)(number >> 1));
     return CPyTagged_StealAsObject(number);
-}
-
-/* b"%d" % number */
-PyObject *
-tagged_text(CPyTagged number)
-{
-    char digits[INTEGER_TEXT];
-    if (CPyTagged_CheckLong(number))
-        return CPyTagged_AsciiBytes(number);
-    return PyBytes_FromStringAndSize(digits, put_signed(digits, CPyTagged_ShortAsSsize_t(number)) - digits);
 }
 
 static inline int
@@ -160,42 +148,6 @@ add_in_place(PyObject *left, PyObject *right)
 
 /* -- byte strings */
 
-/* For a larger result, Python lets other threads run while it copies. */
-#define JOINED_BYTES (1 << 20)
-
-/* The total size of a list of bytes; -1 if it has another item, or if it is too large. */
-static inline Py_ssize_t
-joined_size(PyObject *items)
-{
-    Py_ssize_t size = 0;
-    for (Py_ssize_t at = 0; at < PyList_GET_SIZE(items); at++) {
-        PyObject *item = PyList_GET_ITEM(items, at);
-        if (!PyBytes_CheckExact(item) || PyBytes_GET_SIZE(item) >= JOINED_BYTES - size)
-            return -1;
-        size += PyBytes_GET_SIZE(item);
-    }
-    return size;
-}
-
-/* b"".join(list), for which Python fills and releases a buffer view of each item. */
-PyObject *
-join_bytes(PyObject *separator, PyObject *items)
-{
-    const int is_usual = PyBytes_CheckExact(separator) && PyBytes_GET_SIZE(separator) == 0 && PyList_CheckExact(items)
-        && PyList_GET_SIZE(items) > 1;
-    const Py_ssize_t size = is_usual ? joined_size(items) : -1;
-    PyObject *joined;
-    if (size < 0)
-        return CPyBytes_Join(separator, items);
-    joined = PyBytes_FromStringAndSize(NULL, size);
-    for (Py_ssize_t at = 0, filled = 0; joined != NULL && filled < size; at++) {
-        PyObject *item = PyList_GET_ITEM(items, at);
-        memcpy(PyBytes_AS_STRING(joined) + filled, PyBytes_AS_STRING(item), (size_t)PyBytes_GET_SIZE(item));
-        filled += PyBytes_GET_SIZE(item);
-    }
-    return joined;
-}
-
 /* Whether a text has no byte from `first` to `last`. */
 static inline int
 lacks_letters(PyObject *text, char first, char last)
@@ -216,19 +168,6 @@ contains(PyObject *container, PyObject *item)
 }
 
 /* -- calls */
-
-/* Reads the arguments of a compiled function that has two, such as that of a command, without a `va_list`. */
-int
-take_two(PyObject *const *args, size_t count, PyObject *names, CPyArg_Parser *parser, PyObject **first,
-         PyObject **second)
-{
-    /* The parser knows its maximum after its first use. */
-    if (names != NULL || count != 2 || parser->max != 2)
-        return CPyArg_ParseStackAndKeywordsSimple(args, (Py_ssize_t)count, names, parser, first, second);
-    *first = args[0];
-    *second = args[1];
-    return 1;
-}
 
 /* Whether `call_definition` can call a function in C with so many arguments. */
 static inline int

@@ -2,7 +2,8 @@
  *
  * mypyc reaches an item of a list, a method of a built-in type and a function in C through the general calls of its
  * runtime or of Python, which cost more than the work itself.  Each function here handles the usual case in place and
- * leaves every other, and every error, to the call that it replaces.  tests/compiler/test_shortcuts.py compares them.
+ * leaves every other, and every error, to the call that it replaces.  tests/compiler/test_shortcuts.py compares them,
+ * and docs/tricks.rst has the gain of each.
  */
 
 #ifndef Py_GIL_DISABLED
@@ -11,14 +12,10 @@
 bool is_less_if_long(CPyTagged left, CPyTagged right);
 PyObject *box_int64(long long number);
 PyObject *box_tagged(CPyTagged number);
-PyObject *tagged_text(CPyTagged number);
 PyObject *get_item(PyObject *container, PyObject *key);
 int set_item(PyObject *container, PyObject *key, PyObject *value);
 int delete_item(PyObject *container, PyObject *key);
 PyObject *add_in_place(PyObject *left, PyObject *right);
-PyObject *join_bytes(PyObject *separator, PyObject *items);
-int take_two(PyObject *const *args, size_t count, PyObject *names, CPyArg_Parser *parser, PyObject **first,
-             PyObject **second);
 int contains(PyObject *container, PyObject *item);
 PyObject *call_object(PyObject *callable, PyObject *const *args, size_t flagged_count, PyObject *names);
 PyObject *call_method(PyObject *name, PyObject *const *args, size_t flagged_count, PyObject *names);
@@ -26,12 +23,10 @@ PyObject *call_method(PyObject *name, PyObject *const *args, size_t flagged_coun
 #define CPyTagged_IsLt_ is_less_if_long
 #define PyLong_FromLongLong box_int64
 #define CPyTagged_StealAsObject box_tagged
-#define CPyTagged_AsciiBytes tagged_text
 #define PyObject_GetItem get_item
 #define PyObject_SetItem set_item
 #define PyObject_DelItem delete_item
 #define PyNumber_InPlaceAdd add_in_place
-#define CPyBytes_Join join_bytes
 #define PySequence_Contains contains
 #define PyObject_Vectorcall call_object
 #define PyObject_VectorcallMethod call_method
@@ -92,22 +87,6 @@ append_item(PyObject *list, PyObject *item)
     return 0;
 }
 
-/* -- comparisons */
-
-static inline int
-are_equal_bytes(PyObject *left, PyObject *right)
-{
-    if (PyBytes_CheckExact(left) && PyBytes_CheckExact(right) && PyBytes_GET_SIZE(left) != PyBytes_GET_SIZE(right))
-        return 0;
-    return CPyBytes_Compare(left, right);
-}
-
-static inline int
-is_true(PyObject *object)
-{
-    return PyBytes_CheckExact(object) ? PyBytes_GET_SIZE(object) != 0 : PyObject_IsTrue(object);
-}
-
 #define CPyList_GetItem item_by_tagged
 #define CPyList_GetItemShort item_by_tagged
 #define CPyList_GetItemInt64 item_by_int64
@@ -115,10 +94,6 @@ is_true(PyObject *object)
 #define CPyList_GetItemShortBorrow borrowed_by_tagged
 #define CPyList_GetItemInt64Borrow borrowed_by_int64
 #define PyList_Append append_item
-#define CPyBytes_Compare are_equal_bytes
-#define PyObject_IsTrue is_true
 
 #endif
-#else
-#define take_two CPyArg_ParseStackAndKeywordsSimple
 #endif

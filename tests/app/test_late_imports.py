@@ -20,25 +20,21 @@ UNUSED = (
     "cryptography",
     "difflib",
     "email",
-    "html",
     "http.client",
     "http.cookiejar",
     "importlib.metadata",
     "importlib.resources",
-    "ipaddress",
     "lupa",
     "numpy",
     "prometheus_client",
     "secrets",
     "shapely",
-    "shutil",
     "ssl",
     "subprocess",
     "tempfile",
     "tomllib",
     "unittest",
     "xxhash",
-    "zipfile",
     "miniredis.app.programs.gencert",
     "miniredis.benchmark",
     "miniredis.client",
@@ -104,12 +100,6 @@ assert isinstance(jar, cookiejar.CookieJar) and cookiejar is http.cookiejar
 prepare_process()
 assert http.cookiejar is cookiejar
 """,
-    "a substitute": """
-from twisted.python import compat
-assert is_late("html")
-assert compat.escape("<") == "&lt;"
-assert not is_late("html")
-""",
     "asyncio with Deferreds": """
 from twisted.internet import defer
 assert is_late("asyncio")
@@ -130,8 +120,8 @@ assert loop.run_until_complete(future) == 42
 loop.close()
 """,
     "all names": """
-from ipaddress import *
-assert not is_late("ipaddress") and str(ip_address("::1")) == "::1"
+from http.cookiejar import *
+assert not is_late("http.cookiejar") and len(CookieJar()) == 0
 """,
     "submodules": """
 import asyncio.events

@@ -55,28 +55,19 @@ add(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
     return PyNumber_InPlaceAdd(args[0], args[1]);
 }
 
-static PyObject *
-join(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
-{
-    return CPyBytes_Join(args[0], args[1]);
-}
-
-/* An integer after each of the ways to an object, and as text. */
+/* An integer after each of the ways to an object. */
 static PyObject *
 box(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
 {
-    return Py_BuildValue("NNN", PyLong_FromLongLong(PyLong_AsLongLong(args[0])),
-                         CPyTagged_StealAsObject(CPyTagged_FromObject(args[0])),
-                         CPyTagged_AsciiBytes(CPyTagged_BorrowFromObject(args[0])));
+    return Py_BuildValue("NN", PyLong_FromLongLong(PyLong_AsLongLong(args[0])),
+                         CPyTagged_StealAsObject(CPyTagged_FromObject(args[0])));
 }
 
 static PyObject *
-pair(PyObject *module, PyObject *const *args, size_t nargs, PyObject *names)
+has(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
 {
-    static const char *const keywords[] = {"ctx", "argv", 0};
-    static CPyArg_Parser parser = {"OO:pair", keywords, 0};
-    PyObject *first, *second;
-    return take_two(args, nargs, names, &parser, &first, &second) ? PyTuple_Pack(2, first, second) : NULL;
+    const int found = PySequence_Contains(args[0], args[1]);
+    return found < 0 ? NULL : PyBool_FromLong(found);
 }
 
 static PyObject *
@@ -91,18 +82,11 @@ is_less(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
     return PyBool_FromLong(CPyTagged_IsLt_(CPyTagged_BorrowFromObject(args[0]), CPyTagged_BorrowFromObject(args[1])));
 }
 
-static PyObject *
-compare(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
-{
-    return Py_BuildValue("ii", CPyBytes_Compare(args[0], args[1]), PyObject_IsTrue(args[0]));
-}
-
 #define ENTRY(name) {#name, (PyCFunction)(void (*)(void))name, METH_FASTCALL, NULL}
 
 static PyMethodDef methods[] = {
-    ENTRY(call), ENTRY(method), ENTRY(items), ENTRY(item), ENTRY(append), ENTRY(is_less), ENTRY(compare),
-    ENTRY(put), ENTRY(delete), ENTRY(add), ENTRY(join), ENTRY(box),
-    {"pair", (PyCFunction)(void (*)(void))pair, METH_FASTCALL | METH_KEYWORDS, NULL}, {0},
+    ENTRY(call), ENTRY(method), ENTRY(items), ENTRY(item), ENTRY(append), ENTRY(is_less), ENTRY(has),
+    ENTRY(put), ENTRY(delete), ENTRY(add), ENTRY(box), {0},
 };
 static struct PyModuleDef module = {PyModuleDef_HEAD_INIT, "shortcut_calls", NULL, -1, methods};
 

@@ -133,17 +133,15 @@ def test_changes_of_containers(calls: ModuleType) -> None:
             assert ours == theirs
 
 
-def test_integers_become_objects_and_text(calls: ModuleType) -> None:
+def test_integers_become_objects(calls: ModuleType) -> None:
     edges = [*(10**power for power in range(19)), 1 << 11, 1 << 62, (1 << 63) - 2]
     for number in [*range(3000), *(sign * edge + step for edge in edges for sign in (1, -1) for step in (-1, 0, 1))]:
-        assert calls.box(number) == (number, number, b"%d" % number)
+        assert calls.box(number) == (number, number)
 
 
-def test_joined_bytes(calls: ModuleType) -> None:
-    items = [b"", b"ab", bytes(600_000), bytearray(b"c"), "text"]
-    for separator, count, kind in product([b"", b", "], range(4), [list, tuple]):
-        for chosen in product(items, repeat=count):
-            assert outcome(calls.join, separator, kind(chosen)) == outcome(separator.join, chosen)
+def test_items_are_found_in_containers(calls: ModuleType) -> None:
+    for container, item in product([b"", b"a\0b", bytearray(b"a"), [b"a"]], [b"", b"a", b"\0", b"c", b"a\0", 97, "a"]):
+        assert outcome(calls.has, container, item) == outcome(operator.contains, container, item)
 
 
 def test_the_case_of_letters(calls: ModuleType) -> None:
@@ -152,16 +150,9 @@ def test_the_case_of_letters(calls: ModuleType) -> None:
         assert calls.method(name, text) == getattr(text, name)()
 
 
-def test_the_arguments_of_a_command(calls: ModuleType) -> None:
-    assert calls.pair(1, 2) == calls.pair(1, 2) == calls.pair(1, argv=2) == calls.pair(argv=2, ctx=1) == (1, 2)
-    assert outcome(calls.pair, 1) is outcome(calls.pair, 1, 2, 3) is TypeError
-
-
 def test_comparisons(calls: ModuleType) -> None:
     numbers = [
         sign * size + step for sign in (1, -1) for size in (0, 1 << 62, 1 << 63, 1 << 128) for step in (-1, 0, 1)
     ]
     for left, right in product(numbers, repeat=2):
         assert calls.is_less(left, right) == (left < right)
-    for first, second in product([b"", b"a", b"b", b"ab", Shouting(b"a"), bytearray(b"ab")], repeat=2):
-        assert calls.compare(first, second) == (first == second, bool(first))

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tools.compiler.units import Declarations, arrange, shorten_tracebacks
+from tools.compiler.units import Declarations, arrange, missing_forms, shorten_tracebacks
 
 STRUCTS = """#include <CPy.h>
 #ifndef MYPYC_DECLARED_tuple_T2IO
@@ -70,6 +70,13 @@ def test_a_new_literal_in_one_module_does_not_change_the_unit_of_another():
     assert before["store_0"] == after["store_0"]
     assert "COPY(literals_of_store_0, 1);" in before["shared"].text
     assert "COPY(literals_of_store_0, 2);" in after["shared"].text
+
+
+def test_forms_and_calls_that_mypyc_no_longer_generates_are_named():
+    code = TABLE % (1, 1) + 'CPy_AddTraceback("log.py", "write", 7, globals); CPyType_errors___ReplyError; Kept(1);'
+    shortcuts = "#define Kept faster\n#define Renamed quicker\n"
+    assert missing_forms(code, shortcuts) == ["Renamed"]
+    assert missing_forms(code.replace("CPyStatics[", "literals["), "") == [r"CPyStatics\[(\d+)\]"]
 
 
 def test_a_traceback_keeps_its_file_function_and_line():

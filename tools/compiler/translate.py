@@ -12,8 +12,8 @@ import os
 import sys
 from pathlib import Path
 
-from tools.compiler.selection import compiled_modules, hot_functions, source_path
-from tools.compiler.units import Declarations, Unit, arrange
+from tools.compiler.selection import ROOT, compiled_modules, hot_functions, source_path
+from tools.compiler.units import Declarations, Unit, arrange, missing_forms
 
 GROUP = "miniredis"
 #: `make types` checks the types with all libraries.  Their types would not change the generated code, only take time.
@@ -37,8 +37,12 @@ def translate(folder: Path, options: list[str]) -> None:
     def text_of(name: str) -> str:
         return (generated / name).read_text("utf-8")
 
+    code = {module: text_of(f"__native_{module.replace('.', '___')}.c") for module in modules}
+    shortcuts = (ROOT / "native" / "common" / "shortcuts.h").read_text("utf-8")
+    if missing := missing_forms("".join(code.values()), shortcuts):
+        sys.exit(f"this mypyc no longer generates what units.py and shortcuts.h expect: {', '.join(missing)}")
     units = arrange(
-        {module: text_of(f"__native_{module.replace('.', '___')}.c") for module in modules},
+        code,
         text_of(f"__native_{GROUP}.c"),
         Declarations(text_of(f"__native_{GROUP}.h"), text_of(f"__native_internal_{GROUP}.h")),
         hot_functions(),

@@ -9,7 +9,8 @@ costs, which the units avoid:
 - A quarter of the machine code prepares the arguments of tracebacks.  A unit has them in a table.
 - Literals and labels are numbered through all modules, so one new string changes every file.  A unit numbers its own.
 
-This relies on the form of the generated code, so pyproject.toml fixes the version of mypyc.
+This relies on the form of the generated code, so pyproject.toml fixes the version of mypyc, and the build fails if a
+form is missing.  docs/tricks.rst has the gain of each step.
 """
 
 from __future__ import annotations
@@ -42,8 +43,8 @@ _TRACEBACK = re.compile(r'CPy_AddTraceback\(("[^"]*", "[^"]*"), (\d+), (\w+)\);'
 _REPLY_ERROR = re.compile(r"CPyType_(?:resp___)?errors___ReplyError")
 #: Faster versions of mypyc's most frequent calls, from native/common.
 _SHORTCUTS = '#include "shortcuts.h"\n'
-#: How the function of a command reads its arguments; shortcuts.h has a faster way for two.
-_COMMAND_ARGUMENTS = "(args, nargs, kwnames, &parser, &obj_ctx, &obj_argv)"
+#: What the rewriting looks for in mypyc's code.  If one is not found, the build would only be slower, unnoticed.
+_EXPECTED = (_OWN_INCLUDE, _FUNCTION, _LITERAL, _LABEL, _TRACEBACK, _REPLY_ERROR)
 
 
 @dataclass(frozen=True)
@@ -85,6 +86,14 @@ class Declarations:
         add_names_in(code)
         # A hidden variable is addressed directly, and not through the global offset table.
         return f"{self._includes}#pragma GCC visibility push(hidden)\n{''.join(texts)}#pragma GCC visibility pop\n"
+
+
+def missing_forms(code: str, shortcuts: str) -> list[str]:
+    """The patterns of this module, and the calls that the header `shortcuts` replaces, which mypyc's code lacks."""
+    calls = re.findall(r"^#define (\w+) \w+$", shortcuts, re.MULTILINE)
+    return [each.pattern for each in _EXPECTED if not each.search(code)] + [
+        name for name in calls if f"{name}(" not in code
+    ]
 
 
 def split_hot(code: str, hot: Collection[str]) -> tuple[str, str]:
@@ -167,7 +176,6 @@ def arrange(
         code, literals = _renumber(_LITERAL, table + "[%d]", unit.text)
         code, _ = _renumber(_LABEL, "__LL%d", code)
         code = shorten_tracebacks(code, untraced)
-        code = code.replace(f"CPyArg_ParseStackAndKeywordsSimple{_COMMAND_ARGUMENTS}", f"take_two{_COMMAND_ARGUMENTS}")
         definition = f"PyObject *{table}[{len(literals) or 1}];\n"
         shortcuts = ("#define HOT_UNIT\n" if unit.is_hot else "") + _SHORTCUTS
         units.append(Unit(unit.name, declarations.needed_by(code) + shortcuts + definition + code, unit.is_hot))
