@@ -1,8 +1,8 @@
 """Generate modules of the client from the declarations of the commands.
 
 The modules are miniredis/client/table.py (keys, flags and routing of each command) and miniredis/client/methods.py (a
-typed and documented method for each command).  client_signatures.py derives the parameters, and client_replies.py lists
-the types of the replies.  The build runs this program.  A plain checkout runs it when the client is first imported, and
+typed and documented method for each command).  client_signatures.py derives the parameters, and client_replies.py has
+the kinds of replies.  The build runs this program.  A plain checkout runs it when the client is first imported, and
 `make` runs it when a declaration has changed.
 """
 
@@ -18,7 +18,7 @@ sys.path.insert(0, str(ROOT))
 
 from miniredis.app.assembly import COMMAND_GROUPS  # noqa: E402
 from miniredis.commands.declaration import BLOCKING, READONLY, WRITE, Command  # noqa: E402
-from tools.client_replies import KINDS, replies  # noqa: E402
+from tools.client_replies import KINDS, kinds_of  # noqa: E402
 from tools.client_signatures import Parameter, Signature, Underivable, python_name  # noqa: E402
 
 CLIENT = ROOT / "miniredis" / "client"
@@ -119,7 +119,7 @@ class Method:
             self.parameters = Signature(full_name(command), command.syntax).parameters
         except Underivable:
             self.parameters = [Parameter("arguments", "Value", ["words += arguments"], star=True)]
-        *exceptional, (_, self.kind) = replies()[full_name(command)]
+        *exceptional, (_, self.kind) = kinds_of(command.reply)
         names = {parameter.name for parameter in self.parameters}
         for argument, _ in exceptional:
             if argument not in names:

@@ -1,7 +1,7 @@
 """Converts replies to the types that the typed methods return, the same for RESP2 and RESP3.
 
 RESP2 has no maps, sets or doubles and sends flat lists and texts instead.  The functions here accept both forms.  None
-is never passed to them.  tools/client_replies.py lists which command needs which function.
+is never passed to them.  tools/client_replies.py lists which kind of reply needs which function.
 """
 
 from __future__ import annotations

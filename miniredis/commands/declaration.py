@@ -2,13 +2,14 @@
 
     group = CommandGroup("string")
 
-    @group.command("GET", arity=2, flags="readonly fast", keys=READ_KEY, since="1.0.0", complexity="O(1)",
-                   summary="Returns the string value of a key.", syntax="key")
+    @group.command("GET", flags="readonly fast", keys=READ_KEY, since="1.0.0", complexity="O(1)",
+                   summary="Returns the string value of a key.", syntax="key", reply="text?")
     def get(ctx: Context, argv: list[bytes]) -> object: ...
 
-COMMAND, ACL, cluster routing, client tracking and the docs use the result.  ACL categories follow from the
-flags and the group; `acl` adds other ones ("dangerous") or removes one ("-keyspace").  If `acl` begins with "only", it
-lists all that COMMAND and ACL CAT show: the modules of Redis 8 choose their categories regardless of their flags.
+COMMAND, ACL, cluster routing, client tracking, the client's typed methods and the docs use the result.  ACL categories
+follow from the flags and the group; `acl` adds other ones ("dangerous") or removes one ("-keyspace").  If `acl` begins
+with "only", it lists all that COMMAND and ACL CAT show: the modules of Redis 8 choose their categories regardless of
+their flags.
 """
 
 from __future__ import annotations
@@ -175,6 +176,7 @@ class Command:
         tips: str,
         deprecated: str,
         key_search: KeySearch | None,
+        reply: str = "any",
     ) -> None:
         container, _, own = name.lower().partition(" ")
         self.container = container.encode() if own else b""
@@ -198,6 +200,7 @@ class Command:
         self.complexity = complexity
         self.summary = summary
         self.syntax = syntax
+        self.reply = reply
         self.acl = acl
         self.tips: list[str] = tips.split()
         #: "" or "version since which it is deprecated, replacement".
@@ -313,7 +316,7 @@ class Command:
             self.finish()
         twin = Command(
             "", self.code, self.group, self.arity, "", "", self.since, self.complexity, self.summary, self.syntax,
-            self.acl, "", self.deprecated, self.key_search,
+            self.acl, "", self.deprecated, self.key_search, self.reply,
         )  # fmt: skip
         twin.container, twin.name, twin.full_name = self.container, self.name, self.full_name
         twin.name_in_errors = self.name_in_errors
@@ -384,6 +387,7 @@ class CommandGroup:
         complexity: str = "O(1)",
         summary: str = "",
         syntax: str = "",
+        reply: str = "any",
         acl: str = "",
         tips: str = "",
         deprecated: str = "",
@@ -393,6 +397,9 @@ class CommandGroup:
         """Declare the command that the decorated function runs; "CONFIG GET" is a subcommand of a declared container.
 
         `arity` follows from `syntax`; give it only where Redis's command table has another value.
+
+        `reply` is the type that the client's method returns, a kind of tools/client_replies.py.  If arguments change
+        it, they follow with their kinds, and the first that is given applies: "text?; count: texts".
         """
 
         def declare(code: CommandCode) -> CommandCode:
@@ -412,6 +419,7 @@ class CommandGroup:
                     tips,
                     deprecated,
                     key_search,
+                    reply,
                 )  # fmt: skip
             )
             return code
@@ -426,7 +434,13 @@ class CommandGroup:
             return ctx.server.help_of(name)
 
         declare = self.command(
-            f"{container} HELP", flags=flags, since=since, summary="Lists the subcommands.", acl=acl, group=group
+            f"{container} HELP",
+            flags=flags,
+            since=since,
+            summary="Lists the subcommands.",
+            reply="texts",
+            acl=acl,
+            group=group,
         )
         declare(show_help)
 
@@ -439,6 +453,7 @@ class CommandGroup:
         since: str = "1.0.0",
         complexity: str = "Depends on subcommand.",
         summary: str = "",
+        reply: str = "any",
         acl: str = "",
         tips: str = "",
         code: CommandCode | None = None,
@@ -446,7 +461,7 @@ class CommandGroup:
     ) -> None:
         """Declare a command that only has subcommands (or, with `code`, also runs by itself)."""
         command = Command(
-            name, code, group or self.name, arity, flags, "", since, complexity, summary, "", acl, tips, "", None
+            name, code, group or self.name, arity, flags, "", since, complexity, summary, "", acl, tips, "", None, reply
         )
         command.subcommands = {}
         self.commands.append(command)

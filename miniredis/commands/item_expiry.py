@@ -224,6 +224,7 @@ class ExpiryCommands:
                 keys=UPDATE_KEY if writes else READ_KEY,
                 since=since,
                 complexity=complexity,
+                reply="ints",
                 summary=summary,
                 syntax=f"key {time} [NX | XX | GT | LT] {items}" if time else f"key {items}",
                 tips="nondeterministic_output" if name.endswith("TTL") else "",

@@ -18,6 +18,7 @@ group = CommandGroup("server")
     "DBSIZE",
     flags="readonly fast",
     summary="Counts the keys of the database.",
+    reply="int",
     acl="keyspace",
     tips="request_policy:all_shards response_policy:agg_sum",
 )
@@ -45,6 +46,7 @@ def _flush_later(ctx: Context, argv: list[bytes]) -> bool:
     complexity="O(N) where N is the number of keys in the database",
     summary="Removes all keys of the database.",
     syntax="[ASYNC | SYNC]",
+    reply="status",
     acl="keyspace dangerous",
     tips="request_policy:all_shards response_policy:all_succeeded",
 )
@@ -61,6 +63,7 @@ def flushdb(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the total number of keys in all databases",
     summary="Removes all keys of all databases.",
     syntax="[ASYNC | SYNC]",
+    reply="status",
     acl="keyspace dangerous",
     tips="request_policy:all_shards response_policy:all_succeeded",
 )
@@ -82,6 +85,7 @@ def flushall(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the count of clients watching or blocking on keys from both databases.",
     summary="Swaps the contents of two databases.",
     syntax="index1 index2",
+    reply="status",
     acl="keyspace dangerous",
 )
 def swapdb(ctx: Context, argv: list[bytes]) -> object:
@@ -106,6 +110,7 @@ def swapdb(ctx: Context, argv: list[bytes]) -> object:
     flags="loading stale fast",
     since="2.6.0",
     summary="Returns the server's time as Unix seconds and microseconds.",
+    reply="int-pair",
     tips="nondeterministic_output",
 )
 def time(ctx: Context, argv: list[bytes]) -> object:
@@ -135,6 +140,7 @@ def _spiral(columns: int, rows: int, turns: int) -> str:
     since="5.0.0",
     summary="Draws a picture and shows the version.",
     syntax="[VERSION version] [columns [rows [turns]]]",
+    reply="text",
 )
 def lolwut(ctx: Context, argv: list[bytes]) -> object:
     words = argv[1:]

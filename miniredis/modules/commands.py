@@ -37,6 +37,7 @@ def _load(ctx: Context, path: bytes, arguments: list[bytes], settings: list[tupl
     since="4.0.0",
     summary="Loads a module.",
     syntax="path [arg [arg ...]]",
+    reply="status",
 )
 def module_load(ctx: Context, argv: list[bytes]) -> object:
     demand_permission(session_of(ctx), "module")
@@ -49,6 +50,7 @@ def module_load(ctx: Context, argv: list[bytes]) -> object:
     since="7.0.0",
     summary="Loads a module with values for its directives.",
     syntax="path [CONFIG name value [CONFIG name value ...]] [ARGS arg [arg ...]]",
+    reply="status",
 )
 def module_loadex(ctx: Context, argv: list[bytes]) -> object:
     demand_permission(session_of(ctx), "module")
@@ -75,6 +77,7 @@ def module_loadex(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(1), or O(N) in the number of keys where the module has types of value",
     summary="Unloads a module.",
     syntax="name",
+    reply="status",
 )
 def module_unload(ctx: Context, argv: list[bytes]) -> object:
     demand_permission(session_of(ctx), "module")
@@ -91,6 +94,7 @@ def module_unload(ctx: Context, argv: list[bytes]) -> object:
     since="4.0.0",
     complexity="O(N) where N is the number of loaded modules.",
     summary="Lists the loaded modules.",
+    reply="mappings",
     tips="nondeterministic_output_order",
 )
 def module_list(ctx: Context, argv: list[bytes]) -> object:

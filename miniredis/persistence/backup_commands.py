@@ -39,33 +39,43 @@ def _answer_later(
     return answer
 
 
-@group.command("BACKUP START", flags=CHANGES, since="8.10.0", summary="Begins a backup of all data.")
+@group.command("BACKUP START", flags=CHANGES, since="8.10.0", summary="Begins a backup of all data.", reply="status")
 def backup_start(ctx: Context, argv: list[bytes]) -> object:
     persistence_of(ctx).backup.start(ctx.may_block)
     return OK
 
 
 @group.command(
-    "BACKUP SEAL", flags=CHANGES, since="8.10.0", summary="Completes the backup with what was written since."
+    "BACKUP SEAL",
+    flags=CHANGES,
+    since="8.10.0",
+    summary="Completes the backup with what was written since.",
+    reply="status",
 )
 def backup_seal(ctx: Context, argv: list[bytes]) -> object:
     backup = persistence_of(ctx).backup
     return _answer_later(ctx, backup, backup.seal, b"Can't seal the backup: ")
 
 
-@group.command("BACKUP ABORT", flags=CHANGES, since="8.10.0", summary="Aborts a backup that is not sealed.")
+@group.command(
+    "BACKUP ABORT", flags=CHANGES, since="8.10.0", summary="Aborts a backup that is not sealed.", reply="status"
+)
 def backup_abort(ctx: Context, argv: list[bytes]) -> object:
     backup = persistence_of(ctx).backup
     return _answer_later(ctx, backup, backup.abort, b"Can't delete the files: ")
 
 
-@group.command("BACKUP CLEANUP", flags=CHANGES, since="8.10.0", summary="Deletes the files of a sealed backup.")
+@group.command(
+    "BACKUP CLEANUP", flags=CHANGES, since="8.10.0", summary="Deletes the files of a sealed backup.", reply="status"
+)
 def backup_cleanup(ctx: Context, argv: list[bytes]) -> object:
     backup = persistence_of(ctx).backup
     return _answer_later(ctx, backup, backup.clean_up, b"Can't delete the files: ")
 
 
-@group.command("BACKUP STATUS", flags="admin stale", since="8.10.0", summary="Returns the progress of the backup.")
+@group.command(
+    "BACKUP STATUS", flags="admin stale", since="8.10.0", summary="Returns the progress of the backup.", reply="any"
+)
 def backup_status(ctx: Context, argv: list[bytes]) -> object:
     backup = persistence_of(ctx).backup
     return MapReply(
@@ -77,7 +87,11 @@ def backup_status(ctx: Context, argv: list[bytes]) -> object:
 
 
 @group.command(
-    "BACKUP LIST", flags="admin stale", since="8.10.0", summary="Lists the files of the backup that are complete."
+    "BACKUP LIST",
+    flags="admin stale",
+    since="8.10.0",
+    summary="Lists the files of the backup that are complete.",
+    reply="texts",
 )
 def backup_list(ctx: Context, argv: list[bytes]) -> object:
     return persistence_of(ctx).backup.files()

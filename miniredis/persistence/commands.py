@@ -31,6 +31,7 @@ def persistence_of(ctx: Context) -> Persistence:
     flags="admin noscript no_async_loading no_multi",
     complexity="O(N) where N is the total number of keys in all databases",
     summary="Writes all keys to the RDB file, and does nothing else meanwhile.",
+    reply="status",
 )
 def save(ctx: Context, argv: list[bytes]) -> object:
     snapshots = persistence_of(ctx).snapshots
@@ -46,6 +47,7 @@ def save(ctx: Context, argv: list[bytes]) -> object:
     flags="admin noscript no_async_loading",
     summary="Writes all keys to the RDB file, in the background.",
     syntax="[SCHEDULE | CANCEL]",
+    reply="status",
 )
 def bgsave(ctx: Context, argv: list[bytes]) -> object:
     persistence = persistence_of(ctx)
@@ -86,6 +88,7 @@ def _cancel(persistence: Persistence) -> object:
     "LASTSAVE",
     flags="loading stale fast",
     summary="Tells when the RDB file was last written.",
+    reply="int",
     acl="admin dangerous",
     tips="nondeterministic_output",
 )
@@ -97,6 +100,7 @@ def lastsave(ctx: Context, argv: list[bytes]) -> object:
     "BGREWRITEAOF",
     flags="admin noscript no_async_loading",
     summary="Rewrites the append-only file in the background, as short as possible.",
+    reply="status",
 )
 def bgrewriteaof(ctx: Context, argv: list[bytes]) -> object:
     persistence = persistence_of(ctx)

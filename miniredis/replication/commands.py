@@ -50,6 +50,7 @@ def replication_of(ctx: Context) -> ServerReplication:
     since="5.0.0",
     summary="Makes this server a replica of another, or with NO ONE a primary.",
     syntax="<host port | NO ONE>",
+    reply="status",
 )
 def replicaof(ctx: Context, argv: list[bytes]) -> object:
     replication = replication_of(ctx)
@@ -111,6 +112,7 @@ def wait_for_takeover(ctx: Context, begin: Callable[[Callable[[str], None]], Non
     flags=ROLE_COMMAND,
     summary="Makes this server a replica of another, or with NO ONE a primary.",
     syntax="<host port | NO ONE>",
+    reply="status",
     deprecated="5.0.0, REPLICAOF",
 )
 def slaveof(ctx: Context, argv: list[bytes]) -> object:
@@ -122,6 +124,7 @@ def slaveof(ctx: Context, argv: list[bytes]) -> object:
     flags="noscript loading stale fast",
     since="2.8.12",
     summary="Returns the replication role of the server, and the offsets.",
+    reply="list",
     acl="admin dangerous",
 )
 def role(ctx: Context, argv: list[bytes]) -> object:
@@ -134,6 +137,7 @@ def role(ctx: Context, argv: list[bytes]) -> object:
     since="6.2.0",
     summary="Makes a replica the new primary, and this server its replica.",
     syntax="[TO host port [FORCE]] [ABORT] [TIMEOUT milliseconds]",
+    reply="status",
 )
 def failover(ctx: Context, argv: list[bytes]) -> object:
     replication = replication_of(ctx)
@@ -348,6 +352,7 @@ def _version(text: bytes) -> tuple[int, int, int]:
     since="3.0.0",
     summary="Waits until replicas have acknowledged the client's writes.",
     syntax="numreplicas timeout",
+    reply="int",
     acl="connection -keyspace",
     tips="request_policy:all_shards response_policy:agg_min",
 )
@@ -384,6 +389,7 @@ NO_LOG = b"WAITAOF cannot be used when numlocal is set but appendonly is disable
     since="7.2.0",
     summary="Waits until the client's writes are on disk, here and on replicas.",
     syntax="numlocal numreplicas timeout",
+    reply="ints",
     acl="connection -keyspace",
     tips="request_policy:all_shards response_policy:agg_min",
 )

@@ -65,6 +65,7 @@ def no_script() -> ReplyError:
     complexity=COMPLEXITY,
     summary="Runs a Lua script.",
     syntax="script numkeys [key [key ...]] [arg [arg ...]]",
+    reply="any",
 )
 def eval_(ctx: Context, argv: list[bytes]) -> object:
     return _eval(ctx, argv, read_only=False)
@@ -78,6 +79,7 @@ def eval_(ctx: Context, argv: list[bytes]) -> object:
     complexity=COMPLEXITY,
     summary="Runs a Lua script that writes nothing.",
     syntax="script numkeys [key [key ...]] [arg [arg ...]]",
+    reply="any",
 )
 def eval_ro(ctx: Context, argv: list[bytes]) -> object:
     return _eval(ctx, argv, read_only=True)
@@ -91,6 +93,7 @@ def eval_ro(ctx: Context, argv: list[bytes]) -> object:
     complexity=COMPLEXITY,
     summary="Runs a Lua script that the server knows, by the SHA1 of its text.",
     syntax="sha1 numkeys [key [key ...]] [arg [arg ...]]",
+    reply="any",
 )
 def eval_sha(ctx: Context, argv: list[bytes]) -> object:
     return _eval_sha(ctx, argv, read_only=False)
@@ -104,6 +107,7 @@ def eval_sha(ctx: Context, argv: list[bytes]) -> object:
     complexity=COMPLEXITY,
     summary="Runs a Lua script that the server knows and that writes nothing.",
     syntax="sha1 numkeys [key [key ...]] [arg [arg ...]]",
+    reply="any",
 )
 def eval_sha_ro(ctx: Context, argv: list[bytes]) -> object:
     return _eval_sha(ctx, argv, read_only=True)
@@ -119,6 +123,7 @@ group.container("SCRIPT", since="2.6.0", summary="Commands about the scripts tha
     complexity="O(N) with N being the length in bytes of the script body.",
     summary="Caches a script without running it, and returns its SHA1.",
     syntax="script",
+    reply="text",
     tips="request_policy:all_nodes response_policy:all_succeeded",
 )
 def script_load(ctx: Context, argv: list[bytes]) -> object:
@@ -135,6 +140,7 @@ def script_load(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) with N being the number of scripts to check.",
     summary="Returns which scripts are cached.",
     syntax="sha1 [sha1 ...]",
+    reply="ints",
     tips="request_policy:all_shards response_policy:agg_logical_and",
 )
 def script_exists(ctx: Context, argv: list[bytes]) -> object:
@@ -149,6 +155,7 @@ def script_exists(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) with N being the number of scripts in cache",
     summary="Deletes all cached scripts.",
     syntax="[ASYNC | SYNC]",
+    reply="status",
     tips="request_policy:all_nodes response_policy:all_succeeded",
 )
 def script_flush(ctx: Context, argv: list[bytes]) -> object:
@@ -163,6 +170,7 @@ def script_flush(ctx: Context, argv: list[bytes]) -> object:
     flags="noscript allow_busy",
     since="2.6.0",
     summary="Ends the running script.",
+    reply="status",
     tips="request_policy:all_shards response_policy:one_succeeded",
 )
 def script_kill(ctx: Context, argv: list[bytes]) -> object:
@@ -176,6 +184,7 @@ def script_kill(ctx: Context, argv: list[bytes]) -> object:
     since="8.0.0",
     summary="Returns the text of a cached script.",
     syntax="sha1",
+    reply="text",
 )
 def script_show(ctx: Context, argv: list[bytes]) -> object:
     script = runner_of(ctx).cache.scripts.get(argv[2].lower())
@@ -211,6 +220,7 @@ add_subcommand("SCRIPT <LIST|<sha>>", "Write the text of scripts into the log.",
     since="3.2.0",
     summary="Sets the debugger's mode; EVAL then replies that there is no debugger.",
     syntax="<YES | SYNC | NO>",
+    reply="status",
 )
 def script_debug(ctx: Context, argv: list[bytes]) -> object:
     mode = argv[2].lower()

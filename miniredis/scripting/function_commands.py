@@ -43,6 +43,7 @@ def _call(ctx: Context, argv: list[bytes], read_only: bool) -> object:
     complexity=COMPLEXITY,
     summary="Calls a function of a library.",
     syntax="function numkeys [key [key ...]] [arg [arg ...]]",
+    reply="any",
 )
 def fcall(ctx: Context, argv: list[bytes]) -> object:
     return _call(ctx, argv, read_only=False)
@@ -56,6 +57,7 @@ def fcall(ctx: Context, argv: list[bytes]) -> object:
     complexity=COMPLEXITY,
     summary="Calls a function that writes nothing.",
     syntax="function numkeys [key [key ...]] [arg [arg ...]]",
+    reply="any",
 )
 def fcall_ro(ctx: Context, argv: list[bytes]) -> object:
     return _call(ctx, argv, read_only=True)
@@ -71,6 +73,7 @@ group.container("FUNCTION", since="7.0.0", summary="Commands about libraries of 
     complexity="O(1) (considering compilation time is redundant)",
     summary="Loads a library and returns its name.",
     syntax="[REPLACE] function-code",
+    reply="text",
     tips="request_policy:all_shards response_policy:all_succeeded",
 )
 def function_load(ctx: Context, argv: list[bytes]) -> object:
@@ -90,6 +93,7 @@ def function_load(ctx: Context, argv: list[bytes]) -> object:
     since="7.0.0",
     summary="Deletes a library.",
     syntax="library-name",
+    reply="status",
     tips="request_policy:all_shards response_policy:all_succeeded",
 )
 def function_delete(ctx: Context, argv: list[bytes]) -> object:
@@ -105,6 +109,7 @@ def function_delete(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the number of functions deleted",
     summary="Deletes all libraries.",
     syntax="[ASYNC | SYNC]",
+    reply="status",
     tips="request_policy:all_shards response_policy:all_succeeded",
 )
 def function_flush(ctx: Context, argv: list[bytes]) -> object:
@@ -144,6 +149,7 @@ def _described(library: Library, with_code: bool) -> MapReply:
     complexity="O(N) where N is the number of functions",
     summary="Describes the libraries.",
     syntax="[LIBRARYNAME library-name-pattern] [WITHCODE]",
+    reply="mappings",
     tips="nondeterministic_output_order",
 )
 def function_list(ctx: Context, argv: list[bytes]) -> object:
@@ -173,6 +179,7 @@ def function_list(ctx: Context, argv: list[bytes]) -> object:
     flags="noscript allow_busy",
     since="7.0.0",
     summary="Returns the running function and the number of functions.",
+    reply="mapping-any",
     tips="nondeterministic_output request_policy:all_shards response_policy:special",
 )
 def function_stats(ctx: Context, argv: list[bytes]) -> object:
@@ -194,6 +201,7 @@ def function_stats(ctx: Context, argv: list[bytes]) -> object:
     flags="noscript allow_busy",
     since="7.0.0",
     summary="Ends the running function.",
+    reply="status",
     tips="request_policy:all_shards response_policy:one_succeeded",
 )
 def function_kill(ctx: Context, argv: list[bytes]) -> object:
@@ -207,6 +215,7 @@ def function_kill(ctx: Context, argv: list[bytes]) -> object:
     since="7.0.0",
     complexity="O(N) where N is the number of functions",
     summary="Returns all libraries as one payload.",
+    reply="text",
 )
 def function_dump(ctx: Context, argv: list[bytes]) -> object:
     return dump_functions(libraries_of(ctx).dump_libraries())
@@ -219,6 +228,7 @@ def function_dump(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the number of functions on the payload",
     summary="Loads libraries from a payload.",
     syntax="serialized-value [FLUSH | APPEND | REPLACE]",
+    reply="status",
     tips="request_policy:all_shards response_policy:all_succeeded",
 )
 def function_restore(ctx: Context, argv: list[bytes]) -> object:

@@ -44,7 +44,7 @@ ENTRIES_SHOWN: Final = 10
 group.help("ACL", since="6.0.0")
 
 
-@group.command("ACL WHOAMI", flags=ALWAYS, since="6.0.0", summary="Returns the user of the connection.")
+@group.command("ACL WHOAMI", flags=ALWAYS, since="6.0.0", summary="Returns the user of the connection.", reply="text")
 def acl_whoami(ctx: Context, argv: list[bytes]) -> object:
     return ctx.client.user_name
 
@@ -55,6 +55,7 @@ def acl_whoami(ctx: Context, argv: list[bytes]) -> object:
     since="6.0.0",
     complexity="O(N). Where N is the number of configured users.",
     summary="Lists the users.",
+    reply="texts",
 )
 def acl_users(ctx: Context, argv: list[bytes]) -> object:
     names: list[object] = []
@@ -68,6 +69,7 @@ def acl_users(ctx: Context, argv: list[bytes]) -> object:
     since="6.0.0",
     complexity="O(N). Where N is the number of configured users.",
     summary="Returns the users as lines of a configuration file.",
+    reply="texts",
 )
 def acl_list(ctx: Context, argv: list[bytes]) -> object:
     lines: list[object] = []
@@ -81,6 +83,7 @@ def acl_list(ctx: Context, argv: list[bytes]) -> object:
     since="9.2.0",
     complexity="O(N) where N is the number of users and roles.",
     summary="Returns a fingerprint of all that ACL LIST shows.",
+    reply="text",
 )
 def acl_digest(ctx: Context, argv: list[bytes]) -> object:
     return sha256(b"\n".join(engine_of(ctx).acl.describe())).hexdigest().encode()
@@ -101,6 +104,7 @@ def _describe_selector(selector: Selector) -> list[object]:
     complexity="O(N). Where N is the number of password, command and pattern rules that the user has.",
     summary="Returns the permissions of a user.",
     syntax="username",
+    reply="mapping-any?",
 )
 def acl_getuser(ctx: Context, argv: list[bytes]) -> object:
     user = engine_of(ctx).acl.user_for(argv[2])
@@ -128,6 +132,7 @@ def acl_getuser(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N). Where N is the number of rules provided.",
     summary="Creates or changes a user.",
     syntax="username [rule [rule ...]]",
+    reply="status",
     tips=ON_ALL_NODES,
 )
 def acl_setuser(ctx: Context, argv: list[bytes]) -> object:
@@ -149,6 +154,7 @@ def acl_setuser(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(1) amortized time considering the typical user.",
     summary="Deletes users and disconnects their clients.",
     syntax="username [username ...]",
+    reply="int",
     tips=ON_ALL_NODES,
 )
 def acl_deluser(ctx: Context, argv: list[bytes]) -> object:
@@ -165,6 +171,7 @@ def acl_deluser(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(1) since the categories and commands are a fixed set.",
     summary="Lists the categories of commands, or the commands of one.",
     syntax="[category]",
+    reply="texts",
 )
 def acl_cat(ctx: Context, argv: list[bytes]) -> object:
     if len(argv) == 2:
@@ -184,6 +191,7 @@ def acl_cat(ctx: Context, argv: list[bytes]) -> object:
     since="6.0.0",
     summary="Generates a secure random password.",
     syntax="[bits]",
+    reply="text",
 )
 def acl_genpass(ctx: Context, argv: list[bytes]) -> object:
     bits = 256
@@ -209,6 +217,7 @@ def acl_genpass(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) with N being the number of entries shown.",
     summary="Returns recently denied commands and failed logins.",
     syntax="[count | RESET]",
+    reply="mappings; reset: status",
 )
 def acl_log(ctx: Context, argv: list[bytes]) -> object:
     log = engine_of(ctx).acl.log
@@ -232,6 +241,7 @@ def acl_log(ctx: Context, argv: list[bytes]) -> object:
     since="7.0.0",
     summary="Checks whether a user may run a command, without running it.",
     syntax="username command [arg [arg ...]]",
+    reply="status",
 )
 def acl_dryrun(ctx: Context, argv: list[bytes]) -> object:
     engine = engine_of(ctx)
@@ -272,6 +282,7 @@ def no_file() -> ReplyError:
     since="6.0.0",
     complexity="O(N). Where N is the number of configured users.",
     summary="Reads the users from the ACL file.",
+    reply="status",
 )
 def acl_load(ctx: Context, argv: list[bytes]) -> object:
     acl = engine_of(ctx).acl
@@ -293,6 +304,7 @@ def acl_load(ctx: Context, argv: list[bytes]) -> object:
     since="6.0.0",
     complexity="O(N). Where N is the number of configured users.",
     summary="Writes the users to the ACL file.",
+    reply="status",
     tips=ON_ALL_NODES,
 )
 def acl_save(ctx: Context, argv: list[bytes]) -> object:

@@ -25,12 +25,14 @@ ADMIN_ALWAYS: Final = "admin noscript loading stale"
 group.help("CLIENT", since="5.0.0")
 
 
-@group.command("CLIENT ID", flags=ALWAYS, since="5.0.0", summary="Returns the ID of the connection.")
+@group.command("CLIENT ID", flags=ALWAYS, since="5.0.0", summary="Returns the ID of the connection.", reply="int")
 def client_id(ctx: Context, argv: list[bytes]) -> object:
     return ctx.client.id
 
 
-@group.command("CLIENT GETNAME", flags=ALWAYS, since="2.6.9", summary="Returns the name of the connection.")
+@group.command(
+    "CLIENT GETNAME", flags=ALWAYS, since="2.6.9", summary="Returns the name of the connection.", reply="text?"
+)
 def client_getname(ctx: Context, argv: list[bytes]) -> object:
     return ctx.client.name or None
 
@@ -41,6 +43,7 @@ def client_getname(ctx: Context, argv: list[bytes]) -> object:
     since="2.6.9",
     summary="Names the connection.",
     syntax="connection-name",
+    reply="status",
     tips="request_policy:all_nodes response_policy:all_succeeded",
 )
 def client_setname(ctx: Context, argv: list[bytes]) -> object:
@@ -65,6 +68,7 @@ def check_name(name: bytes) -> None:
     since="7.2.0",
     summary="Sets the name or the version of the client library.",
     syntax="<LIB-NAME libname | LIB-VER libver>",
+    reply="status",
     tips="request_policy:all_nodes response_policy:all_succeeded",
 )
 def client_setinfo(ctx: Context, argv: list[bytes]) -> object:
@@ -87,6 +91,7 @@ def client_setinfo(ctx: Context, argv: list[bytes]) -> object:
     since="8.0.0",
     summary="Declares capabilities of the client.",
     syntax="capability [capability ...]",
+    reply="status",
 )
 def client_capa(ctx: Context, argv: list[bytes]) -> object:
     session = session_of(ctx)
@@ -102,6 +107,7 @@ def client_capa(ctx: Context, argv: list[bytes]) -> object:
     since="8.1.0",
     summary="Marks the connection as one that imports data.",
     syntax="<ON | OFF>",
+    reply="status",
 )
 def client_import_source(ctx: Context, argv: list[bytes]) -> object:
     if not ctx.keyspace.imports and argv[2].lower() != b"off":
@@ -129,6 +135,7 @@ def is_on(argument: bytes) -> bool:
     flags="noscript loading stale",
     since="6.2.0",
     summary="Describes the connection.",
+    reply="text",
     tips="nondeterministic_output",
 )
 def client_info(ctx: Context, argv: list[bytes]) -> object:
@@ -142,6 +149,7 @@ def client_info(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the number of client connections",
     summary="Describes the connections; the filters of Valkey work as well.",
     syntax="[TYPE <NORMAL | MASTER | REPLICA | PUBSUB>] [ID client-id [client-id ...]]",
+    reply="text",
     tips="nondeterministic_output",
 )
 def client_list(ctx: Context, argv: list[bytes]) -> object:
@@ -164,6 +172,7 @@ def client_list(ctx: Context, argv: list[bytes]) -> object:
     summary="Closes connections; the filters of Valkey work as well.",
     syntax="<address | <[ID client-id] | [TYPE <NORMAL | MASTER | SLAVE | REPLICA | PUBSUB>] | [USER username]"
     " | [ADDR address] | [LADDR address] | [SKIPME <YES | NO>] | [MAXAGE maxage]> ...>",
+    reply="int; address: status",
 )
 def client_kill(ctx: Context, argv: list[bytes]) -> object:
     engine = engine_of(ctx)
@@ -198,6 +207,7 @@ def end_session(session: Session, ctx: Context) -> None:
     since="7.0.0",
     summary="Excludes the connection from client eviction.",
     syntax="<ON | OFF>",
+    reply="status",
 )
 def client_no_evict(ctx: Context, argv: list[bytes]) -> object:
     session_of(ctx).no_evict = is_on(argv[2])
@@ -210,6 +220,7 @@ def client_no_evict(ctx: Context, argv: list[bytes]) -> object:
     since="7.2.0",
     summary="Sets whether the connection's commands leave the access times of keys unchanged.",
     syntax="<ON | OFF>",
+    reply="status",
 )
 def client_no_touch(ctx: Context, argv: list[bytes]) -> object:
     session_of(ctx).set_no_touch(is_on(argv[2]))
@@ -246,6 +257,7 @@ def client_reply(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(log N) where N is the number of client connections",
     summary="Unblocks a blocked connection.",
     syntax="client-id [TIMEOUT | ERROR]",
+    reply="int",
 )
 def client_unblock(ctx: Context, argv: list[bytes]) -> object:
     with_error = False
@@ -276,6 +288,7 @@ def client_unblock(ctx: Context, argv: list[bytes]) -> object:
     since="3.0.0",
     summary="Delays the commands of all clients for some time.",
     syntax="timeout [WRITE | ALL]",
+    reply="status",
 )
 def client_pause(ctx: Context, argv: list[bytes]) -> object:
     writes_only = False
@@ -290,7 +303,7 @@ def client_pause(ctx: Context, argv: list[bytes]) -> object:
     return OK
 
 
-@group.command("CLIENT UNPAUSE", flags=ADMIN_ALWAYS, since="6.2.0", summary="Ends a CLIENT PAUSE.")
+@group.command("CLIENT UNPAUSE", flags=ADMIN_ALWAYS, since="6.2.0", summary="Ends a CLIENT PAUSE.", reply="status")
 def client_unpause(ctx: Context, argv: list[bytes]) -> object:
     engine_of(ctx).pause.end()
     return OK

@@ -159,13 +159,16 @@ group.container(
     since="2.8.13",
     complexity="O(N) where N is the total number of commands",
     summary="Describes all commands.",
+    reply="list",
     acl="connection",
     tips="nondeterministic_output_order",
     code=command_,
 )
 
 
-@group.command("COMMAND COUNT", flags=ALWAYS, since="2.8.13", summary="Counts the commands.", acl="connection")
+@group.command(
+    "COMMAND COUNT", flags=ALWAYS, since="2.8.13", summary="Counts the commands.", reply="int", acl="connection"
+)
 def command_count(ctx: Context, argv: list[bytes]) -> object:
     return len(engine_of(ctx).commands.every())
 
@@ -177,6 +180,7 @@ def command_count(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the number of commands to look up",
     summary="Describes commands.",
     syntax="[command-name [command-name ...]]",
+    reply="list",
     acl="connection",
     tips="nondeterministic_output_order",
 )
@@ -197,6 +201,7 @@ def command_info(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the number of commands to look up",
     summary="Shows the documentation of commands.",
     syntax="[command-name [command-name ...]]",
+    reply="mapping-any",
     acl="connection",
     tips="nondeterministic_output_order",
 )
@@ -219,6 +224,7 @@ def command_docs(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the total number of commands",
     summary="Lists the names of commands.",
     syntax="[FILTERBY <MODULE module-name | ACLCAT category | PATTERN pattern>]",
+    reply="texts",
     acl="connection",
     tips="nondeterministic_output_order",
 )
@@ -269,6 +275,7 @@ def _positions(command: Command, asked: list[bytes]) -> list[int]:
     complexity="O(N) where N is the number of arguments to the command",
     summary="Returns the keys among the arguments of a command.",
     syntax="command [arg [arg ...]]",
+    reply="texts",
     acl="connection",
 )
 def command_getkeys(ctx: Context, argv: list[bytes]) -> object:
@@ -285,6 +292,7 @@ def command_getkeys(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the number of arguments to the command",
     summary="Returns the keys of a command and how it accesses them.",
     syntax="command [arg [arg ...]]",
+    reply="list",
     acl="connection",
 )
 def command_getkeysandflags(ctx: Context, argv: list[bytes]) -> object:

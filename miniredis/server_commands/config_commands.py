@@ -33,6 +33,7 @@ group.help("CONFIG", since="5.0.0")
     complexity="O(N) where N is the number of directives and patterns",
     summary="Returns the directives that match patterns, with their values.",
     syntax="parameter [parameter ...]",
+    reply="mapping",
 )
 def config_get(ctx: Context, argv: list[bytes]) -> object:
     flat: list[object] = []
@@ -49,6 +50,7 @@ def config_get(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the number of directives and patterns",
     summary="Returns the type, flags and valid values of the directives that match patterns.",
     syntax="parameter [parameter ...]",
+    reply="mappings",
 )
 def config_info(ctx: Context, argv: list[bytes]) -> object:
     config = ctx.server.config
@@ -96,6 +98,7 @@ def _describe(name: bytes, directive: Directive) -> MapReply:
     complexity="O(N) where N is the number of directives",
     summary="Changes directives, all of them or none.",
     syntax="<parameter value> [<parameter value> ...]",
+    reply="status",
     tips=ON_ALL_NODES,
 )
 def config_set(ctx: Context, argv: list[bytes]) -> object:
@@ -115,6 +118,7 @@ def config_set(ctx: Context, argv: list[bytes]) -> object:
     since="2.0.0",
     complexity="O(1)",
     summary="Sets the counters of INFO back to zero.",
+    reply="status",
     tips=ON_ALL_NODES,
 )
 def config_resetstat(ctx: Context, argv: list[bytes]) -> object:
@@ -130,6 +134,7 @@ def config_resetstat(ctx: Context, argv: list[bytes]) -> object:
     since="2.8.0",
     complexity="O(1)",
     summary="Writes the current configuration to the configuration file.",
+    reply="status",
     tips=ON_ALL_NODES,
 )
 def config_rewrite(ctx: Context, argv: list[bytes]) -> object:

@@ -18,6 +18,7 @@ group = CommandGroup("connection")
     flags="fast",
     summary="Returns PONG, or the message.",
     syntax="[message]",
+    reply="text",
     tips="request_policy:all_shards response_policy:all_succeeded",
 )
 def ping(ctx: Context, argv: list[bytes]) -> object:
@@ -33,6 +34,7 @@ def ping(ctx: Context, argv: list[bytes]) -> object:
     flags="loading stale fast",
     summary="Returns the message.",
     syntax="message",
+    reply="text",
 )
 def echo(ctx: Context, argv: list[bytes]) -> object:
     return argv[1]

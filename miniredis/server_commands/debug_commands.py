@@ -74,6 +74,7 @@ def add_subcommand(
     complexity="Depends on subcommand.",
     summary="Commands for testing clients and the server.",
     syntax="subcommand [argument ...]",
+    reply="any",
 )
 def debug(ctx: Context, argv: list[bytes]) -> object:
     demand_permission(session_of(ctx), "debug")

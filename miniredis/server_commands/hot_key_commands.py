@@ -74,6 +74,7 @@ def _slots(engine: Engine, words: list[bytes]) -> frozenset[int]:
     summary="Starts measuring the CPU time and network traffic of keys.",
     tips="request_policy:special",
     syntax="METRICS count [CPU] [NET] [COUNT k] [DURATION seconds] [SAMPLE ratio] [SLOTS count slot [slot ...]]",
+    reply="status",
 )
 def hotkeys_start(ctx: Context, argv: list[bytes]) -> object:
     engine = engine_of(ctx)
@@ -125,6 +126,7 @@ def hotkeys_start(ctx: Context, argv: list[bytes]) -> object:
     flags="admin noscript",
     since="8.6.0",
     summary="Stops measuring the CPU time and network traffic of keys.",
+    reply="any",
     tips="request_policy:special",
 )
 def hotkeys_stop(ctx: Context, argv: list[bytes]) -> object:
@@ -140,6 +142,7 @@ def hotkeys_stop(ctx: Context, argv: list[bytes]) -> object:
     flags="admin noscript",
     since="8.6.0",
     summary="Deletes the results of HOTKEYS.",
+    reply="status",
     tips="request_policy:special",
 )
 def hotkeys_reset(ctx: Context, argv: list[bytes]) -> object:
@@ -186,6 +189,7 @@ def _shown_keys(keys: HeaviestKeys, count: int, ratio: int, unit: int) -> list[o
     since="8.6.0",
     complexity="O(K) where K is the number of keys shown",
     summary="Returns the keys that use the most CPU time or network traffic.",
+    reply="any",
     tips="nondeterministic_output request_policy:special response_policy:special",
 )
 def hotkeys_get(ctx: Context, argv: list[bytes]) -> object:

@@ -478,6 +478,7 @@ def _module_sections(engine: Engine, wanted: set[bytes]) -> list[bytes]:
     flags="loading stale",
     summary="Returns information and statistics about the server.",
     syntax="[section [section ...]]",
+    reply="text",
     acl="dangerous",
     tips="nondeterministic_output request_policy:all_shards response_policy:special",
 )

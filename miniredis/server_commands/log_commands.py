@@ -50,6 +50,7 @@ def _kind(argument: bytes) -> int:
     complexity="O(N) where N is the number of entries returned",
     summary="Shows the newest slow commands.",
     syntax="[count]",
+    reply="list",
     tips=ALL_NODES + " nondeterministic_output",
 )
 def slowlog_get(ctx: Context, argv: list[bytes]) -> object:
@@ -63,6 +64,7 @@ def slowlog_get(ctx: Context, argv: list[bytes]) -> object:
     flags=ADMIN_ALWAYS,
     since="2.2.12",
     summary="Counts the slow commands.",
+    reply="int",
     tips=ALL_NODES + " response_policy:agg_sum nondeterministic_output",
 )
 def slowlog_len(ctx: Context, argv: list[bytes]) -> object:
@@ -75,6 +77,7 @@ def slowlog_len(ctx: Context, argv: list[bytes]) -> object:
     since="2.2.12",
     complexity="O(N) where N is the number of entries in the slowlog",
     summary="Deletes the entries of the slow log.",
+    reply="status",
     tips=ON_ALL_NODES,
 )
 def slowlog_reset(ctx: Context, argv: list[bytes]) -> object:
@@ -92,6 +95,7 @@ group.help("SLOWLOG", since="6.2.0")
     complexity="O(N) where N is the number of entries returned",
     summary="Shows the newest slow or large commands.",
     syntax="count <SLOW | LARGE-REQUEST | LARGE-REPLY>",
+    reply="list",
     tips=ALL_NODES + " nondeterministic_output",
 )
 def commandlog_get(ctx: Context, argv: list[bytes]) -> object:
@@ -104,6 +108,7 @@ def commandlog_get(ctx: Context, argv: list[bytes]) -> object:
     since="8.1.0",
     summary="Counts the slow or large commands.",
     syntax="<SLOW | LARGE-REQUEST | LARGE-REPLY>",
+    reply="int",
     tips=ALL_NODES + " response_policy:agg_sum nondeterministic_output",
 )
 def commandlog_len(ctx: Context, argv: list[bytes]) -> object:
@@ -117,6 +122,7 @@ def commandlog_len(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the number of entries in the commandlog",
     summary="Deletes the entries of a command log.",
     syntax="<SLOW | LARGE-REQUEST | LARGE-REPLY>",
+    reply="status",
     tips=ON_ALL_NODES,
 )
 def commandlog_reset(ctx: Context, argv: list[bytes]) -> object:
@@ -135,6 +141,7 @@ group.help("COMMANDLOG", since="8.1.0")
     flags=NOT_FOR_SCRIPTS,
     since="2.8.13",
     summary="Returns the latest latency spike of each event.",
+    reply="list",
     tips=ALL_NODES + " response_policy:special nondeterministic_output",
 )
 def latency_latest(ctx: Context, argv: list[bytes]) -> object:
@@ -150,6 +157,7 @@ def latency_latest(ctx: Context, argv: list[bytes]) -> object:
     since="2.8.13",
     summary="Returns the latency spikes of an event.",
     syntax="event",
+    reply="list",
     tips=ALL_NODES + " response_policy:special nondeterministic_output",
 )
 def latency_history(ctx: Context, argv: list[bytes]) -> object:
@@ -163,6 +171,7 @@ def latency_history(ctx: Context, argv: list[bytes]) -> object:
     since="2.8.13",
     summary="Deletes the recorded latency spikes of events.",
     syntax="[event [event ...]]",
+    reply="int",
     tips=ALL_NODES + " response_policy:agg_sum",
 )
 def latency_reset(ctx: Context, argv: list[bytes]) -> object:
@@ -182,6 +191,7 @@ def _event(ctx: Context, name: bytes) -> LatencyEvent:
     since="2.8.13",
     summary="Draws the latency spikes of an event as a text graph.",
     syntax="event",
+    reply="text",
     tips=ALL_NODES + " response_policy:special nondeterministic_output",
 )
 def latency_graph(ctx: Context, argv: list[bytes]) -> object:
@@ -201,6 +211,7 @@ def latency_graph(ctx: Context, argv: list[bytes]) -> object:
     flags=NOT_FOR_SCRIPTS,
     since="2.8.13",
     summary="Returns a report about latency spikes in words.",
+    reply="status",
     tips=ALL_NODES + " response_policy:special nondeterministic_output",
 )
 def latency_doctor(ctx: Context, argv: list[bytes]) -> object:
@@ -228,6 +239,7 @@ def latency_doctor(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the number of commands with latency information being retrieved.",
     summary="Returns histograms of the execution times of commands.",
     syntax="[command [command ...]]",
+    reply="mapping-any",
     tips=ALL_NODES + " response_policy:special nondeterministic_output",
 )
 def latency_histogram(ctx: Context, argv: list[bytes]) -> object:

@@ -27,6 +27,7 @@ ALL_SHARDS: Final = "nondeterministic_output request_policy:all_shards response_
     complexity="O(N) where N is the number of samples.",
     summary="Returns approximately how many bytes a key and its value use.",
     syntax="key [SAMPLES count]",
+    reply="int?",
 )
 def memory_usage(ctx: Context, argv: list[bytes]) -> object:
     at = 3
@@ -44,7 +45,9 @@ def memory_usage(ctx: Context, argv: list[bytes]) -> object:
     return len(key) + KEY_OVERHEAD + expiry + value_memory(value)
 
 
-@group.command("MEMORY STATS", since="4.0.0", summary="Returns details about memory usage.", tips=ALL_SHARDS)
+@group.command(
+    "MEMORY STATS", since="4.0.0", summary="Returns details about memory usage.", reply="mapping-any", tips=ALL_SHARDS
+)
 def memory_stats(ctx: Context, argv: list[bytes]) -> object:
     report = MemoryReport(engine_of(ctx))
     flat: list[object] = [
@@ -134,7 +137,13 @@ def memory_stats(ctx: Context, argv: list[bytes]) -> object:
     return MapReply(flat)
 
 
-@group.command("MEMORY DOCTOR", since="4.0.0", summary="Returns a report about memory usage in words.", tips=ALL_SHARDS)
+@group.command(
+    "MEMORY DOCTOR",
+    since="4.0.0",
+    summary="Returns a report about memory usage in words.",
+    reply="text",
+    tips=ALL_SHARDS,
+)
 def memory_doctor(ctx: Context, argv: list[bytes]) -> object:
     engine = engine_of(ctx)
     used = engine.memory.used()
@@ -153,6 +162,7 @@ def memory_doctor(ctx: Context, argv: list[bytes]) -> object:
     "MEMORY MALLOC-STATS",
     since="4.0.0",
     summary="Returns the statistics of the memory allocator.",
+    reply="text",
     tips=ALL_SHARDS,
 )
 def memory_malloc_stats(ctx: Context, argv: list[bytes]) -> object:
@@ -163,6 +173,7 @@ def memory_malloc_stats(ctx: Context, argv: list[bytes]) -> object:
     "MEMORY PURGE",
     since="4.0.0",
     summary="Returns unused memory to the operating system, if the allocator can.",
+    reply="status",
     tips="request_policy:all_shards response_policy:all_succeeded",
 )
 def memory_purge(ctx: Context, argv: list[bytes]) -> object:

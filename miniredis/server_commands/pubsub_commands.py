@@ -135,6 +135,7 @@ def sunsubscribe(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N+M) where N is the number of clients subscribed to the channel and M the number of patterns.",
     summary="Sends a message to a channel.",
     syntax="channel message",
+    reply="int",
 )
 def publish(ctx: Context, argv: list[bytes]) -> object:
     pubsub = engine_of(ctx).pubsub
@@ -154,6 +155,7 @@ def publish(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the number of clients subscribed to the channel.",
     summary="Sends a message to a shard channel.",
     syntax="shardchannel message",
+    reply="int",
 )
 def spublish(ctx: Context, argv: list[bytes]) -> object:
     pubsub = engine_of(ctx).pubsub
@@ -188,6 +190,7 @@ def _counts(table: dict[bytes, Subscribers], argv: list[bytes]) -> list[object]:
     complexity="O(N) where N is the number of active channels.",
     summary="Lists the channels with subscribers.",
     syntax="[pattern]",
+    reply="texts",
 )
 def pubsub_channels(ctx: Context, argv: list[bytes]) -> object:
     return _names(engine_of(ctx).pubsub.channels, argv)
@@ -200,6 +203,7 @@ def pubsub_channels(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the number of active shard channels.",
     summary="Lists the shard channels with subscribers.",
     syntax="[pattern]",
+    reply="texts",
 )
 def pubsub_shardchannels(ctx: Context, argv: list[bytes]) -> object:
     return _names(engine_of(ctx).pubsub.shard_channels, argv)
@@ -212,6 +216,7 @@ def pubsub_shardchannels(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the number of requested channels.",
     summary="Counts the subscribers of channels.",
     syntax="[channel [channel ...]]",
+    reply="mapping-int",
 )
 def pubsub_numsub(ctx: Context, argv: list[bytes]) -> object:
     return _counts(engine_of(ctx).pubsub.channels, argv)
@@ -224,6 +229,7 @@ def pubsub_numsub(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the number of requested shard channels.",
     summary="Counts the subscribers of shard channels.",
     syntax="[shardchannel [shardchannel ...]]",
+    reply="mapping-int",
 )
 def pubsub_shardnumsub(ctx: Context, argv: list[bytes]) -> object:
     return _counts(engine_of(ctx).pubsub.shard_channels, argv)
@@ -234,6 +240,7 @@ def pubsub_shardnumsub(ctx: Context, argv: list[bytes]) -> object:
     flags="pubsub loading stale",
     since="2.8.0",
     summary="Counts the patterns that clients are subscribed to.",
+    reply="int",
 )
 def pubsub_numpat(ctx: Context, argv: list[bytes]) -> object:
     return len(engine_of(ctx).pubsub.patterns)

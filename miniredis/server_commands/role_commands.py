@@ -21,6 +21,7 @@ group = CommandGroup("server")
     complexity="O(N) where N is the number of rules and clients.",
     summary="Creates or changes a role.",
     syntax="rolename [rule [rule ...]]",
+    reply="status",
     tips=ON_ALL_NODES,
 )
 def acl_setrole(ctx: Context, argv: list[bytes]) -> object:
@@ -45,6 +46,7 @@ def _described(selector: Selector) -> list[object]:
     complexity="O(N) where N is the number of its rules and of all users.",
     summary="Returns the permissions of a role, and the users that have it.",
     syntax="rolename",
+    reply="mapping-any?",
 )
 def acl_getrole(ctx: Context, argv: list[bytes]) -> object:
     acl = engine_of(ctx).acl
@@ -63,6 +65,7 @@ def acl_getrole(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) for each role, where N is the number of users.",
     summary="Deletes roles that no user has.",
     syntax="rolename [rolename ...]",
+    reply="int",
     tips=ON_ALL_NODES,
 )
 def acl_delrole(ctx: Context, argv: list[bytes]) -> object:
@@ -79,6 +82,7 @@ def acl_delrole(ctx: Context, argv: list[bytes]) -> object:
     since="9.2.0",
     complexity="O(N) where N is the number of roles.",
     summary="Lists the roles.",
+    reply="texts",
 )
 def acl_roles(ctx: Context, argv: list[bytes]) -> object:
     return sorted(engine_of(ctx).acl.roles)

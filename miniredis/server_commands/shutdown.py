@@ -19,6 +19,7 @@ group = CommandGroup("server")
     complexity="O(N) when saving, where N is the total number of keys in all databases when saving data",
     summary="Stops the server.",
     syntax="[NOSAVE | SAVE] [NOW] [FORCE] [ABORT]",
+    reply="status",
 )
 def shutdown(ctx: Context, argv: list[bytes]) -> object:
     save: bool | None = None

@@ -160,6 +160,7 @@ def client_caching(ctx: Context, argv: list[bytes]) -> object:
     flags=ALWAYS,
     since="6.0.0",
     summary="Returns the ID of the client that receives the connection's invalidation messages.",
+    reply="int",
 )
 def client_getredir(ctx: Context, argv: list[bytes]) -> object:
     return session_of(ctx).redirect
@@ -170,6 +171,7 @@ def client_getredir(ctx: Context, argv: list[bytes]) -> object:
     flags="noscript loading stale",
     since="6.2.0",
     summary="Returns the settings of client-side caching for the connection.",
+    reply="mapping-any",
 )
 def client_trackinginfo(ctx: Context, argv: list[bytes]) -> object:
     session = session_of(ctx)

@@ -44,6 +44,8 @@ OWN_TESTS = "make test"
 NOT_RUN = {
     ("development.rst", "$ make lint"): "they run the tests that would run them",
     ("testing.rst", "$ miniredis --test --frozen"): "runs until it is stopped; tests/testing/test_program.py starts it",
+    ("development.rst", '"""STRREV."""'): "test_recipe.py runs it",
+    ("development.rst", "def test_strrev_reverses_a_string(client):"): "test_recipe.py runs it",
     ("development.rst", "$ make news"): "changes the news and this tree",
     ("manual.rst", "$ python3 -m venv /opt/miniredis"): "changes the machine; test_units.py starts the units",
     (

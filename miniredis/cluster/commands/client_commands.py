@@ -60,6 +60,7 @@ def readwrite(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(1) for each call, O(N) for a whole round, where N is the number of keys.",
     summary="Iterates over the keys of the whole cluster.",
     syntax="cursor:string [MATCH pattern] [COUNT count] [TYPE type] [SLOT slot]",
+    reply="page-of-cluster",
     acl="keyspace",
     tips="nondeterministic_output request_policy:special response_policy:special",
 )

@@ -29,7 +29,9 @@ group.container("CLUSTER", since="3.0.0", summary="Commands about the cluster.")
 TELLS: Final = "loading stale"
 
 
-@group.command("CLUSTER HELP", flags=TELLS, since="5.0.0", summary="Lists the subcommands.", group="cluster")
+@group.command(
+    "CLUSTER HELP", flags=TELLS, since="5.0.0", summary="Lists the subcommands.", reply="texts", group="cluster"
+)
 def cluster_help(ctx: Context, argv: list[bytes]) -> object:
     cluster_of(ctx)
     return ctx.server.help_of(b"cluster")
@@ -40,6 +42,7 @@ def cluster_help(ctx: Context, argv: list[bytes]) -> object:
     flags=TELLS,
     since="3.0.0",
     summary="Returns the state of the cluster.",
+    reply="text",
     tips="nondeterministic_output",
 )
 def info(ctx: Context, argv: list[bytes]) -> object:
@@ -54,6 +57,7 @@ def info(ctx: Context, argv: list[bytes]) -> object:
     since="3.0.0",
     complexity="O(N) where N is the number of nodes",
     summary="Returns all nodes of the cluster as this node sees them.",
+    reply="text",
     tips="nondeterministic_output",
 )
 def nodes(ctx: Context, argv: list[bytes]) -> object:
@@ -77,6 +81,7 @@ def _lines(ctx: Context, nodes: Iterable[ClusterNode]) -> list[bytes]:
     complexity="O(N) where N is the number of replicas",
     summary="Lists the replicas of a primary.",
     syntax="node-id",
+    reply="texts",
     tips="nondeterministic_output",
 )
 def replicas(ctx: Context, argv: list[bytes]) -> object:
@@ -94,6 +99,7 @@ def replicas(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the number of replicas",
     summary="Lists the replicas of a primary.",
     syntax="node-id",
+    reply="texts",
     tips="nondeterministic_output",
     deprecated="5.0.0, `CLUSTER REPLICAS`",
 )
@@ -101,7 +107,7 @@ def slaves(ctx: Context, argv: list[bytes]) -> object:
     return replicas(ctx, argv)
 
 
-@group.command("CLUSTER MYID", flags=TELLS, since="3.0.0", summary="Returns the ID of this node.")
+@group.command("CLUSTER MYID", flags=TELLS, since="3.0.0", summary="Returns the ID of this node.", reply="text")
 def myid(ctx: Context, argv: list[bytes]) -> object:
     return cluster_of(ctx).view.myself.id
 
@@ -111,6 +117,7 @@ def myid(ctx: Context, argv: list[bytes]) -> object:
     flags=TELLS,
     since="7.2.0",
     summary="Returns the ID of this node's shard.",
+    reply="text",
     tips="nondeterministic_output",
 )
 def myshardid(ctx: Context, argv: list[bytes]) -> object:
@@ -124,6 +131,7 @@ def myshardid(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the number of bytes in the key",
     summary="Returns the slot of a key.",
     syntax="key",
+    reply="int",
 )
 def keyslot(ctx: Context, argv: list[bytes]) -> object:
     cluster_of(ctx)
@@ -136,6 +144,7 @@ def keyslot(ctx: Context, argv: list[bytes]) -> object:
     since="3.0.0",
     summary="Returns the number of keys in a slot.",
     syntax="slot",
+    reply="int",
 )
 def countkeysinslot(ctx: Context, argv: list[bytes]) -> object:
     cluster = cluster_of(ctx)
@@ -152,6 +161,7 @@ def countkeysinslot(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the number of requested keys",
     summary="Returns keys of a slot.",
     syntax="slot count",
+    reply="texts",
     tips="nondeterministic_output",
 )
 def getkeysinslot(ctx: Context, argv: list[bytes]) -> object:
@@ -171,6 +181,7 @@ def getkeysinslot(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the number of failure reports",
     summary="Returns the number of active failure reports about a node.",
     syntax="node-id",
+    reply="int",
     tips="nondeterministic_output",
 )
 def count_failure_reports(ctx: Context, argv: list[bytes]) -> object:
@@ -204,6 +215,7 @@ def _offset(cluster: Cluster, node: ClusterNode) -> int:
     since="3.0.0",
     complexity="O(N) where N is the number of nodes",
     summary="Returns the slots and the nodes that serve them.",
+    reply="list",
     tips="nondeterministic_output",
     deprecated="7.0.0, CLUSTER SHARDS",
 )
@@ -232,6 +244,7 @@ def slots(ctx: Context, argv: list[bytes]) -> object:
     since="7.0.0",
     complexity="O(N) where N is the number of nodes",
     summary="Returns the slots and nodes of each shard.",
+    reply="mappings",
     tips="nondeterministic_output",
 )
 def shards(ctx: Context, argv: list[bytes]) -> object:
@@ -274,6 +287,7 @@ def _shard_node(ctx: Context, cluster: Cluster, node: ClusterNode) -> MapReply:
     since="7.0.0",
     complexity="O(N) where N is the number of nodes",
     summary="Returns the connections between this node and others.",
+    reply="mappings",
     tips="nondeterministic_output",
 )
 def links(ctx: Context, argv: list[bytes]) -> object:
@@ -321,6 +335,7 @@ def links(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the number of slots of this node, O(N*log(N)) in an order",
     summary="Returns usage statistics of this node's slots.",
     syntax="SLOTSRANGE start-slot end-slot | ORDERBY metric [LIMIT limit] [ASC | DESC]",
+    reply="list",
     tips="nondeterministic_output request_policy:all_shards",
 )
 def slot_stats(ctx: Context, argv: list[bytes]) -> object:

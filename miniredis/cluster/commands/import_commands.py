@@ -106,6 +106,7 @@ def _cancel(cluster: Cluster, name: bytes | None) -> int:
     summary="Imports slots with their keys from another node, and returns the progress.",
     syntax="<IMPORT start-slot end-slot [IMPORT start-slot end-slot ...] | CANCEL <ID task-id | ALL>"
     " | STATUS <[ID task-id] | [ALL]>>",
+    reply="any",
 )
 def migration(ctx: Context, argv: list[bytes]) -> object:
     cluster = cluster_of(ctx)
@@ -149,6 +150,7 @@ def trim_at_once(ctx: Context, slots: set[int]) -> None:
     complexity="O(N) where N is the total number of keys in all databases",
     summary="Deletes the keys of slots that this node does not serve.",
     syntax="RANGES numranges startslot endslot [startslot endslot ...]",
+    reply="status",
     acl="keyspace dangerous",
     group="server",
 )

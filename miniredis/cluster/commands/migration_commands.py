@@ -57,6 +57,7 @@ def _slot(text: bytes) -> int:
     complexity="O(N) where N is the number of slots",
     summary="Starts to move slots with their keys to other nodes.",
     syntax="SLOTSRANGE start-slot end-slot [start-slot end-slot ...] NODE node-id [SLOTSRANGE ...]",
+    reply="status",
 )
 def migrateslots(ctx: Context, argv: list[bytes]) -> object:
     cluster = cluster_of(ctx)
@@ -125,6 +126,7 @@ def _target(cluster: Cluster, name: bytes) -> ClusterNode:
     since="9.0.0",
     complexity="O(N) where N is the number of slot migrations",
     summary="Returns active and recent slot migrations.",
+    reply="mappings",
 )
 def getslotmigrations(ctx: Context, argv: list[bytes]) -> object:
     return [migration.describe() for migration in cluster_of(ctx).migrations.log]
@@ -136,6 +138,7 @@ def getslotmigrations(ctx: Context, argv: list[bytes]) -> object:
     since="9.0.0",
     complexity="O(N) where N is the number of slot migrations",
     summary="Cancels all slot migrations from this node.",
+    reply="status",
 )
 def cancelslotmigrations(ctx: Context, argv: list[bytes]) -> object:
     if not cluster_of(ctx).migrations.cancel_all():
@@ -158,6 +161,7 @@ SILENCE: Final = Preencoded(b"")
     " | REQUEST NODE node-id NAME name SLOTSRANGE start-slot end-slot [start-slot end-slot ...]"
     " | ACK [state offset] | SNAPSHOT-EOF | PAUSED | FAILOVER-GRANTED | CONF option value"
     " | SYNC task-id start-slot end-slot [start-slot end-slot ...] | RDBCHANNEL task-id",
+    reply="status",
     tips="nondeterministic_output",
 )
 def syncslots(ctx: Context, argv: list[bytes]) -> object:

@@ -24,6 +24,7 @@ CHANGES: Final = "admin stale no_async_loading"
     since="3.0.0",
     summary="Connects this node to another node and its cluster.",
     syntax="ip port [cluster-bus-port]",
+    reply="status",
 )
 def meet(ctx: Context, argv: list[bytes]) -> object:
     cluster = cluster_of(ctx)
@@ -47,6 +48,7 @@ def meet(ctx: Context, argv: list[bytes]) -> object:
     since="3.0.0",
     summary="Removes a node from the cluster as this node sees it.",
     syntax="node-id",
+    reply="status",
 )
 def forget(ctx: Context, argv: list[bytes]) -> object:
     cluster = cluster_of(ctx)
@@ -71,6 +73,7 @@ def forget(ctx: Context, argv: list[bytes]) -> object:
     since="3.0.0",
     summary="Makes this node a replica of another, or with NO ONE an empty primary.",
     syntax="node-id | NO ONE",
+    reply="status",
 )
 def replicate(ctx: Context, argv: list[bytes]) -> object:
     cluster = cluster_of(ctx)
@@ -124,6 +127,7 @@ def _empty(ctx: Context) -> None:
     since="3.0.0",
     summary="Makes this replica the primary of its shard.",
     syntax="[FORCE | TAKEOVER]",
+    reply="status",
 )
 def failover(ctx: Context, argv: list[bytes]) -> object:
     cluster = cluster_of(ctx)
@@ -158,6 +162,7 @@ def failover(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the number of known nodes",
     summary="Resets this node.",
     syntax="[HARD | SOFT]",
+    reply="status",
 )
 def reset(ctx: Context, argv: list[bytes]) -> object:
     cluster = cluster_of(ctx)
@@ -182,6 +187,7 @@ def reset(ctx: Context, argv: list[bytes]) -> object:
     flags=CHANGES,
     since="3.0.0",
     summary="Gives this node a new config epoch.",
+    reply="status",
     tips="nondeterministic_output",
 )
 def bumpepoch(ctx: Context, argv: list[bytes]) -> object:
@@ -197,6 +203,7 @@ def bumpepoch(ctx: Context, argv: list[bytes]) -> object:
     since="3.0.0",
     summary="Sets the config epoch of a new node.",
     syntax="config-epoch",
+    reply="status",
 )
 def set_config_epoch(ctx: Context, argv: list[bytes]) -> object:
     cluster = cluster_of(ctx)
@@ -216,7 +223,13 @@ def set_config_epoch(ctx: Context, argv: list[bytes]) -> object:
     return OK
 
 
-@group.command("CLUSTER SAVECONFIG", flags=CHANGES, since="3.0.0", summary="Saves the state of the cluster to disk.")
+@group.command(
+    "CLUSTER SAVECONFIG",
+    flags=CHANGES,
+    since="3.0.0",
+    summary="Saves the state of the cluster to disk.",
+    reply="status",
+)
 def saveconfig(ctx: Context, argv: list[bytes]) -> object:
     cluster = cluster_of(ctx)
     if not cluster.participant.save_now():

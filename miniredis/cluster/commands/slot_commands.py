@@ -68,6 +68,7 @@ def _ranges(argv: list[bytes]) -> list[int]:
     complexity="O(N) where N is the number of slots",
     summary="Assigns free slots to this node.",
     syntax="slot [slot ...]",
+    reply="status",
 )
 def addslots(ctx: Context, argv: list[bytes]) -> object:
     cluster = cluster_of(ctx)
@@ -81,6 +82,7 @@ def addslots(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the number of slots",
     summary="Assigns ranges of free slots to this node.",
     syntax="start-slot end-slot [start-slot end-slot ...]",
+    reply="status",
 )
 def addslotsrange(ctx: Context, argv: list[bytes]) -> object:
     return _change(cluster_of(ctx), _ranges(argv), adding=True)
@@ -93,6 +95,7 @@ def addslotsrange(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the number of slots",
     summary="Removes the owner of slots as this node sees it.",
     syntax="slot [slot ...]",
+    reply="status",
 )
 def delslots(ctx: Context, argv: list[bytes]) -> object:
     cluster = cluster_of(ctx)
@@ -106,6 +109,7 @@ def delslots(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the number of slots",
     summary="Removes the owner of ranges of slots as this node sees it.",
     syntax="start-slot end-slot [start-slot end-slot ...]",
+    reply="status",
 )
 def delslotsrange(ctx: Context, argv: list[bytes]) -> object:
     return _change(cluster_of(ctx), _ranges(argv), adding=False)
@@ -116,6 +120,7 @@ def delslotsrange(ctx: Context, argv: list[bytes]) -> object:
     flags=CHANGES,
     since="3.0.0",
     summary="Removes all slots from this node.",
+    reply="status",
 )
 def flushslots(ctx: Context, argv: list[bytes]) -> object:
     cluster = cluster_of(ctx)
@@ -136,6 +141,7 @@ def flushslots(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the number of keys in the slot",
     summary="Deletes all keys of a slot.",
     syntax="slot [ASYNC | SYNC]",
+    reply="status",
     acl="keyspace",
 )
 def flushslot(ctx: Context, argv: list[bytes]) -> object:
@@ -162,6 +168,7 @@ def flushslot(ctx: Context, argv: list[bytes]) -> object:
     since="3.0.0",
     summary="Sets the owner of a slot, or its state during a migration.",
     syntax="slot <IMPORTING node-id | MIGRATING node-id | NODE node-id | STABLE> [TIMEOUT timeout]",
+    reply="status",
 )
 def setslot(ctx: Context, argv: list[bytes]) -> object:
     cluster = cluster_of(ctx)

@@ -171,6 +171,7 @@ def keys_of_migrate(argv: list[bytes]) -> list[int]:
     summary="Moves keys to another server.",
     syntax='host port <key | ""> destination-db timeout [COPY] [REPLACE] [AUTH password | AUTH2 username password] '
     "[KEYS key [key ...]]",
+    reply="status",
     acl="dangerous",
     tips="nondeterministic_output",
     key_search=keys_of_migrate,

@@ -137,6 +137,7 @@ def _placed(bound: int, value: ArrayValue) -> int:
     syntax="key start:string end:string <EXACT string | MATCH string | GLOB pattern:string | RE pattern:string> "
     "[<EXACT string | MATCH string | GLOB pattern:string | RE pattern:string> ...] "
     "[AND | OR | LIMIT limit | WITHVALUES | NOCASE [AND | OR | LIMIT limit | WITHVALUES | NOCASE ...]]",
+    reply="list",
 )
 def argrep(ctx: Context, argv: list[bytes]) -> object:
     first, last = _parse_bound(argv[2]), _parse_bound(argv[3])
@@ -163,6 +164,7 @@ def argrep(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the number of elements in the range",
     summary="Computes one value from the elements of a range.",
     syntax="key start:string end:string <SUM | MIN | MAX | AND | OR | XOR | MATCH value | USED>",
+    reply="any",
 )
 def arop(ctx: Context, argv: list[bytes]) -> object:
     start, end = parse_index(argv[2]), parse_index(argv[3])

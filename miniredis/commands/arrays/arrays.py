@@ -69,6 +69,7 @@ def parse_limit(argument: bytes) -> int:
     since="8.8.0",
     summary="Returns the element at an index of an array.",
     syntax="key index",
+    reply="text?",
 )
 def arget(ctx: Context, argv: list[bytes]) -> object:
     value = read_array(ctx, argv[1])
@@ -84,6 +85,7 @@ def arget(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the number of indexes",
     summary="Returns the elements at several indexes of an array.",
     syntax="key index [index ...]",
+    reply="texts?",
 )
 def armget(ctx: Context, argv: list[bytes]) -> object:
     value = read_array(ctx, argv[1])
@@ -99,6 +101,7 @@ def armget(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the length of the range",
     summary="Returns the elements of a range, with null for empty places.",
     syntax="key start:string end:string",
+    reply="texts?",
 )
 def argetrange(ctx: Context, argv: list[bytes]) -> object:
     start, end = _parse_indexes(argv, 1)
@@ -124,6 +127,7 @@ def argetrange(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the number of elements in the range",
     summary="Returns the elements of a range with their indexes.",
     syntax="key start:string end:string [LIMIT limit]",
+    reply="list",
 )
 def arscan(ctx: Context, argv: list[bytes]) -> object:
     start, end = parse_index(argv[2]), parse_index(argv[3])
@@ -153,6 +157,7 @@ def arscan(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the number of values",
     summary="Stores values at consecutive indexes of an array; returns how many of them were empty.",
     syntax="key index value [value ...]",
+    reply="int",
 )
 def arset(ctx: Context, argv: list[bytes]) -> object:
     key = argv[1]
@@ -176,6 +181,7 @@ def arset(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the number of values",
     summary="Stores values at indexes of an array; returns how many of them were empty.",
     syntax="key index value [index value ...]",
+    reply="int",
 )
 def armset(ctx: Context, argv: list[bytes]) -> object:
     key = argv[1]
@@ -211,6 +217,7 @@ def _removed(ctx: Context, key: bytes, value: ArrayValue, event: bytes, count: i
     complexity="O(N) where N is the number of indexes",
     summary="Removes the elements at some indexes of an array.",
     syntax="key index [index ...]",
+    reply="int",
 )
 def ardel(ctx: Context, argv: list[bytes]) -> object:
     indexes = _parse_indexes(argv, 1)
@@ -232,6 +239,7 @@ def ardel(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the number of elements in the ranges",
     summary="Removes the elements of one or more ranges of an array.",
     syntax="key start:string end:string [start:string end:string ...]",
+    reply="int",
 )
 def ardelrange(ctx: Context, argv: list[bytes]) -> object:
     if len(argv) % 2:
@@ -253,6 +261,7 @@ def ardelrange(ctx: Context, argv: list[bytes]) -> object:
     since="8.8.0",
     summary="Returns one more than the highest index that has an element.",
     syntax="key",
+    reply="int",
 )
 def arlen(ctx: Context, argv: list[bytes]) -> object:
     value = read_array(ctx, argv[1])
@@ -266,6 +275,7 @@ def arlen(ctx: Context, argv: list[bytes]) -> object:
     since="8.8.0",
     summary="Returns the number of elements of an array.",
     syntax="key",
+    reply="int",
 )
 def arcount(ctx: Context, argv: list[bytes]) -> object:
     value = read_array(ctx, argv[1])
@@ -280,6 +290,7 @@ def arcount(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the number of values",
     summary="Stores values after the one inserted last; returns the index of the last value.",
     syntax="key value [value ...]",
+    reply="int",
 )
 def arinsert(ctx: Context, argv: list[bytes]) -> object:
     key = argv[1]
@@ -302,6 +313,7 @@ def arinsert(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the number of values; O(N+M) where a ring of M elements changes its size",
     summary="Stores values in a ring of a given size, where they replace the oldest; returns the index of the last.",
     syntax="key size:integer value [value ...]",
+    reply="int",
 )
 def arring(ctx: Context, argv: list[bytes]) -> object:
     key = argv[1]
@@ -325,6 +337,7 @@ def arring(ctx: Context, argv: list[bytes]) -> object:
     since="8.8.0",
     summary="Returns the index at which ARINSERT stores the next value.",
     syntax="key",
+    reply="int?",
 )
 def arnext(ctx: Context, argv: list[bytes]) -> object:
     value = read_array(ctx, argv[1])
@@ -340,6 +353,7 @@ def arnext(ctx: Context, argv: list[bytes]) -> object:
     since="8.8.0",
     summary="Sets the index at which ARINSERT stores the next value.",
     syntax="key index",
+    reply="int",
 )
 def arseek(ctx: Context, argv: list[bytes]) -> object:
     index = parse_uint64(argv[2])  # one more than the highest index is valid: nothing can be inserted after it
@@ -361,6 +375,7 @@ def arseek(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the number of places",
     summary="Returns the elements inserted last, with null for empty places.",
     syntax="key count [REV]",
+    reply="texts?",
 )
 def arlastitems(ctx: Context, argv: list[bytes]) -> object:
     count = parse_int64(argv[2])
@@ -397,6 +412,7 @@ def arlastitems(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(1), with FULL O(N) where N is the number of slices",
     summary="Returns how an array is stored.",
     syntax="key [FULL]",
+    reply="mapping-any",
 )
 def arinfo(ctx: Context, argv: list[bytes]) -> object:
     if len(argv) > 3 or (len(argv) == 3 and argv[2].upper() != b"FULL"):

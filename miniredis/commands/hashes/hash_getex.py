@@ -36,6 +36,7 @@ group = CommandGroup("hash")
     summary="Returns the values of fields of a hash and sets or removes their expiry.",
     syntax="key [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | PERSIST] "
     + FIELDS_SYNTAX,
+    reply="texts?",
 )
 def hgetex(ctx: Context, argv: list[bytes]) -> object:
     key = argv[1]
@@ -80,6 +81,7 @@ def hgetex(ctx: Context, argv: list[bytes]) -> object:
     summary="Sets fields of a hash together with their expiry.",
     syntax="key [NX | XX] [FNX | FXX] [EX seconds | PX milliseconds | EXAT unix-time-seconds |"
     " PXAT unix-time-milliseconds | KEEPTTL] <FIELDS numfields field value [field value ...]>",
+    reply="int",
 )
 def hsetex(ctx: Context, argv: list[bytes]) -> object:
     key = argv[1]
@@ -133,6 +135,7 @@ def hsetex(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the number of fields.",
     summary="Returns the values of fields of a hash and removes them.",
     syntax="key " + FIELDS_SYNTAX,
+    reply="texts?",
 )
 def hgetdel(ctx: Context, argv: list[bytes]) -> object:
     key = argv[1]

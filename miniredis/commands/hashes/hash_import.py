@@ -26,6 +26,7 @@ group.container(
     complexity="O(N) where N is the number of fields.",
     summary="Stores field names as a fieldset, for the hashes of HIMPORT SET.",
     syntax="fieldset-name field [field ...]",
+    reply="status",
 )
 def himport_prepare(ctx: Context, argv: list[bytes]) -> object:
     fields = argv[3:]
@@ -45,6 +46,7 @@ def himport_prepare(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the number of fields.",
     summary="Stores a hash with the field names of a fieldset and the given values.",
     syntax="key fieldset-name value [value ...]",
+    reply="status",
 )
 def himport_set(ctx: Context, argv: list[bytes]) -> object:
     key = argv[2]
@@ -75,6 +77,7 @@ def himport_set(ctx: Context, argv: list[bytes]) -> object:
     since="8.10.0",
     summary="Deletes a fieldset.",
     syntax="fieldset-name",
+    reply="int",
 )
 def himport_discard(ctx: Context, argv: list[bytes]) -> object:
     return 1 if ctx.fieldsets is not None and ctx.fieldsets.pop(argv[2], None) is not None else 0
@@ -85,6 +88,7 @@ def himport_discard(ctx: Context, argv: list[bytes]) -> object:
     since="8.10.0",
     complexity="O(N) where N is the number of names.",
     summary="Deletes all fieldsets of the connection.",
+    reply="int",
 )
 def himport_discardall(ctx: Context, argv: list[bytes]) -> object:
     count = 0 if ctx.fieldsets is None else len(ctx.fieldsets)

@@ -71,6 +71,7 @@ def _set_fields(ctx: Context, argv: list[bytes], name: bytes) -> int:
     complexity="O(1) for each field.",
     summary="Sets fields of a hash; returns the number of new ones.",
     syntax="key field value [field value ...]",
+    reply="int",
 )
 def hset(ctx: Context, argv: list[bytes]) -> object:
     return _set_fields(ctx, argv, b"hset")
@@ -84,6 +85,7 @@ def hset(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the number of fields.",
     summary="Sets fields of a hash.",
     syntax="key field value [field value ...]",
+    reply="status",
     deprecated="4.0.0, HSET with several pairs",
 )
 def hmset(ctx: Context, argv: list[bytes]) -> object:
@@ -98,6 +100,7 @@ def hmset(ctx: Context, argv: list[bytes]) -> object:
     since="2.0.0",
     summary="Sets a field of a hash, unless it exists.",
     syntax="key field value",
+    reply="int",
 )
 def hsetnx(ctx: Context, argv: list[bytes]) -> object:
     key = argv[1]
@@ -122,6 +125,7 @@ def hsetnx(ctx: Context, argv: list[bytes]) -> object:
     since="2.0.0",
     summary="Returns the value of a field of a hash.",
     syntax="key field",
+    reply="text?",
 )
 def hget(ctx: Context, argv: list[bytes]) -> object:
     value = read_hash(ctx, argv[1])
@@ -136,6 +140,7 @@ def hget(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the number of fields.",
     summary="Returns the values of fields of a hash.",
     syntax="key field [field ...]",
+    reply="texts?",
 )
 def hmget(ctx: Context, argv: list[bytes]) -> object:
     value = read_hash(ctx, argv[1])
@@ -153,6 +158,7 @@ def hmget(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the size of the hash.",
     summary="Returns all fields of a hash with their values.",
     syntax="key",
+    reply="mapping",
     tips="nondeterministic_output_order",
 )
 def hgetall(ctx: Context, argv: list[bytes]) -> object:
@@ -172,6 +178,7 @@ def hgetall(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the size of the hash.",
     summary="Returns all fields of a hash.",
     syntax="key",
+    reply="texts",
     tips="nondeterministic_output_order",
 )
 def hkeys(ctx: Context, argv: list[bytes]) -> object:
@@ -191,6 +198,7 @@ def hkeys(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the size of the hash.",
     summary="Returns all values of a hash.",
     syntax="key",
+    reply="texts",
     tips="nondeterministic_output_order",
 )
 def hvals(ctx: Context, argv: list[bytes]) -> object:
@@ -209,6 +217,7 @@ def hvals(ctx: Context, argv: list[bytes]) -> object:
     since="2.0.0",
     summary="Returns the number of fields of a hash.",
     syntax="key",
+    reply="int",
 )
 def hlen(ctx: Context, argv: list[bytes]) -> object:
     value = read_hash(ctx, argv[1])
@@ -222,6 +231,7 @@ def hlen(ctx: Context, argv: list[bytes]) -> object:
     since="2.0.0",
     summary="Returns whether a hash has a field.",
     syntax="key field",
+    reply="int",
 )
 def hexists(ctx: Context, argv: list[bytes]) -> object:
     value = read_hash(ctx, argv[1])
@@ -235,6 +245,7 @@ def hexists(ctx: Context, argv: list[bytes]) -> object:
     since="3.2.0",
     summary="Returns the length of the value of a field.",
     syntax="key field",
+    reply="int",
 )
 def hstrlen(ctx: Context, argv: list[bytes]) -> object:
     value = read_hash(ctx, argv[1])
@@ -250,6 +261,7 @@ def hstrlen(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the number of fields to remove.",
     summary="Removes fields of a hash; a hash without fields is deleted.",
     syntax="key field [field ...]",
+    reply="int",
 )
 def hdel(ctx: Context, argv: list[bytes]) -> object:
     key = argv[1]
@@ -294,6 +306,7 @@ def _replace_value(ctx: Context, key: bytes, value: HashValue | None, field: byt
     since="2.0.0",
     summary="Adds to the integer in a field of a hash.",
     syntax="key field increment",
+    reply="int",
 )
 def hincrby(ctx: Context, argv: list[bytes]) -> object:
     key, field = argv[1], argv[2]
@@ -324,6 +337,7 @@ def hincrby(ctx: Context, argv: list[bytes]) -> object:
     since="2.6.0",
     summary="Adds to the number in a field of a hash.",
     syntax="key field increment:double",
+    reply="float",
 )
 def hincrbyfloat(ctx: Context, argv: list[bytes]) -> object:
     key, field = argv[1], argv[2]
@@ -369,6 +383,7 @@ def flat_pairs(value: HashValue, fields: list[bytes]) -> list[object]:
     complexity="O(N) where N is the number of fields returned.",
     summary="Returns random fields of a hash.",
     syntax="key [count [WITHVALUES]]",
+    reply="text?; withvalues: pairs; count: texts",
     tips="nondeterministic_output",
 )
 def hrandfield(ctx: Context, argv: list[bytes]) -> object:
@@ -404,6 +419,7 @@ def hrandfield(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(1) for every call; O(N) for a complete iteration.",
     summary="Iterates over the fields of a hash.",
     syntax="key cursor [MATCH pattern] [COUNT count] [NOVALUES]",
+    reply="page-of-fields; novalues: page",
     tips="nondeterministic_output",
 )
 def hscan(ctx: Context, argv: list[bytes]) -> object:

@@ -142,6 +142,7 @@ def change_flat(ctx: Context, argv: list[bytes], sets: bool) -> int:
     complexity="O(log(N)+M) where N is the number of paths and M that of the fields.",
     summary="Sets fields of a path.",
     syntax="key path [FNX | FXX] " + PAIRS,
+    reply="text?",
 )
 def phset(ctx: Context, argv: list[bytes]) -> object:
     key, path, condition = argv[1], argv[2], argv[3].upper()
@@ -166,6 +167,7 @@ def phset(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(log(N)+M) for each path, where N is the number of paths and M that of its fields.",
     summary="Sets fields of several paths; each further path has a FIELDS list of its own.",
     syntax=f"key path {PAIRS} [more [more ...]]",
+    reply="text?",
 )
 def phmset(ctx: Context, argv: list[bytes]) -> object:
     values = {(path, pairs[at]): pairs[at + 1] for path, pairs in _groups(argv, 2) for at in range(0, len(pairs), 2)}
@@ -181,6 +183,7 @@ def phmset(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(M) where M is the number of fields.",
     summary="Returns the values of fields of a path.",
     syntax="key path field [field ...]",
+    reply="texts?",
 )
 def phget(ctx: Context, argv: list[bytes]) -> object:
     return _values(_read_record(ctx, argv[1], argv[2]), argv[3:])
@@ -194,6 +197,7 @@ def phget(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(M) where M is the number of fields.",
     summary="Returns the values of fields of several paths; each further path has a FIELDS list of its own.",
     syntax=f"key path {FIELDS} [more [more ...]]",
+    reply="texts?",
 )
 def phmget(ctx: Context, argv: list[bytes]) -> object:
     groups = _groups(argv, 1)
@@ -209,6 +213,7 @@ def phmget(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(M) where M is the number of fields.",
     summary="Returns all fields and values of a path.",
     syntax="key path",
+    reply="mapping",
     tips="nondeterministic_output_order",
 )
 def phgetall(ctx: Context, argv: list[bytes]) -> object:
@@ -222,6 +227,7 @@ def phgetall(ctx: Context, argv: list[bytes]) -> object:
     since=SINCE,
     summary="Returns whether a path has fields.",
     syntax="key path",
+    reply="int",
 )
 def phpathexists(ctx: Context, argv: list[bytes]) -> object:
     return 0 if _read_record(ctx, argv[1], argv[2]) is None else 1
@@ -235,6 +241,7 @@ def phpathexists(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(log(N)+M) where N is the number of paths and M that of the fields.",
     summary="Deletes fields of a path, or the whole path.",
     syntax="key path [field [field ...]]",
+    reply="int",
 )
 def phdel(ctx: Context, argv: list[bytes]) -> object:
     value = _checked(ctx.db.lookup_write(argv[1]))
@@ -253,6 +260,7 @@ def phdel(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(log(N)+M) for each path, where N is the number of paths and M that of its fields.",
     summary="Deletes a path, or all paths that begin with it.",
     syntax="key path [WITHSUBPATHS]",
+    reply="int",
 )
 def phpathdel(ctx: Context, argv: list[bytes]) -> object:
     if [word.upper() for word in argv[3:]] not in ([], [b"WITHSUBPATHS"]):
@@ -304,6 +312,7 @@ class _PrefixOptions:
     complexity="O(B*log(N)) where N is the number of paths and B that of the branches along the query.",
     summary="Returns the paths with which a text begins, the longest first.",
     syntax=f"key query [LENGTHS] [WITHVALUES | {FIELDS}] [COUNT count] [MAXPATHLEN length] [EXCLUDESELF]",
+    reply="list",
 )
 def phprefixes(ctx: Context, argv: list[bytes]) -> object:
     options = _PrefixOptions(argv)
@@ -336,6 +345,7 @@ def _scan_options(words: list[bytes], filter_word: bytes) -> tuple[int, bytes | 
     complexity="O(1) for each call, O(M) for a whole round, where M is the number of fields.",
     summary="Iterates over the fields and values of a path.",
     syntax="key path cursor [MATCH pattern] [COUNT count]",
+    reply="page-of-fields",
     tips="nondeterministic_output",
 )
 def phscan(ctx: Context, argv: list[bytes]) -> object:
@@ -357,6 +367,7 @@ def phscan(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(log(N)+M) where N is the number of paths and M that of those returned.",
     summary="Iterates over the paths, in the order of their bytes.",
     syntax="key cursor:string [PREFIX prefix] [COUNT count]",
+    reply="list",
     tips="nondeterministic_output",
 )
 def phpathscan(ctx: Context, argv: list[bytes]) -> object:
@@ -384,6 +395,7 @@ def phpathscan(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(log(N)) where N is the number of paths.",
     summary="Returns the number of paths, or of those that begin with a prefix.",
     syntax="key [PREFIX prefix]",
+    reply="int",
 )
 def phpathcount(ctx: Context, argv: list[bytes]) -> object:
     if len(argv) > 2 and (len(argv) != 4 or argv[2].upper() != b"PREFIX"):

@@ -43,6 +43,7 @@ def _mark(ctx: Context, argv: list[bytes], keep: bool) -> int:
     since="8.12.0",
     summary="Protects a key from eviction.",
     syntax="key NO-EVICT",
+    reply="int",
     acl="dangerous -keyspace",
 )
 def bless_set(ctx: Context, argv: list[bytes]) -> object:
@@ -56,6 +57,7 @@ def bless_set(ctx: Context, argv: list[bytes]) -> object:
     since="8.12.0",
     summary="Ends the protection of a key from eviction.",
     syntax="key NO-EVICT",
+    reply="int",
     acl="dangerous -keyspace",
 )
 def bless_clear(ctx: Context, argv: list[bytes]) -> object:
@@ -69,6 +71,7 @@ def bless_clear(ctx: Context, argv: list[bytes]) -> object:
     since="8.12.0",
     summary="Returns what a key is protected from.",
     syntax="key",
+    reply="texts",
 )
 def bless_get(ctx: Context, argv: list[bytes]) -> object:
     if not ctx.db.exists(argv[2]):
@@ -83,6 +86,7 @@ def bless_get(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(1) for every call; O(N) for a complete iteration, where N is the number of these keys.",
     summary="Iterates over the keys that are never evicted.",
     syntax="cursor NO-EVICT [COUNT count]",
+    reply="page",
 )
 def bless_scan(ctx: Context, argv: list[bytes]) -> object:
     cursor = parse_cursor(argv[2])

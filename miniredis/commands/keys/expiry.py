@@ -138,6 +138,7 @@ def _expire(ctx: Context, argv: list[bytes], command: bytes, seconds: bool, abso
     keys=UPDATE_KEY,
     summary="Sets the expiry of a key in seconds from now.",
     syntax="key seconds " + _SYNTAX,
+    reply="int",
 )
 def expire(ctx: Context, argv: list[bytes]) -> object:
     return _expire(ctx, argv, b"expire", seconds=True, absolute=False)
@@ -151,6 +152,7 @@ def expire(ctx: Context, argv: list[bytes]) -> object:
     since="2.6.0",
     summary="Sets the expiry of a key in milliseconds from now.",
     syntax="key milliseconds " + _SYNTAX,
+    reply="int",
 )
 def pexpire(ctx: Context, argv: list[bytes]) -> object:
     return _expire(ctx, argv, b"pexpire", seconds=False, absolute=False)
@@ -164,6 +166,7 @@ def pexpire(ctx: Context, argv: list[bytes]) -> object:
     since="1.2.0",
     summary="Sets the expiry of a key as a Unix time in seconds.",
     syntax="key unix-time-seconds " + _SYNTAX,
+    reply="int",
 )
 def expireat(ctx: Context, argv: list[bytes]) -> object:
     return _expire(ctx, argv, b"expireat", seconds=True, absolute=True)
@@ -177,6 +180,7 @@ def expireat(ctx: Context, argv: list[bytes]) -> object:
     since="2.6.0",
     summary="Sets the expiry of a key as a Unix time in milliseconds.",
     syntax="key unix-time-milliseconds " + _SYNTAX,
+    reply="int",
 )
 def pexpireat(ctx: Context, argv: list[bytes]) -> object:
     return _expire(ctx, argv, b"pexpireat", seconds=False, absolute=True)
@@ -189,6 +193,7 @@ def pexpireat(ctx: Context, argv: list[bytes]) -> object:
     since="2.2.0",
     summary="Removes the expiry of a key.",
     syntax="key",
+    reply="int",
 )
 def persist(ctx: Context, argv: list[bytes]) -> object:
     key = argv[1]
@@ -210,6 +215,7 @@ def _expiry(ctx: Context, key: bytes) -> int:
     keys=READ_KEY,
     summary="Returns the seconds until a key expires.",
     syntax="key",
+    reply="int",
     tips="nondeterministic_output",
 )
 def ttl(ctx: Context, argv: list[bytes]) -> object:
@@ -224,6 +230,7 @@ def ttl(ctx: Context, argv: list[bytes]) -> object:
     since="2.6.0",
     summary="Returns the milliseconds until a key expires.",
     syntax="key",
+    reply="int",
     tips="nondeterministic_output",
 )
 def pttl(ctx: Context, argv: list[bytes]) -> object:
@@ -238,6 +245,7 @@ def pttl(ctx: Context, argv: list[bytes]) -> object:
     since="7.0.0",
     summary="Returns the Unix time in seconds at which a key expires.",
     syntax="key",
+    reply="int",
 )
 def expiretime(ctx: Context, argv: list[bytes]) -> object:
     when_ms = _expiry(ctx, argv[1])
@@ -251,6 +259,7 @@ def expiretime(ctx: Context, argv: list[bytes]) -> object:
     since="7.0.0",
     summary="Returns the Unix time in milliseconds at which a key expires.",
     syntax="key",
+    reply="int",
 )
 def pexpiretime(ctx: Context, argv: list[bytes]) -> object:
     return _expiry(ctx, argv[1])

@@ -36,6 +36,7 @@ def _delete_keys(ctx: Context, argv: list[bytes]) -> int:
     complexity="O(N) where N is the number of keys; for a collection, of its elements.",
     summary="Deletes keys.",
     syntax="key [key ...]",
+    reply="int",
     tips="request_policy:multi_shard response_policy:agg_sum",
 )
 def del_(ctx: Context, argv: list[bytes]) -> object:
@@ -50,6 +51,7 @@ def del_(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(1) for each key.",
     summary="Deletes keys; the memory of large values is freed later.",
     syntax="key [key ...]",
+    reply="int",
     tips="request_policy:multi_shard response_policy:agg_sum",
 )
 def unlink(ctx: Context, argv: list[bytes]) -> object:
@@ -63,6 +65,7 @@ def unlink(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the number of keys.",
     summary="Returns how many of the keys exist.",
     syntax="key [key ...]",
+    reply="int",
     tips="request_policy:multi_shard response_policy:agg_sum",
 )
 def exists(ctx: Context, argv: list[bytes]) -> object:
@@ -81,6 +84,7 @@ def exists(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the number of keys.",
     summary="Returns how many of the keys exist, and records a use of each.",
     syntax="key [key ...]",
+    reply="int",
     tips="request_policy:multi_shard response_policy:agg_sum",
 )
 def touch(ctx: Context, argv: list[bytes]) -> object:
@@ -101,6 +105,7 @@ def touch(ctx: Context, argv: list[bytes]) -> object:
     keys=TEST_KEY,
     summary="Returns the type of the value at a key.",
     syntax="key",
+    reply="status",
 )
 def type_(ctx: Context, argv: list[bytes]) -> object:
     value = ctx.db.examine(argv[1])
@@ -153,6 +158,7 @@ _RENAME_SOURCE = "index:1>range:last0/step1/limit0[RW+access+delete]"
     keys=_RENAME_SOURCE + "; index:2>range:last0/step1/limit0[OW+update]",
     summary="Renames a key; an existing key with the new name is replaced.",
     syntax="key newkey",
+    reply="status",
 )
 def rename(ctx: Context, argv: list[bytes]) -> object:
     _rename(ctx, argv, only_new=False)
@@ -165,6 +171,7 @@ def rename(ctx: Context, argv: list[bytes]) -> object:
     keys=_RENAME_SOURCE + "; index:2>range:last0/step1/limit0[OW+insert]",
     summary="Renames a key, unless a key with the new name exists.",
     syntax="key newkey",
+    reply="int",
 )
 def renamenx(ctx: Context, argv: list[bytes]) -> object:
     return 1 if _rename(ctx, argv, only_new=True) else 0
@@ -187,6 +194,7 @@ def _same_objects() -> Exception:
     keys=CHANGE_KEY,
     summary="Moves a key to another database, unless it exists there and REPLACE is not given.",
     syntax="key db [REPLACE]",
+    reply="int",
 )
 def move(ctx: Context, argv: list[bytes]) -> object:
     key = argv[1]
@@ -224,6 +232,7 @@ def move(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the number of elements.",
     summary="Copies the value at a key to another key.",
     syntax="source destination [DB destination-db] [REPLACE]",
+    reply="int",
 )
 def copy(ctx: Context, argv: list[bytes]) -> object:
     key = argv[1]

@@ -46,6 +46,7 @@ group.container("OBJECT", since="2.2.3", summary="A container for commands that 
     since="2.2.3",
     summary="Returns how the value at a key is encoded.",
     syntax="key",
+    reply="text?",
     tips="nondeterministic_output",
 )
 def object_encoding(ctx: Context, argv: list[bytes]) -> object:
@@ -60,6 +61,7 @@ def object_encoding(ctx: Context, argv: list[bytes]) -> object:
     since="2.2.3",
     summary="Returns the number of references to the value at a key.",
     syntax="key",
+    reply="int?",
     tips="nondeterministic_output",
 )
 def object_refcount(ctx: Context, argv: list[bytes]) -> object:
@@ -82,6 +84,7 @@ def _is_counting(ctx: Context) -> bool:
     since="2.2.3",
     summary="Returns the seconds since the key was last used.",
     syntax="key",
+    reply="int?",
     tips="nondeterministic_output",
 )
 def object_idletime(ctx: Context, argv: list[bytes]) -> object:
@@ -105,6 +108,7 @@ def object_idletime(ctx: Context, argv: list[bytes]) -> object:
     since="4.0.0",
     summary="Returns how often the key was used, as a logarithmic count.",
     syntax="key",
+    reply="int?",
     tips="nondeterministic_output",
 )
 def object_freq(ctx: Context, argv: list[bytes]) -> object:

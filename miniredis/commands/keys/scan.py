@@ -35,6 +35,7 @@ RM_HELP: Final = (
     complexity="O(1) for each call, O(N) for a whole round, where N is the number of keys.",
     summary="Iterates over the keys of the database.",
     syntax="cursor [MATCH pattern] [COUNT count] [TYPE type]",
+    reply="page",
     tips="nondeterministic_output request_policy:special response_policy:special",
 )
 def scan(ctx: Context, argv: list[bytes]) -> object:
@@ -59,6 +60,7 @@ def scan(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(1) for each call, O(N) for a whole round, where N is the number of keys.",
     summary="Iterates over the keys of the database and deletes those that match.",
     syntax="cursor [MATCH pattern] [TYPE type] [COUNT count]",
+    reply="list",
     acl="dangerous",
     tips="nondeterministic_output request_policy:special response_policy:special",
 )
@@ -94,6 +96,7 @@ def rm(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the number of keys.",
     summary="Returns all keys whose names match a pattern.",
     syntax="pattern",
+    reply="texts",
     acl="dangerous",
     tips="request_policy:all_shards nondeterministic_output_order",
 )
@@ -118,6 +121,7 @@ def keys_(ctx: Context, argv: list[bytes]) -> object:
     "RANDOMKEY",
     flags="readonly",
     summary="Returns a key chosen at random.",
+    reply="text?",
     tips="request_policy:all_shards response_policy:special nondeterministic_output",
 )
 def randomkey(ctx: Context, argv: list[bytes]) -> object:

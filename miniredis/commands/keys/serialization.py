@@ -28,6 +28,7 @@ RESTORE_KEY = "index:1>range:last0/step1/limit0[OW+update]"
     complexity="O(1) to access the key and O(N*M) to serialize it: N elements of average size M.",
     summary="Returns the value at a key in serialized form, for RESTORE.",
     syntax="key",
+    reply="text?",
     tips="nondeterministic_output",
 )
 def dump(ctx: Context, argv: list[bytes]) -> object:
@@ -108,6 +109,7 @@ def _payload_value(ctx: Context, payload: bytes, version: int) -> object:
     complexity="O(1) to create the key and O(N*M) to rebuild the value; O(N*M*log(N)) for sorted sets.",
     summary="Creates a key from the serialized value that DUMP returned.",
     syntax="key ttl serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ frequency]",
+    reply="status",
     acl="dangerous",
 )
 def restore(ctx: Context, argv: list[bytes]) -> object:
@@ -161,6 +163,7 @@ def restore(ctx: Context, argv: list[bytes]) -> object:
     complexity="As RESTORE.",
     summary="Internal command: a cluster node sends it to another node to migrate a key.",
     syntax="key ttl serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ frequency]",
+    reply="status",
     acl="keyspace dangerous",
     group="server",
 )

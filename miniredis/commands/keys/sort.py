@@ -235,6 +235,7 @@ _COMPLEXITY = "O(N+M*log(M)) where N is the number of elements and M the number 
     complexity=_COMPLEXITY,
     summary="Sorts the elements of a list, set or sorted set; may store the result.",
     syntax=_SYNTAX + " [STORE destination]",
+    reply="texts?; store: int",
     acl="-keyspace set sortedset list dangerous",
     key_search=_keys_of_sort,
 )
@@ -251,6 +252,7 @@ def sort(ctx: Context, argv: list[bytes]) -> object:
     complexity=_COMPLEXITY,
     summary="Sorts the elements of a list, set or sorted set.",
     syntax=_SYNTAX,
+    reply="texts?",
     acl="-keyspace set sortedset list dangerous",
     key_search=lambda argv: [1],
 )

@@ -65,6 +65,7 @@ def pop_or_wait(ctx: Context, pop: ListPop, timeout_ms: int) -> object:
     complexity="O(N)",
     summary="Removes and returns the first element of the first list that exists; blocks until there is one.",
     syntax="key [key ...] timeout:double",
+    reply="texts-or-none",
 )
 def blpop(ctx: Context, argv: list[bytes]) -> object:
     return pop_or_wait(ctx, ListPop(argv[1:-1], left=True, count=-1), parse_timeout(argv[-1], ctx.now_ms))
@@ -78,6 +79,7 @@ def blpop(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N)",
     summary="Removes and returns the last element of the first list that exists; blocks until there is one.",
     syntax="key [key ...] timeout:double",
+    reply="texts-or-none",
 )
 def brpop(ctx: Context, argv: list[bytes]) -> object:
     return pop_or_wait(ctx, ListPop(argv[1:-1], left=False, count=-1), parse_timeout(argv[-1], ctx.now_ms))
@@ -91,6 +93,7 @@ def brpop(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N+M)",
     summary="Removes and returns elements of the first list that exists; blocks until there is one.",
     syntax="timeout:double numkeys key [key ...] <LEFT | RIGHT> [COUNT count]",
+    reply="popped?",
 )
 def blmpop(ctx: Context, argv: list[bytes]) -> object:
     pop = multiple_pop(argv, 2)
@@ -111,6 +114,7 @@ def move_or_wait(ctx: Context, source: bytes, timeout_ms: int, waiting: WaitingM
     since="6.2.0",
     summary="Moves an element from one list to another and returns it; blocks until there is one.",
     syntax="source destination <LEFT | RIGHT> <LEFT | RIGHT> timeout:double",
+    reply="text?",
 )
 def blmove(ctx: Context, argv: list[bytes]) -> object:
     from_left = parse_side(argv[3])
@@ -127,6 +131,7 @@ def blmove(ctx: Context, argv: list[bytes]) -> object:
     since="2.2.0",
     summary="Moves the last element of a list to the start of another and returns it; blocks until there is one.",
     syntax="source destination timeout:double",
+    reply="text?",
     deprecated="6.2.0, BLMOVE with the RIGHT and LEFT arguments",
 )
 def brpoplpush(ctx: Context, argv: list[bytes]) -> object:

@@ -90,6 +90,7 @@ class ManyMove:
     complexity="O(N) where N is the number of elements moved.",
     summary="Moves elements from one list to another and returns them.",
     syntax="source destination <LEFT | RIGHT> <LEFT | RIGHT> [<COUNT count | EXACTLY exactly:integer> <OBO | BULK>]",
+    reply="texts-or-none",
 )
 def lmovem(ctx: Context, argv: list[bytes]) -> object:
     move = ManyMove(argv, 5)
@@ -107,6 +108,7 @@ def lmovem(ctx: Context, argv: list[bytes]) -> object:
     summary="Moves elements from one list to another and returns them; blocks until there are enough.",
     syntax="source destination <LEFT | RIGHT> <LEFT | RIGHT> timeout:double"
     " [<COUNT count | EXACTLY exactly:integer> <OBO | BULK>]",
+    reply="texts-or-none",
 )
 def blmovem(ctx: Context, argv: list[bytes]) -> object:
     move = ManyMove(argv, 6)

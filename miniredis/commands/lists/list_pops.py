@@ -73,6 +73,7 @@ def pop(ctx: Context, argv: list[bytes], left: bool) -> object:
     complexity="O(N)",
     summary="Removes and returns the first elements of a list.",
     syntax="key [count]",
+    reply="text?; count: texts-or-none",
 )
 def lpop(ctx: Context, argv: list[bytes]) -> object:
     if len(argv) > 3:
@@ -87,6 +88,7 @@ def lpop(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N)",
     summary="Removes and returns the last elements of a list.",
     syntax="key [count]",
+    reply="text?; count: texts-or-none",
 )
 def rpop(ctx: Context, argv: list[bytes]) -> object:
     if len(argv) > 3:
@@ -150,6 +152,7 @@ def multiple_pop(argv: list[bytes], at: int) -> ListPop:
     complexity="O(N+M)",
     summary="Removes and returns elements of the first list that exists.",
     syntax="numkeys key [key ...] <LEFT | RIGHT> [COUNT count]",
+    reply="popped?",
 )
 def lmpop(ctx: Context, argv: list[bytes]) -> object:
     reply = multiple_pop(argv, 1).take_first(ctx)
@@ -188,6 +191,7 @@ def move(ctx: Context, source: bytes, destination: bytes, from_left: bool, to_le
     since="6.2.0",
     summary="Moves an element from one list to another and returns it.",
     syntax="source destination <LEFT | RIGHT> <LEFT | RIGHT>",
+    reply="text?",
 )
 def lmove(ctx: Context, argv: list[bytes]) -> object:
     return move(ctx, argv[1], argv[2], parse_side(argv[3]), parse_side(argv[4]))
@@ -200,6 +204,7 @@ def lmove(ctx: Context, argv: list[bytes]) -> object:
     since="1.2.0",
     summary="Moves the last element of a list to the start of another and returns it.",
     syntax="source destination",
+    reply="text?",
     deprecated="6.2.0, LMOVE with the RIGHT and LEFT arguments",
 )
 def rpoplpush(ctx: Context, argv: list[bytes]) -> object:

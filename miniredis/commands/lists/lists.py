@@ -55,6 +55,7 @@ def push(ctx: Context, argv: list[bytes], left: bool, create: bool) -> int:
     keys=INSERT_KEY,
     summary="Inserts elements at the start of a list, which is created if needed.",
     syntax="key element [element ...]",
+    reply="int",
 )
 def lpush(ctx: Context, argv: list[bytes]) -> object:
     return push(ctx, argv, left=True, create=True)
@@ -66,6 +67,7 @@ def lpush(ctx: Context, argv: list[bytes]) -> object:
     keys=INSERT_KEY,
     summary="Appends elements to a list, which is created if needed.",
     syntax="key element [element ...]",
+    reply="int",
 )
 def rpush(ctx: Context, argv: list[bytes]) -> object:
     return push(ctx, argv, left=False, create=True)
@@ -78,6 +80,7 @@ def rpush(ctx: Context, argv: list[bytes]) -> object:
     since="2.2.0",
     summary="Inserts elements at the start of a list, if it exists.",
     syntax="key element [element ...]",
+    reply="int",
 )
 def lpushx(ctx: Context, argv: list[bytes]) -> object:
     return push(ctx, argv, left=True, create=False)
@@ -90,6 +93,7 @@ def lpushx(ctx: Context, argv: list[bytes]) -> object:
     since="2.2.0",
     summary="Appends elements to a list, if it exists.",
     syntax="key element [element ...]",
+    reply="int",
 )
 def rpushx(ctx: Context, argv: list[bytes]) -> object:
     return push(ctx, argv, left=False, create=False)
@@ -104,6 +108,7 @@ def rpushx(ctx: Context, argv: list[bytes]) -> object:
     keys=TEST_KEY,
     summary="Returns the length of a list.",
     syntax="key",
+    reply="int",
 )
 def llen(ctx: Context, argv: list[bytes]) -> object:
     value = read_list(ctx, argv[1])
@@ -117,6 +122,7 @@ def llen(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N)",
     summary="Returns the element at an index; a negative index counts from the end.",
     syntax="key index",
+    reply="text?",
 )
 def lindex(ctx: Context, argv: list[bytes]) -> object:
     value = read_list(ctx, argv[1])
@@ -132,6 +138,7 @@ def lindex(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(S+N)",
     summary="Returns the elements between two indexes, both included.",
     syntax="key start stop",
+    reply="texts",
 )
 def lrange(ctx: Context, argv: list[bytes]) -> object:
     start = parse_int(argv[2])
@@ -153,6 +160,7 @@ def lrange(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N)",
     summary="Returns the indexes at which an element is found.",
     syntax="key element [RANK rank] [COUNT num-matches] [MAXLEN len]",
+    reply="int?; count: ints",
 )
 def lpos(ctx: Context, argv: list[bytes]) -> object:
     rank = 1
@@ -201,6 +209,7 @@ def parse_not_negative(argument: bytes, option: bytes) -> int:
     complexity="O(N)",
     summary="Replaces the element at an index.",
     syntax="key index element",
+    reply="status",
 )
 def lset(ctx: Context, argv: list[bytes]) -> object:
     value = write_list(ctx, argv[1])
@@ -220,6 +229,7 @@ def lset(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N)",
     summary="Inserts an element before or after another element of a list.",
     syntax="key <BEFORE | AFTER> pivot element",
+    reply="int",
 )
 def linsert(ctx: Context, argv: list[bytes]) -> object:
     where = argv[2].lower()
@@ -241,6 +251,7 @@ def linsert(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N+M)",
     summary="Removes equal elements: the first ones, the last ones (negative) or all (0).",
     syntax="key count element",
+    reply="int",
 )
 def lrem(ctx: Context, argv: list[bytes]) -> object:
     count = parse_int(argv[2])
@@ -263,6 +274,7 @@ def lrem(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N)",
     summary="Removes the elements outside a range of indexes.",
     syntax="key start stop",
+    reply="status",
 )
 def ltrim(ctx: Context, argv: list[bytes]) -> object:
     start = parse_int(argv[2])

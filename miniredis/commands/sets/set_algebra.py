@@ -121,6 +121,7 @@ def _store(
     complexity="O(N*M) where N is the size of the smallest set and M the number of sets.",
     summary="Returns the members that all the sets have.",
     syntax="key [key ...]",
+    reply="set",
     tips="nondeterministic_output_order",
 )
 def sinter(ctx: Context, argv: list[bytes]) -> object:
@@ -134,6 +135,7 @@ def sinter(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N*M) where N is the size of the smallest set and M the number of sets.",
     summary="Stores the members that all the sets have.",
     syntax="destination key [key ...]",
+    reply="int",
 )
 def sinterstore(ctx: Context, argv: list[bytes]) -> object:
     return _store(ctx, argv[1], argv[2:], _intersection(ctx, argv[2:]), b"sinterstore", in_all=True)
@@ -147,6 +149,7 @@ def sinterstore(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N*M) where N is the size of the smallest set and M the number of sets.",
     summary="Counts the members that all the sets have.",
     syntax="numkeys key [key ...] [LIMIT limit]",
+    reply="int",
 )
 def sintercard(ctx: Context, argv: list[bytes]) -> object:
     counted = _Counted(argv, may_approximate=False)
@@ -161,6 +164,7 @@ def sintercard(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the size of all sets together.",
     summary="Counts the members that any of the sets has.",
     syntax="numkeys key [key ...] [APPROX] [LIMIT limit]",
+    reply="int",
 )
 def sunioncard(ctx: Context, argv: list[bytes]) -> object:
     counted = _Counted(argv, may_approximate=True)
@@ -184,6 +188,7 @@ def sunioncard(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the size of all sets together.",
     summary="Counts the members of the first set that no other has.",
     syntax="numkeys key [key ...] [LIMIT limit]",
+    reply="int",
 )
 def sdiffcard(ctx: Context, argv: list[bytes]) -> object:
     counted = _Counted(argv, may_approximate=False)
@@ -198,6 +203,7 @@ def sdiffcard(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the size of all sets together.",
     summary="Returns the members that any of the sets has.",
     syntax="key [key ...]",
+    reply="set",
     tips="nondeterministic_output_order",
 )
 def sunion(ctx: Context, argv: list[bytes]) -> object:
@@ -211,6 +217,7 @@ def sunion(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the size of all sets together.",
     summary="Stores the members that any of the sets has.",
     syntax="destination key [key ...]",
+    reply="int",
 )
 def sunionstore(ctx: Context, argv: list[bytes]) -> object:
     return _store(ctx, argv[1], argv[2:], _union(ctx, argv[2:]), b"sunionstore", in_all=False)
@@ -223,6 +230,7 @@ def sunionstore(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the size of all sets together.",
     summary="Returns the members of the first set that no other has.",
     syntax="key [key ...]",
+    reply="set",
     tips="nondeterministic_output_order",
 )
 def sdiff(ctx: Context, argv: list[bytes]) -> object:
@@ -236,6 +244,7 @@ def sdiff(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the size of all sets together.",
     summary="Stores the members of the first set that no other has.",
     syntax="destination key [key ...]",
+    reply="int",
 )
 def sdiffstore(ctx: Context, argv: list[bytes]) -> object:
     return _store(ctx, argv[1], argv[2:3], _difference(ctx, argv[2:]), b"sdiffstore", in_all=False)

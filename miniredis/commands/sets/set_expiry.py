@@ -46,6 +46,7 @@ SET_EXPIRY.declare(
     summary="Adds members to a set together with their expiry.",
     syntax="key [MNX | MXX] [EX seconds | PX milliseconds | EXAT unix-time-seconds |"
     " PXAT unix-time-milliseconds | KEEPTTL] " + MEMBERS_SYNTAX,
+    reply="int",
 )
 def saddex(ctx: Context, argv: list[bytes]) -> object:
     key = argv[1]

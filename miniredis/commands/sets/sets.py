@@ -34,6 +34,7 @@ KEEP_FACTOR: Final = 5
     complexity="O(1) for each member.",
     summary="Adds members to a set; returns the number of new ones.",
     syntax="key member [member ...]",
+    reply="int",
 )
 def sadd(ctx: Context, argv: list[bytes]) -> object:
     key = argv[1]
@@ -64,6 +65,7 @@ def sadd(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the number of members to remove.",
     summary="Removes members of a set; a set without members is deleted.",
     syntax="key member [member ...]",
+    reply="int",
 )
 def srem(ctx: Context, argv: list[bytes]) -> object:
     key = argv[1]
@@ -87,6 +89,7 @@ def srem(ctx: Context, argv: list[bytes]) -> object:
     keys="index:1>range:last0/step1/limit0[RW+access+delete]; index:2>range:last0/step1/limit0[RW+insert]",
     summary="Moves a member from one set to another.",
     syntax="source destination member",
+    reply="int",
 )
 def smove(ctx: Context, argv: list[bytes]) -> object:
     source, destination, member = argv[1], argv[2], argv[3]
@@ -121,6 +124,7 @@ def smove(ctx: Context, argv: list[bytes]) -> object:
     keys=TEST_KEY,
     summary="Returns whether a set has a member; with XX, -1 if the key does not exist.",
     syntax="key member [XX]",
+    reply="int",
 )
 def sismember(ctx: Context, argv: list[bytes]) -> object:
     tells_missing = len(argv) > 3 and ends_with_option(argv, 3, b"XX")
@@ -138,6 +142,7 @@ def sismember(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the number of members asked about.",
     summary="Returns for each given member whether a set has it.",
     syntax="key member [member ...]",
+    reply="ints",
 )
 def smismember(ctx: Context, argv: list[bytes]) -> object:
     value = read_set(ctx, argv[1])
@@ -153,6 +158,7 @@ def smismember(ctx: Context, argv: list[bytes]) -> object:
     keys=TEST_KEY,
     summary="Returns the number of members of a set.",
     syntax="key",
+    reply="int",
 )
 def scard(ctx: Context, argv: list[bytes]) -> object:
     value = read_set(ctx, argv[1])
@@ -166,6 +172,7 @@ def scard(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the size of the set.",
     summary="Returns all members of a set.",
     syntax="key",
+    reply="set",
     tips="nondeterministic_output_order",
 )
 def smembers(ctx: Context, argv: list[bytes]) -> object:
@@ -184,6 +191,7 @@ def smembers(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(1) for one member, O(N) for N.",
     summary="Removes random members of a set and returns them.",
     syntax="key [count]",
+    reply="text?; count: set",
     tips="nondeterministic_output",
 )
 def spop(ctx: Context, argv: list[bytes]) -> object:
@@ -256,6 +264,7 @@ def new_set(ctx: Context, members: list[bytes], expected: int = 1) -> SetValue:
     complexity="O(1) for one member, O(N) for N.",
     summary="Returns random members of a set.",
     syntax="key [count]",
+    reply="text?; count: texts",
     tips="nondeterministic_output",
 )
 def srandmember(ctx: Context, argv: list[bytes]) -> object:
@@ -284,6 +293,7 @@ def srandmember(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(1) for every call; O(N) for a complete iteration.",
     summary="Iterates over the members of a set.",
     syntax="key cursor [MATCH pattern] [COUNT count]",
+    reply="page",
     tips="nondeterministic_output",
 )
 def sscan(ctx: Context, argv: list[bytes]) -> object:

@@ -56,6 +56,7 @@ def position_reply(score: float) -> list[object]:
     complexity="O(log(N)) for each member, where N is the size of the sorted set.",
     summary="Adds members with their positions to a sorted set, or moves them.",
     syntax="key [NX | XX] [CH] longitude latitude member [longitude latitude member ...]",
+    reply="int",
 )
 def geoadd(ctx: Context, argv: list[bytes]) -> object:
     options = AddOptions()
@@ -92,6 +93,7 @@ def _replay_as_zadd(ctx: Context, opening: list[bytes], scores: list[float], mem
     complexity="O(1)",
     summary="Returns the distance between two members.",
     syntax="key member1 member2 [M | KM | FT | MI]",
+    reply="float?",
 )
 def geodist(ctx: Context, argv: list[bytes]) -> object:
     unit_m = 1.0
@@ -119,6 +121,7 @@ def geodist(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(1) for each member asked for.",
     summary="Returns the positions of members as geohash texts.",
     syntax="key [member [member ...]]",
+    reply="texts?",
 )
 def geohash(ctx: Context, argv: list[bytes]) -> object:
     value = read_sorted_set(ctx, argv[1])
@@ -137,6 +140,7 @@ def geohash(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(1) for each member asked for.",
     summary="Returns the longitudes and latitudes of members.",
     syntax="key [member [member ...]]",
+    reply="positions",
 )
 def geopos(ctx: Context, argv: list[bytes]) -> object:
     value = read_sorted_set(ctx, argv[1])

@@ -283,6 +283,7 @@ def run_search(ctx: Context, argv: list[bytes], kind: int, may_store: bool = Fal
     summary="Returns or stores the members within a radius around a position.",
     syntax="key longitude latitude radius <M | KM | FT | MI> [WITHCOORD] [WITHDIST] [WITHHASH] [COUNT count [ANY]] "
     "[ASC | DESC] [STORE key | STOREDIST key]",
+    reply="list; store: int; storedist: int",
     deprecated="6.2.0, GEOSEARCH and GEOSEARCHSTORE with BYRADIUS",
 )
 def georadius(ctx: Context, argv: list[bytes]) -> object:
@@ -298,6 +299,7 @@ def georadius(ctx: Context, argv: list[bytes]) -> object:
     summary="Returns the members within a radius around a position.",
     syntax="key longitude latitude radius <M | KM | FT | MI> [WITHCOORD] [WITHDIST] [WITHHASH] [COUNT count [ANY]] "
     "[ASC | DESC]",
+    reply="list",
     deprecated="6.2.0, GEOSEARCH with BYRADIUS",
 )
 def georadius_ro(ctx: Context, argv: list[bytes]) -> object:
@@ -313,6 +315,7 @@ def georadius_ro(ctx: Context, argv: list[bytes]) -> object:
     summary="Returns or stores the members within a radius around one of them.",
     syntax="key member radius <M | KM | FT | MI> [WITHCOORD] [WITHDIST] [WITHHASH] [COUNT count [ANY]] [ASC | DESC] "
     "[STORE key | STOREDIST key]",
+    reply="list; store: int; storedist: int",
     deprecated="6.2.0, GEOSEARCH and GEOSEARCHSTORE with BYRADIUS and FROMMEMBER",
 )
 def georadiusbymember(ctx: Context, argv: list[bytes]) -> object:
@@ -327,6 +330,7 @@ def georadiusbymember(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N+log(M)) where N is the number of members around the area and M the size of the sorted set.",
     summary="Returns the members within a radius around one of them.",
     syntax="key member radius <M | KM | FT | MI> [WITHCOORD] [WITHDIST] [WITHHASH] [COUNT count [ANY]] [ASC | DESC]",
+    reply="list",
     deprecated="6.2.0, GEOSEARCH with BYRADIUS and FROMMEMBER",
 )
 def georadiusbymember_ro(ctx: Context, argv: list[bytes]) -> object:
@@ -345,6 +349,7 @@ def georadiusbymember_ro(ctx: Context, argv: list[bytes]) -> object:
     "<BYRADIUS radius <M | KM | FT | MI> | "
     "BYBOX width height <M | KM | FT | MI> | BYPOLYGON num-vertices longitude latitude [longitude latitude ...]> "
     "[ASC | DESC] [COUNT count [ANY]] [WITHCOORD] [WITHDIST] [WITHHASH]",
+    reply="texts; withcoord: places; withdist: places; withhash: places",
 )
 def geosearch(ctx: Context, argv: list[bytes]) -> object:
     return run_search(ctx, argv, BY_OPTIONS)
@@ -362,6 +367,7 @@ def geosearch(ctx: Context, argv: list[bytes]) -> object:
     "<BYRADIUS radius <M | KM | FT | MI> | "
     "BYBOX width height <M | KM | FT | MI> | BYPOLYGON num-vertices longitude latitude [longitude latitude ...]> "
     "[ASC | DESC] [COUNT count [ANY]] [STOREDIST]",
+    reply="int",
 )
 def geosearchstore(ctx: Context, argv: list[bytes]) -> object:
     return run_search(ctx, argv, BY_OPTIONS, storing=True)

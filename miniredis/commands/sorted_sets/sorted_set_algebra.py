@@ -261,6 +261,7 @@ def combined_store(ctx: Context, argv: list[bytes], kind: Operation, event: byte
     complexity="O(N)+O(M*log(M)) where N is the sum of the sizes of the inputs and M the size of the result.",
     summary="Returns the union of several sorted sets.",
     syntax="numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX | COUNT>] [WITHSCORES]",
+    reply="texts; withscores: scored",
 )
 def zunion(ctx: Context, argv: list[bytes]) -> object:
     return combined_reply(ctx, argv, Operation.UNION)
@@ -274,6 +275,7 @@ def zunion(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N)+O(M*log(M)) where N is the sum of the sizes of the inputs and M the size of the result.",
     summary="Stores the union of several sorted sets.",
     syntax="destination numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX | COUNT>]",
+    reply="int",
 )
 def zunionstore(ctx: Context, argv: list[bytes]) -> object:
     return combined_store(ctx, argv, Operation.UNION, b"zunionstore")
@@ -287,6 +289,7 @@ def zunionstore(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N*K)+O(M*log(M)) where N is the size of the smallest of K inputs and M the size of the result.",
     summary="Returns the members that several sorted sets have in common.",
     syntax="numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX | COUNT>] [WITHSCORES]",
+    reply="texts; withscores: scored",
 )
 def zinter(ctx: Context, argv: list[bytes]) -> object:
     return combined_reply(ctx, argv, Operation.INTERSECTION)
@@ -300,6 +303,7 @@ def zinter(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N*K)+O(M*log(M)) where N is the size of the smallest of K inputs and M the size of the result.",
     summary="Stores the members that several sorted sets have in common.",
     syntax="destination numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX | COUNT>]",
+    reply="int",
 )
 def zinterstore(ctx: Context, argv: list[bytes]) -> object:
     return combined_store(ctx, argv, Operation.INTERSECTION, b"zinterstore")
@@ -313,6 +317,7 @@ def zinterstore(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N*K) where N is the size of the smallest of K inputs.",
     summary="Returns how many members several sorted sets have in common.",
     syntax="numkeys key [key ...] [LIMIT limit]",
+    reply="int",
 )
 def zintercard(ctx: Context, argv: list[bytes]) -> object:
     combination = Combination(ctx, argv, 1, Operation.INTERSECTION, storing=False, counting=True)
@@ -337,6 +342,7 @@ def zintercard(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N*K + M*log(M)) where N is the size of the first of K inputs and M the size of the result.",
     summary="Returns the members of a sorted set that others do not have.",
     syntax="numkeys key [key ...] [WITHSCORES]",
+    reply="texts; withscores: scored",
 )
 def zdiff(ctx: Context, argv: list[bytes]) -> object:
     return combined_reply(ctx, argv, Operation.DIFFERENCE)
@@ -350,6 +356,7 @@ def zdiff(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N*K + M*log(M)) where N is the size of the first of K inputs and M the size of the result.",
     summary="Stores the members of a sorted set that others do not have.",
     syntax="destination numkeys key [key ...]",
+    reply="int",
 )
 def zdiffstore(ctx: Context, argv: list[bytes]) -> object:
     return combined_store(ctx, argv, Operation.DIFFERENCE, b"zdiffstore")

@@ -112,6 +112,7 @@ def _parse_limit(argv: list[bytes], at: int) -> int:
     complexity="O(log(N)+K*(log(N)+log(M))) where N and M are the sizes and K is the number of members moved.",
     summary="Moves members to another sorted set: the lowest, the highest or those in a range of scores.",
     syntax="source destination <MIN | MAX | BYSCORE score-min:double score-max:double> [COUNT count]",
+    reply="any",
 )
 def zmove(ctx: Context, argv: list[bytes]) -> object:
     scores: ScoreRange | None = None
@@ -148,6 +149,7 @@ def zmove(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(K*(log(N)+log(M))) where N and M are the sizes and K is the number of members moved.",
     summary="Moves the members with the lowest or highest scores to another sorted set; blocks until there is one.",
     syntax="source destination <MIN | MAX> timeout:double [COUNT count]",
+    reply="any",
 )
 def bzmove(ctx: Context, argv: list[bytes]) -> object:
     from_high = _parse_end(argv[3])
@@ -204,6 +206,7 @@ class NamedMembers:
     complexity="O(K*(log(N)+log(M))) where N and M are the sizes and K is the number of members named.",
     summary="Moves the given members to another sorted set: all, only new (NX) or only existing ones (XX).",
     syntax="source destination [NX | XX] <MEMBERS num-members:integer member [member ...]>",
+    reply="any",
 )
 def zmovemember(ctx: Context, argv: list[bytes]) -> object:
     named = NamedMembers(argv, 3)

@@ -66,6 +66,7 @@ def pop_reply(ctx: Context, argv: list[bytes], from_high: bool) -> object:
     complexity="O(log(N)*M) where N is the size of the sorted set and M the number of members taken.",
     summary="Removes and returns the members of a sorted set with the lowest scores.",
     syntax="key [count]",
+    reply="scored",
 )
 def zpopmin(ctx: Context, argv: list[bytes]) -> object:
     return pop_reply(ctx, argv, from_high=False)
@@ -79,6 +80,7 @@ def zpopmin(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(log(N)*M) where N is the size of the sorted set and M the number of members taken.",
     summary="Removes and returns the members of a sorted set with the highest scores.",
     syntax="key [count]",
+    reply="scored",
 )
 def zpopmax(ctx: Context, argv: list[bytes]) -> object:
     return pop_reply(ctx, argv, from_high=True)
@@ -132,6 +134,7 @@ def pop_or_wait(ctx: Context, pop: Pop, timeout_ms: int) -> object:
     complexity="O(log(N)) where N is the size of the sorted set.",
     summary="Removes and returns the member with the lowest score of a sorted set; blocks until there is one.",
     syntax="key [key ...] timeout:double",
+    reply="lowest?",
 )
 def bzpopmin(ctx: Context, argv: list[bytes]) -> object:
     return pop_or_wait(ctx, Pop(argv[1:-1], from_high=False, count=-1), parse_timeout(argv[-1], ctx.now_ms))
@@ -145,6 +148,7 @@ def bzpopmin(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(log(N)) where N is the size of the sorted set.",
     summary="Removes and returns the member with the highest score of a sorted set; blocks until there is one.",
     syntax="key [key ...] timeout:double",
+    reply="lowest?",
 )
 def bzpopmax(ctx: Context, argv: list[bytes]) -> object:
     return pop_or_wait(ctx, Pop(argv[1:-1], from_high=True, count=-1), parse_timeout(argv[-1], ctx.now_ms))
@@ -164,6 +168,7 @@ def multiple_pop(argv: list[bytes], at: int) -> Pop:
     complexity="O(K) + O(M*log(N)) where K is the number of keys, N the size of the sorted set, M the members taken.",
     summary="Removes members with the lowest or highest scores of the first sorted set that exists.",
     syntax="numkeys key [key ...] <MIN | MAX> [COUNT count]",
+    reply="popped-scored?",
 )
 def zmpop(ctx: Context, argv: list[bytes]) -> object:
     reply = multiple_pop(argv, 1).from_first(ctx)
@@ -178,6 +183,7 @@ def zmpop(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(K) + O(M*log(N)) where K is the number of keys, N the size of the sorted set, M the members taken.",
     summary="Removes members with the lowest or highest scores of the first sorted set that exists; can block.",
     syntax="timeout:double numkeys key [key ...] <MIN | MAX> [COUNT count]",
+    reply="popped-scored?",
 )
 def bzmpop(ctx: Context, argv: list[bytes]) -> object:
     pop = multiple_pop(argv, 2)

@@ -220,6 +220,7 @@ def range_reply(ctx: Context, argv: list[bytes], kind: int, direction: int) -> o
     complexity="O(log(N)+M) where N is the size of the sorted set and M the number of members returned.",
     summary="Returns members of a sorted set within a range of ranks or scores, or a lexicographical range.",
     syntax="key start:string stop:string [BYSCORE | BYLEX] [REV] [LIMIT offset count] [WITHSCORES] [XX]",
+    reply="texts; xx: any; withscores: scored",
 )
 def zrange(ctx: Context, argv: list[bytes]) -> object:
     return range_reply(ctx, argv, AUTO, AUTO)
@@ -233,6 +234,7 @@ def zrange(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(log(N)+M) where N is the size of the sorted set and M the number of members returned.",
     summary="Returns members of a sorted set within a range of ranks, the highest score first.",
     syntax="key start stop [WITHSCORES] [XX]",
+    reply="texts; xx: any; withscores: scored",
     deprecated="6.2.0, ZRANGE with REV",
 )
 def zrevrange(ctx: Context, argv: list[bytes]) -> object:
@@ -247,6 +249,7 @@ def zrevrange(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(log(N)+M) where N is the size of the sorted set and M the number of members returned.",
     summary="Returns members of a sorted set within a range of scores.",
     syntax="key min:double max:double [WITHSCORES] [LIMIT offset count] [XX]",
+    reply="texts; xx: any; withscores: scored",
     deprecated="6.2.0, ZRANGE with BYSCORE",
 )
 def zrangebyscore(ctx: Context, argv: list[bytes]) -> object:
@@ -261,6 +264,7 @@ def zrangebyscore(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(log(N)+M) where N is the size of the sorted set and M the number of members returned.",
     summary="Returns members of a sorted set within a range of scores, the highest first.",
     syntax="key max:double min:double [WITHSCORES] [LIMIT offset count] [XX]",
+    reply="texts; xx: any; withscores: scored",
     deprecated="6.2.0, ZRANGE with REV and BYSCORE",
 )
 def zrevrangebyscore(ctx: Context, argv: list[bytes]) -> object:
@@ -275,6 +279,7 @@ def zrevrangebyscore(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(log(N)+M) where N is the size of the sorted set and M the number of members returned.",
     summary="Returns members within a lexicographical range; all scores must be equal.",
     syntax="key min max [LIMIT offset count] [XX]",
+    reply="texts; xx: any",
     deprecated="6.2.0, ZRANGE with BYLEX",
 )
 def zrangebylex(ctx: Context, argv: list[bytes]) -> object:
@@ -289,6 +294,7 @@ def zrangebylex(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(log(N)+M) where N is the size of the sorted set and M the number of members returned.",
     summary="Returns members within a lexicographical range, the last first; all scores must be equal.",
     syntax="key max min [LIMIT offset count] [XX]",
+    reply="texts; xx: any",
     deprecated="6.2.0, ZRANGE with REV and BYLEX",
 )
 def zrevrangebylex(ctx: Context, argv: list[bytes]) -> object:
@@ -315,6 +321,7 @@ def store_sorted_set(ctx: Context, key: bytes, result: SortedSet, event: bytes) 
     complexity="O(log(N)+M) where N is the size of the sorted set and M the number of members stored.",
     summary="Stores members of a sorted set within a range at another key.",
     syntax="dst src min max [BYSCORE | BYLEX] [REV] [LIMIT offset count]",
+    reply="int",
 )
 def zrangestore(ctx: Context, argv: list[bytes]) -> object:
     query = RangeQuery(argv, 3, AUTO, AUTO, storing=True)
@@ -337,6 +344,7 @@ def zrangestore(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(log(N)) where N is the size of the sorted set.",
     summary="Returns how many members of a sorted set are within a range of scores.",
     syntax="key min:double max:double",
+    reply="int",
 )
 def zcount(ctx: Context, argv: list[bytes]) -> object:
     bounds = ScoreRange(argv[2], argv[3])
@@ -355,6 +363,7 @@ def zcount(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(log(N)) where N is the size of the sorted set.",
     summary="Counts the members within a lexicographical range; all scores must be equal.",
     syntax="key min max",
+    reply="int",
 )
 def zlexcount(ctx: Context, argv: list[bytes]) -> object:
     bounds = LexRange(argv[2], argv[3])
@@ -382,6 +391,7 @@ def remove_range(ctx: Context, key: bytes, value: SortedSet, start: int, stop: i
     complexity="O(log(N)+M) where N is the size of the sorted set and M the number of members removed.",
     summary="Removes members of a sorted set within a range of ranks.",
     syntax="key start stop",
+    reply="int",
 )
 def zremrangebyrank(ctx: Context, argv: list[bytes]) -> object:
     first = parse_int(argv[2])
@@ -401,6 +411,7 @@ def zremrangebyrank(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(log(N)+M) where N is the size of the sorted set and M the number of members removed.",
     summary="Removes members of a sorted set within a range of scores.",
     syntax="key min:double max:double",
+    reply="int",
 )
 def zremrangebyscore(ctx: Context, argv: list[bytes]) -> object:
     bounds = ScoreRange(argv[2], argv[3])
@@ -419,6 +430,7 @@ def zremrangebyscore(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(log(N)+M) where N is the size of the sorted set and M the number of members removed.",
     summary="Removes members within a lexicographical range; all scores must be equal.",
     syntax="key min max",
+    reply="int",
 )
 def zremrangebylex(ctx: Context, argv: list[bytes]) -> object:
     expiry = parse_expiry_command(argv) if ctx.client.sends_log() else None

@@ -123,6 +123,7 @@ class AddOptions:
     complexity="O(log(N)) for each member, where N is the size of the sorted set.",
     summary="Adds members to a sorted set, or changes their scores.",
     syntax="key [NX | XX] [GT | LT] [CH] [INCR] score member [score member ...]",
+    reply="int; incr: float?",
 )
 def zadd(ctx: Context, argv: list[bytes]) -> object:
     if len(argv) == 4:
@@ -243,6 +244,7 @@ def _needs_known(options: AddOptions) -> bool:
     complexity="O(log(N)) where N is the size of the sorted set.",
     summary="Adds to the score of a member of a sorted set.",
     syntax="key increment member",
+    reply="float",
 )
 def zincrby(ctx: Context, argv: list[bytes]) -> object:
     amount = parse_double(argv[2])
@@ -263,6 +265,7 @@ def zincrby(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(M*log(N)) where N is the size of the sorted set and M the number of members to remove.",
     summary="Removes members from a sorted set.",
     syntax="key member [member ...]",
+    reply="int",
 )
 def zrem(ctx: Context, argv: list[bytes]) -> object:
     key = argv[1]
@@ -295,6 +298,7 @@ def members_removed(ctx: Context, key: bytes, value: SortedSet, count: int, even
     since="1.2.0",
     summary="Returns the number of members of a sorted set.",
     syntax="key",
+    reply="int",
 )
 def zcard(ctx: Context, argv: list[bytes]) -> object:
     value = read_sorted_set(ctx, argv[1])
@@ -308,6 +312,7 @@ def zcard(ctx: Context, argv: list[bytes]) -> object:
     since="1.2.0",
     summary="Returns the score of a member of a sorted set.",
     syntax="key member",
+    reply="float?",
 )
 def zscore(ctx: Context, argv: list[bytes]) -> object:
     value = read_sorted_set(ctx, argv[1])
@@ -322,6 +327,7 @@ def zscore(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the number of members asked for.",
     summary="Returns the scores of several members of a sorted set.",
     syntax="key member [member ...]",
+    reply="floats",
 )
 def zmscore(ctx: Context, argv: list[bytes]) -> object:
     value = read_sorted_set(ctx, argv[1])
@@ -357,6 +363,7 @@ def rank_reply(ctx: Context, argv: list[bytes], reverse: bool) -> object:
     complexity="O(log(N)) where N is the size of the sorted set.",
     summary="Returns the rank of a member of a sorted set, counted from the lowest score.",
     syntax="key member [WITHSCORE]",
+    reply="int?; withscore: rank-and-score?",
 )
 def zrank(ctx: Context, argv: list[bytes]) -> object:
     return rank_reply(ctx, argv, reverse=False)
@@ -370,6 +377,7 @@ def zrank(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(log(N)) where N is the size of the sorted set.",
     summary="Returns the rank of a member of a sorted set, counted from the highest score.",
     syntax="key member [WITHSCORE]",
+    reply="int?; withscore: rank-and-score?",
 )
 def zrevrank(ctx: Context, argv: list[bytes]) -> object:
     return rank_reply(ctx, argv, reverse=True)
@@ -383,6 +391,7 @@ def zrevrank(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N*log(M)) where N is the number of members returned and M the size of the sorted set.",
     summary="Returns random members of a sorted set.",
     syntax="key [count [WITHSCORES]]",
+    reply="text?; withscores: scored; count: texts",
     tips="nondeterministic_output",
 )
 def zrandmember(ctx: Context, argv: list[bytes]) -> object:
@@ -428,6 +437,7 @@ def random_pairs(ctx: Context, value: SortedSet, count: int) -> list[object]:
     complexity="O(1) for each call, O(N) for all members of the sorted set.",
     summary="Iterates over the members of a sorted set.",
     syntax="key cursor [MATCH pattern] [COUNT count] [NOSCORES]",
+    reply="page-of-scores; noscores: page",
     tips="nondeterministic_output",
 )
 def zscan(ctx: Context, argv: list[bytes]) -> object:

@@ -57,6 +57,7 @@ class Deletion:
     since="8.2.0",
     summary="Deletes entries of a stream, with options for those that consumer groups reference.",
     syntax="key [KEEPREF | DELREF | ACKED] <IDS numids:integer id [id ...]>",
+    reply="ints",
 )
 def xdelex(ctx: Context, argv: list[bytes]) -> object:
     stream = write_stream(ctx, argv[1])
@@ -76,6 +77,7 @@ def xdelex(ctx: Context, argv: list[bytes]) -> object:
     since="8.2.0",
     summary="Acknowledges pending entries of a group and deletes them from the stream.",
     syntax="key group [KEEPREF | DELREF | ACKED] <IDS numids:integer id [id ...]>",
+    reply="ints",
 )
 def xackdel(ctx: Context, argv: list[bytes]) -> object:
     stream = read_stream(ctx, argv[1])

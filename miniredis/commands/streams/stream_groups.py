@@ -96,6 +96,7 @@ def named_group(stream: StreamValue, argv: list[bytes]) -> Group:
     since="5.0.0",
     summary="Creates a consumer group that reads the entries after an ID.",
     syntax="key group <id | $> [MKSTREAM] [ENTRIESREAD entries-read]",
+    reply="status",
 )
 def xgroup_create(ctx: Context, argv: list[bytes]) -> object:
     create, entries_read = parse_group_options(argv, may_create=True)
@@ -122,6 +123,7 @@ def xgroup_create(ctx: Context, argv: list[bytes]) -> object:
     since="5.0.0",
     summary="Sets the ID after which a consumer group continues to read.",
     syntax="key group <id | $> [ENTRIESREAD entries-read]",
+    reply="status",
 )
 def xgroup_setid(ctx: Context, argv: list[bytes]) -> object:
     _, entries_read = parse_group_options(argv, may_create=False)
@@ -143,6 +145,7 @@ def xgroup_setid(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N)",
     summary="Removes a consumer group.",
     syntax="key group",
+    reply="int",
 )
 def xgroup_destroy(ctx: Context, argv: list[bytes]) -> object:
     key = argv[2]
@@ -161,6 +164,7 @@ def xgroup_destroy(ctx: Context, argv: list[bytes]) -> object:
     since="6.2.0",
     summary="Creates a consumer in a group.",
     syntax="key group consumer",
+    reply="int",
 )
 def xgroup_createconsumer(ctx: Context, argv: list[bytes]) -> object:
     key = argv[2]
@@ -180,6 +184,7 @@ def xgroup_createconsumer(ctx: Context, argv: list[bytes]) -> object:
     since="5.0.0",
     summary="Deletes a consumer of a group and its pending entries.",
     syntax="key group consumer",
+    reply="int",
 )
 def xgroup_delconsumer(ctx: Context, argv: list[bytes]) -> object:
     key = argv[2]
@@ -204,6 +209,7 @@ group.help("XGROUP", since="5.0.0")
     since="5.0.0",
     summary="Acknowledges pending entries of a group and returns their number.",
     syntax="key group id [id ...]",
+    reply="int",
 )
 def xack(ctx: Context, argv: list[bytes]) -> object:
     stream = read_stream(ctx, argv[1])
@@ -228,6 +234,7 @@ def xack(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N)",
     summary="Returns a summary of the pending entries of a group, or a list of them.",
     syntax="key group [[IDLE min-idle-time] start:string end:string count [consumer]]",
+    reply="pending; start: pending-rows",
     tips="nondeterministic_output",
 )
 def xpending(ctx: Context, argv: list[bytes]) -> object:
@@ -369,6 +376,7 @@ def take_over(
     summary="Assigns pending entries to another consumer, if they are idle long enough, and returns them.",
     syntax="key group consumer min-idle-time:string id [id ...] [IDLE ms] [TIME unix-time-milliseconds] "
     "[RETRYCOUNT count] [FORCE] [JUSTID] [LASTID lastid]",
+    reply="entries; justid: texts",
     tips="nondeterministic_output",
 )
 def xclaim(ctx: Context, argv: list[bytes]) -> object:
@@ -426,6 +434,7 @@ def xclaim(ctx: Context, argv: list[bytes]) -> object:
     since="6.2.0",
     summary="Scans for pending entries that are idle long enough and assigns them to another consumer.",
     syntax="key group consumer min-idle-time:string start:string [COUNT count] [JUSTID]",
+    reply="claimed; justid: claimed-ids",
     tips="nondeterministic_output",
 )
 def xautoclaim(ctx: Context, argv: list[bytes]) -> object:

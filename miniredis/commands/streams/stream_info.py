@@ -62,6 +62,7 @@ def read_so_far(found: Group) -> object:
     since="5.0.0",
     summary="Returns information about a stream, with FULL also its entries and groups.",
     syntax="key [FULL [COUNT count]]",
+    reply="mapping-any",
 )
 def xinfo_stream(ctx: Context, argv: list[bytes]) -> object:
     stream = existing_stream(ctx, argv[2])
@@ -134,6 +135,7 @@ def full_consumer(consumer: Consumer, shown: int) -> MapReply:
     since="5.0.0",
     summary="Returns information about the consumer groups of a stream.",
     syntax="key",
+    reply="mappings",
 )
 def xinfo_groups(ctx: Context, argv: list[bytes]) -> object:
     stream = existing_stream(ctx, argv[2])
@@ -162,6 +164,7 @@ def xinfo_groups(ctx: Context, argv: list[bytes]) -> object:
     since="5.0.0",
     summary="Returns information about the consumers of a group.",
     syntax="key group",
+    reply="mappings",
     tips="nondeterministic_output",
 )
 def xinfo_consumers(ctx: Context, argv: list[bytes]) -> object:

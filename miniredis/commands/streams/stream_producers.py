@@ -21,6 +21,7 @@ group = CommandGroup("stream")
     since="8.6.0",
     summary="Sets how long and how many message IDs of producers a stream stores; a change deletes the stored ones.",
     syntax="key [IDMP-DURATION idmp-duration:integer] [IDMP-MAXSIZE idmp-maxsize:integer]",
+    reply="status",
 )
 def xcfgset(ctx: Context, argv: list[bytes]) -> object:
     stream = write_stream(ctx, argv[1])
@@ -60,6 +61,7 @@ def xcfgset(ctx: Context, argv: list[bytes]) -> object:
     since="8.6.2",
     summary="Records the message ID that a producer gave an entry; for replication and the append-only file.",
     syntax="key pid iid stream-id",
+    reply="status",
 )
 def xidmprecord(ctx: Context, argv: list[bytes]) -> object:
     entry_id = parse_strict_id(argv[4])

@@ -343,6 +343,7 @@ def read_or_wait(ctx: Context, argv: list[bytes], of_group: bool) -> object:
     summary="Returns the entries after given IDs of several streams; can block until there are some.",
     syntax="[COUNT count] [MAXCOUNT maxcount:integer] [MAXSIZE maxsize:integer] [BLOCK milliseconds] "
     "<STREAMS key [key ...] id [id ...]>",
+    reply="streams?",
 )
 def xread(ctx: Context, argv: list[bytes]) -> object:
     return read_or_wait(ctx, argv, of_group=False)
@@ -357,6 +358,7 @@ def xread(ctx: Context, argv: list[bytes]) -> object:
     summary="Returns new or pending entries to a consumer of a group; can block until there are new ones.",
     syntax="<GROUP group consumer> [COUNT count] [MAXCOUNT maxcount:integer] [MAXSIZE maxsize:integer] "
     "[BLOCK milliseconds] [CLAIM min-idle-time] [NOACK] <STREAMS key [key ...] id [id ...]>",
+    reply="streams?; claim: any",
 )
 def xreadgroup(ctx: Context, argv: list[bytes]) -> object:
     return read_or_wait(ctx, argv, of_group=True)

@@ -82,6 +82,7 @@ class Release:
     since="8.8.0",
     summary="Returns pending entries to their group, so that another consumer can claim them; counts them.",
     syntax="key group <SILENT | FAIL | FATAL> <IDS numids:integer id [id ...]> [RETRYCOUNT count] [FORCE]",
+    reply="int",
 )
 def xnack(ctx: Context, argv: list[bytes]) -> object:
     stream = write_stream(ctx, argv[1])

@@ -103,6 +103,7 @@ class Addition:
     summary="Appends an entry to a stream, which is created if needed, and returns its ID.",
     syntax="key [NOMKSTREAM] [KEEPREF | DELREF | ACKED] [IDMPAUTO pid | <IDMP pid iid>] "
     "[<MAXLEN | MINID> [= | ~] threshold:string [LIMIT count]] <* | id> field value [field value ...]",
+    reply="text?",
     tips="nondeterministic_output",
 )
 def xadd(ctx: Context, argv: list[bytes]) -> object:
@@ -186,6 +187,7 @@ def find_message(ctx: Context, stream: StreamValue, addition: Addition, argv: li
     complexity="O(N)",
     summary="Deletes the oldest entries of a stream.",
     syntax="key <<MAXLEN | MINID> [= | ~] threshold:string [LIMIT count]> [KEEPREF | DELREF | ACKED]",
+    reply="int",
     tips="nondeterministic_output",
 )
 def xtrim(ctx: Context, argv: list[bytes]) -> object:
@@ -219,6 +221,7 @@ def xtrim(ctx: Context, argv: list[bytes]) -> object:
     since="5.0.0",
     summary="Deletes entries of a stream.",
     syntax="key id [id ...]",
+    reply="int",
 )
 def xdel(ctx: Context, argv: list[bytes]) -> object:
     key = argv[1]
@@ -243,6 +246,7 @@ def xdel(ctx: Context, argv: list[bytes]) -> object:
     since="5.0.0",
     summary="Returns the number of entries in a stream.",
     syntax="key",
+    reply="int",
 )
 def xlen(ctx: Context, argv: list[bytes]) -> object:
     stream = read_stream(ctx, argv[1])
@@ -266,6 +270,7 @@ def range_reply(ctx: Context, stream: StreamValue, start: int, end: int, count: 
     complexity="O(N)",
     summary="Returns the entries with IDs in an interval.",
     syntax="key start:string end:string [COUNT count]",
+    reply="entries",
 )
 def xrange(ctx: Context, argv: list[bytes]) -> object:
     start = parse_start(argv[2])
@@ -287,6 +292,7 @@ def xrange(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N)",
     summary="Returns the entries with IDs in an interval, the last first.",
     syntax="key end:string start:string [COUNT count]",
+    reply="entries",
 )
 def xrevrange(ctx: Context, argv: list[bytes]) -> object:
     start = parse_start(argv[3])
@@ -307,6 +313,7 @@ def xrevrange(ctx: Context, argv: list[bytes]) -> object:
     since="5.0.0",
     summary="Sets the last ID of a stream; for replication.",
     syntax="key last-id [ENTRIESADDED entries-added] [MAXDELETEDID max-deleted-id]",
+    reply="status",
 )
 def xsetid(ctx: Context, argv: list[bytes]) -> object:
     last_id = parse_strict_id(argv[2])

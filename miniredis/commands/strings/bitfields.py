@@ -134,6 +134,7 @@ def _write(value: bytearray, operation: _FieldOperation, replies: list[object]) 
     summary="Reads and changes integers of any width inside the string at a key.",
     syntax="key [GET encoding offset | [OVERFLOW <WRAP | SAT | FAIL>] <SET encoding offset value:integer"
     " | INCRBY encoding offset increment> ...]",
+    reply="ints?",
 )
 def bitfield(ctx: Context, argv: list[bytes]) -> object:
     operations = _parse_operations(ctx, argv)
@@ -174,6 +175,7 @@ def bitfield(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(1) for each operation.",
     summary="Reads integers of any width inside the string at a key.",
     syntax="key [GET encoding offset [GET encoding offset ...]]",
+    reply="ints?",
 )
 def bitfield_ro(ctx: Context, argv: list[bytes]) -> object:
     operations = _parse_operations(ctx, argv)

@@ -58,6 +58,7 @@ def _bit_offset(ctx: Context, argument: bytes) -> int:
     since="2.2.0",
     summary="Sets or clears one bit of the string at a key, and returns its old value.",
     syntax="key offset value:integer",
+    reply="int",
 )
 def setbit(ctx: Context, argv: list[bytes]) -> object:
     key = argv[1]
@@ -83,6 +84,7 @@ def setbit(ctx: Context, argv: list[bytes]) -> object:
     since="2.2.0",
     summary="Returns one bit of the string at a key.",
     syntax="key offset",
+    reply="int",
 )
 def getbit(ctx: Context, argv: list[bytes]) -> object:
     offset = _bit_offset(ctx, argv[2])
@@ -121,6 +123,7 @@ def _parse_unit(argument: bytes) -> bool:
     complexity="O(N) where N is the length of the range.",
     summary="Counts the set bits of the string at a key.",
     syntax="key [start [end [BYTE | BIT]]]",
+    reply="int",
 )
 def bitcount(ctx: Context, argv: list[bytes]) -> object:
     count = len(argv)
@@ -149,6 +152,7 @@ def bitcount(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N+M) where N is the length of the range and M the number of positions.",
     summary="Returns the positions of the set or clear bits in a range of a string.",
     syntax="key start end [BYTE | BIT] [LIMIT count] [ZEROS]",
+    reply="ints",
 )
 def bitrangeintarray(ctx: Context, argv: list[bytes]) -> object:
     start = parse_int(argv[2])
@@ -186,6 +190,7 @@ def bitrangeintarray(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the length of the range.",
     summary="Finds the first set or clear bit of the string at a key.",
     syntax="key bit [start [end [BYTE | BIT]]]",
+    reply="int",
 )
 def bitpos(ctx: Context, argv: list[bytes]) -> object:
     bit = parse_int(argv[2])
@@ -239,6 +244,7 @@ def _combined(operation: bytes, values: list[bytes | bytearray]) -> bytes | byte
     complexity="O(N) where N is the total length of the strings.",
     summary="Combines strings bit by bit and stores the result.",
     syntax="<AND | OR | XOR | NOT | DIFF | DIFF1 | ANDOR | ONE> destkey key [key ...]",
+    reply="int",
 )
 def bitop(ctx: Context, argv: list[bytes]) -> object:
     operation = argv[1].upper()

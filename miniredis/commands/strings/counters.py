@@ -58,6 +58,7 @@ def increment(ctx: Context, key: bytes, amount: int) -> int:
     keys=CHANGE_KEY,
     summary="Adds one to the integer at a key.",
     syntax="key",
+    reply="int",
 )
 def incr(ctx: Context, argv: list[bytes]) -> object:
     return increment(ctx, argv[1], 1)
@@ -69,6 +70,7 @@ def incr(ctx: Context, argv: list[bytes]) -> object:
     keys=CHANGE_KEY,
     summary="Subtracts one from the integer at a key.",
     syntax="key",
+    reply="int",
 )
 def decr(ctx: Context, argv: list[bytes]) -> object:
     return increment(ctx, argv[1], -1)
@@ -80,6 +82,7 @@ def decr(ctx: Context, argv: list[bytes]) -> object:
     keys=CHANGE_KEY,
     summary="Adds to the integer at a key.",
     syntax="key increment",
+    reply="int",
 )
 def incrby(ctx: Context, argv: list[bytes]) -> object:
     return increment(ctx, argv[1], parse_int(argv[2]))
@@ -91,6 +94,7 @@ def incrby(ctx: Context, argv: list[bytes]) -> object:
     keys=CHANGE_KEY,
     summary="Subtracts from the integer at a key.",
     syntax="key decrement",
+    reply="int",
 )
 def decrby(ctx: Context, argv: list[bytes]) -> object:
     amount = parse_int(argv[2])
@@ -106,6 +110,7 @@ def decrby(ctx: Context, argv: list[bytes]) -> object:
     since="2.6.0",
     summary="Adds to the floating point number at a key.",
     syntax="key increment:double",
+    reply="float",
 )
 def incrbyfloat(ctx: Context, argv: list[bytes]) -> object:
     key = argv[1]
@@ -287,6 +292,7 @@ class _FloatCounter:
     syntax="key [BYFLOAT float:double | BYINT integer:integer] [SATURATE] [LBOUND lowerbound] [UBOUND upperbound]"
     " [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | PERSIST] [ENX]"
     " [NX | XX]",
+    reply="list",
 )
 def increx(ctx: Context, argv: list[bytes]) -> object:
     options = CounterOptions(argv)

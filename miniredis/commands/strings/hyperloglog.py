@@ -75,6 +75,7 @@ def _registers(value: bytes | bytearray) -> bytes:
     complexity="O(1) for each element.",
     summary="Adds elements to a HyperLogLog, or creates it.",
     syntax="key [element [element ...]]",
+    reply="int",
 )
 def pfadd(ctx: Context, argv: list[bytes]) -> object:
     key = argv[1]
@@ -111,6 +112,7 @@ def pfadd(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(1) for one key, O(N) for several, where N is their number; with a large constant.",
     summary="Estimates the number of distinct elements in one or more HyperLogLogs.",
     syntax="key [key ...]",
+    reply="int",
 )
 def pfcount(ctx: Context, argv: list[bytes]) -> object:
     if len(argv) > 2:
@@ -143,6 +145,7 @@ def pfcount(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the number of keys; with a large constant.",
     summary="Merges HyperLogLogs into one.",
     syntax="destkey [sourcekey [sourcekey ...]]",
+    reply="status",
 )
 def pfmerge(ctx: Context, argv: list[bytes]) -> object:
     key = argv[1]
@@ -184,6 +187,7 @@ def pfmerge(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(1)",
     summary="Shows the encoding or the registers of a HyperLogLog.",
     syntax="<GETREG | DECODE | ENCODING | TODENSE> key",
+    reply="any",
 )
 def pfdebug(ctx: Context, argv: list[bytes]) -> object:
     key = argv[2]
@@ -226,6 +230,7 @@ def _make_dense(ctx: Context, key: bytes, blob: bytearray) -> bool:
     since="2.8.9",
     complexity="O(1)",
     summary="Tests the estimates of HyperLogLogs.",
+    reply="status",
 )
 def pfselftest(ctx: Context, argv: list[bytes]) -> object:
     if not self_test(_TEST_ELEMENTS, ctx.keyspace.limits.hll_sparse_max_bytes):

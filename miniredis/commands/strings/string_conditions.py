@@ -50,6 +50,7 @@ def delete_key(ctx: Context, key: bytes) -> None:
     complexity="O(1), or O(N) to compare a digest, where N is the length of the string.",
     summary="Deletes a key if its string, or the digest of it, meets a condition.",
     syntax="key [IFEQ ifeq-value | IFNE ifne-value | IFDEQ ifdeq-digest | IFDNE ifdne-digest]",
+    reply="int",
 )
 def delex(ctx: Context, argv: list[bytes]) -> object:
     key = argv[1]
@@ -77,6 +78,7 @@ def delex(ctx: Context, argv: list[bytes]) -> object:
     since="9.0.0",
     summary="Deletes a key whose string equals the one given.",
     syntax="key value",
+    reply="int",
 )
 def delifeq(ctx: Context, argv: list[bytes]) -> object:
     if write_string(ctx, argv[1]) != argv[2]:
@@ -93,6 +95,7 @@ def delifeq(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the length of the string.",
     summary="Returns the digest of the string at a key, in hexadecimal digits.",
     syntax="key",
+    reply="text?",
 )
 def digest(ctx: Context, argv: list[bytes]) -> object:
     value = read_string(ctx, argv[1])

@@ -40,6 +40,7 @@ def check_length(ctx: Context, length: int) -> None:
     since="2.2.0",
     summary="Returns the length of the string at a key.",
     syntax="key",
+    reply="int",
 )
 def strlen(ctx: Context, argv: list[bytes]) -> object:
     value = read_string(ctx, argv[1])
@@ -54,6 +55,7 @@ def strlen(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(M) where M is the length of what is appended.",
     summary="Appends to the string at a key, or creates it.",
     syntax="key value",
+    reply="int",
 )
 def append(ctx: Context, argv: list[bytes]) -> object:
     key = argv[1]
@@ -80,6 +82,7 @@ def append(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(M) where M is the length of the value, and of the zeros before it.",
     summary="Overwrites a part of a string; zero bytes are added if it is too short.",
     syntax="key offset value",
+    reply="int",
 )
 def setrange(ctx: Context, argv: list[bytes]) -> object:
     key = argv[1]
@@ -124,6 +127,7 @@ def _getrange(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the length of the reply.",
     summary="Returns a part of the string at a key.",
     syntax="key start end",
+    reply="text",
 )
 def getrange(ctx: Context, argv: list[bytes]) -> object:
     return _getrange(ctx, argv)
@@ -136,6 +140,7 @@ def getrange(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the length of the reply.",
     summary="Returns a part of the string at a key.",
     syntax="key start end",
+    reply="text",
     deprecated="2.0.0, GETRANGE",
 )
 def substr(ctx: Context, argv: list[bytes]) -> object:
@@ -186,6 +191,7 @@ def _string_for_lcs(ctx: Context, key: bytes) -> bytes:
     complexity="O(N*M/64) where N and M are the lengths of the strings.",
     summary="Finds the longest common subsequence of two strings.",
     syntax="key1 key2 [LEN] [IDX] [MINMATCHLEN min-match-len] [WITHMATCHLEN]",
+    reply="text; idx: mapping-any; len: int",
 )
 def lcs(ctx: Context, argv: list[bytes]) -> object:
     a = _string_for_lcs(ctx, argv[1])

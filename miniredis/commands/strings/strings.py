@@ -141,6 +141,7 @@ def _replay_set(ctx: Context, key: bytes, value: bytes, when_ms: int, keep_ttl: 
     keys=READ_KEY,
     summary="Returns the string at a key.",
     syntax="key",
+    reply="text?",
 )
 def get(ctx: Context, argv: list[bytes]) -> object:
     value = ctx.db.lookup(argv[1])
@@ -160,6 +161,7 @@ def get(ctx: Context, argv: list[bytes]) -> object:
     syntax="key value [NX | XX | IFEQ ifeq-value | IFNE ifne-value | IFDEQ ifdeq-digest | IFDNE ifdne-digest] [GET] ["
     + _EXPIRY_SYNTAX
     + " | KEEPTTL]",
+    reply="text?",
 )
 def set_(ctx: Context, argv: list[bytes]) -> object:
     if len(argv) > 3:
@@ -194,6 +196,7 @@ def _set_with_options(ctx: Context, argv: list[bytes]) -> object:
     summary="Stores a string at a key, unless the key exists.",
     deprecated="2.6.12, SET with the NX argument",
     syntax="key value",
+    reply="int",
 )
 def setnx(ctx: Context, argv: list[bytes]) -> object:
     if ctx.db.lookup_write(argv[1]) is not None:
@@ -217,6 +220,7 @@ def _set_expiring(ctx: Context, argv: list[bytes], seconds: bool, command: bytes
     summary="Stores a string with an expiry in seconds from now.",
     deprecated="2.6.12, SET with the EX argument",
     syntax="key seconds value",
+    reply="status",
 )
 def setex(ctx: Context, argv: list[bytes]) -> object:
     return _set_expiring(ctx, argv, seconds=True, command=b"setex")
@@ -230,6 +234,7 @@ def setex(ctx: Context, argv: list[bytes]) -> object:
     summary="Stores a string with an expiry in milliseconds from now.",
     deprecated="2.6.12, SET with the PX argument",
     syntax="key milliseconds value",
+    reply="status",
 )
 def psetex(ctx: Context, argv: list[bytes]) -> object:
     return _set_expiring(ctx, argv, seconds=False, command=b"psetex")
@@ -241,6 +246,7 @@ def psetex(ctx: Context, argv: list[bytes]) -> object:
     keys=CHANGE_KEY,
     summary="Stores a string at a key and returns the old one.",
     syntax="key value",
+    reply="text?",
     deprecated="6.2.0, SET with GET",
 )
 def getset(ctx: Context, argv: list[bytes]) -> object:
@@ -257,6 +263,7 @@ def getset(ctx: Context, argv: list[bytes]) -> object:
     since="6.2.0",
     summary="Returns the string at a key and deletes the key.",
     syntax="key",
+    reply="text?",
 )
 def getdel(ctx: Context, argv: list[bytes]) -> object:
     value = read_string(ctx, argv[1])
@@ -273,6 +280,7 @@ def getdel(ctx: Context, argv: list[bytes]) -> object:
     since="6.2.0",
     summary="Returns the string at a key and sets or removes its expiry.",
     syntax="key [" + _EXPIRY_SYNTAX + " | PERSIST]",
+    reply="text?",
 )
 def getex(ctx: Context, argv: list[bytes]) -> object:
     options = SetOptions(argv, 2, _FOR_GETEX)
@@ -296,6 +304,7 @@ def getex(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the number of keys.",
     summary="Returns the strings at several keys.",
     syntax="key [key ...]",
+    reply="texts?",
     tips="request_policy:multi_shard",
 )
 def mget(ctx: Context, argv: list[bytes]) -> object:
@@ -314,6 +323,7 @@ def mget(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the number of keys.",
     summary="Stores strings at several keys at once.",
     syntax="key value [key value ...]",
+    reply="status",
     tips="request_policy:multi_shard response_policy:all_succeeded",
 )
 def mset(ctx: Context, argv: list[bytes]) -> object:
@@ -336,6 +346,7 @@ def mset(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the number of keys.",
     summary="Stores strings at several keys, if none of them exists.",
     syntax="key value [key value ...]",
+    reply="int",
 )
 def msetnx(ctx: Context, argv: list[bytes]) -> object:
     count = len(argv)
@@ -358,6 +369,7 @@ def msetnx(ctx: Context, argv: list[bytes]) -> object:
     complexity="O(N) where N is the number of keys.",
     summary="Stores strings at several keys at once, with a condition and an expiry for all of them.",
     syntax="numkeys key value [key value ...] [NX | XX] [" + _EXPIRY_SYNTAX + " | KEEPTTL]",
+    reply="int",
     tips="request_policy:multi_shard response_policy:all_succeeded",
 )
 def msetex(ctx: Context, argv: list[bytes]) -> object:

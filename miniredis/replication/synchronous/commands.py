@@ -30,6 +30,7 @@ def _group_of(ctx: Context) -> SyncGroup:
     "SYNCGROUP FORCE",
     flags=FLAGS,
     summary="Makes this server the primary without the missing members, and loses writes that only they have.",
+    reply="status",
 )
 def force(ctx: Context, argv: list[bytes]) -> object:
     sync_group, engine = _group_of(ctx), engine_of(ctx)
@@ -47,6 +48,7 @@ def force(ctx: Context, argv: list[bytes]) -> object:
     flags=FLAGS,
     summary="Tells the primary that a member is gone for good, with any write that only it has.",
     syntax="member",
+    reply="status",
 )
 def forget(ctx: Context, argv: list[bytes]) -> object:
     sync_group, ledger = _group_of(ctx), _group_of(ctx).ledger
@@ -65,6 +67,7 @@ def forget(ctx: Context, argv: list[bytes]) -> object:
     "SYNCGROUP LEAVE",
     flags=FLAGS,
     summary="Lets this replica leave its group, and replace its data by that of the server that it follows.",
+    reply="status",
 )
 def leave(ctx: Context, argv: list[bytes]) -> object:
     sync_group = _group_of(ctx)
