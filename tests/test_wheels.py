@@ -1,7 +1,7 @@
 """On each platform that the manual promises, pip finds a wheel of everything, so it needs no compiler.
 
 These tests ask the package index for the newest versions, as a user's pip does: it takes a newer source archive rather
-than an older wheel.
+than an older wheel.  `make run` installs the pinned versions instead.
 """
 
 from __future__ import annotations
@@ -18,6 +18,7 @@ from requirements import requirements, supported_pythons
 
 ROOT = Path(__file__).resolve().parent.parent
 PYTHONS = supported_pythons()
+PINS = ROOT / "tests" / "constraints.txt"
 PLATFORMS = [
     f"{machine}-{system}"
     for machine in ("x86_64", "aarch64")
@@ -41,10 +42,12 @@ def resolve(wanted: list[str], python: str, platform: str, *options: str) -> lis
 @pytest.mark.external
 @pytest.mark.parametrize("python", PYTHONS)
 @pytest.mark.parametrize("platform", PLATFORMS)
-def test_the_newest_version_of_each_requirement_has_a_wheel(platform: str, python: str) -> None:
+def test_each_requirement_has_a_wheel(platform: str, python: str) -> None:
     newest = resolve([*requirements([]), *TO_BUILD], python, platform)
-    wanted = [pin for pin in newest if pin.partition("==")[0] not in NEEDS_NO_WHEEL]
-    assert resolve(wanted, python, platform, "--no-deps", "--only-binary", ":all:") == wanted
+    pinned = resolve([*requirements([]), *TO_BUILD], python, platform, "--constraints", str(PINS))
+    for versions in {tuple(newest), tuple(pinned)}:
+        wanted = [pin for pin in versions if pin.partition("==")[0] not in NEEDS_NO_WHEEL]
+        assert resolve(wanted, python, platform, "--no-deps", "--only-binary", ":all:") == wanted
 
 
 def test_the_manual_names_the_versions_of_python_that_are_tested() -> None:
