@@ -8,6 +8,7 @@ server themselves, before the command is sent.
 from __future__ import annotations
 
 import asyncio
+import errno
 import inspect
 import time
 from functools import cache
@@ -22,6 +23,8 @@ from miniredis.embedded.membership import Membership
 PAUSE_S: Final = 0.01
 #: How often a connection is tried while no reason for the missing server is known: for at least half a minute.
 MAX_ATTEMPTS: Final = 3000
+#: The system lacks an option of the socket, so no server would help.
+REFUSED_OPTION: Final = (errno.ENOPROTOOPT, errno.EOPNOTSUPP)
 #: Options that only the client takes, not its pool; and those that both need.
 OF_CLIENT: Final = ("single_connection_client",)
 OF_BOTH: Final = ("event_dispatcher", "credential_provider")
@@ -130,7 +133,8 @@ def _settings(membership: Membership) -> dict[str, Any]:
         settings["password"] = membership.welcome.password.encode("utf-8", "surrogateescape")
     if membership.socket_path:
         return {**settings, "path": membership.socket_path}
-    return {**settings, "host": LOOPBACK, "port": membership.welcome.port}
+    # Keepalive is of no use on one machine, and older Windows refuses the options that redis-py 8 sets for it.
+    return {**settings, "host": LOOPBACK, "port": membership.welcome.port, "socket_keepalive": False}
 
 
 def _raise_if_lasting(membership: Membership, problem: redis.ConnectionError, failures: int) -> None:
@@ -138,7 +142,11 @@ def _raise_if_lasting(membership: Membership, problem: redis.ConnectionError, fa
     if not membership.is_open:
         raise redis.ConnectionError(f"the database {membership.folder.path} is closed") from problem
     # The other errors are refusals of a running server or of the pool: a wrong password, too many connections.
-    is_missing = isinstance(problem.__context__, OSError) or str(problem).startswith("Connection closed by server")
+    cause = problem.__context__
+    if isinstance(cause, OSError):
+        is_missing = cause.errno not in REFUSED_OPTION
+    else:
+        is_missing = str(problem).startswith("Connection closed by server")
     if not is_missing or failures == MAX_ATTEMPTS:
         raise problem
     if membership.failure is not None:

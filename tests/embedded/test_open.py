@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import errno
 import gc
 import os
 import pickle
@@ -70,6 +71,19 @@ def test_all_clients_see_one_database(shared: miniredis.Database) -> None:
     with redis.Redis.from_url(shared.url, db=2) as client:
         assert client.get("key") == b"value"
         assert client.client_info()["flags"] == "U"
+
+
+def test_a_refused_socket_option_is_not_taken_for_a_missing_server(shared: miniredis.Database) -> None:
+    attempts = []
+
+    class Refused(redis.UnixDomainSocketConnection):
+        def _connect(self):
+            attempts.append(self)
+            assert len(attempts) < 5
+            raise OSError(errno.ENOPROTOOPT, "Protocol not available")
+
+    with pytest.raises(redis.ConnectionError, match="Protocol not available"):
+        shared.client(connection_class=Refused).ping()
 
 
 def test_it_is_private_and_safe_by_default(shared: miniredis.Database) -> None:

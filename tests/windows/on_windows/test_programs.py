@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import _socket
 import socket
 import ssl
 import subprocess
@@ -171,3 +172,29 @@ def test_processes_share_an_opened_database_whose_server_is_killed(tmp_path: Pat
         assert db.get("visits") == b"2"
         server = db.info()["process_id"]
     until(lambda: not operating_system.is_running(server))
+
+
+def test_a_killed_server_starts_from_its_rewritten_log(run: Run, tmp_path: Path) -> None:
+    port = free_port()
+    words = ["--bind", "127.0.0.1", "--port", port, "--appendonly", "yes"]
+    server = run("server", *words)
+    client = server.client(port)
+    client.set("before", 1)
+    client.bgsave()
+    until((tmp_path / "dump.rdb").exists)
+    client.bgrewriteaof()
+    until(lambda: client.info().items() >= {"aof_rewrites": 1, "aof_rewrite_in_progress": 0}.items())
+    client.set("after", 2)
+    server.process.kill()
+    server.process.wait()
+    assert run("server", *words).client(port).mget("before", "after") == [b"1", b"2"]
+
+
+def test_a_closed_database_opens_again(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """With the options of keepalive that Python has and Wine refuses; sitecustomize.py hides them from other tests."""
+    for name in ("TCP_KEEPIDLE", "TCP_KEEPINTVL", "TCP_KEEPCNT"):
+        monkeypatch.setattr(socket, name, getattr(_socket, name), raising=False)
+    with miniredis.open(tmp_path / "data") as opened:
+        assert opened.client().set("greeting", "hello")
+    with miniredis.open(tmp_path / "data") as opened:
+        assert opened.client().get("greeting") == b"hello"
