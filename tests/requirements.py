@@ -21,7 +21,7 @@ def requirements(extras: list[str], lowest: bool = False) -> list[str]:
     others = [line for extra in extras for line in _lines(config["options.extras_require"][extra])]
     if lowest:
         # The tests need a newer redis-py than the package; tests/system runs the older ones.
-        needed = [line if _name(line) == "redis" else line.replace(">=", "==") for line in needed]
+        needed = [line if _name(line) == "redis" else line.replace(">=", "==", 1) for line in needed]
         others = [line for line in others if not line.startswith("mypy")]  # mypy needs a newer mypy_extensions
     return needed + others
 
@@ -42,7 +42,7 @@ def loose_constraints() -> list[str]:
 
 
 def _name(requirement: str) -> str:
-    return re.split(r"[\[<>=!~; ]", requirement)[0].lower().replace("_", "-")
+    return re.split(r"[\[<>=!~; ]", requirement)[0].lower().replace("_", "-").replace(".", "-")
 
 
 if __name__ == "__main__":
