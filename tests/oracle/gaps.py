@@ -109,8 +109,8 @@ DIFFERENT: Final[dict[str, str]] = {
     "A replica whose primary cannot be reached may have the last copy of the data.  It saves them to a separate"
     " file before it deletes them, if persistence is on.": "cluster|reset",
     "Strings are compared byte by byte, whatever the locale.": "sort sort_ro",
-    "For LFU, a call counts as one use of its key.  Redis counts two when these commands need not wait.": (
-        "blmove brpoplpush bzpopmin bzpopmax bzmpop"
+    "For LFU, a call counts as one use of its key.  Redis counts some calls of these commands as two.": (
+        "blmove brpoplpush bzpopmin bzpopmax bzmpop msetex"
     ),
     "With INCR, a member keeps its expiry, as with ZINCRBY.  In Garnet, which also has such expiries, it loses it.": "zadd",
     "Rules with @read, @write, @fast and @slow also apply to the module commands whose flags say so, although ACL CAT"

@@ -198,7 +198,8 @@ class Observer:
         """Send the commands as a new client; return the last reply."""
         client = self.connect()
         try:
-            return client.pipeline(commands)[-1]
+            # One by one: Redis does not answer a wrong password while other replies are unsent.
+            return [client(*words) for words in commands][-1]
         finally:
             client.close()
 

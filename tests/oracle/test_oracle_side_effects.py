@@ -6,6 +6,7 @@ MONITOR, keyspace events, and which users may run the call.
 
 from __future__ import annotations
 
+import re
 import time
 from collections.abc import Callable, Iterator
 from itertools import cycle
@@ -22,6 +23,8 @@ from oracle.side_effects import Observer, Words, calls_of, every_command, listed
 
 LFU, LRU, LRM = b"allkeys-lfu", b"allkeys-lru", b"allkeys-lrm"
 ALL: Final = slice(None)
+#: How Redis refuses some options that only Valkey has.
+WRONG_NUMBER: Final = b"-ERR wrong number of arguments"
 #: Their arguments must not be drawn: they would reach other servers, stop this one or disturb the observation.
 FIXED_CALLS: Final = {
     "MIGRATE": ["MIGRATE 127.0.0.1 0 new 0 1", "MIGRATE 127.0.0.1 0 new 0 1 AUTH2 user secret"],
@@ -42,22 +45,17 @@ LEFT_OUT: Final = (
     "BGREWRITEAOF", "REPLICAOF", "SLAVEOF", "FAILOVER", "SYNC", "PSYNC", "REPLCONF", "WAIT", "WAITAOF", "MODULE LOAD",
     "MODULE LOADEX", "MODULE UNLOAD",
 )  # fmt: skip
-#: What differs for a command, because Redis looks a key up twice, or works on a copy or in a thread.
+#: What differs for the calls that match, because Redis looks a key up twice, or works on a copy or in a thread.
 DIFFERING: Final = {
-    **dict.fromkeys(("BLMOVE", "BRPOPLPUSH", "BZPOPMIN", "BZPOPMAX", "BZMPOP"), ("counters",)),
-    "SPOP": ("hits and misses",),
-    "VADD": ("counters", "changes"),
+    rb"(BLMOVE|BRPOPLPUSH|BZPOPMIN|BZPOPMAX|BZMPOP|VADD) .*|MSETEX .* XX.*|SET .* IFD(EQ|NE) .*": "counters",
+    rb"SPOP \S+ \d+": "hits and misses",
+    rb"VADD .* CAS.*|XREADGROUP .* CLAIM .*": "changes",
 }
 #: For LRM, Redis overlooks the changes of some of these, and counts calls of the others that change nothing.
 DIFFERING_FOR_LRM: Final = (
-    "ZREMRANGEBYRANK",
-    "ZREMRANGEBYSCORE",
-    "ZREMRANGEBYLEX",
-    "PFDEBUG",
-    "VADD",
-    "VREM",
-    "VSETATTR",
-)
+    "ZREMRANGEBYRANK", "ZREMRANGEBYSCORE", "ZREMRANGEBYLEX", "PFDEBUG", "XGROUP CREATECONSUMER", "XCLAIM", "XAUTOCLAIM",
+    "VADD", "VREM", "VSETATTR",
+)  # fmt: skip
 #: How a client may send a call.
 WAYS: Final[dict[str, Callable[[Words], list[Words]]]] = {
     "alone": lambda call: [call],
@@ -101,6 +99,8 @@ class Servers:
 def error_code(reply: object) -> bytes:
     assert isinstance(reply, bytes)
     reply = reply.removeprefix(b"*1\r\n")
+    if reply.startswith(WRONG_NUMBER):
+        return WRONG_NUMBER
     return reply.split()[0] if reply.startswith(b"-") else b""
 
 
@@ -138,8 +138,9 @@ def compare(servers: Servers, count: int, settings: list[tuple[bytes, str]], par
             differences = servers.differences(policy, call, lambda each, commands=commands: each.run(commands))
             total += 1
             compared += differences is not None
+            excused = [name for calls, name in DIFFERING.items() if re.fullmatch(calls, b" ".join(call), re.DOTALL)]
             for name, both in (differences or {}).items():
-                if name not in DIFFERING.get(name_of(command), ()):
+                if name not in excused:
                     found.append(f"{call} {way}, {policy.decode()}: {name}: {both}")
     assert not found, "\n".join(found)
     assert compared > 0.9 * total
@@ -198,4 +199,8 @@ def test_the_same_users_may_run_each_call(servers: Servers) -> None:
     calls = [call for command in servers.commands if not command.module for call in calls_for(command, 4)]
     asking = [[b"ACL", b"DRYRUN", user, *call] for call in calls for user in USERS]
     theirs, ours = (observer.control.pipeline(asking) for observer in servers.observers)
-    assert [each for each in zip(asking, theirs, ours, strict=True) if each[1] != each[2]] == []
+    assert [
+        each
+        for each in zip(asking, theirs, ours, strict=True)
+        if each[1] != each[2] and error_code(each[1]) != WRONG_NUMBER
+    ] == []

@@ -255,6 +255,7 @@ class _TimedOut:
 )
 def ts_read(ctx: Context, argv: list[bytes]) -> object:
     request = _ReadRequest(ctx, argv)
+    ctx.db.lookup(argv[1])  # one use of the key, however often the request looks at it
     if request.timeout_ms < 0 or request.has_enough(ctx):
         return request.found(ctx)
     if not ctx.may_block:

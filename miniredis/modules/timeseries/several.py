@@ -31,12 +31,22 @@ def _readable(ctx: Context, argv: list[bytes], filters: list[LabelFilter]) -> li
     return found
 
 
+def _read(ctx: Context, argv: list[bytes], filters: list[LabelFilter]) -> list[tuple[bytes, Series]]:
+    """As `_readable`, for a command that reads their samples: that is a use of each series."""
+    found = _readable(ctx, argv, filters)
+    access = ctx.db.access
+    if access is not None:
+        for key, _ in found:
+            access.used(key)
+    return found
+
+
 def _ranges(ctx: Context, argv: list[bytes], is_reverse: bool) -> object:
     span = RangeOptions(argv, 1)
     label_options = LabelOptions(argv, is_range=True)
     if label_options.group_by and len(span.aggregates) > 1:
         raise problem(b"GROUPBY is not allowed when multiple aggregators are specified")
-    chosen = _readable(ctx, argv, label_options.filters)
+    chosen = _read(ctx, argv, label_options.filters)
     if label_options.group_by:
         return _grouped(ctx, chosen, span, label_options, is_reverse)
     return ranges_reply(ctx, chosen, span, label_options, is_reverse=is_reverse)
@@ -113,7 +123,7 @@ def ts_mrevrange(ctx: Context, argv: list[bytes]) -> object:
 )
 def ts_mget(ctx: Context, argv: list[bytes]) -> object:
     label_options = LabelOptions(argv, is_range=False)
-    return last_replies(ctx, _readable(ctx, argv, label_options.filters), label_options)
+    return last_replies(ctx, _read(ctx, argv, label_options.filters), label_options)
 
 
 def _set_reply(ctx: Context, members: list[bytes]) -> object:
