@@ -21,8 +21,8 @@ MARK = b"end of the round"
 
 COMMANDS = (
     "LRANGE list 0 -1",
-    "LPOS list element:90000",
-    "LINSERT list BEFORE element:50000 x",
+    "LPOS list element:{late}",
+    "LINSERT list BEFORE element:{middle} x",
     "SMEMBERS set",
     "SRANDMEMBER set 1000",
     "SINTER set set2",
@@ -113,7 +113,8 @@ def measure(servers: list[Server], scale: float, rounds: int) -> list[list[str]]
         for commands in data(count):
             client.run(commands)
     lines = []
-    for text in COMMANDS:
+    for pattern in COMMANDS:
+        text = pattern.format(middle=count // 2, late=count * 9 // 10)
         words = ["EVAL", LOOP, "0"] if text.startswith("EVAL") else text.split()
         ours, *others = [client.least(words, rounds) / 1e6 for client in clients]
         lines.append([text, f"{ours:.3f}", f"{min(others):.3f}", f"{ours / min(others):.2f}"])

@@ -171,7 +171,7 @@ def measure_files(command: str, keys: int) -> dict[str, float]:
         with running(command, folder, *log) as server:
             fill(server.client, keys)
         with running(command, folder, *log) as server:
-            found["load AOF s"] = server.ready_s - empty_s
+            found["load AOF of SETs only s"] = server.ready_s - empty_s
     return found
 
 

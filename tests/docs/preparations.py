@@ -4,6 +4,8 @@ BESIDE = {
     "extensions.rst": ["miniredis-server --port 6379 --save ''"],
     "twisted.rst": ["miniredis-server --port 6379 --save ''", "miniredis-cluster 3 --port 7000"],
 }
+#: Files of the checkout that a page uses.
+COPIED = {"README.rst": ["tap.conf"]}
 PREPARATIONS = {
     "twisted.rst": """
 from miniredis.client import connect
@@ -32,7 +34,7 @@ reactor.addSystemEventTrigger("before", "shutdown", server.stop)
 #: Blocks that install the package: (page, first line).  Only tests/system/test_documents.py runs them.
 INSTALLING = {
     ("README.rst", "$ make run"),
-    ("README.rst", "$ . .venv/bin/activate; mkdir ~/try; cd ~/try"),
+    ("README.rst", "$ . .venv/bin/activate; mkdir ~/try; cp tap.conf ~/try; cd ~/try"),
     ("QUICKSTART.rst", "$ python3 -m venv ~/miniredis"),
     ("tutorial.rst", "$ python3 -m venv ~/miniredis"),
     ("testing.rst", "$ pip install pytest valkey"),

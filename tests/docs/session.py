@@ -28,7 +28,7 @@ from pathlib import Path
 import reference_servers
 from docs.blocks import ROOT, Block
 from docs.models import MODELS
-from docs.preparations import BESIDE, OWN_TESTS, PREPARATIONS
+from docs.preparations import BESIDE, COPIED, OWN_TESTS, PREPARATIONS
 
 from oracle.servers import die_with_parent
 
@@ -133,6 +133,8 @@ class Session:
 
     def run_page(self, page: str, blocks: list[Block]) -> None:
         """Run the console blocks from top to bottom, then the Python fragments."""
+        for name in COPIED.get(page, []):
+            shutil.copy(ROOT / name, self.folder)
         for command in BESIDE.get(page, []):
             self.start(command)
         for block in blocks:
