@@ -20,3 +20,10 @@ def first_is_quick(seeds: Iterable[int]) -> list[object]:
     """For `parametrize`: `make test` runs the first seed, and the others are marked `slow`."""
     first, *others = seeds
     return [first, *(pytest.param(seed, marks=pytest.mark.slow) for seed in others)]
+
+
+def nightly_except(values: Iterable[object], *in_ci: object) -> list[object]:
+    """For `parametrize`: CI runs the values of `in_ci`, and the others are marked `nightly`."""
+    values = list(values)
+    assert all(each in values for each in in_ci)
+    return [each if each in in_ci else pytest.param(each, marks=pytest.mark.nightly) for each in values]

@@ -7,6 +7,8 @@ from collections.abc import Iterator
 
 import pytest
 
+from budget import nightly_except
+
 from system.environments import node_environment, python_environment
 from system.nodes import NodeProcess, Nodes, run_cli, wait_agreed
 
@@ -77,7 +79,7 @@ def started(client: str, port: int) -> subprocess.Popen[str]:
 
 
 @pytest.mark.timeout(300)
-@pytest.mark.parametrize("client", ["valkey-glide", "ioredis"])
+@pytest.mark.parametrize("client", nightly_except(["valkey-glide", "ioredis"], "ioredis"))
 def test_a_client_follows_slots_that_move(nodes: Nodes, client: str) -> None:
     first, second, _ = nodes.processes
     running = started(client, first.port)

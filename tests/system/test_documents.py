@@ -20,6 +20,7 @@ from pathlib import Path
 import pytest
 
 import reference_servers
+from budget import nightly_except
 from docs.blocks import PAGES, Block, blocks_of
 from docs.models import downloaded_models
 from docs.preparations import NOT_RUN
@@ -124,8 +125,9 @@ def network() -> Iterator[Networks]:
 
 
 @pytest.mark.timeout(1800)
-@pytest.mark.parametrize("path", RUN, ids=lambda path: path.name)
+@pytest.mark.parametrize("path", nightly_except(RUN, ROOT / "README.rst"), ids=lambda path: path.name)
 def test_a_page_works_as_typed(path: Path, tmp_path: Path, network: Networks) -> None:
+    """CI runs the other pages from the source tree, in tests/docs."""
     newcomer = Newcomer(tmp_path / "home", network)
     blocks = to_run(path)
     try:

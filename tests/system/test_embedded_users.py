@@ -13,6 +13,8 @@ from pathlib import Path
 
 import pytest
 
+from budget import nightly_except
+
 from system.conftest import ENVIRONMENT, ROOT, program
 from system.environments import PINS, node_environment, python_environment, redis_py
 
@@ -62,19 +64,17 @@ def run_with(packages: Path, command: str, folder: Path) -> None:
 
 
 @pytest.mark.timeout(300)  # the first run installs
-@pytest.mark.parametrize("name", APPLICATIONS)
+@pytest.mark.parametrize("name", nightly_except(APPLICATIONS, "fastapi_visits.py", "django_visits.py", "rq_jobs.py"))
 def test_an_application_goes_on_after_a_kill(name: str, tmp_path: Path) -> None:
     run(*APPLICATIONS[name], tmp_path)
 
 
-@pytest.mark.parametrize("environment", ["redis-4", "redis-5", "redis-6", "redis-7"])
+@pytest.mark.parametrize("environment", nightly_except(["redis-4", "redis-5", "redis-6", "redis-7"], "redis-4"))
 def test_clients_work_with_older_major_versions_of_redis_py(environment: str, tmp_path: Path) -> None:
     run(environment, "clients_kill.py", tmp_path)
 
 
-@pytest.mark.parametrize(
-    "version", [pytest.param(each, marks=() if each == "8.0.0" else pytest.mark.nightly) for each in REDIS_PY]
-)
+@pytest.mark.parametrize("version", nightly_except(REDIS_PY, "8.0.0"))
 def test_clients_take_the_usual_options_in_each_minor_version_of_redis_py(version: str, tmp_path: Path) -> None:
     run_with(redis_py(version), "client_options.py", tmp_path)
 

@@ -8,6 +8,8 @@ from pathlib import Path
 
 import pytest
 
+from budget import nightly_except
+
 from system.conftest import program
 from system.environments import python_environment
 
@@ -29,7 +31,9 @@ def run(environment: str, folder: Path, *words: str) -> str:
     return done.stdout
 
 
-@pytest.mark.parametrize("environment", ["redis-4", "redis-5", "redis-6", "redis-7", "redis"])
+@pytest.mark.parametrize(
+    "environment", nightly_except(["redis-4", "redis-5", "redis-6", "redis-7", "redis"], "redis-4", "redis")
+)
 def test_servers_in_memory_work_with_each_major_version_of_redis_py(environment: str, tmp_path: Path) -> None:
     version = run(environment, tmp_path, str(USERS / "fake_clients.py"))
     assert version.startswith(environment.partition("-")[2])

@@ -21,7 +21,7 @@ ROOT = Path(__file__).resolve().parent.parent.parent
 VERSION = runpy.run_path(str(ROOT / "miniredis" / "__init__.py"))["__version__"]
 JOBS = yaml.safe_load((ROOT / ".github" / "workflows" / "release.yml").read_text())["jobs"]
 
-pytestmark = pytest.mark.timeout(900)
+pytestmark = [pytest.mark.nightly, pytest.mark.timeout(900)]
 
 
 class Runner:

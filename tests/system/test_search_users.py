@@ -7,6 +7,8 @@ from pathlib import Path
 
 import pytest
 
+from budget import nightly_except
+
 from oracle.servers import ServerProcess
 from system.environments import python_environment
 from system.test_users import PROGRAMS, run
@@ -22,7 +24,7 @@ PYTHON = {
 
 
 @pytest.mark.timeout(600)  # the first run installs
-@pytest.mark.parametrize("name", PYTHON)
+@pytest.mark.parametrize("name", nightly_except(PYTHON, "redisvl_search"))
 def test_a_package_that_searches(name: str, start: Callable[..., ServerProcess], tmp_path: Path) -> None:
     server = start()
     programs = python_environment(PYTHON[name])

@@ -11,6 +11,8 @@ from pathlib import Path
 
 import pytest
 
+from budget import nightly_except
+
 from oracle.servers import ServerProcess, die_with_parent
 from system.environments import node_environment, python_environment
 
@@ -47,7 +49,7 @@ def run(server: ServerProcess, folder: Path, *command: str) -> None:
 
 
 @pytest.mark.timeout(300)  # the first run installs
-@pytest.mark.parametrize("name", PYTHON)
+@pytest.mark.parametrize("name", nightly_except(PYTHON, "rq_queue", "celery_queue", "redis_locks"))
 def test_of_python(name: str, empty: ServerProcess, tmp_path: Path) -> None:
     programs = python_environment(PYTHON[name])
     run(empty, tmp_path, str(programs / "python"), str(PROGRAMS / f"{name}.py"))
