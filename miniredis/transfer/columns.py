@@ -10,11 +10,12 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
+from decimal import Decimal
 from enum import Enum
 from typing import Any, Final, NamedTuple
 
 from miniredis.transfer.numbers import MARKS, Reading, read_number
-from miniredis.transfer.records import ListCell, Number, parse_json
+from miniredis.transfer.records import ListCell, Number, is_too_deep, parse_json
 from miniredis.transfer.report import Notes, TransferError, shown
 
 #: What people write for "no value"; it means that only in a column that is converted.
@@ -26,6 +27,8 @@ TRUTHS: Final = {"true": True, "false": False}
 NAMED_TRUTHS: Final = TRUTHS | {"yes": True, "no": False, "y": True, "n": False, "t": True, "f": False}
 #: With more different cells that are no numbers, a column is plainly text, and the user is not told why.
 MAX_STRAYS: Final = 3
+#: A JSON document keeps this many digits of any fraction.
+EXACT_DIGITS: Final = 15
 _PLAIN: Final = r"-?(?:[1-9]\d{0,17}+|0|[1-8]\d{18})(?:[%s]\d++)?+"
 #: Cells, each followed by a line feed, that are empty or have nothing but digits and this decimal mark.
 _ALL_PLAIN: Final = {mark: re.compile(rf"(?:(?:{_PLAIN % mark})?\n)*+", re.ASCII) for mark in MARKS}
@@ -76,6 +79,8 @@ def _convert(cell: str, type_: Type) -> Any:
         value = parse_json("[" + re.sub(r"[\s,;]+", ",", cell) + "]" if is_bare else cell)
     except RecursionError:
         raise ValueError(cell) from None
+    if is_too_deep(value, cell):
+        raise ValueError(cell)
     if type_ is Type.VECTOR and not (isinstance(value, list) and set(map(type, value)) == {Number}):
         raise ValueError(cell)
     if isinstance(value, list):
@@ -300,6 +305,15 @@ class Conversion:
 
     def values(self, lines: Sequence[int], cells: Sequence[str], is_json: bool, notes: Notes) -> Sequence[Any]:
         """An empty text stands for no value.  A cell that does not fit stays text."""
+        values = self._values(lines, cells, is_json, notes)
+        if is_json and self.type is Type.NUMBER and max(map(len, values)) > EXACT_DIGITS:
+            for line, value in zip(lines, values, strict=True):
+                if isinstance(value, Number) and "." in value and Decimal(kept := repr(float(value))) != Decimal(value):
+                    notes.converted(self.name, "as a number of 64 bits", line, value, kept)
+                    break
+        return values
+
+    def _values(self, lines: Sequence[int], cells: Sequence[str], is_json: bool, notes: Notes) -> Sequence[Any]:
         if self.type is Type.NUMBER and _is_plain(joined := "\n".join(cells) + "\n", len(cells), self.mark):
             if "," in joined:
                 at = joined.count("\n", 0, joined.index(","))

@@ -1,7 +1,6 @@
 """Splits a CSV file into rows of cells, and finds its delimiter and its way of quoting.
 
-`csv.Sniffer` and CleverCSV judge a sample, and take a title above the table for a part of it.  Here a way of quoting is
-accepted only if the whole file can be read with it.
+A sniffer judges a sample; here a way of quoting is accepted only if the whole file can be read with it.
 """
 
 from __future__ import annotations
@@ -12,7 +11,7 @@ from collections import Counter
 from collections.abc import Iterable, Iterator
 from enum import Enum
 from itertools import islice
-from typing import Final
+from typing import Any, Final
 
 from miniredis.transfer.records import BATCH_BYTES, BATCH_RECORDS, KEY_COLUMN
 from miniredis.transfer.report import TransferError
@@ -28,6 +27,7 @@ MAX_CELL_LENGTH: Final = 512 << 20
 _SEPARATOR_LINE: Final = re.compile(r'"?sep=(.)"?\s*\Z', re.IGNORECASE)
 _EXPORTED: Final = re.compile(KEY_COLUMN + r"([,\t]|\r?\n)")
 _SINGLE_QUOTED: Final = re.compile(rf"'[^']*'([{DELIMITERS}] ?'[^']*')+\s*\Z")
+_DECIMAL_COMMA: Final = re.compile(r"(-?[\d.]+(,\d+)?)?\s*\Z")
 _BACKSLASH: Final = re.compile(r'\\([\\"])')
 
 
@@ -43,7 +43,7 @@ class Quoting(Enum):
     NONE = "none"
 
 
-def choose_delimiter(lines: list[str], quote: str = '"') -> str:
+def _choose_delimiter(lines: list[str], quote: str) -> str:
     """The one that gives the most rows the same number of cells, and then the most cells."""
 
     def fitness(delimiter: str) -> tuple[float, int]:
@@ -52,7 +52,8 @@ def choose_delimiter(lines: list[str], quote: str = '"') -> str:
         count, width = max(((count, width) for width, count in widths.items() if width > 1), default=(0, 0))
         return (count / widths.total(), width) if count * 4 >= widths.total() > 0 else (0, 0)
 
-    csv.field_size_limit(MAX_CELL_LENGTH)
+    if len(lines) > 1 and not set(DELIMITERS) & set(lines[0]) and all(map(_DECIMAL_COMMA.match, lines[1:])):
+        return NO_DELIMITER
     best = max(DELIMITERS, key=fitness)
     # With one column, a comma in some rows is part of their text.
     return best if fitness(best)[1] else "," if all(line.startswith('"') for line in lines[1:]) else NO_DELIMITER
@@ -80,26 +81,31 @@ class CsvRows:
         self._quote = "'" if quoting is Quoting.SINGLE else '"'
         if exported:
             delimiter = delimiter or ("\t" if exported[1] == "\t" else ",")
-        self.delimiter = delimiter or (named[1] if named else choose_delimiter(sample[:SAMPLE_ROWS], self._quote))
+        self.delimiter = delimiter or (named[1] if named else _choose_delimiter(sample[:SAMPLE_ROWS], self._quote))
         self.quoting = quoting or self._find_quoting()
 
     def _find_quoting(self) -> Quoting:
         """The first one with which the file can be read; else DOUBLE, so that `batches` names the faulty row."""
         for quoting in (Quoting.DOUBLE, Quoting.PADDED, Quoting.BACKSLASH):
+            reader: Any = self._reader(self._lines(), quoting)
             try:
-                for _ in self._reader(self._lines(), quoting):
-                    pass
+                rows = sum(1 for _ in reader)
             except csv.Error:
                 continue
-            return quoting
-        # Without quoting, any file can be read; its rows must then show that no cell was cut.
-        widths: Counter[int] = Counter()
+            # Two marks for inches would make one cell of all rows between them.
+            may_swallow = self.delimiter == "\t" and rows < reader.line_num and not self.is_exported
+            return Quoting.NONE if may_swallow and self._is_regular_without_quoting() else quoting
+        return Quoting.NONE if self._is_regular_without_quoting() else Quoting.DOUBLE
+
+    def _is_regular_without_quoting(self) -> bool:
+        """Without quoting, any file can be read; its rows must then show that no cell was cut."""
+        widths = set()
         for line in self._lines():
             cells = line.split(self.delimiter)
             if self.delimiter != "\t" and any(cell.startswith('"') and cell.count('"') % 2 for cell in cells):
-                return Quoting.DOUBLE
-            widths[len(cells) if line.strip() else 0] += 1
-        return Quoting.NONE if len(widths.keys() - {0}) == 1 else Quoting.DOUBLE
+                return False
+            widths.add(len(cells) if line.strip() else 0)
+        return len(widths - {0}) == 1
 
     def _lines(self) -> Iterator[str]:
         return islice(self._file.lines(is_exact=self._is_exact), self._start, None)

@@ -9,12 +9,10 @@ from itertools import islice
 from typing import Any, Final
 
 from miniredis.transfer.keys import ID_COLUMNS
-from miniredis.transfer.records import AS_MEMBER, Batch, Number, Record, in_batches
+from miniredis.transfer.records import AS_MEMBER, MAX_DEPTH, Batch, Number, Record, in_batches, is_too_deep
 from miniredis.transfer.report import Findings, Notes, TransferError, shown
 from miniredis.transfer.text_file import TextFile
 
-#: The limit of JSON documents in the server.
-MAX_DEPTH: Final = 128
 #: How deep an array of records is looked for: `hits.hits`, `response.data.items`.
 MAX_WRAPPERS: Final = 4
 #: Characters that are read at a time.
@@ -193,7 +191,7 @@ class JsonRecords:
         for line, value, text in self._values_of_lines(skipped) if self._is_by_line else self._values_of_stream():
             if not isinstance(value, dict):
                 skipped.add("not an object", f"line {line}")
-            elif text.count("{") + text.count("[") > MAX_DEPTH and _is_deeper(value, MAX_DEPTH):
+            elif is_too_deep(value, text):
                 skipped.add(f"nested more than {MAX_DEPTH} levels deep", f"line {line}")
             else:
                 yield line, value, len(text)
@@ -225,8 +223,3 @@ class JsonRecords:
                 yield from stream.elements()
             else:
                 yield stream.line(), *stream.value()
-
-
-def _is_deeper(value: object, levels: int) -> bool:
-    children = value.values() if isinstance(value, dict) else value if isinstance(value, list) else ()
-    return any(levels == 0 or _is_deeper(each, levels - 1) for each in children if isinstance(each, dict | list))

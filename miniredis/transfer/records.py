@@ -11,6 +11,8 @@ from typing import Any, Final, NamedTuple
 KEY_COLUMN: Final = "_key"
 #: The member that says whether a record was a "hash" or "json".  It is not stored.
 AS_MEMBER: Final = "_as"
+#: The limit of JSON documents in the server.
+MAX_DEPTH: Final = 128
 #: A batch ends at either limit.
 BATCH_RECORDS: Final = 1000
 BATCH_BYTES: Final = 1 << 20
@@ -54,6 +56,16 @@ def _no_constant(name: str) -> object:
 
 
 parse_json: Final = json.JSONDecoder(parse_float=Number, parse_int=Number, parse_constant=_no_constant).decode
+
+
+def is_too_deep(value: object, text: str) -> bool:
+    """`text` is the JSON of the value; its few brackets mostly settle the question."""
+    return text.count("{") + text.count("[") > MAX_DEPTH and _is_deeper(value, MAX_DEPTH)
+
+
+def _is_deeper(value: object, levels: int) -> bool:
+    children = value.values() if isinstance(value, dict) else value if isinstance(value, list) else ()
+    return any(levels == 0 or _is_deeper(each, levels - 1) for each in children if isinstance(each, dict | list))
 
 
 def to_json(value: Any) -> str:

@@ -15,6 +15,8 @@ SAMPLE_ROWS: Final = 200
 #: Spreadsheets run a cell that begins like this as a formula, unless an apostrophe precedes it.
 _FORMULA: Final = re.compile(r"'*[=+\-@\t\r]")
 _PLAIN_NUMBER: Final = re.compile(r"-?\d+(\.\d+)?([eE][+-]?\d+)?")
+#: As Markdown and the shells of databases draw it.
+_RULE: Final = re.compile(r"[-:+=]*[-=]{6}[-:+=]*")
 _YEAR: Final = re.compile(r"(19|20)\d\d")
 #: The formula with which people keep leading zeros.
 _TEXT_FORMULA: Final = re.compile(r'="([^"]*)"')
@@ -126,6 +128,8 @@ class Table:
                     after_gap = True
                 elif self._exactly is None and cells == self._header:
                     self._notes.add(f"Line {line} repeats the header and is skipped.", once="header")
+                elif self._exactly is None and line == self._header_line + 1 and _RULE.fullmatch("".join(cells)):
+                    self._notes.add(f"Line {line} underlines the header and is skipped.")
                 elif self._exactly is None and width > 1 and _is_footer(cells, after_gap or bool(held)):
                     held.append((line, cells))
                 else:

@@ -189,7 +189,7 @@ class TableWriter(Writer):
             if not self._is_delicate:
                 self._surveys[name].add(range(len(cells)), cells)
                 joined = "".join(cells)
-                has_traces = any(each in joined for each in _TRACES)
+                has_traces = any(each in joined for each in _TRACES) or (self._delimiter == "\t" and "\n" in joined)
                 self._is_delicate = has_traces or name in cells or cells != [*map(str.strip, cells)]
         self._last = {name: cells[-1] for name, cells in columns.items()}
         return page.names, columns

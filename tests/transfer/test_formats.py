@@ -32,6 +32,10 @@ from miniredis.transfer import exporting, json_records
         ("Price list,by Ann,\nname,city,n\nann,Rome,5\n", {"name": "ann", "city": "Rome", "n": "5"}),
         (",0,1\n0,5,6\n1,7,8\n", {"column1": "0", "0": "5", "1": "6"}),
         (",2025,2026\nRome,5,6\n", {"column1": "Rome", "2025": "5", "2026": "6"}),
+        ('id\tsize\n1\t"12 inch\n2\t5"\n', {"id": "1", "size": '"12 inch'}),
+        ('id\ttext\n1\t"two\nlines"\n', {"id": "1", "text": "two\nlines"}),
+        ("price\n19,90\n12,50\n", {"price": "19.90"}),
+        ("| name | n |\n|---|---|\n| ann | 2 |\n", {"name": "ann", "n": "2"}),
         ("firm,seat\nTotal,Paris\n", {"firm": "Total", "seat": "Paris"}),
     ],
 )

@@ -106,6 +106,13 @@ def test_the_last_cell_of_a_long_column_counts(desk):
     assert "'x' stays text: '1,5,7' in line 2102 is not a number" in desk.output
 
 
+def test_a_document_says_what_it_cannot_hold(desk):
+    deep = "[" * 400 + "]" * 400
+    assert desk.load(table("0.12345678901234567890", deep=[deep]), "--as", "json", "--index") == 0
+    assert "'0.12345678901234567890' becomes '0.12345678901234568'" in desk.output
+    assert desk.documents()["shop:1"]["deep"] == deep
+
+
 def test_types_of_the_user_decide(desk):
     content = table("101,102,103", zip=["1234"], ok=["yes"], more=['{"a": [1.50]}'], at=["13,52"], v=["1 2"])
     types = ["x=number", "zip=tag", "ok=boolean", "more=json", "at=geo", "v=vector"]
