@@ -103,7 +103,7 @@ def library(module: str, extra: Format) -> Any:
         return import_module(module)
     except ImportError:
         name = module.partition(".")[0]
-        raise TransferError(f"this format needs {name}: pip install 'miniredis[{extra.value}]'") from None
+        raise TransferError(f"the format {extra.value} needs a package: pip install {name}") from None
 
 
 def format_of(data: IO[bytes], path: str) -> Format:

@@ -156,10 +156,10 @@ def test_exported_parquet_has_typed_columns(desk):
 
 
 @pytest.mark.parametrize(("module", "extra"), [("openpyxl", "xlsx"), ("pyarrow", "parquet")])
-def test_a_missing_library_is_named_with_its_extra(desk, monkeypatch, module, extra):
+def test_a_missing_library_is_named(desk, monkeypatch, module, extra):
     monkeypatch.setitem(sys.modules, module, None)
     assert desk.run(exporting, f"shop.{extra}") == 2
-    assert f"pip install 'miniredis[{extra}]'" in desk.output
+    assert f"pip install {module}" in desk.output
 
 
 def test_other_formats_are_refused_by_their_names(desk):
