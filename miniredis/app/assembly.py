@@ -26,8 +26,8 @@ from miniredis.dispatch.registry import CommandTable
 from miniredis.keyspace.keyspace import Keyspace
 from miniredis.modules import commands as module_commands
 from miniredis.modules.loading import LoadedModules
-from miniredis.persistence import backup_commands
 from miniredis.persistence import commands as persistence_commands
+from miniredis.persistence.backups import commands as backup_commands
 from miniredis.replication import commands as replication_commands
 from miniredis.replication.synchronous import commands as sync_group_commands
 from miniredis.scripting import commands as scripting_commands

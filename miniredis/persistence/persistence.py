@@ -24,7 +24,7 @@ from miniredis.formats.manifest import ManifestEntry
 from miniredis.keyspace.database import EXPIRE_DELETE, EXPIRE_HIDE, EXPIRE_IGNORE
 from miniredis.persistence.aof_files import FilesInUse
 from miniredis.persistence.aof_log import AofLog
-from miniredis.persistence.backup import Backup
+from miniredis.persistence.backups.backup import Backup
 from miniredis.persistence.disk import Disk, InThread
 from miniredis.persistence.loading import LoadedFile, LoadError, Loading, crc_of_tail
 from miniredis.persistence.rewriting import Rewriting

@@ -9,7 +9,7 @@ from twisted.internet.defer import Deferred
 
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
-from miniredis.persistence.backup import Backup
+from miniredis.persistence.backups.backup import Backup
 from miniredis.persistence.commands import persistence_of
 from miniredis.resp.errors import error
 from miniredis.resp.replies import OK, MapReply

@@ -1,0 +1,1 @@
+"""BACKUP: a snapshot together with the writes that follow it."""
