@@ -22,6 +22,8 @@ MAX_MESSAGE_BYTES: Final = 1 << 20
 LAUNCH_VARIABLE: Final = "MINIREDIS_LAUNCH"
 #: The last line that a server writes to its standard error if it has started.
 READY: Final = b"ready"
+#: Begins the lines before it that the application must see: what was not loaded, or was repaired.
+WARNING: Final = b"warning: "
 
 
 @dataclass(frozen=True)

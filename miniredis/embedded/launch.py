@@ -50,15 +50,25 @@ def launch(folder: Folder, directives: Directives) -> BinaryIO | None:
 
 def await_start(folder: Folder, report: BinaryIO) -> None:
     """Wait until the server is ready, or was killed.  Raises `OpenError` if it reports a failure."""
-    lines = []
+    lines: list[bytes] = []
     with report:
         for line in report:
             if line.rstrip() == channel.READY:
+                _pass_on_warnings(lines)
                 return
             lines.append(line)
     cause = b"".join(lines).decode("utf-8", "replace").strip()
     if cause:
         raise OpenError(folder.path, cause)
+
+
+def _pass_on_warnings(lines: list[bytes]) -> None:
+    for line in lines:
+        if line.startswith(channel.WARNING):
+            import logging  # rarely needed, and it takes milliseconds
+
+            text = line.removeprefix(channel.WARNING).decode("utf-8", "replace").strip()
+            logging.getLogger("miniredis").warning("%s", text)
 
 
 def _reserve_standard_descriptors(stack: ExitStack) -> None:

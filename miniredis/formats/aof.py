@@ -29,6 +29,12 @@ COVERED: Final = 4  # a checksum, which matches unless `verify` is off
 END: Final = 5
 TORN: Final = 6  # the text ends within a record or a transaction: truncate the file to valid_offset
 
+# Why AofReader raised FormatError.
+NO_FAULT: Final = 0
+BAD_RECORD: Final = 1
+WRONG_CHECKSUM: Final = 2
+EDITED: Final = 3  # a checksum is for another number of bytes: whole records were removed or added
+
 MAX_ANNOTATION: Final = 127
 MAX_ARGUMENTS: Final = 1 << 31
 MAX_LENGTH: Final = 1 << 48
@@ -80,7 +86,7 @@ class AofReader:
 
     Call `next_event` until it returns END or TORN; when it returns NEED_INPUT, call `feed` or `finish` first.  `base`
     is the offset in the file at which the text starts.  If `total_size` (of the whole file) is given, a length that
-    exceeds the file is detected at once, without reading the rest.
+    exceeds the file is detected at once, without reading the rest, and bytes beyond it are ignored.
     """
 
     def __init__(self, base: int = 0, total_size: int = -1, verify: bool = True) -> None:
@@ -94,6 +100,7 @@ class AofReader:
         self._parsed: list[list[bytes]] = []  # receives a command from the parser in C
         self._waiting: list[bytes] = []
         self._waiting_size: int = 0
+        self._fed: int = base  # offset in the file of the next chunk
         self._finished: bool = False
         self._torn: bool = False
         self._in_multi: bool = False
@@ -105,12 +112,16 @@ class AofReader:
         self.sync_position: bytes = b""
         #: The text is damaged from the next record on; all events returned so far are correct.
         self.is_damaged: bool = False
+        self.fault: int = NO_FAULT
         self.valid_offset: int = base  # the end of the last complete record outside a transaction
         self.torn_offset: int = -1
         self.covered_from: int = base  # the end of the last checksum
         self.has_checksums: bool = False
 
     def feed(self, chunk: bytes) -> None:
+        if self._total_size >= 0:
+            chunk = chunk[: max(self._total_size - self._fed, 0)]
+        self._fed += len(chunk)
         self._waiting.append(chunk)
         self._waiting_size += len(chunk)
 
@@ -168,6 +179,7 @@ class AofReader:
 
     def _damaged(self, problem: str) -> FormatError:
         self.is_damaged = True
+        self.fault = BAD_RECORD
         return FormatError(f"{problem} at offset {self._base + self._position}")
 
     def _line(self, position: int, limit: int) -> int:
@@ -308,6 +320,7 @@ class AofReader:
         self._sum_up()
         size = self._base + self._position - self.covered_from
         if covered != size or crc != self._crc:
+            self.fault = EDITED if covered != size and crc != self._crc else WRONG_CHECKSUM
             raise FormatError(
                 f"Checksum mismatch: the {size} bytes from offset {self.covered_from} to "
                 f"{self.covered_from + size} are not what was written"
@@ -328,6 +341,7 @@ class AofReader:
         if self._verify:
             for found in _CHECKSUM_IN_TEXT.finditer(data):
                 if base + found.start() - int(found[1]) == self.covered_from:
+                    self.fault = BAD_RECORD
                     raise FormatError(f"Bad file format: a length leads beyond the end at offset {self.torn_offset}")
         kept = min(len(data), MAX_ANNOTATION)
         self._data = data[len(data) - kept :]

@@ -99,6 +99,23 @@ def _put(entry: ManifestEntry, lines: list[bytes], with_size: bool) -> None:
         lines.append(b"#SIZE:%d\n" % entry.size)
 
 
+def guess_manifest(prefix: bytes, names: list[bytes]) -> Manifest | None:
+    """The manifest for the files with these names; None unless they are one base and at most one increment."""
+    pattern = re.compile(re.escape(prefix) + rb"\.([1-9][0-9]{0,17})\.(base\.rdb|base\.aof|incr\.aof)")
+    manifest = Manifest()
+    for name in names:
+        found = pattern.fullmatch(name)
+        if found is None:
+            continue
+        if found[2] == b"incr.aof":
+            manifest.increments.append(ManifestEntry(name, int(found[1]), INCREMENT))
+        elif manifest.base is None:
+            manifest.base = ManifestEntry(name, int(found[1]), BASE)
+        else:
+            return None
+    return manifest if manifest.base is not None and len(manifest.increments) <= 1 else None
+
+
 def _verify(text: bytes) -> bool:
     """Return True if there is a valid checksum, False if there is none.  Raises FormatError if it does not match."""
     if not text.startswith(b"#CRC64:"):

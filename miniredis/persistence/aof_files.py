@@ -4,6 +4,7 @@ appendonlydir/
   appendonly.aof.manifest        the list of files, in order
   appendonly.aof.1.base.rdb      all keys at one moment (.aof: as commands)
   appendonly.aof.1.incr.aof      later writes; the last such file is the one being written
+  appendonly.aof.snapshot        identifies the RDB file whose data the log has; see start_files.py
   appendonly.aof.lock            names the server that writes these files; see log_lock.py
 """
 
@@ -13,14 +14,18 @@ import os
 import re
 from collections.abc import Callable
 from contextlib import suppress
+from typing import Final
 
 from miniredis.config.config import Config
-from miniredis.formats.crc64 import crc64
 from miniredis.formats.errors import FormatError
-from miniredis.formats.manifest import BASE, HISTORY, INCREMENT, Manifest, ManifestEntry, parse_manifest
+from miniredis.formats.manifest import BASE, HISTORY, INCREMENT, Manifest, ManifestEntry, guess_manifest, parse_manifest
+from miniredis.persistence import remedies
 from miniredis.persistence.disk import Disk
-from miniredis.persistence.loading import LoadedFile, LoadError
+from miniredis.persistence.loading import LoadedFile, LoadError, inaccessible
 from miniredis.persistence.log_lock import LOCK_SUFFIX, LogInUse, LogLock, is_locked
+from miniredis.persistence.log_state import LogOnDisk, fingerprint
+
+SNAPSHOT_SUFFIX: Final = ".snapshot"
 
 
 class FilesInUse(LoadError):
@@ -37,8 +42,9 @@ class AofFiles:
         self._folder: str = ""
         #: Sequence of the last base that was started.  The manifest on disk may contain it even if that attempt failed.
         self._base_sequence: int = 0
-        #: The directory whose data has been loaded, or was written by this server.
+        #: The directory whose data has been loaded, or was written by this server, and its state at that time.
         self._known_folder: str = ""
+        self._known_state: bytes = b""
         #: None if no other server can use the directory, as in simulations.
         self.lock: LogLock | None = None
 
@@ -77,7 +83,7 @@ class AofFiles:
         return [os.path.join(self.folder(), name) for name in self._names() if name.endswith(suffix) and name != own]
 
     def has_files(self) -> bool:
-        return any(not name.endswith(LOCK_SUFFIX) for name in self._names())
+        return any(not name.endswith((LOCK_SUFFIX, SNAPSHOT_SUFFIX)) for name in self._names())
 
     def set_aside(self) -> str:
         """Move the files of this log to a new directory, and return its name.  Raises OSError."""
@@ -117,39 +123,84 @@ class AofFiles:
 
     def note_known(self) -> None:
         """Mark the files as loaded or written by this server, so that newer ones may replace them."""
-        self._known_folder = self.folder()
+        self._known_folder = ""
+        with suppress(OSError):
+            self._known_folder, self._known_state = self.folder(), self.on_disk().state()
 
     def is_known(self) -> bool:
-        return self._known_folder == self.folder()
+        """Whether the files are as they were at `note_known`.  Raises OSError."""
+        return self._known_folder == self.folder() and self.on_disk().state() == self._known_state
+
+    def is_continued_in(self, path: str) -> bool:
+        """Whether the files have only grown since `note_known`, and include this one.  Raises OSError."""
+        log = self.on_disk()
+        return log.has_file(path) and (not self._known_folder or log.has_passed(self._known_state))
+
+    def keep_linked(self) -> str:
+        """Keep the files in a new directory, and return its name; they also stay here, so a crash finds them.
+
+        Returns an empty string if they cannot be loaded or linked: `adopt` then moves them.
+        """
+        disk, folder = self.disk, self.folder()
+        self.manifest = Manifest()
+        kept = disk.free_name(folder)
+        try:
+            if not disk.exists(self.manifest_path()) or not self.open():
+                return ""
+            disk.make_folder(kept)
+            for path in [*[self.path(entry.name) for entry in self.manifest.files()], self.manifest_path()]:
+                disk.link(path, os.path.join(kept, os.path.basename(path)))
+            disk.sync_folder(kept)
+        except (LoadError, OSError):
+            with suppress(OSError):
+                os.rmdir(kept)
+            return ""
+        self.note_known()
+        return kept
 
     def adopt(self) -> str:
         """Prepare the directory for new files: use its manifest, or rename it if its data was never loaded.
 
-        Returns the new name of a renamed directory, or an empty string.  Raises LoadError or OSError if neither is
-        possible.
+        Returns the new name of a renamed directory, or an empty string.  Raises OSError if neither is possible.
         """
         self.manifest = Manifest()
         if self.disk.exists(self.manifest_path()):
-            self.open()
-            if self.manifest.is_empty() or self.is_known():
-                return ""
+            with suppress(LoadError):
+                self.open()
+                if self.manifest.is_empty() or self.is_known():
+                    return ""
         elif all(_is_temporary(name) or self._is_empty(name) for name in self._strays()):
             return ""
         return self.set_aside()
 
-    def state(self) -> bytes:
-        """A text that changes with every byte written to the log; empty if there is no log."""
-        path = self.manifest_path()
-        if not self.disk.exists(path):
-            return b""
-        text = self.disk.read_file(path)
+    def on_disk(self) -> LogOnDisk:
+        """Raises OSError."""
+        return LogOnDisk(self.disk, self.manifest_path())
+
+    # -- the RDB file
+
+    def note_snapshot(self, path: str) -> None:
+        """Record that the log has all data of this RDB file.  If the record is lost, the file is merely kept."""
+        with suppress(OSError):
+            text = b"%b %b\n" % (self._snapshot_identity(path), self.on_disk().state())
+            descriptor = self.disk.open_new(self.path(self.prefix()) + SNAPSHOT_SUFFIX)
+            try:
+                self.disk.write_all(descriptor, text)
+            finally:
+                self.disk.close(descriptor)
+
+    def continues_snapshot(self, path: str) -> bool:
+        """Whether this is the RDB file of `note_snapshot`, and the log has only grown since."""
         try:
-            files = parse_manifest(text, verify=False).files()
-        except FormatError:
-            return b"%016x" % crc64(text)
-        last = self.path(files[-1].name) if files else ""
-        size = self.disk.size(last) if last and self.disk.exists(last) else 0
-        return b"%016x-%d" % (crc64(text), size) if files else b""
+            identity, _, state = self.disk.read_file(self.path(self.prefix()) + SNAPSHOT_SUFFIX).strip().partition(b" ")
+            return identity == self._snapshot_identity(path) and self.on_disk().has_passed(state)
+        except OSError:
+            return False
+
+    def _snapshot_identity(self, path: str) -> bytes:
+        """It includes the time: whoever puts an equal backup in place wants its data back."""
+        _, _, changed_ns, size = self.disk.identity(path)
+        return b"%08x.%d" % (fingerprint(self.disk, path, size), changed_ns)
 
     # -- names
 
@@ -209,17 +260,27 @@ class AofFiles:
             else:
                 self._take_over_old_file()
         except FormatError as problem:
-            raise LoadError(f"{path}: {problem}") from None
+            raise self._bad_manifest(f"{path}: {problem}") from None
         except OSError as problem:
-            raise LoadError(f"{path}: {problem.strerror}") from None
+            raise inaccessible(problem, path) from None
         if self.manifest.is_empty():
             stray = [name for name in self._strays() if not _is_temporary(name)]
             if stray and not disk.exists(path):
-                raise LoadError(f"{self.folder()} has files ({stray[0]}) but no manifest to say what they are")
+                raise self._bad_manifest(f"{self.folder()} has files ({stray[0]}) but no manifest to say what they are")
         entries = self.manifest.files()
         for entry in entries:
             self._check_file(entry, entry is entries[-1])
         return self.to_load()
+
+    def _bad_manifest(self, problem: str) -> LoadError:
+        path = self.manifest_path()
+        found = []
+        if guess_manifest(self.prefix(), [os.fsencode(name) for name in self._names()]) is not None:
+            found.append(remedies.fix(path, "writes a manifest for the files that are there"))
+        with suppress(OSError, FormatError):
+            if not parse_manifest(self.disk.read_file(path), verify=False).is_empty():
+                found.append(remedies.renew_checksums(path))
+        return LoadError(remedies.explained(problem, *found, remedies.without_log(path)))
 
     def to_load(self) -> list[LoadedFile]:
         """The files of the manifest, in order, with details for loading."""
@@ -236,17 +297,20 @@ class AofFiles:
         ]
         for file in files:
             file.is_shared = is_shared
+            file.manifest = self.manifest_path()
         return files
 
     def _check_file(self, entry: ManifestEntry, is_last: bool) -> None:
-        path = self.path(entry.name)
+        path, manifest = self.path(entry.name), self.manifest_path()
+        remedy = remedies.without_log(manifest) if entry is self.manifest.files()[0] else remedies.cut(manifest)
         if not self.disk.exists(path):
-            raise LoadError(
-                f"{self.manifest_path()}: the file {os.fsdecode(entry.name)} is in the manifest but not on the disk"
-            )
+            problem = f"{manifest}: the file {os.fsdecode(entry.name)} is in the manifest but not on the disk"
+            raise LoadError(remedies.explained(problem, "Put it back if you can", remedy))
         size = self.disk.size(path)
         if size < entry.size and not is_last:
-            raise LoadError(f"{path}: unexpected end of file at offset {size}, {entry.size} bytes were written")
+            problem = f"{path}: unexpected end of file at offset {size}, {entry.size} bytes were written"
+            renewal = [] if path.endswith(".rdb") else [remedies.renew_checksums(manifest)]
+            raise LoadError(remedies.explained(problem, *renewal, remedy))
 
     def _take_over_old_file(self) -> None:
         """Import a single append-only file from `dir` as the base."""
@@ -324,17 +388,33 @@ class AofFiles:
         return manifest, work
 
     def delete_strays(self) -> list[str]:
-        """Delete files that an interrupted rewrite left behind, and return their names.
-
-        A manifest without a checksum may have lost lines; in that case only temporary and empty files are deleted.
-        """
-        found = self._strays()
-        if not self.manifest.is_verified and self.config.flag("aof-checksum"):
-            found = [name for name in found if _is_temporary(name) or self._is_empty(name)]
+        """Delete files that an interrupted rewrite left behind, and return their names."""
+        strays = self._strays()
+        has_data = [name for name in strays if not _is_temporary(name)]
+        # A rewrite enters its increment before it writes a base.
+        is_rewrite = len(self.manifest.increments) > 1 and all(".base." in name for name in has_data)
+        is_interrupted = is_rewrite and not self.may_lack_lines()
+        found = [name for name in strays if is_interrupted or _is_temporary(name) or self._is_empty(name)]
         for name in found:
             with suppress(OSError):
                 self.disk.unlink(os.path.join(self.folder(), name))
         return found
+
+    def may_lack_lines(self) -> bool:
+        """Whether the manifest has no checksum; files that it does not name then stay, for a corrected one."""
+        return not self.manifest.is_verified and self.config.flag("aof-checksum")
+
+    def unread_strays(self) -> list[str]:
+        """The names of the files with data that the manifest does not name."""
+        return [name for name in self._strays() if not _is_temporary(name) and not self._is_empty(name)]
+
+    def move_aside(self, strays: list[str]) -> str:
+        """Move these files to a new directory, and return its name."""
+        kept = self.disk.free_name(self.folder())
+        self.disk.make_folder(kept)
+        for name in strays:
+            self.disk.rename(os.path.join(self.folder(), name), os.path.join(kept, name))
+        return kept
 
     def _is_empty(self, name: str) -> bool:
         try:

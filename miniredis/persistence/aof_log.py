@@ -10,6 +10,9 @@ system decides when to sync.
 After a failed write, the partial data is removed from the file and written again later.  If it cannot be removed, the
 next write continues where it stopped.  After a failed sync, the contents of the file on disk are unknown, and a later
 successful sync does not prove anything: only a rewrite that replaces this file solves the problem.
+
+If another program replaces, deletes or changes the file, writes to the open descriptor would succeed and be lost.  The
+log is then displaced: it writes nothing more, and its owner begins a new one.
 """
 
 from __future__ import annotations
@@ -29,6 +32,7 @@ SYNC_EVERY_S: Final = 1.0
 COVER_BYTES: Final = 2048
 #: The rest gets a checksum when there are no writes, as long as all checksums are at most 1/25 of the file.
 MAX_CHECKSUMS: Final = 25
+DISPLACED: Final = "another program has replaced, changed or deleted its files"
 
 
 class AofLog(LogBuffer):
@@ -58,6 +62,9 @@ class AofLog(LogBuffer):
         self.has_base: bool = True
         #: Whether a write that is not in the file gets its reply, as in Redis; if not, its client is disconnected.
         self.answers_unwritten: bool = True
+        #: Whether to call `check_file` before each write whose reply promises that it is kept.
+        self.checks_file: bool = False
+        self.is_displaced: bool = False
         self._crc: int = 0
         self._uncovered: int = 0
         self._checksum_bytes: int = 0  # approximate bytes of checksums in the file
@@ -106,6 +113,7 @@ class AofLog(LogBuffer):
         self._uncovered = 0
         self._crc = 0
         self._checksum_bytes = 0
+        self._stamped_s = 0
         self.forget_database()
         if self.annotation:
             self.annotate(self.annotation)
@@ -119,7 +127,7 @@ class AofLog(LogBuffer):
         """Write and sync everything in this thread; True on success."""
         if self.descriptor < 0:
             return True
-        if not self._write(with_checksum=True):
+        if not self._write(with_checksum=True) or self.is_displaced:
             return False
         try:
             self.disk.sync(self.descriptor)
@@ -137,11 +145,29 @@ class AofLog(LogBuffer):
         """
         if self.descriptor < 0:
             return
-        if not self.flush() and self.config.text("appendfsync") != b"always":
+        if not self.flush() and (self.is_displaced or self.config.text("appendfsync") != b"always"):
             self.release(self.appended)
         with suppress(OSError):
             self.disk.close(self.descriptor)
         self.descriptor = -1
+
+    def check_file(self) -> None:
+        """Displace the log unless its path still names the open file, with the bytes that were written."""
+        size = self.size - len(self._unfinished)
+        if self.descriptor >= 0 and not self.is_displaced and not self.disk.holds(self.descriptor, self.path, size):
+            self.displace()
+
+    def displace(self) -> None:
+        """Write nothing more.  Clients that wait for the log are disconnected: a crash would lose their writes."""
+        self.is_displaced = True
+        self.has_base = False
+        for port in list(self.held):
+            port.close(abort=True)
+        self.on_trouble()
+
+    def promises_replies(self) -> bool:
+        """Whether no write may be answered that a start would not load."""
+        return not self.answers_unwritten or self.config.text("appendfsync") == b"always"
 
     def forget_sync_errors(self, paths: set[str]) -> None:
         """Clear the sync errors of files that are no longer used, after a rewrite; `paths` are the current files."""
@@ -154,6 +180,8 @@ class AofLog(LogBuffer):
     def settle(self) -> None:
         if self.descriptor < 0:
             return  # the server stops: replies that still wait for the log are not sent
+        if self.checks_file and not self.is_empty() and self.promises_replies():
+            self.check_file()
         if self.config.text("appendfsync") == b"always":
             self._settle_always()
             return
@@ -195,6 +223,11 @@ class AofLog(LogBuffer):
 
     def _write(self, with_checksum: bool = False) -> bool:
         """Write everything to the file; False if that failed."""
+        if self.is_displaced:
+            self.take()
+            self._unfinished = b""
+            self._written = self.appended
+            return True
         if self._unfinished and not self._finish():
             return False
         covers = self.config.flag("aof-checksum")
@@ -327,6 +360,8 @@ class AofLog(LogBuffer):
 
     def trouble(self) -> str:
         """The reason for the current error, or an empty string."""
+        if self.is_displaced:
+            return DISPLACED
         for reason in self.sync_errors.values():
             return self.write_error or reason
         return self.write_error

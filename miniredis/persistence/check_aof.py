@@ -1,42 +1,50 @@
-"""miniredis-check-aof: reads the files of an append-only log and reports whether they can be loaded.
+"""miniredis-check-aof: reads the files of an append-only log, reports whether they can be loaded, and repairs them.
 
---fix truncates an incomplete last file after its last complete record; with --force also if a record or a checksum is
-damaged, and then keeps the rest in a file of its own.  --truncate-to-timestamp <unix seconds> restores the log to an
-earlier time; this needs timestamps in the log (aof-timestamp-enabled).  Files that a server is writing are not changed.
+Every repair keeps what it removes or replaces as `FILE.unread-NUMBER`.  Files that a server is writing are not changed.
 """
 
 from __future__ import annotations
 
 import os
 import re
-import shutil
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
+from datetime import UTC, datetime
 
+from miniredis import operating_system
 from miniredis.formats import aof
 from miniredis.formats.aof import AofReader
+from miniredis.formats.crc64 import crc64
 from miniredis.formats.errors import FormatError
-from miniredis.formats.manifest import parse_manifest
+from miniredis.formats.manifest import BASE, Manifest, ManifestEntry, guess_manifest, parse_manifest
 from miniredis.persistence.check_rdb import CHUNK, Say, check_rdb, run_program
 from miniredis.persistence.disk import Disk
 from miniredis.persistence.loading import MAGICS
 from miniredis.persistence.log_lock import LOCK_SUFFIX, LogInUse, LogLock
 
-USAGE = "Usage: miniredis-check-aof [--fix [--force] | --truncate-to-timestamp <timestamp>] <file.manifest | file.aof>"
+USAGE = (
+    "Usage: miniredis-check-aof [--fix [--force] | --renew-checksums | --truncate-to-timestamp <timestamp>] "
+    "<file.manifest | file.aof>"
+)
 HELP = f"""{USAGE}
 
 Reads the files of an append-only log, and says whether they can be loaded. The exit status is 0 if so, or if they were
-mended. Name the manifest (appendonlydir/appendonly.aof.manifest) to check all files in their order.
+mended. Name the manifest (appendonlydir/appendonly.aof.manifest) to check all files in their order. What a repair
+removes or replaces is kept as FILE.unread-1.
 
-  --fix          cut the last file at the end of its last whole record, where that record is torn
-  --fix --force  also where a record is damaged: what follows it is moved to FILE.unread-1
+  --fix              cut a torn record or zero bytes from the end of the last file, accept that whole commands were
+                     removed or added, and replace a lost or damaged manifest
+  --fix --force      also end the log before any other damage
+  --renew-checksums  accept all files as they are, after you have edited them
   --truncate-to-timestamp <unix seconds>
-                 bring the log back to a moment, if it notes the time (aof-timestamp-enabled)
-  -h, --help     show this text
-  -v, --version  show the version"""
+                     bring the log back to a moment since its last rewrite, if it notes the time
+                     (aof-timestamp-enabled)
+  -h, --help         show this text
+  -v, --version      show the version"""
 
-NOTHING_LEFT = "If only a checksum is wrong, a server with aof-checksum no loads the commands as they are."
+MANIFEST_SUFFIX = ".manifest"
+WRONG_CHECKSUM = " If only a checksum is wrong, --renew-checksums accepts the commands as they are."
 
 
 @dataclass(eq=False)
@@ -46,162 +54,333 @@ class AofReport:
     path: str
     size: int
     good_up_to: int = 0  # the end of the last record that can be kept
-    verified_up_to: int = 0  # the end of the last checksum that matches
     problem: str = ""
     is_only_torn: bool = False
+    fault: int = aof.NO_FAULT
+    text_start: int = 0  # the end of the RDB part
     stamp_offset: int = -1  # the start of the commands written after the given time
+    first_time_s: int = -1  # the earliest time that the file notes
+    has_stamps: bool = False
     commands: int = 0
+
+
+@dataclass
+class Options:
+    fix: bool = False
+    force: bool = False
+    renew: bool = False
+    until_s: int = -1
+
+    def repairs(self) -> bool:
+        return self.fix or self.renew or self.until_s >= 0
+
+
+class Refusal(Exception):
+    """The files cannot be loaded, or changed as asked; the message says why."""
 
 
 def check_aof(path: str, until_s: int = -1, disk: Disk | None = None) -> AofReport:
     """Read a whole file, including its RDB part.  Raises OSError if it cannot be read."""
     disk = disk or Disk()
     report = AofReport(path, disk.size(path))
-    base = 0
     reader: AofReader | None = None
-    descriptor = disk.open_read(path)
     try:
-        first = disk.read(descriptor, CHUNK)
-        if first.startswith(MAGICS) or path.endswith(".base.rdb"):
-            base = check_rdb(path, disk).size
-            disk.close(descriptor)
-            descriptor = disk.open_read(path)
-            skipped = 0
-            while skipped < base:
-                skipped += len(disk.read(descriptor, min(CHUNK, base - skipped)))
-            first = disk.read(descriptor, CHUNK)
-        reader = AofReader(base, report.size)
-        reader.feed(first)
-        _read(reader, report, until_s, disk, descriptor)
+        if disk.read_part(path, 0, CHUNK).startswith(MAGICS) or path.endswith(".base.rdb"):
+            snapshot = check_rdb(path, disk)
+            report.text_start = snapshot.size
+            with suppress(KeyError, ValueError):
+                report.first_time_s = int(snapshot.aux["ctime"])
+        text_end = max(disk.size_without_zeros(path, report.size), report.text_start)
+        reader = AofReader(report.text_start, text_end)
+        for event, start in _events(reader, path, disk):
+            _note(report, reader, event, start, until_s)
     except FormatError as problem:
         report.problem = str(problem)
-        report.good_up_to = report.verified_up_to
         if reader is not None:
+            report.fault = reader.fault
             # A start accepts whole records after the last checksum, but none that a wrong checksum covers.
-            report.good_up_to = reader.valid_offset if reader.is_damaged else max(report.verified_up_to, base)
-    finally:
-        disk.close(descriptor)
+            report.good_up_to = reader.valid_offset if reader.is_damaged else reader.covered_from
     return report
 
 
-def _read(reader: AofReader, report: AofReport, until_s: int, disk: Disk, descriptor: int) -> None:
-    while True:
-        before = reader.offset()
+def _events(reader: AofReader, path: str, disk: Disk) -> Iterator[tuple[int, int]]:
+    """Each event of a file with the offset of its record, up to END or TORN."""
+    fed, event = reader.offset(), aof.NEED_INPUT
+    while event not in (aof.END, aof.TORN):
+        start = reader.offset()
         event = reader.next_event()
-        if event == aof.NEED_INPUT:
-            chunk = disk.read(descriptor, CHUNK)
-            if chunk:
-                reader.feed(chunk)
-            else:
-                reader.finish()
-        elif event == aof.COMMAND:
-            report.commands += 1
-        elif event == aof.TIMESTAMP:
-            if report.stamp_offset < 0 and 0 <= until_s < reader.timestamp_s:
-                report.stamp_offset = before
-        elif event == aof.COVERED:
-            report.verified_up_to = reader.valid_offset
-        elif event in (aof.END, aof.TORN):
-            report.good_up_to = reader.valid_offset
-            if event == aof.TORN:
-                report.problem = f"the last record, at offset {reader.valid_offset}, is torn"
-                report.is_only_torn = True
+        if event != aof.NEED_INPUT:
+            yield event, start
+        elif chunk := disk.read_part(path, fed, CHUNK):
+            fed += len(chunk)
+            reader.feed(chunk)
+        else:
+            reader.finish()
+
+
+def _note(report: AofReport, reader: AofReader, event: int, start: int, until_s: int) -> None:
+    if event == aof.COMMAND:
+        report.commands += 1
+    elif event == aof.TIMESTAMP:
+        report.has_stamps = True
+        if report.first_time_s < 0:
+            report.first_time_s = reader.timestamp_s
+        if report.stamp_offset < 0 and 0 <= until_s < reader.timestamp_s:
+            report.stamp_offset = start
+    elif event in (aof.END, aof.TORN):
+        report.good_up_to = reader.valid_offset
+        if reader.valid_offset < report.size or event == aof.TORN:
+            report.problem = f"the last record, at offset {reader.valid_offset}, is torn"
+            report.is_only_torn = True
+
+
+class LogCheck:
+    """Checks and repairs the log of a manifest, or a single file.  The methods raise Refusal and OSError."""
+
+    def __init__(self, named: str, options: Options, say: Say) -> None:
+        self._disk: Disk = Disk()
+        self._options: Options = options
+        self._say: Say = say
+        self._named: str = named
+        self._folder: str = os.path.dirname(named)
+        #: Empty for a file without a manifest.
+        self._manifest_path: str = named if named.endswith(MANIFEST_SUFFIX) else self._find_manifest()
+        self._manifest: Manifest = Manifest()
+        self._is_manifest_kept: bool = False
+
+    def _find_manifest(self) -> str:
+        """The manifest of a file that is to be changed: its place in the log decides what is safe."""
+        path = _log_name(self._named) + MANIFEST_SUFFIX
+        with suppress(OSError, FormatError):
+            entries = parse_manifest(self._disk.read_file(path), verify=False).files()
+            if self._options.repairs() and self._named in map(self._path, entries):
+                return path
+        return ""
+
+    def _path(self, entry: ManifestEntry) -> str:
+        return os.path.join(self._folder, os.fsdecode(entry.name))
+
+    def run(self) -> None:
+        self._read_manifest()
+        if self._options.until_s >= 0:
+            self._go_back()
             return
+        for place in range(len(self._manifest.files())):
+            if place < len(self._manifest.files()):  # else a repair has ended the log before it
+                self._check_file(place)
+
+    # -- the manifest
+
+    def _read_manifest(self) -> None:
+        path, options = self._manifest_path, self._options
+        if not path:
+            self._manifest.base = ManifestEntry(os.fsencode(os.path.basename(self._named)), 1, BASE)
+            return
+        try:
+            self._manifest = parse_manifest(self._disk.read_file(path))
+            return
+        except (FormatError, FileNotFoundError) as problem:
+            if not options.fix and not options.renew:
+                raise Refusal(f"{path}: {problem}") from None
+            self._say(f"{path}: {problem}")
+        if options.renew:
+            self._manifest = parse_manifest(self._disk.read_file(path), verify=False)
+        else:
+            prefix = os.fsencode(os.path.basename(path).removesuffix(MANIFEST_SUFFIX))
+            guessed = guess_manifest(prefix, [os.fsencode(name) for name in self._disk.list(self._folder or ".")])
+            if guessed is None:
+                raise Refusal(f"{path}: not replaced, since the folder has not just one base and its increment")
+            self._manifest = guessed
+        self._write_manifest()
+
+    def _write_manifest(self) -> None:
+        path = self._manifest_path
+        if not path:
+            return
+        if self._disk.exists(path) and not self._is_manifest_kept:
+            self._say(f"{path}: the earlier one is kept in {self._disk.keep_rest(path, 0)}")
+        self._is_manifest_kept = True
+        self._disk.replace(path, self._manifest.format(checksum=True))
+        self._say(f"{path}: written anew")
+
+    # -- the files
+
+    def _check_file(self, place: int) -> None:
+        options, entries = self._options, self._manifest.files()
+        entry, is_last = entries[place], place == len(entries) - 1
+        path = self._path(entry)
+        if place > 0 and options.fix and options.force and not self._disk.exists(path):
+            self._say(f"{path}: it does not exist")
+            self._end_after(place - 1)
+            return
+        report = check_aof(path, disk=self._disk)
+        is_renewed = options.renew or (options.fix and report.fault == aof.EDITED)
+        if is_renewed and report.fault in (aof.EDITED, aof.WRONG_CHECKSUM):
+            self._say(f"{path}: {report.problem}")
+            self._renew_checksums(report)
+            report = check_aof(path, disk=self._disk)
+        if not report.problem and report.size < entry.size and not is_last:
+            if is_renewed:
+                entry.size = report.size
+                self._write_manifest()
+            else:
+                report.problem = f"{entry.size} bytes were written to it"
+        if report.problem:
+            self._say(f"{path}: {report.problem}; good up to offset {report.good_up_to} of {report.size}")
+            self._end_before_damage(report, place)
+        else:
+            self._say(f"{path}: {report.commands} commands, {report.size} bytes, as they were written")
+
+    def _end_before_damage(self, report: AofReport, place: int) -> None:
+        options, entries = self._options, self._manifest.files()
+        later = entries[place + 1 :]
+        paths = [self._path(entry) for entry in later]
+        is_followed = any(not self._disk.exists(path) or self._disk.size(path) > 0 for path in paths)
+        is_torn = report.is_only_torn and not is_followed and (report.size >= entries[place].size or not later)
+        if not is_torn and report.good_up_to == 0 and (place == 0 or self._named != self._manifest_path):
+            advice = WRONG_CHECKSUM if report.fault == aof.WRONG_CHECKSUM else ""
+            raise Refusal(f"{report.path}: not cut, since nothing would be left.{advice}")
+        if place == 0 and later and not is_torn:
+            raise Refusal(f"{report.path}: not cut, since the log needs its whole base. Restore a backup.")
+        if not options.fix or not (is_torn or options.force):
+            raise Refusal(
+                "--fix cuts a torn end and accepts removed commands, --renew-checksums accepts any edit, and "
+                "--fix --force ends the log before other damage."
+            )
+        self._end_after(place)
+        self._cut(report, report.good_up_to, "before the damage")
+
+    def _end_after(self, place: int) -> None:
+        """Remove the files after this place from the log."""
+        entries = self._manifest.files()
+        later = entries[place + 1 :]
+        if not later:
+            return
+        entries[place].size = -1
+        self._manifest.increments = [entry for entry in self._manifest.increments if entry not in later]
+        self._write_manifest()
+        for path in filter(self._disk.exists, map(self._path, later)):
+            kept = self._disk.free_name(path)
+            self._disk.rename(path, kept)
+            self._say(f"{path}: no part of the log any more, and kept in {kept}")
+
+    def _cut(self, report: AofReport, offset: int, where: str) -> None:
+        path = report.path
+        if offset < self._disk.size_without_zeros(path, report.size):
+            self._say(f"{path}: the rest is kept in {self._disk.keep_rest(path, offset)}")
+        self._disk.truncate(path, offset)
+        self._say(f"{path}: cut at offset {offset}, {where}; {report.size - offset} bytes are removed")
+
+    def _renew_checksums(self, report: AofReport) -> None:
+        disk, path = self._disk, report.path
+        temporary = f"{path}.tmp"
+        try:
+            with open(path, "rb") as source, open(temporary, "wb") as target:
+                operating_system.copy_permissions(path, target.fileno())
+
+                def copy_up_to(end: int) -> int:
+                    crc = 0
+                    while chunk := source.read(min(end - source.tell(), CHUNK)):
+                        target.write(chunk)
+                        crc = crc64(chunk, crc)
+                    return crc
+
+                copy_up_to(report.text_start)
+                reader = AofReader(report.text_start, report.size, verify=False)
+                with suppress(FormatError):  # the next check reports it
+                    for event, start in _events(reader, path, disk):
+                        if event == aof.COVERED:
+                            covered = start - source.tell()
+                            crc = copy_up_to(start)
+                            # The form of the checksums tells the loader which release wrote the commands.
+                            is_line = source.read(reader.offset() - start).startswith(b"#")
+                            if covered > 0:
+                                target.write((aof.checksum_line if is_line else aof.checksum_record)(crc, covered))
+                copy_up_to(report.size)
+                target.flush()
+                disk.sync(target.fileno())
+            kept = disk.set_aside(path)
+            disk.rename(temporary, path)
+        except OSError:
+            with suppress(OSError):
+                disk.unlink(temporary)
+            raise
+        disk.sync_folder(self._folder or ".")
+        self._say(f"{path}: its checksums are renewed; the earlier file is kept in {kept}")
+
+    # -- going back in time
+
+    def _go_back(self) -> None:
+        until_s, entries = self._options.until_s, self._manifest.files()
+        first_time_s, has_stamps = -1, False
+        for entry in entries:
+            report = check_aof(self._path(entry), until_s, self._disk)
+            has_stamps = has_stamps or report.has_stamps
+            first_time_s = report.first_time_s if first_time_s < 0 else first_time_s
+            if first_time_s > until_s:
+                raise Refusal(
+                    f"{report.path}: the log goes back only to {first_time_s} ({_shown(first_time_s)}), since a "
+                    "rewrite keeps no earlier data. Nothing was changed: restore a backup instead."
+                )
+            if report.stamp_offset >= 0:
+                if entry is not entries[-1]:
+                    raise Refusal(f"{report.path}: other files follow that time, and only the last one can be cut")
+                self._cut(report, report.stamp_offset, "before what was written later")
+                return
+            if report.problem:
+                raise Refusal(f"{report.path}: {report.problem}. Nothing was changed: repair it with --fix first.")
+        if not has_stamps:
+            raise Refusal(f"{self._named}: the log notes no times (aof-timestamp-enabled). Nothing was changed.")
+        self._say(f"{self._named}: nothing was written after that time")
 
 
-def _files_of(path: str, disk: Disk) -> list[tuple[str, int]]:
-    """The files of a manifest, in order, or the given file; each with the number of bytes written to it, or -1."""
-    if not path.endswith(".manifest"):
-        return [(path, -1)]
-    folder = os.path.dirname(path)
-    manifest = parse_manifest(disk.read_file(path))
-    return [(os.path.join(folder, os.fsdecode(entry.name)), entry.size) for entry in manifest.files()]
+def _shown(time_s: int) -> str:
+    with suppress(OverflowError, ValueError, OSError):
+        return f"{datetime.fromtimestamp(time_s, UTC):%Y-%m-%d %H:%M:%S} UTC"
+    return "no date"
 
 
 def run(words: Sequence[str], say: Say) -> int:
     """Check the files and return the exit status: 0 if they are valid or were repaired."""
-    fix = force = False
-    until_s = -1
+    options = Options()
     rest = list(words)
     while rest and rest[0].startswith("--"):
         option = rest.pop(0)
         if option == "--fix":
-            fix = True
+            options.fix = True
         elif option == "--force":
-            force = True
-        elif option == "--truncate-to-timestamp" and rest and rest[0].isdigit():
-            until_s = int(rest.pop(0))
+            options.force = True
+        elif option == "--renew-checksums":
+            options.renew = True
+        elif option == "--truncate-to-timestamp" and rest and rest[0].isascii() and rest[0].isdigit():
+            options.until_s = int(rest.pop(0))
         else:
             rest = []
     if len(rest) != 1:
         say(USAGE)
         return 1
-    disk = Disk()
     lock = LogLock(lambda: f"miniredis-check-aof with PID {os.getpid()}")
     try:
-        if fix or until_s >= 0:
+        if options.repairs():
             with suppress(OSError):  # no server can have a lock there either
-                lock.acquire(_lock_path(rest[0]))
-        return _check_all(_files_of(rest[0], disk), fix, force, until_s, say, disk)
+                lock.acquire(_log_name(os.path.realpath(rest[0])) + LOCK_SUFFIX)
+        LogCheck(rest[0], options, say).run()
     except LogInUse as problem:
         say(f"{problem}. Nothing was changed: stop that server first.")
-        return 1
+    except Refusal as problem:
+        say(str(problem))
     except (FormatError, OSError) as problem:
         say(f"{rest[0]}: {problem}")
-        return 1
+    else:
+        return 0
     finally:
         lock.release()
+    return 1
 
 
-def _lock_path(path: str) -> str:
-    """The lock of the log to which a manifest or another file belongs."""
-    return re.sub(r"\.(manifest|[0-9]+\.(base\.rdb|base\.aof|incr\.aof))\Z", "", os.path.realpath(path)) + LOCK_SUFFIX
-
-
-def _keep_rest(report: AofReport, disk: Disk) -> str:
-    """Copy what follows the damage to a new file, and return its path."""
-    kept = disk.free_name(report.path)
-    with open(report.path, "rb") as source, open(kept, "xb") as copy:
-        source.seek(report.good_up_to)
-        shutil.copyfileobj(source, copy)
-        copy.flush()
-        disk.sync(copy.fileno())
-    return kept
-
-
-def _check_all(files: list[tuple[str, int]], fix: bool, force: bool, until_s: int, say: Say, disk: Disk) -> int:
-    for place, (path, written) in enumerate(files):
-        is_last = place == len(files) - 1
-        report = check_aof(path, until_s, disk)
-        if not report.problem and report.size < written and not is_last:
-            report.problem = f"{written} bytes were written to it"
-        if report.stamp_offset >= 0:
-            return _end_before_damage(report, is_last, say, disk)
-        if not report.problem:
-            say(f"{path}: {report.commands} commands, {report.size} bytes, as they were written")
-            continue
-        say(f"{path}: {report.problem}; good up to offset {report.good_up_to} of {report.size}")
-        may_cut = is_last and fix and (report.is_only_torn or force)
-        if not may_cut:
-            say("Only the last file can be mended, a torn record with --fix, other damage with --fix --force.")
-            return 1
-        if not report.is_only_torn:
-            if report.good_up_to == 0:
-                say(f"{path}: not cut, since nothing would be left. {NOTHING_LEFT}")
-                return 1
-            say(f"{path}: the rest is kept in {_keep_rest(report, disk)}")
-        disk.truncate(path, report.good_up_to)
-        say(f"{path}: cut at offset {report.good_up_to}, {report.size - report.good_up_to} bytes are gone")
-    return 0
-
-
-def _end_before_damage(report: AofReport, is_last: bool, say: Say, disk: Disk) -> int:
-    if not is_last:
-        say(f"{report.path}: the time lies in a file that others follow; only the last one can be cut")
-        return 1
-    disk.truncate(report.path, report.stamp_offset)
-    say(f"{report.path}: cut at offset {report.stamp_offset}, before what was written later")
-    return 0
+def _log_name(path: str) -> str:
+    """The path of a manifest or another file of a log, without what follows `appendfilename`."""
+    return re.sub(r"\.(manifest|[0-9]+\.(base\.rdb|base\.aof|incr\.aof))\Z", "", path)
 
 
 def main() -> None:

@@ -8,11 +8,13 @@ from __future__ import annotations
 import os
 from collections.abc import Callable
 from contextlib import suppress
+from typing import Final
 
 from miniredis import operating_system
 
 #: Runs a function in a thread, then calls back in the server's thread with the OSError that it raised, or None.
 InThread = Callable[[Callable[[], None], Callable[[OSError | None], None]], None]
+PART_BYTES: Final = 1 << 16
 
 
 class Disk:
@@ -69,6 +71,10 @@ class Disk:
         """Values that change when another program writes or replaces the file."""
         found = os.stat(path)
         return found.st_dev, found.st_ino, found.st_mtime_ns, found.st_size
+
+    def holds(self, descriptor: int, path: str, size: int) -> bool:
+        """Whether `path` still names this open file, and it has this size.  Raises nothing."""
+        return operating_system.is_at(descriptor, path) and os.fstat(descriptor).st_size == size
 
     def list(self, path: str) -> list[str]:
         return os.listdir(path)
@@ -142,3 +148,39 @@ class Disk:
             return b"".join(parts)
         finally:
             self.close(descriptor)
+
+    def read_part(self, path: str, offset: int, size: int) -> bytes:
+        descriptor = self.open_read(path)
+        try:
+            return operating_system.read_at(descriptor, size, offset)
+        finally:
+            self.close(descriptor)
+
+    def size_without_zeros(self, path: str, size: int) -> int:
+        """Where the zero bytes begin with which the first `size` bytes of a file end."""
+        while size > 0:
+            start = max(size - PART_BYTES, 0)
+            if rest := self.read_part(path, start, size - start).rstrip(b"\0"):
+                return start + len(rest)
+            size = start
+        return 0
+
+    def keep_rest(self, path: str, offset: int) -> str:
+        """Copy a file from `offset` on to `PATH.unread-NUMBER`, and return that name once the copy is on disk."""
+        kept = self.free_name(path)
+        descriptor = self.open_new(kept)
+        try:
+            try:
+                operating_system.copy_permissions(path, descriptor)
+                while part := self.read_part(path, offset, PART_BYTES):
+                    self.write_all(descriptor, part)
+                    offset += len(part)
+                self.sync(descriptor)
+            finally:
+                self.close(descriptor)
+        except OSError:
+            with suppress(OSError):
+                self.unlink(kept)
+            raise
+        self.sync_folder(os.path.dirname(path) or ".")
+        return kept

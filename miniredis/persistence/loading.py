@@ -1,11 +1,13 @@
 """Loads the RDB file or the append-only files at the start, in steps.
 
-Any error raises LoadError with the path, the offset and the reason.  Only an incomplete end of the last append-only
-file is repaired, by truncating it after the last complete record.
+Any error raises LoadError with the path, the offset, the reason and a remedy.  Only an incomplete end of the last
+append-only file is repaired, by truncating it after the last complete record.  Zero bytes count as such an end: after a
+power failure a file can have its new size without the data.
 """
 
 from __future__ import annotations
 
+import errno
 from contextlib import suppress
 from dataclasses import dataclass
 from typing import Final
@@ -18,6 +20,7 @@ from miniredis.formats.crc64 import crc64
 from miniredis.formats.errors import FormatError
 from miniredis.formats.first_release import FirstReleaseScan, is_first_release_base
 from miniredis.keyspace.snapshot import LOADED, NEED_INPUT, SnapshotLoader
+from miniredis.persistence import remedies
 from miniredis.persistence.disk import Disk
 from miniredis.persistence.functions import StoredFunctions
 
@@ -30,6 +33,13 @@ class LoadError(Exception):
     """The data cannot be loaded; the message is written to the log."""
 
 
+def inaccessible(problem: OSError, path: str) -> LoadError:
+    """The refusal for an error of the system; `path` stands in if the error names no file."""
+    path = problem.filename or path
+    remedy = "Make room on its disk" if problem.errno in (errno.ENOSPC, errno.EDQUOT) else remedies.inaccessible(path)
+    return LoadError(remedies.explained(f"{path}: {problem.strerror}", remedy))
+
+
 @dataclass(eq=False)
 class LoadedFile:
     """One file to load, and the results."""
@@ -38,6 +48,8 @@ class LoadedFile:
     name: str
     is_log: bool
     may_be_torn: bool
+    #: The path of the manifest that names it.
+    manifest: str = ""
     #: Another server is writing it: an incomplete end is a write in progress, and must stay.
     is_shared: bool = False
     size: int = 0
@@ -83,6 +95,8 @@ class Loading:
         #: Whether what was read so far counts as written by the first release, although it has no checksums.
         self.is_unmarked_first_release: bool = False
         self._keys_before: int = 0
+        #: The size of the log's current file without the zero bytes at its end.
+        self._text_end: int = 0
         self._replay: LogReplay = LogReplay(engine)
 
     def eta_s(self) -> int:
@@ -102,6 +116,14 @@ class Loading:
             return self._is_done()
         file = self.files[self._place]
         try:
+            self._step_file(file)
+        except OSError as problem:
+            self.close()
+            raise inaccessible(problem, file.path) from None
+        return self._is_done()
+
+    def _step_file(self, file: LoadedFile) -> None:
+        try:
             if self._descriptor < 0:
                 self._open(file)
             elif self._snapshot is not None:
@@ -113,16 +135,32 @@ class Loading:
                 self._step_log(file, self._log)
         except FormatError as problem:
             self.close()
-            if self._log is not None and self._may_lose_tail(file, self._log):
-                self.engine.log("warning", f"!!! Warning: {problem} while loading the AOF file {file.name}!!!")
-                self._cut_tail(file, self._log, "aof-load-corrupt-tail-max-size allows it")
-                self._finish_file()
-                return self._is_done()
-            raise LoadError(f"{file.path}: {problem} (at offset {self._offset()})") from None
-        except OSError as problem:
-            self.close()
-            raise LoadError(f"{file.path}: {problem.strerror}") from None
-        return self._is_done()
+            if self._log is None or not self._may_lose_tail(file, self._log):
+                text = f"{file.path}: {problem} (at offset {self._offset()})"
+                raise LoadError(remedies.explained(text, *self._remedies(file))) from None
+            self.engine.log("warning", f"!!! Warning: {problem} while loading the AOF file {file.name}!!!")
+            self._cut_tail(file, self._log, "aof-load-corrupt-tail-max-size allows it")
+            self._finish_file()
+
+    def _remedies(self, file: LoadedFile) -> list[str]:
+        """What helps after a FormatError in this file."""
+        if not file.is_log:
+            return [remedies.OTHER_WRITER, remedies.without_snapshot(file.path)]
+        fault = self._log.fault if self._log is not None else aof.NO_FAULT
+        if fault == aof.NO_FAULT:
+            return [remedies.OTHER_WRITER, remedies.without_log(file.manifest)]
+        if fault == aof.EDITED:
+            return [remedies.fix(file.manifest, "accepts that commands were removed or added, and keeps a copy")]
+        renewal = [remedies.renew_checksums(file.manifest)] if fault == aof.WRONG_CHECKSUM else []
+        return [*renewal, self._remedy_for_damage(file)]
+
+    def _remedy_for_damage(self, file: LoadedFile) -> str:
+        """A log cannot end within its base, unless that is all of it and something is left."""
+        assert self._log is not None
+        kept = self._log.valid_offset if self._log.is_damaged else self._log.covered_from
+        if self._place > 0 or (len(self.files) == 1 and kept > 0):
+            return remedies.cut(file.manifest)
+        return remedies.without_log(file.manifest)
 
     def _is_done(self) -> bool:
         """Whether all files are read and modules have built their indexes; does one step of that."""
@@ -171,7 +209,8 @@ class Loading:
             self._begin_log(file, 0, first)
 
     def _begin_log(self, file: LoadedFile, base: int, first: bytes) -> None:
-        log = AofReader(base, file.size, self.verify_log)
+        self._text_end = max(self.disk.size_without_zeros(file.path, file.size), base)
+        log = AofReader(base, self._text_end, self.verify_log)
         log.feed(first)
         self._log = log
         self._snapshot = None
@@ -255,14 +294,14 @@ class Loading:
                 log.feed(chunk)
             else:
                 log.finish()
-        elif event == aof.END:
+        elif event == aof.END and self._text_end == file.size:
             file.uncovered = log.uncovered_size()
             file.uncovered_crc = log.uncovered_crc() if self.verify_log else -1
             if file.uncovered > 0 and log.has_checksums:
                 text = f"{file.name}: no checksum covers the last {file.uncovered} bytes; they were accepted"
                 self.engine.log("notice", text)
             self._finish_file()
-        elif event == aof.TORN:
+        elif event in (aof.END, aof.TORN):
             self.close()
             self._cut(file, log)
             self._finish_file()
@@ -270,10 +309,15 @@ class Loading:
     def _cut(self, file: LoadedFile, log: AofReader) -> None:
         where = log.valid_offset
         if not file.may_be_torn or not self.log_truncated:
-            raise LoadError(
+            text = (
                 f"Unexpected end of file reading the append only file {file.path}: its last whole record ends at "
-                f"offset {where} of {file.size}. Repair it with miniredis-check-aof --fix, or set aof-load-truncated"
+                f"offset {where} of {file.size}"
             )
+            if file.may_be_torn:
+                remedy = remedies.fix(file.manifest, "cuts it there, as aof-load-truncated yes does")
+            else:
+                remedy = self._remedy_for_damage(file)
+            raise LoadError(remedies.explained(text, remedy))
         self.engine.log("warning", f"!!! Warning: short read while loading the AOF file {file.name}!!!")
         self._cut_tail(file, log, "aof-load-truncated is enabled")
 
@@ -290,10 +334,21 @@ class Loading:
         self.engine.log(
             "warning", f"Truncating the AOF {file.name} at offset {where}, {file.size - where} bytes are cut"
         )
+        if where < self._text_end:
+            self._keep_rest(file, log)
         self.disk.truncate(file.path, where)
         file.size = where
         file.uncovered = log.uncovered_size()
         file.uncovered_crc = -1
+
+    def _keep_rest(self, file: LoadedFile, log: AofReader) -> None:
+        try:
+            self.engine.log("warning", f"They are kept in {self.disk.keep_rest(file.path, log.valid_offset)}")
+        except OSError as problem:
+            if log.is_damaged:
+                raise
+            # A full disk is the usual cause of a torn record, whose client got no reply.
+            self.engine.log("warning", f"They cannot be kept in a copy: {problem.strerror}")
 
 
 def crc_of_tail(disk: Disk, file: LoadedFile) -> int:

@@ -16,6 +16,7 @@ from functools import partial
 from typing import Final
 
 from miniredis.config.values import Refused
+from miniredis.dispatch.clients.pause import FOR_FIRST_BASE
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_LOADING
 from miniredis.dispatch.write_refusals import LOG, SNAPSHOTS, refuse_writes
@@ -23,10 +24,10 @@ from miniredis.formats.first_release import END_OF_FIRST_RELEASE
 from miniredis.formats.manifest import ManifestEntry
 from miniredis.keyspace.database import EXPIRE_DELETE, EXPIRE_HIDE, EXPIRE_IGNORE
 from miniredis.persistence.aof_files import FilesInUse
-from miniredis.persistence.aof_log import AofLog
+from miniredis.persistence.aof_log import DISPLACED, AofLog
 from miniredis.persistence.backups.backup import Backup
 from miniredis.persistence.disk import Disk, InThread
-from miniredis.persistence.loading import LoadedFile, LoadError, Loading, crc_of_tail
+from miniredis.persistence.loading import LoadedFile, LoadError, Loading, crc_of_tail, inaccessible
 from miniredis.persistence.rewriting import Rewriting
 from miniredis.persistence.set_aside import SetAside
 from miniredis.persistence.start_files import StartFiles
@@ -39,6 +40,10 @@ SNAPSHOT_REFUSAL: Final = (
     b"snapshotting fails (stop-writes-on-bgsave-error option). Please check the Redis logs for details about the RDB "
     b"error."
 )
+#: How often the log's other files are checked.  Also how long a program that changes them gets to finish.
+CHECK_EVERY_NS: Final = 500_000_000
+#: Practically no limit: `poll` ends the pause.
+PAUSE_MS: Final = 1 << 40
 
 
 class Persistence(Rewriting):
@@ -48,7 +53,7 @@ class Persistence(Rewriting):
         super().__init__(engine, disk, in_thread)
         self.backup: Backup = Backup(self, self.has_child)
         self.snapshots.is_other_child_active = self._has_further_child
-        self.snapshots.on_outcome = self._check_snapshots
+        self.snapshots.on_outcome = self._snapshot_ended
         self.snapshots.log_state = self._log_state
         self._start_files: StartFiles = StartFiles(engine, disk, self.files, self.snapshots)
         self.loading: Loading | None = None
@@ -59,6 +64,10 @@ class Persistence(Rewriting):
         self._is_reloading: bool = False
         self._is_stopped: bool = False
         self._has_given_up_log: bool = False
+        #: Why the log is lost, until a new one has its base; empty if it is not.
+        self._loss: str = ""
+        self._next_check_ns: int = 0
+        self._is_pausing: bool = False
         #: The value of `dir` at the start, and the directory that it meant.
         self._first_dir: str = engine.config.string("dir")
         self._first_folder: str = os.path.abspath(self._first_dir)
@@ -68,6 +77,7 @@ class Persistence(Rewriting):
         engine.config.on_change("dir", self._dir_changed)  # first: the others may use the new directory
         engine.config.follow(["appendonly"], self._appendonly_changed)
         engine.config.follow(["stop-writes-on-bgsave-error", "save"], self._check_snapshots)
+        engine.config.follow(["appendfsync"], self._pause_for_first_base)
         engine.storage.on_data_replaced.append(self._data_replaced)
         engine.storage.on_flush_all.append(self._flushed)
         engine.storage.on_unlogged_change.append(self._schedule_rewrite)
@@ -82,7 +92,7 @@ class Persistence(Rewriting):
             files = self._start_files.choose()
             loading = Loading(self.engine, self.disk, files)
         except OSError as problem:
-            raise LoadError(f"{problem.filename}: {problem.strerror}") from None
+            raise inaccessible(problem, self.files.folder()) from None
         loading.functions = self.snapshots.functions
         for name in self.snapshots.delete_strays():
             self.engine.log("notice", f"Removed {name}, which an interrupted snapshot left")
@@ -123,7 +133,7 @@ class Persistence(Rewriting):
                 if loading.is_unmarked_first_release and self.log is not None:
                     self.log.append(0, END_OF_FIRST_RELEASE, None)
             except OSError as problem:
-                raise LoadError(f"{self.files.folder()}: {problem.strerror}") from None
+                raise inaccessible(problem, self.files.folder()) from None
 
     def _open_log(self, loaded: list[LoadedFile]) -> None:
         files = self.files
@@ -137,9 +147,11 @@ class Persistence(Rewriting):
             base = self._base_from_snapshot(loaded[0].copy_path)
             files.save(files.with_base(base, files.manifest.next_increment_sequence()))
         files.begin_folder()
-        files.note_known()
         for name in files.delete_strays():
             self.engine.log("notice", f"Removed {name}, which an interrupted rewrite left")
+        if strays := files.unread_strays():
+            place = files.folder() if files.may_lack_lines() else files.move_aside(strays)
+            self.engine.log("warning", f"Not in the manifest, not loaded, and kept in {place}: {', '.join(strays)}")
         self._delete_history()
         self.settle_files()
         if files.manifest.is_empty():
@@ -167,6 +179,8 @@ class Persistence(Rewriting):
             self._older_size = self._base_size()
         self.size_after_rewrite = self._older_size + log.size
         self._use_log(log)
+        files.note_known()
+        self.note_snapshot()
 
     def _base_from_snapshot(self, copy: str) -> ManifestEntry:
         """Move the copy of the loaded RDB file to the log's directory, as its base."""
@@ -187,11 +201,11 @@ class Persistence(Rewriting):
         files = self.files
         if self.log is None:
             files.choose_folder()
-        state = files.state()
+        state = files.on_disk().state()
         if not state or files.is_used_by_another():
             return b""
-        if self.log is not None and self._unsaved_increment is None and not self.log.trouble():
-            return b"on " + state
+        if self.log is not None and self.check_files() and self.log.has_base:
+            return (b"after " if self.log.trouble() else b"on ") + state
         return (b"after " if files.is_known() else b"beside ") + state
 
     def count_growth_from_base(self) -> None:
@@ -201,7 +215,8 @@ class Persistence(Rewriting):
     def is_snapshot_current(self) -> bool:
         """Whether the RDB file is known to have all data."""
         with suppress(OSError):
-            return self.log is not None and self.log.flush() and self._start_files.is_snapshot_current()
+            is_logged = self.log is not None and self.check_files() and self.log.flush()
+            return is_logged and self._start_files.is_snapshot_current()
         return False
 
     def _base_size(self) -> int:
@@ -221,6 +236,7 @@ class Persistence(Rewriting):
         log.spares_disk = self._spares_disk
         log.unix_s = self.now_s
         log.answers_unwritten = self.answers_unwritten
+        log.checks_file = True
         return log
 
     def _use_log(self, log: AofLog) -> None:
@@ -293,6 +309,7 @@ class Persistence(Rewriting):
             return  # the process is about to exit, and another server may have the files already
         if self.loading is not None or self.engine.admission.gates & GATE_LOADING:
             return  # data is being loaded, from a file or a primary, and is incomplete
+        self._watch_files()
         if self.log is not None:
             self.log.tick()
         self._poll_rewrite()
@@ -301,6 +318,53 @@ class Persistence(Rewriting):
         if not self.has_child() and (self.is_rewrite_scheduled or self._is_rewrite_due()):
             self.begin_rewrite()
         self._release_unused_files()
+        self._resume_writes()
+
+    def _watch_files(self) -> None:
+        """Notice if another program has changed the log's files, and begin a new log a moment later."""
+        if self.log is not None:
+            self.log.check_file()
+        now_ns = self.engine.time.monotonic_ns()
+        if now_ns < self._next_check_ns:
+            return
+        self._next_check_ns = now_ns + CHECK_EVERY_NS
+        if self._needs_new_log():
+            self._renew_log()
+        elif self.log is not None:
+            self.check_files()
+
+    def _needs_new_log(self) -> bool:
+        return bool(self._loss) and (self.log is None or self.log.is_displaced)
+
+    def _renew_log(self) -> None:
+        """Begin a new log with the data in memory; the files that are there are kept."""
+        if self.log is not None:
+            self._turn_off()
+        with suppress(OSError, Refused):  # the next check tries again
+            self.disk.must_be_folder(self.engine.config.string("dir"))  # whoever has deleted it does not want it back
+            self._turn_on(links=True)
+
+    def _pause_for_first_base(self) -> None:
+        """Delay writes whose replies would promise more than a log without a base can keep."""
+        if self._must_pause() and not self._is_pausing:
+            self._is_pausing = True
+            self.engine.pause.begin(PAUSE_MS, writes_only=True, reason=FOR_FIRST_BASE)
+
+    def _must_pause(self) -> bool:
+        return self.log is not None and self.is_writing_first_base() and self.log.promises_replies()
+
+    def _resume_writes(self) -> None:
+        """Let writes run once the log has a base, or fail if writing that has failed."""
+        if self._loss and self.log is not None and self.log.has_base:
+            self._loss = ""
+            self.engine.log("warning", "The new append only file is complete")
+            self._trouble_changed()
+        elif self._must_pause() and not self.rewrite_ok and not self.is_rewriting() and not self._loss:
+            self._loss = "its first base could not be written"
+            self._trouble_changed()
+        if self._is_pausing and (self._loss or not self._must_pause()):
+            self._is_pausing = False
+            self.engine.pause.end(FOR_FIRST_BASE)
 
     def _release_unused_files(self) -> None:
         if self.log is None and not self.is_rewriting():
@@ -314,6 +378,10 @@ class Persistence(Rewriting):
         if self.loading is None and not self._is_reloading:  # not for a FLUSHALL in the log
             self.snapshots.save_flushed()
 
+    def _snapshot_ended(self) -> None:
+        self.note_snapshot()
+        self._check_snapshots()
+
     def _check_snapshots(self) -> None:
         config = self.engine.config
         refused = not self.snapshots.last_ok and config.flag("stop-writes-on-bgsave-error") and config.save_points()
@@ -321,7 +389,10 @@ class Persistence(Rewriting):
 
     def _trouble_changed(self) -> None:
         log = self.log
-        text = log.trouble() if log is not None else ""
+        if log is not None and log.is_displaced:
+            self._loss = DISPLACED
+            self._next_check_ns = self.engine.time.monotonic_ns() + CHECK_EVERY_NS
+        text = self._loss or (log.trouble() if log is not None else "")
         if text:
             self.engine.log("warning", f"Error writing to the AOF file: {text}")
         reason = b"MISCONF Errors writing to the AOF file: " + text.encode() if text else b""
@@ -333,6 +404,9 @@ class Persistence(Rewriting):
 
     def _appendonly_changed(self) -> None:
         wanted = self.engine.config.flag("appendonly")
+        if self._loss and not wanted and self.log is None:
+            self._loss = ""
+            self._trouble_changed()
         if self._loaded is None or wanted == (self.log is not None):
             return
         if wanted:
@@ -341,11 +415,11 @@ class Persistence(Rewriting):
             self._turn_off()
             self._release_unused_files()
 
-    def _turn_on(self) -> None:
+    def _turn_on(self, links: bool = False) -> None:
         # The base of a rewrite that started without a log would lack later writes.
         self.kill_rewrite()
         try:
-            self._adopt_folder()
+            self._adopt_folder(links)
             self.files.begin_folder()
             entry = self.files.next_increment()
             log = self._new_log()
@@ -358,6 +432,7 @@ class Persistence(Rewriting):
         self._older_size = 0
         log.has_base = False
         self._use_log(log)
+        self._pause_for_first_base()
         # The log may still get the earlier writes of a transaction, which a base of this moment would contain too.
         if not self.has_child() and not self.engine.delivery.is_in_block():
             self.begin_rewrite()
@@ -390,12 +465,19 @@ class Persistence(Rewriting):
             self._turn_on()
         except Refused as problem:
             self.engine.log("warning", f"The append only file is off: {problem}")
+            self._loss = "it could not be turned on again"
+            self._trouble_changed()
 
     def _turn_off(self) -> None:
         log = self.log
         assert log is not None
         self.kill_rewrite()
+        is_ours = self.check_files()
         log.close()
+        if is_ours:
+            self.files.note_known()
+        if not self.engine.config.flag("appendonly"):
+            self._loss = ""
         self.log = None
         self.engine.replying.log_buffer = None
         self.engine.delivery.log_sinks.remove(log)
@@ -411,6 +493,8 @@ class Persistence(Rewriting):
 
     def stop(self, save: bool | None) -> bool:
         """Write everything to disk; False if that failed.  If `save` is None, a snapshot depends on the save points."""
+        if self._is_log_lost():
+            self.finish_first_base()
         if self.is_writing_first_base() and not self._end_first_base():
             self.engine.log("warning", "Writing initial AOF, can't exit. SHUTDOWN FORCE stops without it.")
             return False
@@ -433,6 +517,11 @@ class Persistence(Rewriting):
             self.close()
         return is_logged
 
+    def _is_log_lost(self) -> bool:
+        if self.log is not None:
+            self.check_files()
+        return self._needs_new_log() and not self.engine.admission.gates & GATE_LOADING
+
     def writer_stop_steps(self) -> list[StopStep]:
         """The steps that end all writers in the background."""
         return [
@@ -445,7 +534,7 @@ class Persistence(Rewriting):
     def _flush_log(self) -> bool:
         """Write and sync the log, if there is one; False if that failed."""
         if self.log is None:
-            return True
+            return not self._loss
         self.engine.log("notice", "Calling fsync() on the AOF file.")
         if not self.log.flush() or self.log.trouble():
             self.engine.log("warning", f"Error writing the AOF file before exiting: {self.log.trouble()}")
@@ -469,6 +558,8 @@ class Persistence(Rewriting):
     def finish_first_base(self) -> None:
         """Wait until the first base is written, for a server that cannot refuse to stop; give it up if that fails."""
         try:
+            if self._is_log_lost():
+                self._renew_log()
             if (
                 self.is_writing_first_base()
                 and not self.is_rewriting()

@@ -17,7 +17,7 @@ from miniredis.dispatch.executor import Engine
 from miniredis.formats.manifest import Manifest, ManifestEntry
 from miniredis.keyspace.snapshot_forms import CommandForm
 from miniredis.persistence.aof_files import AofFiles
-from miniredis.persistence.aof_log import AofLog
+from miniredis.persistence.aof_log import DISPLACED, AofLog
 from miniredis.persistence.child import Child, Progress
 from miniredis.persistence.command_base import CommandBase
 from miniredis.persistence.disk import Disk, InThread
@@ -61,6 +61,30 @@ class Rewriting:
 
     def is_rewriting(self) -> bool:
         return self._child is not None or self._step is not None
+
+    def check_files(self) -> bool:
+        """Whether no other program has changed the files that the server writes; if one has, displace the log."""
+        log = self.log
+        if log is not None:
+            log.check_file()
+            if log.is_displaced:
+                return False
+        if self._step is not None:
+            return True  # the thread is changing them
+        with suppress(OSError):  # such as no free descriptor, which says nothing about the files
+            if not (
+                self.files.is_continued_in(log.path) if log is not None and log.has_base else self.files.is_known()
+            ):
+                if log is not None:
+                    log.displace()
+                return False
+        return True
+
+    def note_snapshot(self) -> None:
+        """Let the log record the RDB file, if it has all its data."""
+        log, path = self.log, self.snapshots.path()
+        if log is not None and log.has_base and not log.trouble() and self.snapshots.is_known(path):
+            self.files.note_snapshot(path)
 
     def _is_rewrite_due(self) -> bool:
         log = self.log
@@ -123,6 +147,8 @@ class Rewriting:
         if self.snapshots.writers.must_refuse():
             self._cannot_rewrite(OSError(errno.ENOMEM, NO_MEMORY))
             return False
+        if self.log is not None and not self.check_files():
+            return False
         try:
             if self.log is None:
                 self._adopt_folder()
@@ -153,11 +179,12 @@ class Rewriting:
         """Whether the log is on, but a start could not load it yet."""
         return self._unsaved_increment is not None
 
-    def _adopt_folder(self) -> None:
-        """Prepare the directory for new files; older ones that were never loaded are renamed."""
+    def _adopt_folder(self, links: bool = False) -> None:
+        """Prepare the directory for new files; older ones that were never loaded are renamed, or linked if `links`."""
         self.files.choose_folder()
         self._claim_files()
-        kept = self.files.adopt()
+        kept = (self.files.keep_linked() if links and not self.files.is_known() else "") or self.files.adopt()
+        self.files.note_known()
         if kept:
             self.engine.log("warning", f"Append only files that nobody has read are in {kept} now")
 
@@ -243,7 +270,11 @@ class Rewriting:
             self.engine.log("warning", f"Background AOF rewrite failed: {child.message}")
             self._drop_base(child)
             return
-        self._put_base_in_place(child)
+        if self.check_files():
+            self._put_base_in_place(child)
+        else:
+            self.engine.log("warning", f"The rewritten AOF is not put in place: {DISPLACED}")
+            self._drop_base(child)
 
     def _put_base_in_place(self, child: Writer) -> None:
         files, disk = self.files, self.disk
@@ -278,6 +309,7 @@ class Rewriting:
         if problem is not None or manifest is None:
             reason = problem.strerror if problem is not None else ""
             self.engine.log("warning", f"Error trying to put the rewritten AOF in place: {reason}")
+            files.note_known()  # the manifest may have been replaced all the same
             self._drop_base(child)
             return
         files.manifest = manifest
@@ -287,10 +319,11 @@ class Rewriting:
         self.rewrite_ok = True
         self.rewrite_failures = 0
         if self.log is not None:
-            self.log.has_base = True
+            self.log.has_base = not self.log.is_displaced
             self._older_size = self._size_of(manifest.files()[:-1])
             self.size_after_rewrite = self.current_size()
             self.log.forget_sync_errors({files.path(entry.name) for entry in manifest.files()})
+        self.note_snapshot()
         self.engine.log("notice", f"{child.copied_bytes >> 20} MB of memory were copied for the rewrite")
         self.engine.log("notice", "Background AOF rewrite finished successfully")
         self._delete_history()

@@ -64,6 +64,7 @@ class Snapshots:
         #: Identities of files that were loaded or written here; others must not be overwritten without a copy.
         self._known: set[tuple[int, int, int, int]] = set()
         self._path_at_start: str = ""
+        self._copy_path: str = ""
         #: Writers of copies of data before it is replaced, with the paths of the copies.
         self._copies: list[tuple[Writer, str]] = []
 
@@ -154,7 +155,7 @@ class Snapshots:
     def _put_in_place(self, temporary: str, path: str) -> None:
         """May run in a child or a thread."""
         try:
-            if self.disk.is_file(path) and self.disk.identity(path) not in self._known:
+            if self.disk.is_file(path) and not self.is_known(path):
                 self.disk.set_aside(path)
             self.disk.rename(temporary, path)
         except OSError:
@@ -162,6 +163,16 @@ class Snapshots:
                 self.disk.unlink(temporary)
             raise
         self.disk.sync_folder(os.path.dirname(path) or ".")
+
+    def is_known(self, path: str) -> bool:
+        """Whether this file was loaded or written here."""
+        with suppress(OSError):
+            return self.disk.identity(path) in self._known
+        return False
+
+    def _expect_copy(self, path: str) -> None:
+        """Note under which name the snapshot that starts now will keep the present file, if it does."""
+        self._copy_path = self.disk.free_name(path) if self.disk.is_file(path) and not self.is_known(path) else ""
 
     def note_known(self, path: str) -> None:
         """Mark a file as loaded or written here, so that the next snapshot may replace it."""
@@ -202,6 +213,7 @@ class Snapshots:
         dirty = self.engine.effects.dirty
         try:
             self._log_state = self.log_state()
+            self._expect_copy(self.path())
             self.write_in_place()
         except OSError as problem:
             self.engine.log("warning", f"Error saving DB on disk: {problem.strerror}")
@@ -241,6 +253,7 @@ class Snapshots:
         try:
             # At the start, because later commands in the log are not in the file.
             self._log_state = self.log_state()
+            self._expect_copy(path)
             self.child = self.writers.start(
                 "Background saving",
                 self.content(is_log_base=False),
@@ -339,6 +352,8 @@ class Snapshots:
         return self.engine.effects.dirty - self.engine.storage.dirty_at_save
 
     def _note_success(self, dirty: int, path: str) -> None:
+        if self._copy_path and self.disk.exists(self._copy_path):
+            self.engine.log("warning", f"The earlier {path}, which was never loaded, is kept as {self._copy_path}")
         self._known.clear()
         self.note_known(path)
         self.engine.storage.dirty_at_save = dirty

@@ -6,7 +6,7 @@ An RDB file contains the state of the log when it was written, in its field `log
     after STATE    the log was off; the file contains all data of the log
     beside STATE   the log was off and had not been loaded
 
-STATE changes with every byte of the log.  If there are both a log and an RDB file at the start, the server loads:
+STATE changes with every byte of the log (log_state.py).  If there are both a log and an RDB file, a start loads:
 
     appendonly yes   the log, or the RDB file if it was written after the log; it then becomes the log's base
     appendonly no    the RDB file; in a folder of `miniredis.open` the log, if it was on and has grown since
@@ -15,6 +15,10 @@ If there is only one of them, it is loaded, whatever `appendonly` says.  However
 configured to store nothing (no save points, no log) starts empty.  With `preload-file`, only that file is loaded.
 Files that were not loaded are renamed before others replace them (`dump.rdb.unread-1`, `appendonlydir.unread-1`),
 unless the loaded files are known to contain all their data.
+
+`on` alone does not prove that: the RDB file may be a backup that was put in place, or the log may be an older or
+another one.  So either the log still has exactly that STATE, or it has recorded this very file as the last one that
+its server wrote or loaded, and has only grown since (`AofFiles.note_snapshot`).
 """
 
 from __future__ import annotations
@@ -67,8 +71,6 @@ class StartFiles:
             self._compare_with_log(self._log_state(path))
             return [self._snapshot(path, becomes_base=False)]
         files = self.log_files.open()
-        if has_snapshot and not wants_log:
-            self.snapshots.note_known(path)
         if not has_snapshot or not wants_log:
             if files:
                 if not files[0].is_shared:  # otherwise it will soon have more than we load
@@ -76,43 +78,51 @@ class StartFiles:
                 if not wants_log:
                     reason = f"{path} is older" if has_snapshot else f"There is no {path}"
                     self.engine.log("notice", f"{reason}: the append only file is loaded")
+            if has_snapshot:
+                self._compare_with_snapshot(path)
             return files
         if not files:
             self.engine.log("notice", f"{path} becomes the base of the new append only file")
             return [self._snapshot(path, becomes_base=True)]
-        kind, state = self._log_state(path) if self.disk.is_file(path) else (b"", b"")
-        if kind in (b"after", b"beside") and state == self.log_files.state():
+        kind, state = self._log_state(path)
+        if kind in (b"after", b"beside") and self.log_files.on_disk().is_at(state):
             self.engine.log("notice", f"{path} was written after the append only file, and becomes its new base")
             self.has_unread_log = kind == b"beside"
             return [self._snapshot(path, becomes_base=True)]
-        self.log_files.note_known()
-        if kind == b"on":
-            self.snapshots.note_known(path)
-        else:
-            self.engine.log(
-                "warning",
-                f"{path} is not loaded, since the append only file is. The next snapshot will not overwrite it",
-            )
+        self._compare_with_snapshot(path)
         return files
+
+    def _compare_with_snapshot(self, path: str) -> None:
+        """Log a warning, and protect the RDB file, which is not loaded, unless the log has all its data."""
+        if self.is_snapshot_current() or self.log_files.continues_snapshot(path):
+            self.snapshots.note_known(path)
+            return
+        self.engine.log(
+            "warning",
+            f"{path} is not loaded, since the append only file is, and may hold other data. The next snapshot will "
+            f"keep it as {self.disk.free_name(path)}. To load it, stop the server, move {self.log_files.folder()} "
+            f"away, and give the file its name back if it was renamed",
+        )
 
     def is_snapshot_current(self) -> bool:
         """Whether the RDB file was written while the log was on, and the log has not changed since.  Raises OSError."""
-        path = self.snapshots.path()
-        return self.disk.is_file(path) and self._log_state(path) == (b"on", self.log_files.state())
+        kind, state = self._log_state(self.snapshots.path())
+        return kind == b"on" and self.log_files.on_disk().is_at(state)
 
     def _is_behind_embedded_log(self, path: str) -> bool:
-        """Whether the folder is one of `miniredis.open`, and its log has grown since this RDB file was written."""
-        if not self.disk.exists(os.path.join(os.path.dirname(path), PRIVATE_FOLDER)) or not self.disk.is_file(path):
+        """Whether the folder is one of `miniredis.open`, and its log has changed since this RDB file was written."""
+        if not self.disk.exists(os.path.join(os.path.dirname(path), PRIVATE_FOLDER)):
             return False
         kind, state = self._log_state(path)
-        return kind == b"on" and self.log_files.state() not in (b"", state)
+        log = self.log_files.on_disk()
+        return kind == b"on" and bool(log.state()) and not log.is_at(state)
 
     def _preloaded(self, kind: str, path: str) -> list[LoadedFile]:
         """The files of preload-file, which are never written to.  Raises LoadError if it is invalid."""
         if kind not in ("rdb", "aof") or not path:
             raise LoadError("preload-file must be rdb:PATH or aof:PATH, the latter of a manifest")
         if not self.disk.is_file(path):
-            raise LoadError(f"{path}, which preload-file names, is no file")
+            raise LoadError(f"{path}, which preload-file names, is no file. Correct the path, or start without it")
         if kind == "rdb":
             return [LoadedFile(path, os.path.basename(path), is_log=False, may_be_torn=False)]
         try:
@@ -120,9 +130,9 @@ class StartFiles:
                 os.fsdecode(entry.name) for entry in parse_manifest(self.disk.read_file(path), verify=False).files()
             ]
         except FormatError as problem:
-            raise LoadError(f"{path}: {problem}") from None
+            raise LoadError(f"{path}: {problem}. Name another manifest, or start without preload-file") from None
         return [
-            LoadedFile(os.path.join(os.path.dirname(path), name), name, is_log=True, may_be_torn=False)
+            LoadedFile(os.path.join(os.path.dirname(path), name), name, is_log=True, may_be_torn=False, manifest=path)
             for name in names
         ]
 
@@ -135,13 +145,16 @@ class StartFiles:
 
     def _compare_with_log(self, found: tuple[bytes, bytes]) -> None:
         """Log a warning if the log, which is not loaded, may contain more than the RDB file."""
-        state = self.log_files.state()
-        if not state:
+        log = self.log_files.on_disk()
+        paths = [self.log_files.path(os.fsencode(name)) for name in self.log_files.unread_strays()]
+        has_strays = any(not log.has_file(path) and not log.has_in_history(path) for path in paths)
+        if not log.state() and not has_strays:
             return
         kind, known = found
-        if kind in (b"on", b"after") and known == state and not self.log_files.is_used_by_another():
+        is_unchanged = log.is_at(known) and not has_strays
+        if kind in (b"on", b"after") and is_unchanged and not self.log_files.is_used_by_another():
             self.log_files.note_known()
-        elif kind != b"beside" or known != state:
+        elif kind != b"beside" or not is_unchanged:
             self.engine.log(
                 "warning",
                 f"{self.log_files.folder()} may hold more than {self.snapshots.path()}. It is not loaded, since "
@@ -150,6 +163,8 @@ class StartFiles:
 
     def _log_state(self, path: str) -> tuple[bytes, bytes]:
         """The kind and state of the log in an RDB file; empty if the file is damaged or from another server."""
+        if not self.disk.is_file(path):
+            return b"", b""
         reader = RdbReader(self.engine.keyspace.values, verify=False)
         descriptor = self.disk.open_read(path)
         try:

@@ -202,7 +202,8 @@ def test_on_a_full_disk_no_unwritten_write_is_answered(tmp_path: Path) -> None:
     assert (error, is_readable) == ("MISCONF", "1")
     assert not is_served(tmp_path)
     with miniredis.open(tmp_path) as db:
-        assert db.client().llen("list") == int(answered) > 10
+        # The final snapshot also has the write whose client was disconnected instead of answered.
+        assert db.client().llen("list") - 1 == int(answered) > 10
 
 
 def test_a_log_that_grows_over_many_starts_is_rewritten(tmp_path: Path) -> None:

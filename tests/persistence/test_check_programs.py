@@ -13,6 +13,7 @@ import pytest
 from miniredis import REDIS_VERSION, __version__
 from miniredis.formats.aof import encode_command
 from miniredis.persistence import check_aof, check_rdb
+from miniredis.persistence.loading import LoadError
 from persistence.harness import DiskServer, fill
 
 Start = Callable[..., DiskServer]
@@ -94,8 +95,59 @@ def test_check_aof_truncates_a_log_to_a_timestamp(start: Start, tmp_path: Path) 
     status, text = log("--truncate-to-timestamp", str(moment + 5), manifest)
     assert status == 0 and "before what was written later" in text
     assert start(appendonly="yes").digest() == digest
-    assert log("--truncate-to-timestamp", str(moment - 5), str(path))[0] == 0
-    assert path.read_bytes() == b""
+    assert b"SET\r\n$1\r\nb" in path.with_name(path.name + ".unread-1").read_bytes()
+
+
+@pytest.mark.parametrize("preamble", ["yes", "no"])
+@pytest.mark.parametrize("stamps", ["yes", "no"])
+@pytest.mark.parametrize("named", ["appendonly.aof.manifest", "appendonly.aof.2.incr.aof"])
+def test_check_aof_refuses_a_time_that_the_log_does_not_reach(
+    start: Start, tmp_path: Path, preamble: str, stamps: str, named: str
+) -> None:
+    server = start(appendonly="yes", aof_timestamp_enabled=stamps, aof_use_rdb_preamble=preamble)
+    moment = server.persistence.now_s()
+    server.advance(10)
+    server.client().run("BGREWRITEAOF")
+    server.wait_for_child()
+    server.advance(10)
+    server.client().run("SET later 1")
+    status, text = log("--truncate-to-timestamp", str(moment), str(tmp_path / "appendonlydir" / named))
+    assert status == 1 and "Nothing was changed" in text
+    assert start(appendonly="yes").digest() == server.digest()
+
+
+@pytest.mark.parametrize("option", ["--fix", "--fix --force", "--renew-checksums"])
+@pytest.mark.parametrize("is_last", [True, False])
+def test_the_keys_return_when_flushall_is_deleted_from_the_log(
+    start: Start, tmp_path: Path, option: str, is_last: bool
+) -> None:
+    server = start(appendonly="yes", save="3600 1")
+    fill(server)
+    server.client().run("FLUSHALL")
+    if not is_last:
+        server.client().run("BGREWRITEAOF")
+        server.persistence.kill_rewrite()
+    server.client().run("SET later 1")
+    assert server.persistence.stop(None)
+    path = tmp_path / "appendonlydir" / "appendonly.aof.1.incr.aof"
+    edited = path.read_bytes().replace(encode_command([b"FLUSHALL"]), b"")
+    path.write_bytes(edited)
+    with pytest.raises(LoadError, match="miniredis-check-aof --fix"):
+        start(appendonly="yes")
+    assert log(*option.split(), str(path.with_name("appendonly.aof.manifest")))[0] == 0
+    assert start(appendonly="yes").engine.keyspace.total_keys() == 10
+    assert path.with_name(path.name + ".unread-1").read_bytes() == edited
+
+
+def test_renewed_checksums_keep_the_form_of_the_first_release(tmp_path: Path) -> None:
+    written = (
+        Path(__file__).parents[1] / "released/files/214acce/appendonlydir/appendonly.aof.2.incr.aof"
+    ).read_bytes()
+    path = tmp_path / "log.aof"
+    path.write_bytes(encode_command([b"PING"]) + written)
+    assert log("--fix", str(path))[0] == 0 and log(str(path))[0] == 0
+    assert path.read_bytes().count(b"\n#CRC64:") == written.count(b"\n#CRC64:") > 0
+    assert b"PING\r\n$" not in path.read_bytes()
 
 
 def test_check_aof_finds_an_incomplete_base(start: Start, tmp_path: Path) -> None:

@@ -111,8 +111,11 @@ def test_a_crash_at_any_file_operation_loses_no_acknowledged_write(
         log_folder = folder / "appendonlydir"
         manifest = parse_manifest((log_folder / "appendonly.aof.manifest").read_bytes())
         known = {os.fsdecode(entry.name) for entry in manifest.files()}
-        assert set(os.listdir(log_folder)) == known | {"appendonly.aof.manifest"}, last
-        assert set(os.listdir(folder)) <= {"appendonlydir", "dump.rdb"}, last
+        notes = {"appendonly.aof.snapshot", *[f"{name}.unread-1" for name in known if ".incr." in name]}  # a torn end
+        assert set(os.listdir(log_folder)) - notes == known | {"appendonly.aof.manifest"}, last
+        # A base that is complete but not in the manifest is kept, unless the log has all its data.
+        unread = {"appendonlydir.unread-1"} if sent == 0 or script is turn_off_and_on else set()
+        assert set(os.listdir(folder)) <= {"appendonlydir", "dump.rdb", *unread}, last
         again.client().run("INCR n")
         assert DiskServer(folder, None, **options).load().client().run("GET n").split(b"\r\n")[1] == b"%d" % (
             number + 1

@@ -133,3 +133,65 @@ def test_a_base_of_commands_starts_with_its_time(start: Start) -> None:
         Path(files.path(files.manifest.base.name)).read_bytes().startswith(b"#TS:%d\r\n" % server.persistence.now_s())
     )
     assert start(appendonly="yes").digest() == server.digest()
+
+
+def stalled_first_base(start: Start, cause: str, disk: FaultyDisk | None = None) -> DiskServer:
+    """A server with `appendfsync always` whose log has no base until its thread runs."""
+    appendonly = "yes" if cause == "full sync" else "no"
+    server = start(disk, appendonly=appendonly, appendfsync="always", forkless_policy="prefer-forkless")
+    fill(server)
+    server.keeps_threads = True
+    if cause == "full sync":
+        for listener in server.engine.storage.on_data_replaced:
+            listener([])
+    else:
+        server.client().run("CONFIG SET appendonly yes")
+    assert server.persistence.is_writing_first_base()
+    return server
+
+
+def finish_first_base(server: DiskServer) -> None:
+    server.keeps_threads = False
+    server.run_threads()
+    server.wait_for_child()
+    server.poll()
+
+
+@pytest.mark.parametrize("cause", ["full sync", "CONFIG SET"])
+def test_with_always_a_write_waits_for_the_first_base(start: Start, cause: str) -> None:
+    server = stalled_first_base(start, cause)
+    writer = server.client()
+    writer.send(b"INCR number\r\n")
+    server.poll()
+    assert server.client().run("GET number") == b"$2\r\n12\r\n"
+    assert server.client().run("PUBLISH channel hello") == b":0\r\n"
+    assert writer.received() == b""
+    finish_first_base(server)
+    assert writer.received() == b":13\r\n"
+    assert start(appendonly="yes").digest() == server.digest()
+
+
+def test_with_always_writes_are_refused_while_the_first_base_fails(start: Start) -> None:
+    disk = FaultyDisk()
+    server = stalled_first_base(start, "CONFIG SET", disk)
+    writer = server.client()
+    writer.send(b"INCR number\r\n")
+    disk.fails = lambda number, name: name == "write"
+    finish_first_base(server)
+    assert writer.received().startswith(b"-MISCONF")
+    disk.fails = lambda number, name: False
+    for _ in range(3):
+        server.poll(10)
+        server.wait_for_child()
+    assert writer.run("INCR number") == b":13\r\n"
+    assert start(appendonly="yes").digest() == server.digest()
+
+
+@pytest.mark.parametrize("setting", ["appendonly no", "appendfsync everysec"])
+def test_writes_stop_waiting_for_a_first_base_that_promises_nothing(start: Start, setting: str) -> None:
+    server = stalled_first_base(start, "CONFIG SET")
+    writer = server.client()
+    writer.send(b"INCR number\r\n")
+    server.client().run(f"CONFIG SET {setting}")
+    server.poll()
+    assert writer.received() == b":13\r\n"

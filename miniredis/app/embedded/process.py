@@ -16,7 +16,7 @@ from miniredis.app.embedded.settings import Settings
 from miniredis.app.platform import build_warning
 from miniredis.app.process import ServerProcess
 from miniredis.app.programs.options import Start
-from miniredis.embedded.channel import LOOPBACK, READY, Launch
+from miniredis.embedded.channel import LOOPBACK, READY, WARNING, Launch
 from miniredis.embedded.errors import cause_of
 from miniredis.embedded.folder import LOG_FILE
 from miniredis.operating_system import LockMode, replace_file
@@ -47,6 +47,7 @@ class EmbeddedProcess(ServerProcess):
         self._report = report
         #: The warnings since the start, which tell why it failed.
         self._warnings: list[str] = []
+        self._warnings_before_load = 0
         self._port = 0
         self._is_unused = False
         #: The file of the users' lock, to notice if the folder is replaced.
@@ -54,7 +55,8 @@ class EmbeddedProcess(ServerProcess):
         self._observer = cast(ILogObserver, self._note_warning)
         globalLogPublisher.addObserver(self._observer)
         self.server.on_ready.insert(0, self._ready)
-        self.server.upkeep.rounds.append(self._stop_if_unused)
+        # First, so that persistence does not write to a folder that was replaced.
+        self.server.upkeep.rounds.insert(0, self._stop_if_unused)
         self.server.persistence.persistence.answers_unwritten = False
 
     # -- start
@@ -66,6 +68,7 @@ class EmbeddedProcess(ServerProcess):
             self._die("")
 
     def startService(self) -> None:
+        self._warnings_before_load = len(self._warnings)
         try:
             super().startService()
         except SystemExit:
@@ -97,7 +100,9 @@ class EmbeddedProcess(ServerProcess):
         self._settings.keep()
         self.server.persistence.persistence.count_growth_from_base()
         Members(self._settings, self._port, self.reactor, self._stop_if_unused).start(control)
-        self._end_report(READY + b"\n")
+        told = [" ".join(text.splitlines()) for text in self._warnings[self._warnings_before_load :]]
+        lines = [WARNING + text.encode("utf-8", "backslashreplace") for text in told]
+        self._end_report(b"\n".join([*lines, READY, b""]))
 
     def _adopt_unix(self, sessions: SessionFactory) -> object:
         return UnixSessionPort(self.reactor, sessions, self._sockets[0])

@@ -16,7 +16,7 @@ from miniredis.commands.declaration import MAY_REPLICATE, WRITE, Command
 from miniredis.dispatch.admission import Admission
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.environment import DelayedCall, TimeSource
-from miniredis.dispatch.gates import GATE_MULTI, GATE_PAUSED
+from miniredis.dispatch.gates import GATE_MULTI, GATE_PAUSED, GATE_REPLICA
 from miniredis.dispatch.hooks import ScriptHooks
 from miniredis.dispatch.rules import Rule
 from miniredis.keyspace.keyspace import Keyspace
@@ -27,6 +27,7 @@ Execute = Callable[[Session, list[bytes]], object]
 BY_CLIENT: Final = "client_pause"
 FOR_FAILOVER: Final = "failover_in_progress"
 FOR_SHUTDOWN: Final = "shutdown_in_progress"
+FOR_FIRST_BASE: Final = "aof_base_in_progress"
 FOR_SLOT_MIGRATION: Final = "slot_migration_in_progress"
 
 
@@ -148,6 +149,9 @@ class Pause(Rule):
             return None
         if self.writes_only and not self._may_write(session, command, argv):
             return None
+        is_for_log = len(self._requests) == 1 and self.reason == FOR_FIRST_BASE
+        if is_for_log and (self._admission.gates & GATE_REPLICA or command.name in (b"publish", b"spublish")):
+            return None  # nothing here is promised to be in the log, and sentinels must not wait
         if command.full_name in (b"reset", b"quit") or command.container == b"client":
             # These must run, or clients could not inspect or end the pause.
             return None

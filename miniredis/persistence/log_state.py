@@ -1,0 +1,96 @@
+"""Identifies the contents of a log by a short text, its state, to tell later whether other files continue it.
+
+    <base>.<sequence>.<size>.<increment>
+
+<base> and <increment> are fingerprints: of the base, and of the first <size> bytes of the last increment that has any.
+Names and sizes alone would not do, since the logs of two servers often agree in them.  Releases up to 3299fbaa wrote
+`<CRC64 of the manifest>-<size of the last file>`.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+from binascii import crc32
+from contextlib import suppress
+from typing import Final
+
+from miniredis.formats.crc64 import crc64
+from miniredis.formats.errors import FormatError
+from miniredis.formats.manifest import Manifest, ManifestEntry, parse_manifest
+from miniredis.persistence.disk import Disk
+
+#: A fingerprint covers this much at each end of a file.  The files have their checksums near the end.
+END_BYTES: Final = 4096
+_STATE: Final = re.compile(rb"[0-9a-f]{8}\.([0-9]{1,18})\.([0-9]{1,18})\.[0-9a-f]{8}")
+
+
+def fingerprint(disk: Disk, path: str, size: int) -> int:
+    """A number for the name and the first `size` bytes of a file, which reads only their ends.  Raises OSError."""
+    length = min(size, END_BYTES)
+    ends = disk.read_part(path, 0, length) + disk.read_part(path, size - length, length)
+    # Not CRC64: that is the same for all RDB files of one size, since they end with their own.
+    return crc32(b"%b %d %b" % (os.fsencode(os.path.basename(path)), size, ends))
+
+
+class LogOnDisk:
+    """The log that a manifest describes at this moment, whoever wrote it.  All methods raise OSError."""
+
+    def __init__(self, disk: Disk, manifest_path: str) -> None:
+        self._disk: Disk = disk
+        self._folder: str = os.path.dirname(manifest_path)
+        self._text: bytes | None = disk.read_file(manifest_path) if disk.exists(manifest_path) else None
+        self._manifest: Manifest | None = None
+        with suppress(FormatError):
+            self._manifest = Manifest() if self._text is None else parse_manifest(self._text, verify=False)
+
+    def state(self) -> bytes:
+        """A text that changes with every byte written to the log; empty if there is no log."""
+        manifest = self._manifest
+        if manifest is None:
+            return b"%016x" % crc64(self._text or b"")
+        if manifest.is_empty():
+            return b""
+        for entry in reversed(manifest.increments):
+            if size := self._size(entry):
+                return self._state_at(manifest, entry, size)
+        return self._state_at(manifest, None, 0)
+
+    def is_at(self, state: bytes) -> bool:
+        """Whether there is a log, and it has this state."""
+        return bool(state) and state in (self.state(), self._released_state())
+
+    def has_passed(self, state: bytes) -> bool:
+        """Whether the log has this state, or had it and has only grown since."""
+        manifest, found = self._manifest, _STATE.fullmatch(state)
+        if manifest is None or found is None or manifest.is_empty():
+            return False
+        entry = next((each for each in manifest.increments if each.sequence == int(found[1])), None)
+        return self._state_at(manifest, entry, int(found[2])) == state
+
+    def has_file(self, path: str) -> bool:
+        return self._manifest is not None and path in map(self._path, self._manifest.files())
+
+    def has_in_history(self, path: str) -> bool:
+        return self._manifest is not None and path in map(self._path, self._manifest.history)
+
+    def _state_at(self, manifest: Manifest, increment: ManifestEntry | None, size: int) -> bytes:
+        base = 0 if manifest.base is None else self._fingerprint(manifest.base, self._size(manifest.base))
+        if increment is None:
+            return b"%08x.0.0.%08x" % (base, 0)
+        return b"%08x.%d.%d.%08x" % (base, increment.sequence, size, self._fingerprint(increment, size))
+
+    def _released_state(self) -> bytes:
+        files = self._manifest.files() if self._manifest is not None else []
+        return b"%016x-%d" % (crc64(self._text or b""), self._size(files[-1])) if files else b""
+
+    def _fingerprint(self, entry: ManifestEntry, size: int) -> int:
+        path = self._path(entry)
+        return fingerprint(self._disk, path, size) if self._disk.is_file(path) else 0
+
+    def _size(self, entry: ManifestEntry) -> int:
+        path = self._path(entry)
+        return self._disk.size(path) if self._disk.is_file(path) else 0
+
+    def _path(self, entry: ManifestEntry) -> str:
+        return os.path.join(self._folder, os.path.basename(os.fsdecode(entry.name)))

@@ -1,0 +1,52 @@
+"""What to do about files that cannot be loaded: the sentences that end each refusal to start.
+
+A command stands in backquotes, ready to be pasted.  Remedies that lose less come first.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+from typing import Final
+
+CHECK_AOF: Final = "miniredis-check-aof"
+_PLAIN: Final = re.compile(r"[\w/\\:.@+=,-]+")
+
+
+def _command(options: str, manifest: str) -> str:
+    # Windows knows only double quotes.
+    word = manifest if _PLAIN.fullmatch(manifest) else f'"{manifest}"'
+    return f"`{CHECK_AOF} {options} {word}`"
+
+
+def fix(manifest: str, effect: str) -> str:
+    return f"{_command('--fix', manifest)} {effect}"
+
+
+def cut(manifest: str) -> str:
+    return f"{_command('--fix --force', manifest)} ends the log before the damage, and keeps the rest in a copy"
+
+
+def renew_checksums(manifest: str) -> str:
+    return f"If you have edited the file, {_command('--renew-checksums', manifest)} accepts it as it is"
+
+
+def without_log(manifest: str) -> str:
+    folder = os.path.dirname(manifest)
+    return f"To start from the RDB file if there is one, or else empty, move {folder} away"
+
+
+def without_snapshot(path: str) -> str:
+    return f"To start without it, or with a backup in its place, move {path} away"
+
+
+#: For a file that this server cannot understand.
+OTHER_WRITER: Final = "If the file is whole, it needs the version, modules or databases of the server that wrote it"
+
+
+def inaccessible(path: str) -> str:
+    return f"Let this user read and write {path}, move it away if it is not the server's, or choose another dir"
+
+
+def explained(problem: str, *remedies: str) -> str:
+    return ". ".join([problem, *remedies])
