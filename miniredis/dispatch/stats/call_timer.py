@@ -47,7 +47,7 @@ class CallTimer:
         self.mark_ns: i64 = 0
         #: The client whose requests run one after the other.
         self._pipeline: Session | None = None
-        self._is_interrupted = False
+        self._is_interrupted = True
         #: Set by the running command if it blocks its client.
         self.blocked: Waiter | None = None
 

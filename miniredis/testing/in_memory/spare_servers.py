@@ -106,6 +106,7 @@ def take_spare(seed: int, variant: Variant) -> MemoryServer | None:
         engine.disconnect(session)
     server.woken.clear()
     engine.timer.on_call.clear()
+    engine.timer.interrupt()
     if engine.scripting.functions is not None:
         _forget_scripts(engine)
     keyspace = engine.keyspace
