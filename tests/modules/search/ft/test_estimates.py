@@ -181,12 +181,13 @@ def graph_in_c(tmp_path: Any, monkeypatch: pytest.MonkeyPatch) -> None:
         monkeypatch.setattr(f"miniredis.modules.{module}.VectorIndex", built.VectorIndex)
 
 
+# Both graphs are built with 50 candidates, not 200: that is quicker, and makes it harder to find the nearest.
 @pytest.mark.interpreted
 @pytest.mark.usefixtures("graph_in_c")
 @pytest.mark.parametrize("size", SIZES)
 def test_an_hnsw_field_finds_most_of_the_nearest_vectors(client: MemoryClient, size: int) -> None:
     vectors = clustered(size)
-    call(client, "FT.CREATE i SCHEMA v VECTOR HNSW 6 TYPE FLOAT32 DIM 16 DISTANCE_METRIC COSINE")
+    call(client, "FT.CREATE i SCHEMA v VECTOR HNSW 8 TYPE FLOAT32 DIM 16 DISTANCE_METRIC COSINE EF_CONSTRUCTION 50")
     for row in range(size):
         ask(client, "HSET", row, "v", vectors[row].tobytes())
 
@@ -195,7 +196,7 @@ def test_an_hnsw_field_finds_most_of_the_nearest_vectors(client: MemoryClient, s
         return lambda query: ask(client, *words, query)[1:]
 
     assert recall(vectors, nearest("")) >= 0.8
-    assert recall(vectors, nearest("EF_RUNTIME 100")) >= 0.98
+    assert recall(vectors, nearest("EF_RUNTIME 100")) >= 0.95
 
 
 @pytest.mark.interpreted
@@ -204,7 +205,7 @@ def test_an_hnsw_field_finds_most_of_the_nearest_vectors(client: MemoryClient, s
 def test_a_vector_set_finds_most_of_the_nearest_vectors(client: MemoryClient, size: int) -> None:
     vectors = clustered(size)
     for row in range(size):
-        ask(client, "VADD", "k", "FP32", vectors[row].tobytes(), row)
+        ask(client, "VADD", "k", "FP32", vectors[row].tobytes(), row, "EF", 50)
     # Numbers of 8 bits cannot order all near neighbours.  TRUTH compares every element, so it shows what they cost.
     of_all = recall(vectors, lambda query: ask(client, "VSIM", "k", "FP32", query, "TRUTH"))
     assert of_all >= 0.8
