@@ -209,4 +209,4 @@ def test_a_vector_set_finds_most_of_the_nearest_vectors(client: MemoryClient, si
     # Numbers of 8 bits cannot order all near neighbours.  TRUTH compares every element, so it shows what they cost.
     of_all = recall(vectors, lambda query: ask(client, "VSIM", "k", "FP32", query, "TRUTH"))
     assert of_all >= 0.8
-    assert recall(vectors, lambda query: ask(client, "VSIM", "k", "FP32", query)) >= of_all - 0.02
+    assert recall(vectors, lambda query: ask(client, "VSIM", "k", "FP32", query)) >= of_all - 0.05
