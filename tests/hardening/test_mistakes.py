@@ -59,16 +59,17 @@ class Wire:
 
 
 @pytest.mark.parametrize("password", [b"", b"secret"])
-def test_requests_of_a_client_that_does_not_read_are_not_run(password: bytes) -> None:
-    """With a password, too: an unauthenticated client cannot fill the output buffer with errors it never reads."""
+def test_a_client_that_does_not_read_is_disconnected_at_its_limit(password: bytes) -> None:
+    """Before AUTH there is a limit whatever the configuration says."""
     memory = MemoryServer()
     memory.engine.acl.set_default_password(password)
+    if not password:
+        memory.connect().call(b"CONFIG", b"SET", b"client-output-buffer-limit", b"normal 100kb 0 0")
     wire = Wire(memory)
     try:
-        pushed = wire.push(b"PING\r\n" * 5000, 50_000_000)
-        held = wire.connection.unsent_bytes() + sum(len(piece) for piece in wire.session.out)
-        assert pushed < 5_000_000
-        assert held < 1_000_000
+        assert wire.push(b"PING\r\n" * 5000, 5_000_000) < 1_000_000
+        assert wire.connection.is_lost
+        assert any("output buffer limits" in text for _, text in memory.logged)
     finally:
         wire.close()
 

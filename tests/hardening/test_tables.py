@@ -31,8 +31,8 @@ MISTAKES: Final[list[tuple[str, str]]] = [
         "system/test_load.py test_a_stopped_replica_is_cut_off_at_its_limit_and_catches_up",
     ),
     (
-        "reading on while replies do not drain",
-        f"{MISTAKES_FILE} test_requests_of_a_client_that_does_not_read_are_not_run | "
+        "reading on without a limit while replies do not drain",
+        f"{MISTAKES_FILE} test_a_client_that_does_not_read_is_disconnected_at_its_limit | "
         "server/test_fairness.py test_other_clients_are_answered_in_every_turn_of_an_endless_pipeline",
     ),
     (
@@ -133,7 +133,7 @@ PAST_VULNERABILITIES: Final[list[tuple[str, str]]] = [
     ),
     (
         "before authentication: output that grows, refusals",
-        f"{MISTAKES_FILE} test_requests_of_a_client_that_does_not_read_are_not_run",
+        f"{MISTAKES_FILE} test_a_client_that_does_not_read_is_disconnected_at_its_limit",
     ),
     ("before authentication: empty requests", f"{PAST} test_empty_requests_get_no_reply_and_use_no_memory"),
     (

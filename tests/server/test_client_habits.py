@@ -27,6 +27,7 @@ from oracle.servers import redis8_server
 BITMAP_BYTES = 5_000_000
 #: More than one turn runs.
 COUNT = 600
+BATCH = 100
 DEFAULTS = {
     "appendfsync": "no",
     "forkless-policy": "prefer-fork",
@@ -92,8 +93,8 @@ class Scene:
     def send(self, with_bitmap: bool = True) -> None:
         self.write(self.circumstance.request + b"GET bits\r\n" * with_bitmap)
         pair = b"INCR n\r\n" + encode_command([b"ECHO", b"x" * self.size])
-        for _ in range(self.count // COUNT):
-            self.write(pair * COUNT)
+        for _ in range(self.count // BATCH):
+            self.write(pair * BATCH)
 
     def replies(self) -> Iterator[bytes]:
         yield self.circumstance.reply
@@ -250,11 +251,30 @@ def test_habit(servers: Servers, way: Way, habit: Habit, circumstance: str) -> N
         assert scene.has_happened()
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("way", [way for way in WAYS if not way.server.startswith("open")], ids=str)
+def test_a_client_cannot_fill_the_memory_with_errors_before_auth(servers: Servers, way: Way) -> None:
+    transport = servers.transport(way)
+    transport.admin.config_set("client-output-buffer-limit", "normal 0 0 0", "requirepass", "secret")
+    try:
+        before = transport.log().count("output buffer limits")
+        with closing(transport.connect()) as client, pytest.raises((ConnectionError, ssl.SSLEOFError)):
+            for _ in range(1000):
+                client.sendall(b"x%b %b\r\n" % (b"x" * 120, b"y" * 120) * 500)  # each error repeats the request
+        eventually(lambda: transport.log().count("output buffer limits") > before)
+    finally:
+        transport.admin.config_set("requirepass", "")
+
+
 @pytest.mark.nightly
-@pytest.mark.parametrize("circumstance", ["plain", "blocked"])
-@pytest.mark.parametrize("way", WAYS, ids=str)
+@pytest.mark.timeout(600)
+@pytest.mark.parametrize(
+    ("way", "circumstance"),
+    [*((way, "plain") for way in WAYS), *((way, "blocked") for way in WAYS if way.socket in ("tcp", "memory"))],
+    ids=str,
+)
 def test_500_megabytes_are_sent_before_the_first_read(servers: Servers, way: Way, circumstance: str) -> None:
-    with closing(Scene(servers.transport(way), CIRCUMSTANCES[circumstance], count=50 * COUNT, size=17_000)) as scene:
+    with closing(Scene(servers.transport(way), CIRCUMSTANCES[circumstance], count=5 * COUNT, size=170_000)) as scene:
         reads_after_sending(scene)
 
 

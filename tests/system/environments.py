@@ -43,7 +43,7 @@ def python_environment(name: str) -> Path:
 
 def redis_py(version: str) -> Path:
     """A folder for PYTHONPATH with this version of redis-py."""
-    wanted = [f"redis=={version}", "async-timeout==5.0.1"]
+    wanted = [f"redis=={version}", "async-timeout==5.0.1", "pyjwt==2.15.1"]  # some versions need these
     environment = {word: value for word, value in os.environ.items() if word != "PIP_CONSTRAINT"}
 
     def install(folder: Path) -> None:

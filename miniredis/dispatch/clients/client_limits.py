@@ -26,6 +26,8 @@ MIN_CHECKED: Final = 256
 FREE_REPLY_BYTES: Final = 16 * 1024
 #: Of a reply above this size, nearly all counts as unsent anyway after the first attempt to send it.
 LONG_REPLY_BYTES: Final = 16 * 1024 * 1024
+#: The hard limit of unsent output before AUTH: anyone could otherwise fill the memory with errors.
+UNAUTHENTICATED_BYTES: Final = 64 * 1024
 
 
 class ClientLimits:
@@ -73,6 +75,8 @@ class ClientLimits:
             # A smaller limit would disconnect replicas during partial resynchronisation, which sends up to the whole
             # backlog.
             hard = max(hard, self._config.int("repl-backlog-size"))
+        if not session.decoder.authenticated:
+            hard = min(hard, UNAUTHENTICATED_BYTES) if hard > 0 else UNAUTHENTICATED_BYTES
         self.recount(session)
         now_ms = self._clients.keyspace.clock.now_ms
         is_over = 0 < hard <= unsent
