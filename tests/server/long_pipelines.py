@@ -13,7 +13,7 @@ VALUES = [f"{number}:" + "x" * 20_000 for number in range(1000)]
 
 
 async def main(reactor: Any, port: int) -> None:
-    async with connect(f"redis://127.0.0.1:{port}", decode_responses=True) as client:
+    async with connect(f"redis://127.0.0.1:{port}", decode_responses=True, connect_timeout=60) as client:
         assert await gatherResults([client.echo(value) for value in VALUES]) == VALUES
         pipeline = client.pipeline()
         for value in VALUES:
