@@ -1,4 +1,4 @@
-"""With min-sync-replicas, a published message goes to other nodes only after the writes before it are committed."""
+"""With min-sync-replicas, messages and slots go to other nodes only after the writes before them are committed."""
 
 from __future__ import annotations
 
@@ -8,18 +8,48 @@ from typing import Final
 from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.executor import Engine
 
-#: Stands for a batch of messages in the output; the barrier replaces it by an error if the writes are not confirmed.
+#: Stands for what waits in the output; the barrier replaces it by an error if the writes are not confirmed.
 PLACEHOLDER: Final = b":1\r\n"
 
 
-class HeldMessages(ClientConnection):
-    """Waits at the reply barrier as a client does, with one batch of messages at a time."""
+class _Waiter(ClientConnection):
+    """Waits at the reply barrier as a client does that has read data."""
 
-    def __init__(self, engine: Engine, send: Callable[[bytes, bytes, bool], None]) -> None:
+    def __init__(self, engine: Engine) -> None:
         super().__init__()
         self.engine = engine
-        self._send = send
         self._session = engine.own_session(self)
+        self._done: Callable[[bool], None] = _ignore
+
+    def wait(self, done: Callable[[bool], None]) -> None:
+        self._done = done
+        self._session.out.append(PLACEHOLDER)
+        self.has_used_data = True
+        barrier = self.engine.replying.reply_barrier
+        if barrier is None or not barrier.take(self._session, is_in_turn=False):
+            self.release()
+
+    def release(self) -> None:
+        done, self._done = self._done, _ignore
+        done(self._session.take_output() == PLACEHOLDER)
+
+
+def _ignore(is_confirmed: bool) -> None:
+    """Nobody waits."""
+
+
+def when_confirmed(engine: Engine, done: Callable[[bool], None]) -> None:
+    """Tell `done` whether the present data is committed and this server still the primary; at once if that is off."""
+    _Waiter(engine).wait(done)
+
+
+class HeldMessages:
+    """Holds one batch of published messages at a time."""
+
+    def __init__(self, engine: Engine, send: Callable[[bytes, bytes, bool], None]) -> None:
+        self.engine = engine
+        self._send = send
+        self._waiter = _Waiter(engine)
         self._batch: list[tuple[bytes, bytes, bool]] = []
         self._next: list[tuple[bytes, bytes, bool]] = []
 
@@ -33,15 +63,11 @@ class HeldMessages(ClientConnection):
 
     def _hold(self) -> None:
         self._batch, self._next = self._next, []
-        self._session.out.append(PLACEHOLDER)
-        self.has_used_data = True
-        barrier = self.engine.replying.reply_barrier
-        if barrier is None or not barrier.take(self._session, is_in_turn=False):
-            self.release()
+        self._waiter.wait(self._release)
 
-    def release(self) -> None:
+    def _release(self, is_confirmed: bool) -> None:
         batch, self._batch = self._batch, []
-        if self._session.take_output() == PLACEHOLDER:
+        if is_confirmed:
             for each in batch:
                 self._send(*each)
         if self._next:

@@ -6,6 +6,7 @@ import shutil
 import signal
 import urllib.request
 from collections.abc import Callable
+from contextlib import suppress
 
 import pytest
 
@@ -25,6 +26,17 @@ def attach(start: Start, primary: ServerProcess, *words: str) -> ServerProcess:
 def end(server: ServerProcess, how: signal.Signals = signal.SIGKILL) -> None:
     server.process.send_signal(how)
     server.process.wait()
+
+
+def start_again(*servers: ServerProcess) -> None:
+    def answers(server: ServerProcess) -> bool:
+        with suppress(OSError):
+            return info(server, "sync_state") != ""
+        return False
+
+    for server in servers:
+        server.start_again()
+    until(lambda: all(map(answers, servers)), "a server does not start")
 
 
 def wait_for_group(*servers: ServerProcess) -> None:
@@ -91,18 +103,17 @@ def test_maintenance(start: Start) -> None:
 def test_restarts(start: Start) -> None:
     first, second, third = servers = form(start, 3, "--replica-announce-ip", "localhost")
     end(first, signal.SIGTERM)
-    first.start_again()
+    start_again(first)
     assert has_order(*servers)
     assert all(b"sync_full:0" in ask(each, "INFO", "stats") for each in servers)
     end(first)
     end(second)
-    first.start_again()
-    second.start_again()
+    start_again(first, second)
     assert has_order(*servers)
     end(first)
     shutil.rmtree(first.folder)
     first.folder.mkdir()
-    first.start_again()
+    start_again(first)
     assert has_order(*servers)
 
 

@@ -7,6 +7,7 @@ from typing import Final
 from twisted.internet.defer import Deferred, succeed
 from twisted.python.failure import Failure
 
+from miniredis.cluster.held_messages import when_confirmed
 from miniredis.cluster.local_node import LocalNode
 from miniredis.cluster.migration.migration import ANSWER_S, SYNCSLOTS, Migration, MigrationState, authentication
 from miniredis.cluster.migration.moving import NotConnected, NotSent, Replies, Target, TargetLinks
@@ -178,11 +179,22 @@ class Export(Migration):
         if self.state == MigrationState.SNAPSHOTTING and feed.is_nearly_done():
             self.pause()
         if feed.is_empty():
+            when_confirmed(self.engine, self._hand_over)
+        else:
+            self._ask(feed.take(is_asking=True))
+
+    def _hand_over(self, is_confirmed: bool) -> None:
+        """With min-sync-replicas, a primary that was replaced must not give away its stale keys."""
+        if self.is_over:
+            return
+        if not is_confirmed:
+            self.fail(b"The replicas have not confirmed this primary (min-sync-replicas)")
+        elif not self.feed.is_empty():
+            self._send_some()
+        else:
             self._is_handing_over = True
             self.enter(MigrationState.FAILOVER_GRANTED)
             self._ask([[*SYNCSLOTS, b"FINISH", self.name]])
-            return
-        self._ask(feed.take(is_asking=True))
 
     def _target_owns_slots(self, reply: object) -> None:
         """The target owns the slots from now on."""

@@ -53,6 +53,15 @@ class Diagnosis:
             self._survey.close()
         self._surveyed, self._survey, self._due_ms = findings, None, 0
 
+    def successor(self) -> bytes:
+        """The address of a member that has become the primary after the author of our roster; empty if none has."""
+        ledger = self._ledger
+        author = ledger.roster.author if ledger.roster else b""
+        for member, found in self._surveyed.items():
+            if author and member != author and found.leads_term >= ledger.promised:
+                return found.address
+        return b""
+
     def _findings(self, commits: Commits | None) -> dict[bytes, Finding]:
         ledger = self._ledger
         addresses = ledger.roster.addresses if ledger.roster else {}

@@ -186,6 +186,8 @@ class SyncGroup:
         is_short = self.commits is not None and not self.is_serving()
         if self.ledger.roster is not None and (is_alone or is_short):
             self.diagnosis.probe(now_ms, self.further_addresses())
+            if is_alone:
+                self.member_link.follow_successor(self.diagnosis.successor())
         elif self.commits is not None or self.link.is_up():
             self.diagnosis.take({})
         self._choose_refusal()

@@ -124,9 +124,15 @@ class MemberLink(LinkGuard):
             self.engine.log("warning", "Another server has our member ID: this one joins the group as a new member")
             self.ledger.id, self._twin_errors = self.ledger.draw_id(), 0
             self.ledger.save()
-        address = reply.partition(SUCCESSOR)[2].partition(b" ")[0]
-        if is_address(address) and not self.is_sent and not self.fetches_for:
-            self.engine.log("notice", f"Our primary has handed over: following {address.decode()}")
+        self.follow_successor(reply.partition(SUCCESSOR)[2].partition(b" ")[0])
+
+    def follow_successor(self, address: bytes) -> None:
+        """Follow the group's new primary, unless an operator or the cluster has chosen where we look."""
+        link = self.link
+        if not is_address(address) or address == join_address(link.host.encode(), link.port):
+            return
+        if not self.is_sent and not self.fetches_for and not self.engine.config.flag("cluster-enabled"):
+            self.engine.log("notice", f"The group has a new primary: following {address.decode()}")
             self._redirect(*split_address(address))
 
     def may_continue(self) -> bool:

@@ -22,6 +22,8 @@ class Finding:
     address: bytes
     standing: Standing
     position: Position | None = None
+    #: The term in which it is the primary; 0 if it is none.
+    leads_term: int = 0
 
 
 class Survey:
@@ -69,7 +71,9 @@ class Survey:
             if member in answers:
                 peer, testimony = answers[member]
                 standing = Standing.OK if testimony.position is not None else Standing.UNPROVEN
-                found[member] = Finding(peer.address, standing, testimony.held)
+                found[member] = Finding(
+                    peer.address, standing, testimony.held, testimony.promised if testimony.is_leading else 0
+                )
             elif member != me:
                 there = self.peers.get(address)
                 if there is None:

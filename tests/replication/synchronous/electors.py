@@ -8,11 +8,14 @@ from random import Random
 from typing import TYPE_CHECKING
 
 import hiredis
+from twisted.internet.defer import Deferred, succeed
 
 from miniredis.cluster.cluster import Cluster
 from miniredis.cluster.host import EngineEnvironment
+from miniredis.cluster.migration.moving import NotSent, Replies, Target, TargetLinks
 from miniredis.cluster.protocol.messages import Message
 from miniredis.cluster.protocol.node import ClusterNode, Link
+from miniredis.keyspace.slots import key_slot
 from miniredis.replication.interfaces import ConnectionUser
 from miniredis.resp.encoder import encode_command
 from miniredis.resp.errors import ReplyError
@@ -33,6 +36,8 @@ DEPOSED_S = 2.0
 #: How long the operator gives a new primary.  Replicas try once a second, and one without its state file needs two
 #: tries: an operator who chooses anew every second lets no primary begin, except by luck.
 SETTLING_S = 4
+#: A slot stays so long with another shard.  No failover strikes until twice that has passed: it is a stated limit.
+VISIT_S = 1.0
 
 
 class Elector:
@@ -336,6 +341,7 @@ class ClusterNodes(Elector):
         environment = EngineEnvironment(server.engine, random, lambda node: self._connect(server, node), save)
         cluster = self.clusters[server] = Cluster(server.engine, environment, server.files.nodes, server.number, 0)
         cluster.view.started_ms -= 1500  # most of the wait of a new primary, which is of no interest here
+        server.engine.parts.add(MigrationLinks(server))
         cluster.begin()
         server.clock.callLater(random.uniform(0, TICK_S), tick)
 
@@ -355,6 +361,33 @@ class ClusterNodes(Elector):
     def files_to_join(self, number: int, primary: Server) -> Files:
         own = f"{number:040x} {HOST}:{number}@{number + 10000} myself,slave {primary.number:040x} 0 0 0 connected\n"
         return Files(nodes=own.encode() + primary.files.nodes.replace(b"myself,", b""))
+
+    def other_owners(self) -> list[Server]:
+        host = self.world.nodes[HOST, self.ports[0]]
+        view = self.clusters[host].view
+        return [host] if view.owners[key_slot(b"list")] is view.myself else []
+
+    def own_jobs(self) -> list[Callable[[Server], bool]]:
+        return [self.move_slot] * 4
+
+    def move_slot(self, primary: Server) -> bool:
+        """The clients' slot goes to another shard and back, perhaps while the replicas change."""
+        world = self.world
+        host, slot = world.nodes[HOST, self.ports[0]], key_slot(b"list")
+
+        def migrate(source: Server, target: Server) -> None:
+            reply = source.call("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", slot, slot, "NODE", f"{target.number:040x}")
+            world.counts["migrations"] += reply == b"+OK\r\n"
+
+        if any(each.is_paused for each in world.servers.values()) or world.cut:
+            return False
+        world.maintenance.calm_until_s = world.clock.seconds() + 2 * VISIT_S
+        migrate(primary, host)
+        world.clock.callLater(VISIT_S, migrate, host, primary)
+        if self.chance.random() < 0.5:
+            job = self.chance.choice([world.maintenance.replace, world.maintenance.change_number])
+            world.clock.callLater(self.chance.choice([0, VISIT_S]) + self.chance.uniform(0, 0.05), job, primary)
+        return True
 
     def forget(self, number: int) -> None:
         self.gone.append(number)
@@ -380,6 +413,59 @@ class ClusterNodes(Elector):
         way = self.chance.choice([[], [b"FORCE"], [b"TAKEOVER"]])
         if self.world.running():
             self.chance.choice(self.world.running()).connect().call(b"CLUSTER", b"FAILOVER", *way)
+
+
+class MigrationLinks(TargetLinks):
+    def __init__(self, server: Server) -> None:
+        self.server = server
+
+    def connect(self, host: bytes, port: int, timeout_s: float) -> Deferred[Target]:
+        return succeed(MigrationTarget(self.server, port))
+
+
+class MigrationTarget(Target, ConnectionUser):
+    """A connection over the simulated network, with one request at a time."""
+
+    def __init__(self, server: Server, port: int) -> None:
+        super().__init__()
+        self.number = server.number
+        self.reader = hiredis.Reader(replyError=lambda text: ReplyError(text.encode()))
+        self.unsent: bytes | None = b""
+        self.answer: Deferred[Replies] = Deferred()
+        self.replies: Replies = []
+        self.expected = 0
+        self.is_lost = False
+        self.link = server.world.connect(HOST, port, self, 1)
+
+    def ask(self, commands: list[list[bytes]], timeout_s: float) -> Deferred[Replies]:
+        self.answer, self.replies, self.expected = Deferred(), [], len(commands)
+        data = b"".join(map(encode_command, commands))
+        if self.is_lost:
+            self.link_lost("")
+        elif self.unsent is None:
+            self.link.send(data)
+        else:
+            self.unsent = data
+        return self.answer
+
+    def close(self) -> None:
+        self.link.close()
+
+    def link_made(self) -> None:
+        self.link.send(self.unsent or b"")
+        self.unsent = None
+
+    def link_received(self, data: bytes) -> None:
+        self.reader.feed(data)
+        while (reply := self.reader.gets()) is not False:
+            self.replies.append(reply)
+        if len(self.replies) == self.expected:
+            self.answer.callback(self.replies)
+
+    def link_lost(self, reason: str) -> None:
+        self.is_lost = True
+        if not self.answer.called:
+            self.answer.errback(NotSent())
 
 
 class BusLink(Link):

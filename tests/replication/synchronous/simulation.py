@@ -3,8 +3,8 @@
 Clients append numbers to a list and read it, on every server that calls itself a primary, however deposed it is.  Reads
 on replicas and published numbers may be old, but must never be undone.  One seed decides the size of the group, the
 disks, who chooses the primary (electors.py), the faults (partitions, broken connections, pauses, crashes, shutdowns,
-lost disks, manual failovers) and the maintenance among them (maintenance.py).  Then the faults end, an operator does
-what the servers' errors say, and every server must follow one primary that serves within RECOVERY_S.
+lost disks, manual failovers) and the maintenance among them (maintenance.py; in a cluster also slot migrations).  Then
+the faults end, an operator does what the servers' errors say, and within RECOVERY_S all must be one group that serves.
 
     python tests/replication/synchronous/simulation.py FIRST LAST      (with PYTHONPATH=.:tests)
 """
@@ -196,6 +196,9 @@ class Simulation(World):
     def strike(self) -> None:
         if self.is_over:
             return
+        if self.clock.seconds() < self.maintenance.calm_until_s:
+            self.clock.callLater(self.maintenance.calm_until_s - self.clock.seconds() + 0.01, self.strike)
+            return
         if self.is_on and self.maintenance.try_something():
             self.clock.callLater(self.faults.uniform(0, 0.6), self.strike)
             return
@@ -302,6 +305,7 @@ class Simulation(World):
     # -- the end
 
     def finish(self) -> list[str]:
+        self.run(max(self.maintenance.calm_until_s - self.clock.seconds(), 0))
         self.is_over = True
         self.heal()
         lacking = {each for each in self.servers.values() if self.is_on and self.lacks_data(each)}

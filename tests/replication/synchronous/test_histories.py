@@ -6,6 +6,7 @@ from collections.abc import Callable
 
 import pytest
 
+from miniredis.keyspace.slots import key_slot
 from replication.synchronous.electors import ClusterNodes, Elector, Operator, Sentinels
 from replication.synchronous.machines import Client, Files, Server, isolate
 from replication.synchronous.simulation import Simulation, run_seed, simulate
@@ -101,3 +102,16 @@ def test_a_subscriber_on_another_cluster_node_hears_only_of_committed_writes():
     absent.is_paused = False
     world.run(0.5)
     assert listener.received().split()[6::7] == [b"first", b"second"]
+
+
+def test_a_replaced_primary_does_not_hand_its_stale_slot_to_another_shard():
+    world = Simulation(0, ClusterNodes, is_on=True, shape=(3, 1))
+    old, new, _ = world.running()
+    assert Client(old).call("SET list stale") == b"+OK\r\n"
+    world.cut = {(7001, 7002), (7001, 7003), (7002, 7101), (7003, 7101), (7002, 7102), (7003, 7102)}
+    new.call("CLUSTER", "FAILOVER", "TAKEOVER")
+    slot = key_slot(b"list")
+    assert old.call("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", slot, slot, "NODE", f"{7101:040x}") == b"+OK\r\n"
+    world.run(2)
+    assert b"have not confirmed this primary" in old.call("CLUSTER", "GETSLOTMIGRATIONS")
+    assert world.elector.other_owners() == []

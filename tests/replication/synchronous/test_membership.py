@@ -232,6 +232,13 @@ def test_after_failover_the_other_members_find_the_new_primary(world: World, is_
     assert third.replication.primary_address() == (HOST, 7002)
 
 
+def test_a_replica_finds_the_successor_of_a_primary_that_is_gone(world: World):
+    old, new, third = with_key(world, 3)
+    old.crash()
+    assert Client(new).call("REPLICAOF NO ONE") == OK
+    assert serves(new, third)
+
+
 def subsets(members: frozenset[bytes]) -> list[set[bytes]]:
     return [set(each) for size in range(len(members) + 1) for each in combinations(members, size)]
 
