@@ -161,9 +161,10 @@ def test_settings_that_stop_a_group_and_a_replica_of_another(start: Start) -> No
 @pytest.mark.nightly
 def test_a_shard_of_two_replaces_its_replica_and_its_primary(start: Start) -> None:
     def node(primary: ServerProcess | None = None) -> ServerProcess:
-        server = start(*ON, "--cluster-enabled", "yes", "--cluster-node-timeout", "1000")
+        bus_port = str(free_port())
+        server = start(*ON, "--cluster-enabled", "yes", "--cluster-node-timeout", "1000", "--cluster-port", bus_port)
         if primary is not None:
-            ask(server, "CLUSTER", "MEET", "127.0.0.1", primary.port)
+            ask(primary, "CLUSTER", "MEET", "127.0.0.1", server.port, bus_port)
             until(lambda: ask(server, "CLUSTER", "REPLICATE", name(primary)) == OK, "unknown primary")
         return server
 
