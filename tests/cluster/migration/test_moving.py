@@ -188,7 +188,7 @@ def test_writes_to_a_migrating_key_wait_and_other_commands_do_not(pair: Pair) ->
     pair.server.run_woken()
     assert pair.client.received() == OK
     assert other.received() == b":1\r\n"
-    assert transaction.received() == b"*1\r\n:2\r\n"
+    assert transaction.received() == b"*1\r\n:3\r\n"  # the write of the client that has left runs too
     assert pair.there.call(b"GET", b"k") == b"$1\r\nv\r\n"
 
 
