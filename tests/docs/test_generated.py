@@ -60,7 +60,12 @@ def test_a_part_of_the_bench_replaces_only_its_own_figures(figures: ModuleType) 
 
 @pytest.mark.parametrize(
     ("page", "script"),
-    [("search.rst", "search.py"), ("search.rst", "vectors.py"), ("persistence.rst", "persistence.py")],
+    [
+        ("search.rst", "search.py"),
+        ("search.rst", "vectors.py"),
+        ("persistence.rst", "persistence.py"),
+        ("import.rst", "transfer.py"),
+    ],
 )
 def test_a_script_of_the_bench_has_its_place_in_a_page(figures: ModuleType, page: str, script: str) -> None:
     text = figures.with_figures((ROOT / "docs" / page).read_text(), f"bench/{script}", "TABLE")
