@@ -12,6 +12,7 @@ import textwrap
 from collections.abc import Iterable
 
 from docs.pages import ROOT, SERVERS, command_shown, heading
+from miniredis import REDIS_VERSION
 from miniredis.config.directives import all_directives
 from miniredis.config.reference import DIFFERENT_DEFAULTS
 
@@ -23,10 +24,12 @@ COMMAND = "PYTHONPATH=.:tests python docs/differences.py"
 INTRODUCTION = (
     "Commands and directives behave as in Redis 8.8 or, if Redis does not have them, as in Valkey 9.1.  This page lists"
     " the known exceptions.  Tests send the same commands to these servers and to miniredis, and fail if a reply"
-    " differs that is not listed."
+    " differs that is not listed.  Features of later versions and of other servers, such as those in"
+    " ``docs/extensions.rst``, are not compared in this way."
 )
 #: Differences that concern no single command or directive.
 GENERAL = (
+    f"The server reports the version {REDIS_VERSION} of Redis, by which clients look for features.",
     "Modules are Python files; shared libraries cannot be loaded.  JSON, filters, sketches, time series, search and"
     " vector sets are built in.  Their limits are in ``docs/modules.rst`` and ``docs/search.rst``.",
     "Most ``search-*`` directives are accepted without effect; ``docs/search.rst`` names those that work.",

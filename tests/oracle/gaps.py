@@ -68,12 +68,14 @@ DIFFERENT: Final[dict[str, str]] = {
     ),
     "The order of elements, fields and keys differs.": ("keys smembers sinter sunion sdiff hgetall hkeys hvals"),
     "The random choice differs.": "randomkey srandmember spop hrandfield zrandmember",
-    "Sizes are those of Python objects.  Five more fields show version, build, endpoint and the longest delays"
-    " of the event loop.  Missing fields are listed below.": "info",
+    "Sizes are those of Python objects.  Further fields show version, build, endpoint, the longest delays of the event"
+    " loop, snapshots without a fork and the group of min-sync-replicas.  Missing fields are listed below.": "info",
     "Sizes are those of Python objects and of the server's own tables.": "memory|usage memory|stats",
     "The text differs, because the server does not use jemalloc.": "memory|doctor memory|malloc-stats",
     "The text differs.": "latency|doctor",
-    "The events are command, fast-command and expire-cycle.": "latency|latest latency|history latency|graph",
+    "The events are command, fast-command, expire-cycle and snapshot-slice.": (
+        "latency|latest latency|history latency|graph"
+    ),
     "The events hexpired and sexpired have both the class of their type, as in Redis, and the class x, as in Valkey.": (
         "hexpire hpexpire hexpireat hpexpireat"
     ),
@@ -94,17 +96,16 @@ DIFFERENT: Final[dict[str, str]] = {
     ),
     "It is refused in a transaction or a script, because it waits for another server.  It sends values in a"
     " format that the other server can read; Redis and Valkey always send their own.": "migrate",
-    "If there is too little free memory for the pages that a child process may copy, it works without a fork.": (
-        "bgsave bgrewriteaof"
-    ),
+    "If there is too little free memory for the pages that a child process may copy, it works without a fork, unless"
+    " forkless-policy is require-fork.": "bgsave bgrewriteaof",
     "Between nodes of miniredis the messages differ from Valkey's.": (
         "cluster|migrateslots cluster|getslotmigrations cluster|syncslots"
     ),
     "Memory is freed in steps, with SYNC as with ASYNC.  SYNC replies when all of it is free.": "flushall flushdb",
     "The payload has the format that rdb-format names: by default that of the oldest Redis that can hold the"
     " value, from 7.0 on.": "dump",
-    "A replica keeps its data until it has loaded those of the new primary, so both need memory for a moment;"
-    " Redis deletes the old data first.  A replica that cannot run a command of its primary stops replicating;"
+    "By default a replica keeps its data until it has loaded those of the new primary, so both need memory for a"
+    " moment; Redis deletes the old data first.  A replica that cannot run a command of its primary stops replicating;"
     " Redis continues with different data.": ("replicaof slaveof"),
     "A replica whose primary cannot be reached may have the last copy of the data.  It saves them to a separate"
     " file before it deletes them, if persistence is on.": "cluster|reset",
@@ -175,7 +176,7 @@ WITHOUT_EFFECT: Final[dict[str, str]] = {
     "Eviction has its own time limit.": "maxmemory-eviction-tenacity",
     "A full synchronisation uses one connection.": "dual-channel-replication-enabled repl-rdb-channel",
     "The replication stream is not compressed.": "repl-compression repl-compression-max-latency",
-    "Each hash stores its own field names.": (
+    "Small hashes with the same fields share their names by themselves.": (
         "hash-min-template-entries hash-max-template-entries hash-rdb-load-min-template-entries"
         " hash-rdb-load-max-template-entries hash-rdb-load-template-disassembly-threshold"
     ),
@@ -205,8 +206,9 @@ DIFFERENT_DIRECTIVES: Final[dict[str, str]] = {
     "``cluster-secret`` satisfies it, too.": "cluster-bus-port-protected-mode",
     "``legacy`` is another name for ``text``.  Only miniredis has ``json``.": "log-format",
     "It limits the memory of data, indexes, scripts and clients as the server estimates it.": "maxmemory",
-    "The server loads the newer of RDB file and append-only file.  Redis loads the append-only file with ``yes``"
-    " and the RDB file with ``no``, and later overwrites the other one.": "appendonly",
+    "With ``yes`` the server loads the newer of RDB file and append-only file, and it never overwrites data that it"
+    " has not loaded (``docs/persistence.rst``).  Redis loads the append-only file with ``yes`` and the RDB file with"
+    " ``no``, and later overwrites the other one.": "appendonly",
     "With ``disabled`` a replica keeps its old data until it has loaded the new; Redis deletes the old data first.": "repl-diskless-load",
 }
 
