@@ -1,4 +1,4 @@
-"""All error texts that clients can receive.
+"""The errors that clients receive, and the texts that several commands share.
 
 Commands raise these errors and the engine turns them into replies.  The first word is the error code, by which clients
 and INFO errorstats distinguish errors.
