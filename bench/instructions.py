@@ -11,8 +11,11 @@ which do not depend on other load on the machine:
 from __future__ import annotations
 
 import gc
+import itertools
+import os
 import sys
 import time
+from functools import partial
 from random import Random
 
 from twisted.internet.task import Clock
@@ -30,7 +33,10 @@ BATCH = 16
 
 def main() -> None:
     name, count = sys.argv[1], int(sys.argv[2]) if len(sys.argv) > 2 else 200_000
-    time_source = TimeSource(lambda: time.time_ns() // 1000, time.monotonic_ns, Clock().callLater, time.sleep)
+    # Under valgrind every command would seem slow, and the engine would do what it does only for slow ones.
+    is_counted = "vgpreload" in os.environ.get("LD_PRELOAD", "")
+    monotonic_ns = partial(next, itertools.count(time.monotonic_ns(), 300)) if is_counted else time.monotonic_ns
+    time_source = TimeSource(lambda: time.time_ns() // 1000, monotonic_ns, Clock().callLater, time.sleep)
     engine = build_engine(Config(), time_source, Random(1), lambda level, text: print(text))
     session = engine.connect(ClientConnection())
     database = engine.keyspace.databases[0]
