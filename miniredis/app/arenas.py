@@ -12,8 +12,9 @@ from collections.abc import Callable
 from typing import Any, Final
 
 from miniredis.datatypes.discarded import DISCARDED
-from miniredis.dispatch.executor import Engine
+from miniredis.dispatch.registry import CommandTable
 from miniredis.dispatch.stats.command_log import LoggedCommand
+from miniredis.dispatch.stats.statistics import ServerStatistics
 from miniredis.resp.bytework import free_spare_requests
 
 #: The interval between two checks.
@@ -26,12 +27,12 @@ REPEATS: Final = 3
 MAX_COPIED_ENTRIES: Final = 1024
 
 
-def release_arenas(engine: Engine) -> None:
+def release_arenas(commands: CommandTable, stats: ServerStatistics) -> None:
     """Replace the scattered objects by copies, which lie side by side, and empty the free lists."""
-    for command in engine.commands:
+    for command in commands:
         if command.latencies is not None:
             command.latencies[:] = [count + 1 - 1 for count in command.latencies]  # as `_copy`, but faster
-    for entries in engine.stats.command_log.entries:
+    for entries in stats.command_log.entries:
         if len(entries) <= MAX_COPIED_ENTRIES:
             fields = [
                 (each.number, each.time_s, each.amount, each.argv, each.peer, each.client_name) for each in entries

@@ -206,11 +206,13 @@ class MiniRedisService(Service):
         give_back = engine.platform.give_back_memory
 
         def purge() -> None:
-            release_arenas(engine)
+            release_arenas(engine.commands, engine.stats)
             give_back()
 
         engine.platform.give_back_memory = purge
-        release = ArenaRelease(engine.memory.used, engine.time.monotonic_ns, lambda: release_arenas(engine))
+        release = ArenaRelease(
+            engine.memory.used, engine.time.monotonic_ns, lambda: release_arenas(engine.commands, engine.stats)
+        )
         self.upkeep.rounds.append(release.check)
 
     def _ready(self) -> None:

@@ -57,7 +57,7 @@ class Cluster(LocalNode):
         engine.admission.rules[GATE_CLUSTER] = engine.admission.slot_rule = world.routing
         engine.admission.gates |= GATE_CLUSTER
         engine.pubsub.on_publish.append(HeldMessages(engine, self.participant.publish).publish)
-        forbid_other_databases(engine)
+        forbid_other_databases(engine.commands, engine.keyspace)
         engine.config.follow(FOLLOWED, self._apply_settings)
         engine.config.follow(
             ["cluster-allow-reads-when-down", "cluster-allow-pubsubshard-when-down"], self._apply_routing_rules

@@ -4,15 +4,16 @@ from __future__ import annotations
 
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandCode
-from miniredis.dispatch.executor import Engine
+from miniredis.dispatch.registry import CommandTable
+from miniredis.keyspace.keyspace import Keyspace
 from miniredis.resp.errors import error
 
 
-def forbid_other_databases(engine: Engine) -> None:
+def forbid_other_databases(table: CommandTable, keyspace: Keyspace) -> None:
     """Add a check to the commands that can access other databases."""
-    commands = engine.commands.commands
+    commands = table.commands
     commands[b"swapdb"].run = _refuse_always(b"SWAPDB is not allowed in cluster mode")
-    if len(engine.keyspace.databases) > 1:
+    if len(keyspace.databases) > 1:
         return
     for name in (b"select", b"move", b"copy"):
         commands[name].run = _checked(name, commands[name].run)

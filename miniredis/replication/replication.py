@@ -44,7 +44,7 @@ class ServerReplication(Replication):
         self.primary_link: PrimaryLink = PrimaryLink(engine, self.history, network, storage)
         self.failover: Failover = Failover(engine, self.history, self.primary, self._offer_primary_role, self.promote)
         self.local_writes: LocalWrites = LocalWrites(engine)
-        self.waits: Waits = Waits(engine)
+        self.waits: Waits = Waits(engine.blocking, engine.clients, engine.time)
         self.shutdown_wait: ShutdownWait = ShutdownWait(engine, self.history, self.primary)
         #: (position in our log, offset in the stream) pairs, to find out which offset is on disk.
         self._marks: list[tuple[int, int]] = []

@@ -5,10 +5,11 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from miniredis.commands.context import NOT_READY, Context
+from miniredis.dispatch.clients.blocking import Blocking
+from miniredis.dispatch.clients.clients import ClientTable
 from miniredis.dispatch.clients.waiting import Waiter
 from miniredis.dispatch.contexts import session_of
-from miniredis.dispatch.environment import DelayedCall
-from miniredis.dispatch.executor import Engine
+from miniredis.dispatch.environment import DelayedCall, TimeSource
 
 
 class Wait:
@@ -23,8 +24,10 @@ class Wait:
 class Waits:
     """The waiting clients of one server; each is also a blocked client without keys, so CLIENT UNBLOCK works."""
 
-    def __init__(self, engine: Engine) -> None:
-        self.engine: Engine = engine
+    def __init__(self, blocking: Blocking, clients: ClientTable, time: TimeSource) -> None:
+        self._blocking = blocking
+        self._clients = clients
+        self._time = time
         self._waits: list[Wait] = []
 
     def begin(self, ctx: Context, timeout_ms: int, look: Callable[[], tuple[object, bool]]) -> object:
@@ -32,12 +35,11 @@ class Waits:
         reply, is_enough = look()
         if is_enough or not ctx.may_block:
             return reply
-        engine = self.engine
-        deferred = engine.blocking.wait_for_keys(ctx, [], 0, _never, reply, on_removal=False)
-        wait = Wait(engine.clients.waiting.waiters[session_of(ctx).id], look)
+        deferred = self._blocking.wait_for_keys(ctx, [], 0, _never, reply, on_removal=False)
+        wait = Wait(self._clients.waiting.waiters[session_of(ctx).id], look)
         self._waits.append(wait)
         if timeout_ms > 0:
-            wait.timer = engine.time.call_later(timeout_ms / 1000, lambda: self._end(wait))
+            wait.timer = self._time.call_later(timeout_ms / 1000, lambda: self._end(wait))
         return deferred
 
     def check_all(self) -> None:
@@ -55,7 +57,7 @@ class Waits:
     def _end(self, wait: Wait) -> None:
         self._forget(wait)
         reply, _ = wait.look()
-        self.engine.blocking.release(wait.waiter, reply)
+        self._blocking.release(wait.waiter, reply)
 
     def _forget(self, wait: Wait) -> None:
         if wait in self._waits:

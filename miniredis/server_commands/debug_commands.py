@@ -15,32 +15,23 @@ from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.commands.help import help_lines
 from miniredis.commands.keys.objects import encoding_name
+from miniredis.config.values import parse_memory
 from miniredis.datatypes.hashes import HashValue
+from miniredis.datatypes.lists.lists import ListValue
 from miniredis.datatypes.sets import SetValue
 from miniredis.datatypes.sorted_sets.sorted_sets import SortedSet
+from miniredis.datatypes.value import Value
 from miniredis.dispatch.acl.protected_commands import demand_permission
+from miniredis.dispatch.clients.clients import memory_of
 from miniredis.dispatch.contexts import engine_of, session_of
 from miniredis.formats.digest import digest_mix_number, digest_text
 from miniredis.formats.rdb_primitives import RdbSink
 from miniredis.resp.encoder import one_line
 from miniredis.resp.errors import ReplyError, error, must_be_positive, no_such_key, printed
+from miniredis.resp.glob import Glob
 from miniredis.resp.numbers import parse_double, parse_int64
 from miniredis.resp.replies import OK, Attribute, BigNumber, MapReply, Push, SetReply, Several, Status, Verbatim
 from miniredis.server_commands.config_commands import write_configuration
-from miniredis.server_commands.debug_process import (
-    crash,
-    debug_client_eviction,
-    debug_pause_cron,
-    debug_restart,
-    debug_scripts,
-    debug_stringmatch,
-)
-from miniredis.server_commands.debug_structures import (
-    debug_listpack,
-    debug_packed_threshold,
-    debug_quicklist,
-    quicklist_details,
-)
 
 group = CommandGroup("server")
 
@@ -275,6 +266,127 @@ def debug_leak(ctx: Context, argv: list[bytes]) -> object:
     """Keep the argument until the process ends."""
     LEAKED.append(argv[2])
     return OK
+
+
+MAX_THRESHOLD: Final = (1 << 32) - (1 << 20)  # a little under 4 GB
+
+
+def quicklist_details(value: object) -> bytes:
+    """The fields that DEBUG OBJECT adds for a quicklist."""
+    if not isinstance(value, ListValue) or value.encoding() != b"quicklist":
+        return b""
+    nodes = [value.node(place) for place in range(value.block_count())]
+    return b" ql_nodes:%d ql_avg_node:%.2f ql_listpack_max:%d ql_compressed:%d ql_uncompressed_size:%d" % (
+        len(nodes),
+        value.size() / len(nodes),
+        value.limits.list_max_listpack_size,
+        value.limits.list_compress_depth > 0,
+        sum([node.size for node in nodes]),
+    )
+
+
+def debug_listpack(ctx: Context, argv: list[bytes]) -> object:
+    value = ctx.db.peek(argv[2])
+    if value is None:
+        raise no_such_key()
+    if encoding_name(value) != b"listpack":
+        raise error(b"Not a listpack encoded object.")
+    assert isinstance(value, Value)
+    engine_of(ctx).log("notice", f"listpack of {value.size()} entries in {value.memory()} bytes")
+    return Status(b"Listpack structure printed on stdout")
+
+
+def debug_quicklist(ctx: Context, argv: list[bytes]) -> object:
+    value = ctx.db.peek(argv[2])
+    if value is None:
+        raise no_such_key()
+    if not isinstance(value, ListValue) or value.encoding() != b"quicklist":
+        raise error(b"Not a quicklist encoded object.")
+    log = engine_of(ctx).log
+    log("notice", f"quicklist of {value.size()} elements in {value.block_count()} nodes")
+    for place in range(value.block_count()):
+        node = value.node(place)
+        container = "plain" if node.plain else "compressed" if node.compressed else "packed"
+        log("notice", f"node {place}: {container}, {node.count} elements, {node.size} bytes, {node.stored} stored")
+    return Status(b"Quicklist structure printed on stdout")
+
+
+def debug_packed_threshold(ctx: Context, argv: list[bytes]) -> object:
+    """Set the size from which an element gets a node of its own; 0 means the normal size limit of a node."""
+    size = parse_memory(argv[2])
+    if size is None or not 0 <= size <= MAX_THRESHOLD:
+        raise error(b"argument must be a memory value bigger than 1 and smaller than 4gb")
+    ctx.keyspace.limits.quicklist_packed_threshold = size
+    return OK
+
+
+#: Rounds of DEBUG STRINGMATCH-TEST; they take some hundredths of a second.
+MATCH_ROUNDS: Final = 2000
+#: The characters of the random patterns and texts of DEBUG STRINGMATCH-TEST.
+MATCH_LETTERS: Final = b"aab*?[]^-\\"
+#: DEBUG CLIENT-EVICTION groups clients by their memory, in powers of two: below 2^15 bytes, ..., and from 2^32 on.
+LOWEST_GROUP: Final = 15
+HIGHEST_GROUP: Final = 32
+
+
+def crash(why: str) -> Callable[[Context, list[bytes]], object]:
+    """A subcommand that ends the process at once, with an error status and without saving."""
+
+    def debug_crash(ctx: Context, argv: list[bytes]) -> object:
+        engine_of(ctx).process.give_up(f"{why}, as asked by DEBUG {argv[1].upper().decode()}")
+        return OK  # an embedded server has stopped, but the process goes on
+
+    return debug_crash
+
+
+def debug_restart(ctx: Context, argv: list[bytes]) -> object:
+    """Restart the process after some milliseconds: RESTART saves first, CRASH-AND-RECOVER does not."""
+    delay_ms = parse_int(argv[2]) if len(argv) > 2 else 0
+    restart = engine_of(ctx).process.restart
+    if restart is None:
+        raise error(b"The process belongs to another program and cannot be restarted")
+    restart(argv[1].lower() == b"restart", max(delay_ms, 0))
+    raise error(b"failed to restart the server. Check server logs.")
+
+
+def debug_pause_cron(ctx: Context, argv: list[bytes]) -> object:
+    engine_of(ctx).process.periodic_work_is_paused = parse_int64(argv[2]) not in (0, None)
+    return OK
+
+
+def debug_scripts(ctx: Context, argv: list[bytes]) -> object:
+    engine_of(ctx).scripting.scripts_call_any_command = parse_int64(argv[2]) not in (0, None)
+    return OK
+
+
+def debug_stringmatch(ctx: Context, argv: list[bytes]) -> object:
+    """Match random patterns with random texts, and check that each text matches itself with all its bytes escaped."""
+    random = ctx.server.random
+    for _ in range(MATCH_ROUNDS):
+        pattern, text = [bytes(random.choices(MATCH_LETTERS, k=random.randrange(12))) for _ in range(2)]
+        Glob(pattern).matches(text)
+        assert Glob(b"".join([b"\\%c" % byte for byte in text])).matches(text), text
+    return Status(b"Apparently Redis did not crash: test passed")
+
+
+def debug_client_eviction(ctx: Context, argv: list[bytes]) -> object:
+    """Show the number of clients and their total memory for each group."""
+    engine = engine_of(ctx)
+    if engine.clients.memory.limit == 0:
+        raise error(b"maxmemory-clients is disabled.")
+    totals, counts = [0] * (HIGHEST_GROUP + 1), [0] * (HIGHEST_GROUP + 1)
+    for session in engine.clients.sessions.values():
+        if not (session.is_replica or session.is_primary or session.no_evict):
+            cost = memory_of(session, engine.clients)
+            group = min(max(cost.bit_length() - 1, LOWEST_GROUP - 1), HIGHEST_GROUP)
+            totals[group] += cost
+            counts[group] += 1
+    lines = ""
+    for group in range(LOWEST_GROUP - 1, HIGHEST_GROUP + 1):
+        low = 0 if group < LOWEST_GROUP else 1 << group
+        sizes = f"{low:10}+            " if group == HIGHEST_GROUP else f"{low:10} - {(2 << group) - 1:10}"
+        lines += f"bucket {sizes}: tot-mem: {totals[group]:10}, clients: {counts[group]}\n"
+    return Verbatim(b"txt", lines.encode())
 
 
 add_subcommand("DIGEST", "Show the fingerprint of all data.", 2, 2, debug_digest)

@@ -83,7 +83,7 @@ class Conversation:
         self._live = live
         self._reactor = reactor
         self._transport: Any = None
-        self._nodes = Nodes(factory.engine)
+        self._nodes = Nodes(factory.engine.commands, factory.engine.config, factory.engine.parts)
         self._routers: dict[str, Router] = {}
         #: The routers of edits and scans.
         self._own_routers: set[Router] = set()

@@ -11,7 +11,8 @@ from collections.abc import Iterator
 from itertools import accumulate
 from typing import Final
 
-from miniredis.dispatch.executor import Engine
+from miniredis.config.config import Config
+from miniredis.dispatch.registry import CommandTable
 from miniredis.dispatch.stats.latency import BUCKETS, upper_bound_us
 
 #: Upper bounds of the buckets in microseconds, up to 17 seconds.  Prometheus requires that they never change.
@@ -36,16 +37,16 @@ def label_value(text: str) -> str:
     return text.replace("\\", "\\\\").replace('"', '\\"').replace("\n", "\\n")
 
 
-def latency_text(engine: Engine) -> bytes:
+def latency_text(commands: CommandTable, config: Config) -> bytes:
     """A histogram and the percentiles of each command that has been called."""
-    shown = engine.config.percentiles()
+    shown = config.percentiles()
     histograms = [
         f"# HELP {HISTOGRAM} Latency of a command's calls in microseconds.",
         f"# TYPE {HISTOGRAM} histogram",
     ]
     # Gauges, because the quantiles of a summary must be between 0 and 1, and dashboards expect 50, 99 and 99.9.
     percentiles = [f"# HELP {PERCENTILES} Latency percentiles in microseconds.", f"# TYPE {PERCENTILES} gauge"]
-    for command in engine.commands:
+    for command in commands:
         latencies = command.latencies
         if latencies is None or not command.calls:
             continue

@@ -16,7 +16,9 @@ from twisted.internet.defer import DeferredLock
 from miniredis.cluster.cluster import Cluster
 from miniredis.cluster.migration.link import ReactorLinks
 from miniredis.cluster.protocol.node import HANDSHAKE, NOADDR, ClusterNode
-from miniredis.dispatch.executor import Engine
+from miniredis.config.config import Config
+from miniredis.dispatch.parts import Parts
+from miniredis.dispatch.registry import CommandTable
 from miniredis.dispatch.routing import positions
 from miniredis.keyspace.slots import SLOTS, key_slot
 from miniredis.resp.errors import ReplyError
@@ -57,9 +59,11 @@ class Routed:
 class Nodes:
     """The nodes that this server knows."""
 
-    def __init__(self, engine: Engine) -> None:
-        self._engine = engine
-        cluster = engine.parts.find(Cluster)
+    def __init__(self, commands: CommandTable, config: Config, parts: Parts) -> None:
+        self._commands = commands
+        self._config = config
+        self._parts = parts
+        cluster = parts.find(Cluster)
         self._view = None if cluster is None else cluster.view
         self.is_cluster = cluster is not None
 
@@ -87,7 +91,7 @@ class Nodes:
     def of_command(self, argv: list[bytes]) -> Place | None:
         """The owner of the command's first key; None if it has none or is malformed."""
         try:
-            found = positions(self._engine.commands.find(argv), argv)
+            found = positions(self._commands.find(argv), argv)
             return self.of_key(argv[found[0]]) if found else None
         except (ReplyError, IndexError):
             return None
@@ -105,8 +109,8 @@ class Nodes:
         return self._place(fitting[0], is_asking=is_asking) if fitting else None
 
     def endpoint(self, node: ClusterNode) -> Endpoint:
-        links = self._engine.parts.find(ReactorLinks)
-        port = node.port_by(self._engine.config.flag("tls-cluster"))
+        links = self._parts.find(ReactorLinks)
+        port = node.port_by(self._config.flag("tls-cluster"))
         return Endpoint(node.ip.decode(), port, without_tls if links is None else links.wrap)
 
 

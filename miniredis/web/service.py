@@ -34,7 +34,9 @@ class WebService:
             from miniredis.web.metrics import registry_of
 
             registry = registry_of(self.engine, self.figures)
-            self._listen("metrics", metrics_root(registry, partial(latency_text, self.engine)))
+            self._listen(
+                "metrics", metrics_root(registry, partial(latency_text, self.engine.commands, self.engine.config))
+            )
         if config.int("web-port") or inherited.get("web"):
             from miniredis.web.console import Console
 

@@ -1,4 +1,4 @@
-/* Converts nodes of streams in a file to blocks.  miniredis/formats/codecs/stream_loader.py does the same, and handles
+/* Converts nodes of streams in a file to blocks.  miniredis/formats/codecs/stream_codec.py does the same, and handles
  * everything that is not supported here: unusual nodes and errors.
  */
 

@@ -34,6 +34,6 @@ def test_the_slow_log_and_latencies_are_copied_unchanged(monkeypatch: pytest.Mon
     questions = [(b"SLOWLOG", b"GET"), (b"LATENCY", b"HISTOGRAM", b"set")]
     before = [client.call(*question) for question in questions]
     old = server.engine.stats.command_log.entries[0][0].argv[-1]
-    release_arenas(server.engine)
+    release_arenas(server.engine.commands, server.engine.stats)
     assert [client.call(*question) for question in questions] == before
     assert server.engine.stats.command_log.entries[0][0].argv[-1] is not old

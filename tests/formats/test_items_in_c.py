@@ -15,7 +15,7 @@ from miniredis.datatypes.limits import EncodingLimits
 from miniredis.datatypes.streams.stream_blocks import StreamBlock
 from miniredis.datatypes.streams.streams import StreamValue
 from miniredis.formats import rdb_primitives
-from miniredis.formats.codecs import stream_codec, stream_loader
+from miniredis.formats.codecs import stream_codec
 from miniredis.formats.codecs.stream_codec import _node_elements
 from miniredis.formats.compact import listpack
 from miniredis.formats.compact.listpack import encode_in_python
@@ -139,8 +139,8 @@ def test_stream_nodes_read_in_c_give_the_same_stream(native: ModuleType, monkeyp
         stream.delete(number // 3 << 64 | number % 3)
     registry = build_registry(EncodingLimits())
     payload = dump_value(registry, stream)
-    if str(stream_loader.__file__).endswith(".py"):
-        monkeypatch.setattr(stream_loader, "decode_node", native.decode_node)
+    if str(stream_codec.__file__).endswith(".py"):
+        monkeypatch.setattr(stream_codec, "decode_node", native.decode_node)
     loaded = restore_value(registry, payload, RDB_VERSION)
     assert isinstance(loaded, StreamValue)
     loaded._check()

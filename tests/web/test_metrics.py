@@ -111,7 +111,8 @@ class Scraped:
         self.client = self.server.connect()
         self.edge = ProcessFigures()
         self.root: Resource = metrics_root(
-            registry_of(self.server.engine, self.edge), partial(latency_text, self.server.engine)
+            registry_of(self.server.engine, self.edge),
+            partial(latency_text, self.server.engine.commands, self.server.engine.config),
         )
 
     def samples(self) -> dict[tuple[str, tuple[tuple[str, str], ...]], float]:

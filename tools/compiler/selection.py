@@ -15,7 +15,6 @@ HOT_FUNCTIONS = Path(__file__).with_name("hot_functions.txt")
 COMPILED = """
     resp.* datatypes.* formats.* keyspace.* commands.* dispatch.* scripting.*
     config.config config.directive
-    server_commands.command_statistics
     server_commands.connection server_commands.pubsub_commands server_commands.transactions
     server_commands.info server_commands.info_lines server_commands.key_sizes server_commands.memory_report
     server.*_loop
@@ -41,7 +40,7 @@ COMPILED = """
 #: servers, or they leave their work to a library or a twin in C.
 INTERPRETED = """
     commands.keys.bless commands.hashes.hash_import commands.help commands.streams.stream_info commands.syntax
-    commands.arrays.array_search commands.streams.stream_producers commands.streams.stream_releasing resp.regex
+    commands.arrays.array_search commands.streams.stream_producers resp.regex
     commands.hashes.path_hashes datatypes.path_hashes formats.codecs.path_hash_codec
     formats.compressed_stream formats.lz4_frame dispatch.clients.exec_conditions
     datatypes.layouts datatypes.vectors.flat_index datatypes.vectors.hnsw datatypes.vectors.vector_numbers

@@ -59,7 +59,7 @@ class FakeStage(MemoryStage):
             build = build_plain if self._is_plain else None
             server = MemoryServer(self.config, self._seed, 0, MemoryClock(runs=True), program_us, build)
             (show_variant if self._is_plain else adapt_commands)(server.engine, variant)
-        sort_scans(server.engine)
+        sort_scans(server.engine.commands)
         return server
 
     def __del__(self) -> None:

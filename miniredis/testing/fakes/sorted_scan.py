@@ -17,7 +17,7 @@ from miniredis.commands.scanning import ScanOptions, parse_cursor, scan_reply
 from miniredis.datatypes.hashes import HashValue
 from miniredis.datatypes.sets import SetValue
 from miniredis.datatypes.sorted_sets.sorted_sets import SortedSet
-from miniredis.dispatch.executor import Engine
+from miniredis.dispatch.registry import CommandTable
 from miniredis.resp.numbers import format_double
 
 #: Each command, and its option besides MATCH and COUNT.
@@ -26,10 +26,10 @@ SCANS: Final = {b"scan": b"TYPE", b"hscan": b"NOVALUES", b"sscan": b"", b"zscan"
 PAGE: Final = 10_000
 
 
-def sort_scans(engine: Engine) -> None:
+def sort_scans(commands: CommandTable) -> None:
     """Replace the scan commands of an engine."""
     for name in SCANS:
-        command = engine.commands.named(name)
+        command = commands.named(name)
         if command is not None and command.code is not None:
             command.run = SortedScan(name, command.code)
 

@@ -12,7 +12,7 @@ from typing import Final
 
 from miniredis.app.wiring import follow_config
 from miniredis.commands.declaration import Command
-from miniredis.commands.hashes import hash_getex, hashes
+from miniredis.commands.hashes import hash_expiry, hashes
 from miniredis.commands.keys import expiry, generic, scan
 from miniredis.commands.lists import list_blocking, list_pops, lists
 from miniredis.commands.sets import set_algebra, sets
@@ -34,7 +34,7 @@ DATA_GROUPS: Final = [
     expiry.group,
     generic.group,
     geo.group,
-    hash_getex.group,
+    hash_expiry.group,
     hashes.group,
     hyperloglog.group,
     list_blocking.group,
