@@ -139,6 +139,7 @@ class Lane(BaseLane):
         self._on_closed = on_closed
         self._is_of_page = is_of_page
         self._protocol: SessionProtocol | None = None
+        self._received = bytearray()
 
     # -- called by the console
 
@@ -189,11 +190,17 @@ class Lane(BaseLane):
     # -- called by the protocol, as its transport
 
     def write(self, data: bytes) -> None:
-        if len(data) > MAX_REPLY_BYTES:
+        """Long replies come in pieces, without a pause between them; the last piece ends a reply."""
+        if len(self._received) <= MAX_REPLY_BYTES:
+            self._received += data
+        if self._protocol is not None and self._protocol.unsent_bytes():
+            return
+        replies, self._received = bytes(self._received), bytearray()
+        if len(replies) > MAX_REPLY_BYTES:
             self._fail_pending(TOO_LARGE)
             self.close()
         else:
-            self._deliver(data)
+            self._deliver(replies)
 
     def loseConnection(self) -> None:
         self.close()

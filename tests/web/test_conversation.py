@@ -260,6 +260,11 @@ def test_client_reply_off_is_refused(page: WebSocket) -> None:
     assert "needs an answer" in page.call("CLIENT", "REPLY", "OFF")["error"]
 
 
+def test_a_reply_that_the_server_writes_in_pieces_arrives_whole(page: WebSocket) -> None:
+    page.call("RPUSH", "list", *["x" * 20_000] * 10)
+    assert page.call("LRANGE", "list", 0, -1) == ["x" * 20_000] * 10
+
+
 def test_a_reply_over_2_mb_is_replaced_by_an_error(page: WebSocket) -> None:
     page.call("SETRANGE", "k", 3_000_000, "x")
     assert "larger than 2 MB" in page.call("GET", "k")["error"]
