@@ -58,7 +58,7 @@ class Directive:
         return text.split(b" ") if text else []
 
 
-class Group:
+class DirectiveGroup:
     """Directives of one topic, with an introduction."""
 
     def __init__(self, title: str, text: str, directives: Sequence[Directive]) -> None:

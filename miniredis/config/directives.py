@@ -5,9 +5,9 @@ from __future__ import annotations
 from typing import Final
 
 from miniredis.config import directives_data, directives_limits, directives_nodes, directives_server
-from miniredis.config.directive import Directive, Group
+from miniredis.config.directive import Directive, DirectiveGroup
 
-GROUPS: Final[list[Group]] = [
+GROUPS: Final[list[DirectiveGroup]] = [
     directives_server.NETWORK,
     directives_server.GENERAL,
     directives_server.LOGS,

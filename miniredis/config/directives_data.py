@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from miniredis.config.directive import Directive, Group
+from miniredis.config.directive import Directive, DirectiveGroup
 from miniredis.config.structured import Events, PowerOfTwo, SavePoints
 from miniredis.config.values import INT_MAX, INT_MIN, LONG_MAX, Choice, Flag, Integer, Lines, Memory, Text
 
@@ -13,7 +13,7 @@ _LONG_COUNT: Final = Integer(0, LONG_MAX)
 _SIZE: Final = Memory(0, LONG_MAX)
 _YES_NO: Final = Flag()
 
-VALUES: Final = Group(
+VALUES: Final = DirectiveGroup(
     "Values",
     "OBJECT ENCODING reports a compact encoding for values up to these sizes, as Redis does.",
     [
@@ -141,7 +141,7 @@ VALUES: Final = Group(
     ],
 )
 
-SNAPSHOTS: Final = Group(
+SNAPSHOTS: Final = DirectiveGroup(
     "Snapshots",
     "An RDB file with all data, written by SAVE, BGSAVE and the save points.",
     [
@@ -224,7 +224,7 @@ SNAPSHOTS: Final = Group(
     ],
 )
 
-APPEND_ONLY: Final = Group(
+APPEND_ONLY: Final = DirectiveGroup(
     "Append-only file",
     "Every change is appended to a log of commands, which is rewritten when it has grown too long.",
     [

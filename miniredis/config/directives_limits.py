@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from miniredis.config.directive import Directive, Group
+from miniredis.config.directive import Directive, DirectiveGroup
 from miniredis.config.structured import OutputLimits
 from miniredis.config.values import INT_MAX, LONG_MAX, UINT_MAX, ULONG_MAX, Choice, Flag, Integer, Memory, Words
 
@@ -13,7 +13,7 @@ _LONG_COUNT: Final = Integer(0, LONG_MAX)
 _YES_NO: Final = Flag()
 _VALKEY_9_2: Final = "accepted valkey recent"
 
-CLIENTS: Final = Group(
+CLIENTS: Final = DirectiveGroup(
     "Clients",
     "Limits for clients, so that one of them cannot exhaust the server.",
     [
@@ -63,7 +63,7 @@ CLIENTS: Final = Group(
     ],
 )
 
-MEMORY: Final = Group(
+MEMORY: Final = DirectiveGroup(
     "Memory",
     "When the data reaches maxmemory, keys are evicted as maxmemory-policy says.",
     [

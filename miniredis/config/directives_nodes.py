@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from miniredis.config.directive import Directive, Group
+from miniredis.config.directive import Directive, DirectiveGroup
 from miniredis.config.structured import Choices, Hostname, IpAddress, ReplicaOf, ShownName
 from miniredis.config.values import INT_MAX, LONG_MAX, UINT_MAX, Choice, Flag, FlagOr, Integer, Lines, Memory, Text
 
@@ -15,7 +15,7 @@ _YES_NO: Final = Flag()
 _PATH: Final = Text("path")
 _VALKEY_9_2: Final = "accepted valkey recent"
 
-REPLICATION: Final = Group(
+REPLICATION: Final = DirectiveGroup(
     "Replication",
     "A replica follows its primary; either side may be a Redis or Valkey server.",
     [
@@ -201,7 +201,7 @@ REPLICATION: Final = Group(
     ],
 )
 
-CLUSTER: Final = Group(
+CLUSTER: Final = DirectiveGroup(
     "Cluster",
     "16,384 hash slots, distributed among nodes that monitor each other.",
     [
@@ -401,13 +401,13 @@ CLUSTER: Final = Group(
     ],
 )
 
-SENTINEL: Final = Group(
+SENTINEL: Final = DirectiveGroup(
     "Sentinel",
     "Only with --sentinel: the monitored primaries and the saved state of the sentinel.",
     [Directive("sentinel", Lines("word ...", 1), "", "A line of the sentinel's configuration.")],
 )
 
-SECURITY: Final = Group(
+SECURITY: Final = DirectiveGroup(
     "Security",
     "Passwords, users and their permissions.",
     [
@@ -431,7 +431,7 @@ SECURITY: Final = Group(
     ],
 )
 
-TLS: Final = Group(
+TLS: Final = DirectiveGroup(
     "TLS",
     "Set `port 0` and a tls-port to accept only encrypted connections.",
     [

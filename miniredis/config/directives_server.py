@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from miniredis.config.directive import Directive, Group
+from miniredis.config.directive import Directive, DirectiveGroup
 from miniredis.config.structured import Choices, OomScores, Percentiles, TitleTemplate
 from miniredis.config.values import (
     INT_MAX,
@@ -31,7 +31,7 @@ SHUTDOWN: Final = Choices(
     (b"save", b"nosave"),
 )
 
-NETWORK: Final = Group(
+NETWORK: Final = DirectiveGroup(
     "Network",
     "Where clients connect. With `port 0` there is no plain TCP port; a unix socket or a TLS port can still be open.",
     [
@@ -107,7 +107,7 @@ NETWORK: Final = Group(
     ],
 )
 
-GENERAL: Final = Group(
+GENERAL: Final = DirectiveGroup(
     "General",
     "The process itself. Relative paths start from `dir`; a relative `dir` starts from the"
     " folder in which the server was started.",
@@ -284,7 +284,7 @@ GENERAL: Final = Group(
     ],
 )
 
-LOGS: Final = Group(
+LOGS: Final = DirectiveGroup(
     "Logs",
     "An empty logfile means standard output. SIGUSR1 reopens the file, for log rotation.",
     [
@@ -335,7 +335,7 @@ LOGS: Final = Group(
     ],
 )
 
-DIAGNOSIS: Final = Group(
+DIAGNOSIS: Final = DirectiveGroup(
     "Slow commands, latency, events",
     "Logs of slow and large commands, latency data, metrics and the admin console.",
     [
@@ -425,7 +425,7 @@ DIAGNOSIS: Final = Group(
     ],
 )
 
-SCRIPTS: Final = Group(
+SCRIPTS: Final = DirectiveGroup(
     "Scripts",
     "",
     [
@@ -460,7 +460,7 @@ SCRIPTS: Final = Group(
     ],
 )
 
-TESTING: Final = Group(
+TESTING: Final = DirectiveGroup(
     "For tests of the server",
     "",
     [

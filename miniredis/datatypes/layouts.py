@@ -23,7 +23,7 @@ from miniredis.datatypes.sorted_sets.score_index import Block as ScoreBlock
 from miniredis.datatypes.sorted_sets.score_index import ScoreIndex
 from miniredis.datatypes.sorted_sets.sorted_sets import SortedSet
 from miniredis.datatypes.streams.stream_blocks import StreamBlock
-from miniredis.datatypes.streams.stream_groups import Group
+from miniredis.datatypes.streams.stream_groups import ConsumerGroup
 from miniredis.datatypes.streams.stream_producers import Producers
 from miniredis.datatypes.streams.streams import StreamValue
 from miniredis.datatypes.table import Table
@@ -59,7 +59,13 @@ def teach_layouts(learn: Learn) -> None:
     learn(
         "StreamValue",
         StreamValue(limits),
-        {"_blocks": [node], "_length": _NUMBER, **ids, "groups": {b"other": Group(0, 0)}, "producers": Producers(1, 1)},
+        {
+            "_blocks": [node],
+            "_length": _NUMBER,
+            **ids,
+            "groups": {b"other": ConsumerGroup(0, 0)},
+            "producers": Producers(1, 1),
+        },
     )
 
 

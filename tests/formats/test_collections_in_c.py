@@ -19,7 +19,7 @@ from miniredis.datatypes.limits import EncodingLimits
 from miniredis.datatypes.lists.lists import ListValue
 from miniredis.datatypes.sets import SetValue
 from miniredis.datatypes.sorted_sets.sorted_sets import SortedSet
-from miniredis.datatypes.streams.stream_groups import Group
+from miniredis.datatypes.streams.stream_groups import ConsumerGroup
 from miniredis.datatypes.streams.streams import StreamValue
 from miniredis.formats import dump
 from miniredis.formats.lzf import LzfCompressor
@@ -275,7 +275,7 @@ def test_values_with_expiries_or_groups_are_left_to_their_codecs(native: ModuleT
     members = ExpiringSet(limits)
     members.add(b"member")
     grouped = StreamValue(limits)
-    grouped.groups[b"group"] = Group(0, 0)
+    grouped.groups[b"group"] = ConsumerGroup(0, 0)
     registry = build_registry(limits)
     shard = native.Shard()
     for value in (expiring, members, grouped):

@@ -178,15 +178,15 @@ def make_stream(limits: EncodingLimits, count: int) -> StreamValue:
 
 
 def make_groups(value: StreamValue) -> StreamValue:
-    from miniredis.datatypes.streams.stream_groups import Group
+    from miniredis.datatypes.streams.stream_groups import ConsumerGroup
 
-    group = Group(value.last_id, 5)
+    group = ConsumerGroup(value.last_id, 5)
     value.groups[b"readers"] = group
     for name in (b"alice", b"bob", b"idle"):
         group.consumer(name, 1234).active_ms = 1234
     for entry in value.range(0, value.last_id, 20):
         group.give(entry.id, group.consumers[b"alice" if entry.id % 2 else b"bob"], 5678, entry.id % 3 + 1)
-    value.groups[b"empty"] = Group(0, UNKNOWN_READ)
+    value.groups[b"empty"] = ConsumerGroup(0, UNKNOWN_READ)
     return value
 
 

@@ -10,7 +10,7 @@ from miniredis.commands.arguments import parse_int
 from miniredis.commands.context import Context
 from miniredis.datatypes.limits import EncodingLimits
 from miniredis.datatypes.streams.stream_blocks import StreamEntry
-from miniredis.datatypes.streams.stream_groups import Consumer, Group
+from miniredis.datatypes.streams.stream_groups import Consumer, ConsumerGroup
 from miniredis.datatypes.streams.stream_ids import MAX_ID, SEQ_MAX, format_id, parse_id
 from miniredis.datatypes.streams.streams import DROP_REFERENCES, KEEP_REFERENCES, WHEN_ACKNOWLEDGED, StreamValue
 from miniredis.keyspace.effects import NOTIFY_STREAM
@@ -224,14 +224,14 @@ def no_group(key: bytes, name: bytes) -> ReplyError:
     return ReplyError(b"NOGROUP No such key '" + printed(key) + b"' or consumer group '" + printed(name) + b"'")
 
 
-def existing_group(stream: StreamValue | None, key: bytes, name: bytes) -> Group:
+def existing_group(stream: StreamValue | None, key: bytes, name: bytes) -> ConsumerGroup:
     group = None if stream is None else stream.groups.get(name)
     if group is None:
         raise no_group(key, name)
     return group
 
 
-def active_consumer(ctx: Context, key: bytes, group_name: bytes, group: Group, name: bytes) -> Consumer:
+def active_consumer(ctx: Context, key: bytes, group_name: bytes, group: ConsumerGroup, name: bytes) -> Consumer:
     """The consumer that a command names; created if it does not exist."""
     consumer = group.consumers.get(name)
     if consumer is None:
@@ -244,7 +244,14 @@ def active_consumer(ctx: Context, key: bytes, group_name: bytes, group: Group, n
 
 
 def replay_claim(
-    ctx: Context, key: bytes, group_name: bytes, group: Group, consumer: bytes, entry_id: int, time_ms: int, times: int
+    ctx: Context,
+    key: bytes,
+    group_name: bytes,
+    group: ConsumerGroup,
+    consumer: bytes,
+    entry_id: int,
+    time_ms: int,
+    times: int,
 ) -> None:
     """Replay the delivery of an entry to a consumer."""
     if not ctx.effects.replaying:
@@ -257,7 +264,7 @@ def replay_claim(
     )  # fmt: skip
 
 
-def replay_group_position(ctx: Context, key: bytes, group_name: bytes, group: Group) -> None:
+def replay_group_position(ctx: Context, key: bytes, group_name: bytes, group: ConsumerGroup) -> None:
     """Replay up to which entry a group has read."""
     if not ctx.effects.replaying:
         return

@@ -23,7 +23,7 @@ from miniredis.commands.streams.stream_arguments import (
     replay_group_position,
     write_stream,
 )
-from miniredis.datatypes.streams.stream_groups import MAX_DELIVERIES, UNKNOWN_READ, Consumer, Group, Pending
+from miniredis.datatypes.streams.stream_groups import MAX_DELIVERIES, UNKNOWN_READ, Consumer, ConsumerGroup, Pending
 from miniredis.datatypes.streams.stream_ids import MAX_ID, format_id, parse_id
 from miniredis.datatypes.streams.streams import EVERYTHING, StreamValue
 from miniredis.keyspace.effects import GROUP_DESTROYED, NOTIFY_STREAM
@@ -81,7 +81,7 @@ def stream_of_group(ctx: Context, key: bytes) -> StreamValue:
     return stream
 
 
-def named_group(stream: StreamValue, argv: list[bytes]) -> Group:
+def named_group(stream: StreamValue, argv: list[bytes]) -> ConsumerGroup:
     found = stream.groups.get(argv[3])
     if found is None:
         raise ReplyError(
@@ -111,7 +111,7 @@ def xgroup_create(ctx: Context, argv: list[bytes]) -> object:
         ctx.touch(key)
     if argv[3] in stream.groups:
         raise ReplyError(b"BUSYGROUP Consumer Group name already exists")
-    stream.groups[argv[3]] = Group(last_id, min(entries_read, stream.entries_added))
+    stream.groups[argv[3]] = ConsumerGroup(last_id, min(entries_read, stream.entries_added))
     ctx.dirty(1)
     ctx.notify(NOTIFY_STREAM, b"xgroup-create", key)
     return OK
@@ -275,7 +275,7 @@ def xpending(ctx: Context, argv: list[bytes]) -> object:
     return replies
 
 
-def survey(found: Group) -> list[object]:
+def survey(found: ConsumerGroup) -> list[object]:
     total = found.pending.size()
     if total == 0:
         return [0, None, None, NULL_ARRAY]
@@ -352,7 +352,7 @@ def deliveries_after(pending: Pending, just_id: bool) -> int:
     return pending.deliveries if just_id else min(pending.deliveries + 1, MAX_DELIVERIES)
 
 
-def drop_pending(ctx: Context, argv: list[bytes], found: Group, pending: Pending) -> None:
+def drop_pending(ctx: Context, argv: list[bytes], found: ConsumerGroup, pending: Pending) -> None:
     """Remove an entry that was deleted from the stream from the pending lists."""
     ctx.dirty(1)
     found.acknowledge(pending.id)
@@ -360,7 +360,13 @@ def drop_pending(ctx: Context, argv: list[bytes], found: Group, pending: Pending
 
 
 def take_over(
-    ctx: Context, argv: list[bytes], found: Group, pending: Pending, consumer: Consumer, delivered_ms: int, times: int
+    ctx: Context,
+    argv: list[bytes],
+    found: ConsumerGroup,
+    pending: Pending,
+    consumer: Consumer,
+    delivered_ms: int,
+    times: int,
 ) -> None:
     found.give(pending.id, consumer, delivered_ms, times)
     consumer.active_ms = ctx.now_ms

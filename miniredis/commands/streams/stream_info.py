@@ -8,7 +8,7 @@ from miniredis.commands.arguments import parse_int
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.commands.streams.stream_arguments import entry_replies, entry_reply, read_stream
-from miniredis.datatypes.streams.stream_groups import UNKNOWN_READ, Consumer, Group
+from miniredis.datatypes.streams.stream_groups import UNKNOWN_READ, Consumer, ConsumerGroup
 from miniredis.datatypes.streams.stream_ids import MAX_ID, format_id
 from miniredis.datatypes.streams.streams import EVERYTHING, StreamValue
 from miniredis.resp.errors import ReplyError, no_such_key, printed, subcommand_syntax_error
@@ -51,7 +51,7 @@ def counters(stream: StreamValue, now_ms: int) -> list[object]:
     ]  # fmt: skip
 
 
-def read_so_far(found: Group) -> object:
+def read_so_far(found: ConsumerGroup) -> object:
     return None if found.entries_read == UNKNOWN_READ else found.entries_read
 
 

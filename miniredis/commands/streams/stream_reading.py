@@ -23,7 +23,7 @@ from miniredis.commands.streams.stream_arguments import (
     replay_group_position,
 )
 from miniredis.datatypes.streams.stream_blocks import StreamEntry
-from miniredis.datatypes.streams.stream_groups import Consumer, Group, Pending
+from miniredis.datatypes.streams.stream_groups import Consumer, ConsumerGroup, Pending
 from miniredis.datatypes.streams.stream_ids import MAX_ID, format_id
 from miniredis.datatypes.streams.streams import StreamValue
 from miniredis.resp.errors import (
@@ -316,7 +316,7 @@ class Reading:
             self._give(ctx, key, stream, found, consumer, reply)
 
     def _history(
-        self, ctx: Context, stream: StreamValue, found: Group, consumer: Consumer, after: int, reply: ReadReply
+        self, ctx: Context, stream: StreamValue, found: ConsumerGroup, consumer: Consumer, after: int, reply: ReadReply
     ) -> None:
         """Reply the consumer's pending entries after an ID; deleted ones have no fields."""
         for pending in consumer.pending.range(after + 1, MAX_ID, reply.room()):
@@ -332,7 +332,7 @@ class Reading:
     # Claiming entries that other consumers have not acknowledged in time.
 
     def _claim(
-        self, ctx: Context, key: bytes, stream: StreamValue, found: Group, consumer: Consumer, reply: ReadReply
+        self, ctx: Context, key: bytes, stream: StreamValue, found: ConsumerGroup, consumer: Consumer, reply: ReadReply
     ) -> None:
         """Claim the entries that are idle long enough: released ones first, then in order of their idle time."""
         now_ms = ctx.now_ms
@@ -350,7 +350,7 @@ class Reading:
                 self._take_over(ctx, key, stream, found, pending, consumer, reply)
 
     def _take_over(
-        self, ctx: Context, key: bytes, stream: StreamValue, found: Group, pending: Pending, consumer: Consumer,
+        self, ctx: Context, key: bytes, stream: StreamValue, found: ConsumerGroup, pending: Pending, consumer: Consumer,
         reply: ReadReply,
     ) -> None:  # fmt: skip
         if reply.room() == 0:
@@ -367,7 +367,7 @@ class Reading:
         replay_claim(ctx, key, self.group_name, found, self.consumer_name, pending.id, now_ms, pending.deliveries)
 
     def _give(
-        self, ctx: Context, key: bytes, stream: StreamValue, found: Group, consumer: Consumer, reply: ReadReply
+        self, ctx: Context, key: bytes, stream: StreamValue, found: ConsumerGroup, consumer: Consumer, reply: ReadReply
     ) -> None:
         """Deliver the entries that the group has not received yet."""
         now_ms = ctx.now_ms
@@ -411,7 +411,7 @@ class Reading:
         return max(wait_ms, SHORTEST_WAIT_MS)
 
 
-def first_living(stream: StreamValue, found: Group, limit: int) -> Pending | None:
+def first_living(stream: StreamValue, found: ConsumerGroup, limit: int) -> Pending | None:
     """The pending entry with the longest idle time that still exists in the stream."""
     after = -1
     while batch := found.longest_idle(after, limit, BATCH):

@@ -171,7 +171,7 @@ class Consumer:
         self.pending: Final[PendingMap] = PendingMap()
 
 
-class Group:
+class ConsumerGroup:
     """`last_id` is the last ID delivered, `entries_read` the number of entries delivered, or UNKNOWN_READ."""
 
     def __init__(self, last_id: int, entries_read: int) -> None:
@@ -302,8 +302,8 @@ class Group:
                 self._by_age.remove(pending.age_key)
             pending.age_key = 0
 
-    def copy(self) -> Group:
-        twin = Group(self.last_id, self.entries_read)
+    def copy(self) -> ConsumerGroup:
+        twin = ConsumerGroup(self.last_id, self.entries_read)
         for name, consumer in self.consumers.items():
             other = twin.consumer(name, consumer.seen_ms)
             other.active_ms = consumer.active_ms

@@ -16,7 +16,7 @@ from miniredis.datatypes.collector import untrack
 from miniredis.datatypes.limits import EncodingLimits
 from miniredis.datatypes.streams.stream_blocks import StreamBlock, StreamEntry
 from miniredis.datatypes.streams.stream_entries import EncodeEntries
-from miniredis.datatypes.streams.stream_groups import UNKNOWN_READ, Group
+from miniredis.datatypes.streams.stream_groups import UNKNOWN_READ, ConsumerGroup
 from miniredis.datatypes.streams.stream_ids import MAX_ID, SEQ_BITS, SEQ_MAX, make_id, radix_tree_nodes
 from miniredis.datatypes.streams.stream_producers import Producers
 from miniredis.datatypes.value import Value
@@ -54,7 +54,7 @@ class StreamValue(Value):
         self.last_id: int = 0
         self.max_deleted_id: int = 0
         self.entries_added: int = 0
-        self.groups: dict[bytes, Group] = {}
+        self.groups: dict[bytes, ConsumerGroup] = {}
         #: None until a producer sends message IDs, or XCFGSET sets other limits than those of the configuration.
         self.producers: Producers | None = None
 
@@ -384,7 +384,7 @@ class StreamValue(Value):
                 return self.entries_added - self._length + 1
         return UNKNOWN_READ
 
-    def lag(self, group: Group) -> int | None:
+    def lag(self, group: ConsumerGroup) -> int | None:
         """The number of entries that the group has not read yet; None if it cannot be computed."""
         if self.entries_added == 0 or self._length == 0:
             return 0
@@ -395,7 +395,7 @@ class StreamValue(Value):
         read = self.entries_read_at(group.last_id)
         return None if read == UNKNOWN_READ else self.entries_added - read
 
-    def advance(self, group: Group, entry_id: int) -> None:
+    def advance(self, group: ConsumerGroup, entry_id: int) -> None:
         """Record that this entry was delivered to the group."""
         if entry_id > group.last_id:
             is_known = group.entries_read != UNKNOWN_READ and group.last_id >= self.first_id

@@ -19,7 +19,7 @@ from typing import Final
 from miniredis.datatypes.limits import EncodingLimits
 from miniredis.datatypes.streams.stream_blocks import StreamBlock, StreamEntry
 from miniredis.datatypes.streams.stream_entries import SAME_FIELDS
-from miniredis.datatypes.streams.stream_groups import UNKNOWN_READ, Consumer, Group
+from miniredis.datatypes.streams.stream_groups import UNKNOWN_READ, Consumer, ConsumerGroup
 from miniredis.datatypes.streams.stream_ids import MAX_ID, SEQ_BITS, SEQ_MAX, format_id, make_id
 from miniredis.datatypes.streams.stream_producers import Producers
 from miniredis.datatypes.streams.streams import StreamValue
@@ -235,7 +235,7 @@ def _save_producers(producers: Producers, sink: RdbSink) -> None:
     sink.write_length(producers.duplicates)
 
 
-def _save_group(name: bytes, group: Group, sink: RdbSink, code: int) -> Iterator[None]:
+def _save_group(name: bytes, group: ConsumerGroup, sink: RdbSink, code: int) -> Iterator[None]:
     sink.write_string(name)
     _write_id(sink, group.last_id)
     sink.write_length(SEQ_MAX if group.entries_read == UNKNOWN_READ else group.entries_read)
@@ -300,7 +300,7 @@ class StreamLoader(ValueLoader):
         self._nodes_left: int = 0
         self._last_id: int = -1
         self._groups_left: int = 0
-        self._group: Group = Group(0, 0)
+        self._group: ConsumerGroup = ConsumerGroup(0, 0)
         self._pending_left: int = 0
         self._pending: dict[int, tuple[int, int]] = {}  # time and count of deliveries, until a consumer is read
         self._consumers_left: int = 0
@@ -425,7 +425,7 @@ class StreamLoader(ValueLoader):
         pending = source.read_length()
         if name in self._stream.groups:
             raise FormatError("a stream has a group twice")
-        self._group = Group(last_id, read)
+        self._group = ConsumerGroup(last_id, read)
         self._stream.groups[name] = self._group
         self._pending_left = pending
         self._state = Step.PENDING if pending > 0 else Step.CONSUMERS

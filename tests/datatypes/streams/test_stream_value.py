@@ -13,7 +13,7 @@ from miniredis.datatypes.limits import EncodingLimits
 from miniredis.datatypes.packed_entries import LISTPACK_HEADER
 from miniredis.datatypes.streams.stream_blocks import StreamEntry, read_varint
 from miniredis.datatypes.streams.stream_entries import varint
-from miniredis.datatypes.streams.stream_groups import CHUNK, UNKNOWN_READ, Consumer, Group, Pending, PendingMap
+from miniredis.datatypes.streams.stream_groups import CHUNK, UNKNOWN_READ, Consumer, ConsumerGroup, Pending, PendingMap
 from miniredis.datatypes.streams.stream_ids import (
     MAX_ID,
     SEQ_MAX,
@@ -221,7 +221,7 @@ def test_trim_to_id_exact_and_approximate() -> None:
 
 def test_the_lag_of_a_group_decreases_as_it_reads() -> None:
     stream = stream_of(5)
-    group = Group(0, UNKNOWN_READ)
+    group = ConsumerGroup(0, UNKNOWN_READ)
     assert stream.lag(group) == 5
     for number in (1, 2):
         stream.advance(group, make_id(number, 0))
@@ -243,14 +243,14 @@ def test_the_lag_of_a_group_decreases_as_it_reads() -> None:
 
 def test_the_lag_in_empty_and_trimmed_streams() -> None:
     stream = StreamValue(EncodingLimits())
-    group = Group(0, UNKNOWN_READ)
+    group = ConsumerGroup(0, UNKNOWN_READ)
     assert stream.lag(group) == 0
     assert stream.entries_read_at(0) == 0
     stream.advance(group, 5)
     assert group.entries_read == UNKNOWN_READ
     stream = stream_of(9)
     stream.trim_to_length(4, False, 0)
-    group = Group(make_id(6, 0), UNKNOWN_READ)
+    group = ConsumerGroup(make_id(6, 0), UNKNOWN_READ)
     assert stream.lag(group) == 3
     group.last_id = make_id(7, 0)
     assert stream.lag(group) is None
@@ -271,7 +271,7 @@ def test_load_block_restores_blocks() -> None:
 
 def test_a_copied_stream_is_independent() -> None:
     stream = stream_of(250, 2)
-    group = Group(make_id(3, 0), 3)
+    group = ConsumerGroup(make_id(3, 0), 3)
     stream.groups[b"g"] = group
     consumer = group.consumer(b"c", 5)
     consumer.active_ms = 6
@@ -291,7 +291,7 @@ def test_a_copied_stream_is_independent() -> None:
 
 
 def test_give_moves_a_pending_entry_to_another_consumer() -> None:
-    group = Group(0, 0)
+    group = ConsumerGroup(0, 0)
     alice, bob = group.consumer(b"alice", 1), group.consumer(b"bob", 2)
     assert group.consumer(b"alice", 9) is alice
     group.give(5, alice, 10, 1)
@@ -409,7 +409,7 @@ def test_any_entries_are_returned_in_order(steps: list[tuple[int, list[bytes]]],
 
 
 def test_a_copied_group_contains_the_released_entries() -> None:
-    group = Group(make_id(3, 0), 3)
+    group = ConsumerGroup(make_id(3, 0), 3)
     group.give(make_id(1, 0), group.consumer(b"c", 5), 5, 1)
     group.release(make_id(2, 0), 4)
     twin = group.copy()

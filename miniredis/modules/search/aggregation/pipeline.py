@@ -16,7 +16,7 @@ from mypy_extensions import mypyc_attr
 
 from miniredis.modules.search.aggregation.counting import Count
 from miniredis.modules.search.aggregation.sort_step import Sort
-from miniredis.modules.search.aggregation.steps import Group, Limit, Step
+from miniredis.modules.search.aggregation.steps import GroupBy, Limit, Step
 from miniredis.modules.search.base.columns import Columns, Row
 from miniredis.modules.search.base.long_work import Steps, advance
 from miniredis.modules.search.execution.combined_iterators import matched_terms
@@ -129,7 +129,7 @@ def _direct_loads(steps: list[Step], source: RowSource) -> int:
     if not source.has_documents or columns.measured or columns.terms_place >= 0 or columns.has_everything:
         return -1
     for at, step in enumerate(steps):
-        if isinstance(step, Group):
+        if isinstance(step, GroupBy):
             return -1 if step.needs_rows() else at
         if not step.loads_columns():
             break
@@ -205,7 +205,7 @@ class Pipeline:
                 return
         elif self._loads is not None:
             group = self._steps[len(self._loads)]
-            assert isinstance(group, Group)
+            assert isinstance(group, GroupBy)
             documents = self._source.documents(BATCH if self._loads else BATCH * 2)
             if documents:
                 group.take_documents(documents, self._source.columns.sort_numbers(), self._loads)

@@ -161,7 +161,7 @@ class Limit(Step):
         return Limit(self.columns, 0, 0 if self.counts_only else self._skip + self._left)
 
 
-class Group(Step):
+class GroupBy(Step):
     """GROUPBY with its REDUCEs.  A row whose property is a list belongs to the group of each value in it."""
 
     def __init__(self, columns: Columns, places: list[int], reducers: list[Reducer], max_groups: int = 0) -> None:

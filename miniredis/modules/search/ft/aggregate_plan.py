@@ -9,7 +9,7 @@ from miniredis.cluster.cluster import Cluster
 from miniredis.modules.search.aggregation.counting import Count
 from miniredis.modules.search.aggregation.reducers import Reducer
 from miniredis.modules.search.aggregation.sort_step import Sort
-from miniredis.modules.search.aggregation.steps import Apply, Filter, Group, Limit, Step
+from miniredis.modules.search.aggregation.steps import Apply, Filter, GroupBy, Limit, Step
 from miniredis.modules.search.base.columns import Columns
 from miniredis.modules.search.base.errors import Code, search_error
 from miniredis.modules.search.base.schema import Definition, Field
@@ -189,7 +189,7 @@ class Plan:
                 raise search_error(Code.FIELD_DUP, b"Property `" + each.name + b"` specified more than once")
             columns.place(each.name)
             reducers.append(reducer)
-        self.steps.append(Group(columns, places, reducers, self._request.max_groups))
+        self.steps.append(GroupBy(columns, places, reducers, self._request.max_groups))
         self.last_columns = columns
 
     def _property(self, name: bytes) -> int:

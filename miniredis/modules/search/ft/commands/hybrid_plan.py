@@ -9,7 +9,7 @@ from random import Random
 from typing import Final
 
 from miniredis.modules.search.aggregation.counting import Count
-from miniredis.modules.search.aggregation.steps import Filter, Group, Limit, Step
+from miniredis.modules.search.aggregation.steps import Filter, GroupBy, Limit, Step
 from miniredis.modules.search.base.columns import Columns, Row
 from miniredis.modules.search.base.errors import Code, search_error
 from miniredis.modules.search.base.schema import Definition
@@ -112,7 +112,7 @@ class HybridPlan:
         """
         total = merged
         for step in self.steps:
-            if isinstance(step, Group):
+            if isinstance(step, GroupBy):
                 total = step.total()
             elif isinstance(step, Filter):
                 total -= entering - step.given

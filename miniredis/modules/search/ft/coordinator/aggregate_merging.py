@@ -13,7 +13,7 @@ from miniredis.commands.context import Context
 from miniredis.modules.search.aggregation.counting import Count
 from miniredis.modules.search.aggregation.pipeline import MatchedRows, Pipeline
 from miniredis.modules.search.aggregation.sort_step import Nearest, Sort
-from miniredis.modules.search.aggregation.steps import Group, Limit, Step
+from miniredis.modules.search.aggregation.steps import GroupBy, Limit, Step
 from miniredis.modules.search.aggregation.wire_values import rows_to_wire
 from miniredis.modules.search.base.columns import Columns, Row
 from miniredis.modules.search.ft.aggregate_plan import Plan
@@ -120,21 +120,21 @@ class PlanSplit:
             # Column 0 is the distance that the query itself measures.
             steps.insert(0, Nearest(plan.columns, 0, nearest))
         at = 0
-        while at < len(steps) and not isinstance(steps[at], (Group, Sort, Limit, Count)):
+        while at < len(steps) and not isinstance(steps[at], (GroupBy, Sort, Limit, Count)):
             at += 1
         self._before = steps[:at]
         self._shared = steps[at] if at < len(steps) else None
         self._after = steps[at + 1 :]
         #: The columns of the rows that a shard sends.
-        self.columns: Columns = self._shared.columns if isinstance(self._shared, Group) else plan.columns
+        self.columns: Columns = self._shared.columns if isinstance(self._shared, GroupBy) else plan.columns
 
     def _loads(self) -> list[Step]:
         """LOAD steps after the shared step: only shards can read documents, and may do so earlier."""
-        if self._shared is None or isinstance(self._shared, Group):
+        if self._shared is None or isinstance(self._shared, GroupBy):
             return []
         found: list[Step] = []
         for step in self._after:
-            if isinstance(step, Group):
+            if isinstance(step, GroupBy):
                 break
             if isinstance(step, Load):
                 found.append(step)
