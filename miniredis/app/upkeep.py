@@ -21,9 +21,9 @@ EXPIRY_SHARE_A_STEP: Final = 2
 ESTIMATE_PAUSE: Final = 200
 #: Without maxmemory, the peak of memory is updated at most this often.
 PEAK_INTERVAL_NS: Final = 1_000_000_000
-#: The search for large values runs this long at a time, and for at most so many shards of keys.
+#: The search for large values runs this long at a time, and for at most so many buckets of keys.
 WALK_NS: Final = 400_000
-WALK_SHARDS: Final = 200
+WALK_BUCKETS: Final = 200
 
 
 class Upkeep:
@@ -95,7 +95,7 @@ class Upkeep:
         began_ns = now_ns()
         if self.engine.keyspace.memory.active or began_ns < self._next_walk_ns or self.has_child():
             return
-        for _ in range(WALK_SHARDS):
+        for _ in range(WALK_BUCKETS):
             if not self.engine.memory.estimate.walk() or now_ns() - began_ns >= WALK_NS:
                 break
         self._next_walk_ns = began_ns + (now_ns() - began_ns) * ESTIMATE_PAUSE

@@ -1,7 +1,7 @@
 """Free the memory of large deleted tables in small steps.
 
 Freeing a million small objects takes a good part of a second and would block the command that drops the last reference.
-A large `Table` therefore puts its shards here when it is deleted, whether by DEL, a flush, expiry, an overwritten key
+A large `Table` therefore puts its buckets here when it is deleted, whether by DEL, a flush, expiry, an overwritten key
 or the end of a command that used a temporary result.  The server's periodic tasks free them between other work.  Search
 indexes do the same with their documents and postings.
 

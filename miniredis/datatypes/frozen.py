@@ -9,9 +9,9 @@ from __future__ import annotations
 from bisect import bisect_right
 from typing import Final
 
+from miniredis.datatypes.buckets import POSITION_MASK, Bucket, bucket_divide, new_bucket, value_records
 from miniredis.datatypes.field_expiry import FieldExpiry
 from miniredis.datatypes.guards import BlockGuard, ExpiryGuard, GuardedBlock, TableGuard
-from miniredis.datatypes.shards import POSITION_MASK, Shard, new_shard, shard_divide, value_records
 from miniredis.datatypes.table import Table, position_of
 
 #: The position after the last one of a table.
@@ -39,35 +39,35 @@ def remove_guard(table: Table, guard: TableGuard) -> None:
     table.guards = [each for each in table.guards or [] if each is not guard] or None
 
 
-def end_of_shards(table: Table, begin: int, count: int) -> int:
-    """The position after `count` shards, from the one that has the position `begin` on."""
+def end_of_buckets(table: Table, begin: int, count: int) -> int:
+    """The position after `count` buckets, from the one that has the position `begin` on."""
     directory, shift = table.layout()
     place = begin >> shift
     while count > 0 and place < len(directory):
-        shard = directory[place]
-        while place < len(directory) and directory[place] is shard:
+        bucket = directory[place]
+        while place < len(directory) and directory[place] is bucket:
             place += 1
         count -= 1
     return place << shift
 
 
-def _shards_between(table: Table, begin: int, end: int, ends: list[int]) -> list[Shard]:
-    """The shards with exactly the keys from position `begin` to before `end`; appends their ends to `ends`."""
+def _buckets_between(table: Table, begin: int, end: int, ends: list[int]) -> list[Bucket]:
+    """The buckets with exactly the keys from position `begin` to before `end`; appends their ends to `ends`."""
     directory, shift = table.layout()
-    found: list[Shard] = []
+    found: list[Bucket] = []
     while begin < end:
         place = begin >> shift
-        shard = directory[place]
+        bucket = directory[place]
         if not found and (place << shift < begin or table.is_repeated(place)):
-            upper = new_shard()
-            shard_divide(shard.clone(), begin, new_shard(), upper)
-            shard = upper
-        begin = end_of_shards(table, begin, 1)
+            upper = new_bucket()
+            bucket_divide(bucket.clone(), begin, new_bucket(), upper)
+            bucket = upper
+        begin = end_of_buckets(table, begin, 1)
         if begin > end:
-            lower = new_shard()
-            shard_divide(shard.clone(), end, lower, new_shard())
-            shard = lower
-        found.append(shard)
+            lower = new_bucket()
+            bucket_divide(bucket.clone(), end, lower, new_bucket())
+            bucket = lower
+        found.append(bucket)
         ends.append(begin)
     return found
 
@@ -79,7 +79,7 @@ def _entry_bytes(key: bytes, old: object) -> int:
 class FrozenTable(TableGuard):
     """A table as it was when this object was created.  Call `close` at the end.
 
-    It is read in the order of positions, which splits and merges of shards do not change.
+    It is read in the order of positions, which splits and merges of buckets do not change.
     """
 
     def __init__(self, table: Table, held: HeldBytes) -> None:
@@ -114,31 +114,31 @@ class FrozenTable(TableGuard):
         """Those of `keys` for which something is kept."""
         return self._old.choose(keys, wanted=True) if self._old.size() > 0 else []
 
-    def read(self, count: int, changed: list[tuple[bytes, object]]) -> list[Shard]:
-        """About `count` more shards, valid until the table changes; old entries are appended to `changed`."""
-        end = end_of_shards(self.table, self.position, count)
+    def read(self, count: int, changed: list[tuple[bytes, object]]) -> list[Bucket]:
+        """About `count` more buckets, valid until the table changes; old entries are appended to `changed`."""
+        end = end_of_buckets(self.table, self.position, count)
         if self._old.size() > 0:
-            end = min(end, end_of_shards(self._old, self.position, count))
+            end = min(end, end_of_buckets(self._old, self.position, count))
         ends: list[int] = []
-        shards = _shards_between(self.table, self.position, end, ends)
+        buckets = _buckets_between(self.table, self.position, end, ends)
         keys = self._take_old(end, changed)
         if keys:
-            shards = [shard.clone() for shard in shards]
+            buckets = [bucket.clone() for bucket in buckets]
             for key in keys:
-                shards[bisect_right(ends, position_of(key))].take(key)
-        return shards
+                buckets[bisect_right(ends, position_of(key))].take(key)
+        return buckets
 
     def read_changed(self, count: int) -> list[tuple[bytes, object]]:
-        """The old entries in the next `count` shards of them, for a reader that has seen all unchanged keys."""
+        """The old entries in the next `count` buckets of them, for a reader that has seen all unchanged keys."""
         changed: list[tuple[bytes, object]] = []
-        self._take_old(end_of_shards(self._old, self.position, count), changed)
+        self._take_old(end_of_buckets(self._old, self.position, count), changed)
         return changed
 
     def _take_old(self, end: int, changed: list[tuple[bytes, object]]) -> list[bytes]:
         """Advance to `end`: append the old entries before it to `changed`, and return all keys that have changed."""
         keys: list[bytes] = []
         if self._old.size() > 0:
-            pairs = [pair for shard in _shards_between(self._old, self.position, end, []) for pair in shard.pairs()]
+            pairs = [pair for bucket in _buckets_between(self._old, self.position, end, []) for pair in bucket.pairs()]
             for key, old in pairs:
                 self._old.pop(key)
                 self._count(-_entry_bytes(key, old))

@@ -11,13 +11,13 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Final
 
+from miniredis.datatypes.buckets import learn_layout
 from miniredis.datatypes.field_expiry import FieldExpiry
 from miniredis.datatypes.hashes import HashValue
 from miniredis.datatypes.limits import EncodingLimits
 from miniredis.datatypes.lists.list_blocks import Block
 from miniredis.datatypes.lists.lists import ListValue
 from miniredis.datatypes.sets import SetValue
-from miniredis.datatypes.shards import learn_layout
 from miniredis.datatypes.sorted_sets.packed_scores import PackedScores
 from miniredis.datatypes.sorted_sets.score_index import Block as ScoreBlock
 from miniredis.datatypes.sorted_sets.score_index import ScoreIndex

@@ -1,17 +1,17 @@
 """A hash table of byte strings that never pauses to rehash, and whose scan works during changes.
 
 Python's dict has no cursor and no random entry, and is copied completely when it grows.  `Table` consists of many small
-hash tables ("shards") in a directory (extendible hashing).  Growing splits one shard of at most `SHARD_LIMIT` entries,
-and doubling the directory copies only pointers.  Each key has a fixed position, 48 bits of its hash, and a shard holds
-a contiguous range of positions.  A cursor is therefore simply the next position, and a scan returns every key that
-exists from its first call to its last.
+hash tables ("buckets") in a directory (extendible hashing).  Growing splits one bucket of at most `BUCKET_LIMIT`
+entries, and doubling the directory copies only pointers.  Each key has a fixed position, 48 bits of its hash, and a
+bucket holds a contiguous range of positions.  A cursor is therefore simply the next position, and a scan returns every
+key that exists from its first call to its last.
 
-Small shards are merged again and the directory is halved, so that choosing a random key stays fast when most keys were
+Small buckets are merged again and the directory is halved, so that choosing a random key stays fast when most keys were
 deleted.
 
-A large table that is deleted passes its shards to `discarded`, which frees them in steps.
+A large table that is deleted passes its buckets to `discarded`, which frees them in steps.
 
-get, set, pop, contains: O(1), amortized.  scan: O(count + SHARD_LIMIT).  random_key: O(SHARD_LIMIT), uniform.
+get, set, pop, contains: O(1), amortized.  scan: O(count + BUCKET_LIMIT).  random_key: O(BUCKET_LIMIT), uniform.
 """
 
 from __future__ import annotations
@@ -22,39 +22,39 @@ from typing import Final
 
 from mypy_extensions import i64
 
-from miniredis.datatypes.discarded import DISCARDED, LARGE
-from miniredis.datatypes.guards import TableGuard
-from miniredis.datatypes.shards import (
+from miniredis.datatypes.buckets import (
     LOW_BITS,
     POSITION_BITS,
     POSITION_MASK,
     RANKS,
-    Shard,
+    Bucket,
     UseOfKeys,
     append_pairs,
+    bucket_choose,
+    bucket_collections,
+    bucket_compare,
+    bucket_divide,
+    bucket_fetch,
+    bucket_find,
+    bucket_get,
+    bucket_pop,
+    bucket_prefixed,
+    bucket_records,
+    bucket_replies,
+    bucket_sample,
+    bucket_scan,
+    bucket_set,
+    bucket_store,
     load_records,
-    new_shard,
-    shard_choose,
-    shard_collections,
-    shard_compare,
-    shard_divide,
-    shard_fetch,
-    shard_find,
-    shard_get,
-    shard_pop,
-    shard_prefixed,
-    shard_records,
-    shard_replies,
-    shard_sample,
-    shard_scan,
-    shard_set,
-    shard_store,
+    new_bucket,
 )
+from miniredis.datatypes.discarded import DISCARDED, LARGE
+from miniredis.datatypes.guards import TableGuard
 
 FETCHED_FROM: Final = 10_000  # keys; a smaller table is in the cache of the processor anyway
-EXPECTED_KEYS: Final = 40  # average per new shard; low enough that few are split later
-SHARD_LIMIT: Final = RANKS - 1  # larger shards make random keys and scans slow
-SPARSE_KEYS: Final = 20  # with more keys for each place of the directory, no shards are merged
+EXPECTED_KEYS: Final = 40  # average per new bucket; low enough that few are split later
+BUCKET_LIMIT: Final = RANKS - 1  # larger buckets make random keys and scans slow
+SPARSE_KEYS: Final = 20  # with more keys for each place of the directory, no buckets are merged
 
 
 def position_of(key: bytes) -> i64:
@@ -71,13 +71,13 @@ def _text_length(key: bytes, value: object) -> int:
 
 
 class Table:
-    """Maps byte strings to objects.  The directory has 2**depth places; neighbouring places may share a shard."""
+    """Maps byte strings to objects.  The directory has 2**depth places; neighbouring places may share a bucket."""
 
     def __init__(self) -> None:
-        self._directory: list[Shard] = [new_shard()]
+        self._directory: list[Bucket] = [new_bucket()]
         self._shift: i64 = POSITION_BITS
         self._size: i64 = 0
-        self._narrow: i64 = 0  # number of shards with a single place; at 0 the directory can be halved
+        self._narrow: i64 = 0  # number of buckets with a single place; at 0 the directory can be halved
         self._text_bytes: i64 = -1  # length of all keys and of values that are `bytes`; -1 while it is not kept
         #: Set while a snapshot needs the old entries: each method that changes one, or returns a value, tells them.
         self.guards: list[TableGuard] | None = None
@@ -92,19 +92,19 @@ class Table:
     def size(self) -> int:
         return self._size
 
-    def shard_count(self) -> int:
+    def bucket_count(self) -> int:
         """The number of places in the directory.
 
-        `shard(i)` for 0 <= i < shard_count() visits every entry at least once, but only if the table does not change
+        `bucket(i)` for 0 <= i < bucket_count() visits every entry at least once, but only if the table does not change
         meanwhile: any set or pop may double or halve the directory.  Use `scan` if it may change.
         """
         return len(self._directory)
 
-    def shard(self, place: int) -> Shard:
+    def bucket(self, place: int) -> Bucket:
         return self._directory[place]
 
     def is_repeated(self, place: int) -> bool:
-        """Whether this place of the directory has the same shard as the one before it."""
+        """Whether this place of the directory has the same bucket as the one before it."""
         return place > 0 and self._directory[place] is self._directory[place - 1]
 
     def records(
@@ -117,10 +117,10 @@ class Table:
         stream_type: int,
         access: UseOfKeys | None,
     ) -> tuple[bytes, int, int]:
-        """Encode keys from `place` on for an RDB file, as `shard_records` does; `expires` maps keys to expiry times."""
+        """Encode keys from `place` on for an RDB file, as `bucket_records` does; `expires` has their expiry times."""
         shift = int(expires._shift)
         directory = expires._directory
-        return shard_records(self._directory, place, directory, shift, compress, most, others, stream_type, access, 0)
+        return bucket_records(self._directory, place, directory, shift, compress, most, others, stream_type, access, 0)
 
     def load(
         self, data: bytes, position: int, most: int, limits: object, least_ms: int, expiring: list[object]
@@ -134,7 +134,7 @@ class Table:
                 position,
                 self._directory,
                 int(self._shift),
-                SHARD_LIMIT,
+                BUCKET_LIMIT,
                 most - total,
                 limits,
                 least_ms,
@@ -147,28 +147,28 @@ class Table:
             self._split(crowded)
         return position, total
 
-    def layout(self) -> tuple[list[Shard], int]:
-        """The directory and its shift, as arguments for functions of shards.py."""
+    def layout(self) -> tuple[list[Bucket], int]:
+        """The directory and its shift, as arguments for functions of buckets.py."""
         return self._directory, int(self._shift)
 
     def collections(self, place: int, most: int) -> tuple[list[object], int]:
         """About `most` values that may need a newer RDB version, from a place on, and the next place."""
-        return shard_collections(self._directory, place, most)
+        return bucket_collections(self._directory, place, most)
 
     def replies(self, with_keys: bool, with_values: bool) -> list[bytes] | None:
         """Keys, values or both (alternating), encoded for a reply, in pieces; None if a value is not `bytes`."""
-        return shard_replies(self._directory, with_keys, with_values)
+        return bucket_replies(self._directory, with_keys, with_values)
 
     def get(self, key: bytes) -> object:
         """The value, or None."""
-        value = shard_get(self._directory, self._shift, key)
+        value = bucket_get(self._directory, self._shift, key)
         if self.guards is not None:
             self._before_use(key, value)
         return value
 
     def peek(self, key: bytes) -> object:
         """As `get`, for a caller that certainly does not change the value."""
-        return shard_get(self._directory, self._shift, key)
+        return bucket_get(self._directory, self._shift, key)
 
     def _before_use(self, key: bytes, value: object) -> None:
         if self.guards is not None and value is not None and not isinstance(value, bytes):
@@ -184,32 +184,32 @@ class Table:
         """The values of the keys words[first:], None for missing ones; faster than `get` for each."""
         if self.guards is not None:
             return [self.get(word) for word in words[first:]]
-        return shard_find(self._directory, self._shift, words, first)
+        return bucket_find(self._directory, self._shift, words, first)
 
     def fetch(self, requests: list[list[bytes]], word: int) -> None:
         """Prefetch the memory that looking up this word of each request will read, unless the table is small."""
         if self._size >= FETCHED_FROM:
-            shard_fetch(self._directory, self._shift, requests, word)
+            bucket_fetch(self._directory, self._shift, requests, word)
 
     def choose(self, keys: list[bytes], wanted: bool) -> list[bytes]:
         """Those of `keys` that are in the table, or if `wanted` is false, those that are not."""
-        return shard_choose(self._directory, self._shift, keys, wanted)
+        return bucket_choose(self._directory, self._shift, keys, wanted)
 
     def compare(self, other: Table, wanted: bool) -> list[bytes]:
         """The keys that `other` has too, or if `wanted` is false, those that it does not have."""
-        return shard_compare(self._directory, other._directory, other._shift, wanted)
+        return bucket_compare(self._directory, other._directory, other._shift, wanted)
 
     def contains(self, key: bytes) -> bool:
-        return shard_get(self._directory, self._shift, key) is not None
+        return bucket_get(self._directory, self._shift, key) is not None
 
     def expect(self, count: int) -> None:
-        """Create shards for `count` keys in an empty table; this is faster than splitting them later."""
+        """Create buckets for `count` keys in an empty table; this is faster than splitting them later."""
         places = 1
         while places * EXPECTED_KEYS < count:
             places *= 2
             self._shift -= 1
         if places > 1:
-            self._directory = [new_shard() for _ in range(places)]
+            self._directory = [new_bucket() for _ in range(places)]
             self._narrow = places
 
     def set(self, key: bytes, value: object) -> bool:
@@ -222,10 +222,10 @@ class Table:
             self._before_change(key)
         if self._text_bytes >= 0:
             self._text_bytes += _text_length(key, value) - _text_length(key, self.peek(key))
-        before: i64 = shard_set(self._directory, self._shift, key, value)
+        before: i64 = bucket_set(self._directory, self._shift, key, value)
         if before >= 0:
             self._size += 1
-            if before >= SHARD_LIMIT:
+            if before >= BUCKET_LIMIT:
                 self._split(key)
         return before
 
@@ -237,7 +237,7 @@ class Table:
                 self.store(key, values[index])
             return
         while at < len(keys):
-            at, added, is_crowded = shard_store(self._directory, int(self._shift), keys, values, at, SHARD_LIMIT)
+            at, added, is_crowded = bucket_store(self._directory, int(self._shift), keys, values, at, BUCKET_LIMIT)
             self._size += added
             if is_crowded:
                 self._split(keys[at - 1])
@@ -246,7 +246,7 @@ class Table:
         """Remove a key and return its value, or None."""
         if self.guards is not None:
             self._before_change(key)
-        value = shard_pop(self._directory, self._shift, key)
+        value = bucket_pop(self._directory, self._shift, key)
         if value is not None:
             self._size -= 1
             if self._text_bytes >= 0:
@@ -261,7 +261,7 @@ class Table:
                 self._before_change(key)
         if self._size >= LARGE:
             DISCARDED.add(self._directory, self._size)
-        self._directory = [new_shard()]
+        self._directory = [new_bucket()]
         self._shift = POSITION_BITS
         self._size = 0
         self._narrow = 0
@@ -270,13 +270,13 @@ class Table:
     def copy(self) -> Table:
         """An independent table with the same values."""
         other = Table()
-        directory: list[Shard] = []
-        source: Shard | None = None
-        copied = new_shard()
-        for shard in self._directory:
-            if shard is not source:
-                source = shard
-                copied = shard.clone()
+        directory: list[Bucket] = []
+        source: Bucket | None = None
+        copied = new_bucket()
+        for bucket in self._directory:
+            if bucket is not source:
+                source = bucket
+                copied = bucket.clone()
             directory.append(copied)
         other._directory = directory
         other._shift = self._shift
@@ -290,7 +290,7 @@ class Table:
         return 160 + 8 * len(self._directory) + self._size * 22
 
     def text_bytes(self) -> int:
-        """The length of all keys, and of the values that are `bytes`; from the first shard unless it is kept."""
+        """The length of all keys, and of the values that are `bytes`; from the first bucket unless it is kept."""
         if self._text_bytes >= 0:
             return self._text_bytes
         place = 0
@@ -303,19 +303,19 @@ class Table:
         """Measure `text_bytes` exactly, once, and update it with each change from now on."""
         if self._text_bytes < 0:
             total = 0
-            for shard in self.shards():
-                for key, value in shard.pairs():
+            for bucket in self.buckets():
+                for key, value in bucket.pairs():
                     total += _text_length(key, value)
             self._text_bytes = total
 
-    def shards(self) -> list[Shard]:
-        """Each shard once, in the order of positions."""
-        found: list[Shard] = []
-        last: Shard | None = None
-        for shard in self._directory:
-            if shard is not last:
-                last = shard
-                found.append(shard)
+    def buckets(self) -> list[Bucket]:
+        """Each bucket once, in the order of positions."""
+        found: list[Bucket] = []
+        last: Bucket | None = None
+        for bucket in self._directory:
+            if bucket is not last:
+                last = bucket
+                found.append(bucket)
         return found
 
     def keys(self) -> list[bytes]:
@@ -324,7 +324,7 @@ class Table:
         return found
 
     def keys_with_prefix(self, prefix: bytes) -> list[bytes]:
-        return shard_prefixed(self._directory, prefix)
+        return bucket_prefixed(self._directory, prefix)
 
     def append_items(self, found: list[bytes]) -> None:
         """Append all keys and values, alternating; the values must be byte strings."""
@@ -332,11 +332,11 @@ class Table:
 
     def items(self) -> Iterator[tuple[bytes, object]]:
         """Iterate over all entries; the table must not change meanwhile."""
-        last: Shard | None = None
-        for shard in self._directory:
-            if shard is not last:
-                last = shard
-                for key, value in shard.pairs():
+        last: Bucket | None = None
+        for bucket in self._directory:
+            if bucket is not last:
+                last = bucket
+                for key, value in bucket.pairs():
                     self._before_use(key, value)
                     yield key, value
 
@@ -348,12 +348,12 @@ class Table:
         place = cursor >> self._shift
         places = len(self._directory)
         while place < places:
-            shard = self._directory[place]
-            following = shard_scan(shard, cursor >> LOW_BITS, max(min(count - len(found), len(shard)), 1), found)
+            bucket = self._directory[place]
+            following = bucket_scan(bucket, cursor >> LOW_BITS, max(min(count - len(found), len(bucket)), 1), found)
             if following > 0:
                 return following << LOW_BITS, found
             place += 1
-            while place < places and self._directory[place] is shard:
+            while place < places and self._directory[place] is bucket:
                 place += 1
             cursor = place << self._shift
             if len(found) >= count:
@@ -368,36 +368,36 @@ class Table:
             return None
         if places == 1:
             return directory[0].key_at(int(random.random() * int(self._size)))
-        ranks = places * (SHARD_LIMIT + 1)
+        ranks = places * (BUCKET_LIMIT + 1)
         tries = 0
         while tries < 512:
-            # Draw a place and a rank, all pairs equally likely, and draw again if the shard has no such rank.  A shard
-            # with several places would be drawn too often, so only its first place counts.
+            # Draw a place and a rank, all pairs equally likely, and draw again if the bucket has no such rank.  A
+            # bucket with several places would be drawn too often, so only its first place counts.
             drawn = int(random.random() * ranks)
-            place = drawn // (SHARD_LIMIT + 1)
-            rank = drawn - place * (SHARD_LIMIT + 1)
-            shard = directory[place]
-            if rank < len(shard) and not (place > 0 and directory[place - 1] is shard):
-                return shard.key_at(rank)
+            place = drawn // (BUCKET_LIMIT + 1)
+            rank = drawn - place * (BUCKET_LIMIT + 1)
+            bucket = directory[place]
+            if rank < len(bucket) and not (place > 0 and directory[place - 1] is bucket):
+                return bucket.key_at(rank)
             tries += 1
-        # The table has many shards but is almost empty: draw a rank among all keys, and count.
+        # The table has many buckets but is almost empty: draw a rank among all keys, and count.
         rank = int(random.random() * int(self._size))
-        shards = self.shards()
+        buckets = self.buckets()
         at = 0
-        while rank >= len(shards[at]):
-            rank -= len(shards[at])
+        while rank >= len(buckets[at]):
+            rank -= len(buckets[at])
             at += 1
-        return shards[at].key_at(rank)
+        return buckets[at].key_at(rank)
 
     def sample(self, random: Random, count: int, is_unique: bool, has_values: bool) -> list[object]:
         """`count` random keys, all equally likely; if `has_values`, each is followed by its value.
 
         If `is_unique`, all are different, and `count` must be well below the size of the table.
         """
-        found = shard_sample(self._directory, count, random.getrandbits(64), is_unique, has_values)
+        found = bucket_sample(self._directory, count, random.getrandbits(64), is_unique, has_values)
         if len(found) == (2 * count if has_values else count):
             return found
-        # The table has many shards but is almost empty.
+        # The table has many buckets but is almost empty.
         keys = self.keys()
         found = []
         for key in random.sample(keys, count) if is_unique else random.choices(keys, k=count):
@@ -408,17 +408,17 @@ class Table:
 
     def _split(self, key: bytes) -> None:
         place = position_of(key) >> self._shift
-        shard = self._directory[place]
+        bucket = self._directory[place]
         first = place
-        while first > 0 and self._directory[first - 1] is shard:
+        while first > 0 and self._directory[first - 1] is bucket:
             first -= 1
         last = place + 1
-        while last < len(self._directory) and self._directory[last] is shard:
+        while last < len(self._directory) and self._directory[last] is bucket:
             last += 1
         if last - first == 1:
             if len(self._directory) > 8 * self._size:  # equal hashes: splitting further is useless
                 return
-            doubled: list[Shard] = []
+            doubled: list[Bucket] = []
             for each in self._directory:
                 doubled.append(each)
                 doubled.append(each)
@@ -431,9 +431,9 @@ class Table:
             self._narrow += 2
         middle = (first + last) // 2
         border = middle << self._shift
-        lower = new_shard()
-        upper = new_shard()
-        shard_divide(shard, border, lower, upper)
+        lower = new_bucket()
+        upper = new_bucket()
+        bucket_divide(bucket, border, lower, upper)
         for index in range(first, middle):
             self._directory[index] = lower
         for index in range(middle, last):
@@ -442,25 +442,25 @@ class Table:
     def _merge_if_small(self, place: int) -> None:
         # Merging costs more than removing, so it is only tried at a few sizes.
         size = len(self._directory[place])
-        if size <= SHARD_LIMIT // 4 and size & 3 == 0:
+        if size <= BUCKET_LIMIT // 4 and size & 3 == 0:
             self._merge(place)
 
     def _merge(self, place: int) -> None:
-        """Merge the shard at `place` with the one it was split from, if both have become small."""
+        """Merge the bucket at `place` with the one it was split from, if both have become small."""
         directory = self._directory
-        shard = directory[place]
+        bucket = directory[place]
         first = place
-        while first > 0 and directory[first - 1] is shard:
+        while first > 0 and directory[first - 1] is bucket:
             first -= 1
         last = place + 1
-        while last < len(directory) and directory[last] is shard:
+        while last < len(directory) and directory[last] is bucket:
             last += 1
         width = last - first
         twin_first = first ^ width
         twin = directory[twin_first]
-        if directory[twin_first + width - 1] is not twin or len(shard) + len(twin) > SHARD_LIMIT // 2:
+        if directory[twin_first + width - 1] is not twin or len(bucket) + len(twin) > BUCKET_LIMIT // 2:
             return
-        merged = shard.clone()
+        merged = bucket.clone()
         merged.absorb(twin)
         for index in range(min(first, twin_first), max(first, twin_first) + width):
             directory[index] = merged
@@ -472,21 +472,21 @@ class Table:
                 self._narrow = self._count_narrow()
 
     def _count_narrow(self) -> int:
-        """The number of shards that have only one place."""
+        """The number of buckets that have only one place."""
         directory = self._directory
         narrow = 0
-        for place, shard in enumerate(directory):
-            alone = place == 0 or directory[place - 1] is not shard
-            if alone and (place + 1 == len(directory) or directory[place + 1] is not shard):
+        for place, bucket in enumerate(directory):
+            alone = place == 0 or directory[place - 1] is not bucket
+            if alone and (place + 1 == len(directory) or directory[place + 1] is not bucket):
                 narrow += 1
         return narrow
 
     def _check(self) -> None:
-        """Check that every key is in the shard of its position, and that the sizes are correct."""
+        """Check that every key is in the bucket of its position, and that the sizes are correct."""
         assert len(self._directory) == 1 << (POSITION_BITS - self._shift)
-        assert sum(len(shard) for shard in self.shards()) == self._size
-        assert len({id(shard) for shard in self.shards()}) == len(self.shards())
+        assert sum(len(bucket) for bucket in self.buckets()) == self._size
+        assert len({id(bucket) for bucket in self.buckets()}) == len(self.buckets())
         assert len(self._directory) == 1 or self._narrow == self._count_narrow() > 0
-        for place, shard in enumerate(self._directory):
-            for key in shard:
-                assert self._directory[position_of(key) >> self._shift] is shard, (place, key)
+        for place, bucket in enumerate(self._directory):
+            for key in bucket:
+                assert self._directory[position_of(key) >> self._shift] is bucket, (place, key)

@@ -9,8 +9,8 @@ from __future__ import annotations
 
 from typing import Final
 
+from miniredis.datatypes.buckets import value_records
 from miniredis.datatypes.layouts import learn_layouts
-from miniredis.datatypes.shards import value_records
 from miniredis.formats.crc64 import crc64
 from miniredis.formats.errors import FormatError
 from miniredis.formats.rdb_file import OPCODE_FUNCTION, OPCODE_FUNCTION_PRE_RELEASE

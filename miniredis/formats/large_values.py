@@ -11,6 +11,7 @@ from collections.abc import Iterator
 from typing import Final, cast
 
 from miniredis.datatypes.arrays import MAX_INDEX, SLICE_SIZE, ArrayValue, Slice
+from miniredis.datatypes.buckets import append_pairs
 from miniredis.datatypes.compression import Compressor
 from miniredis.datatypes.frozen import ABSENT, END, FrozenBlocks, FrozenExpiry, FrozenTable, HeldBytes
 from miniredis.datatypes.guards import GuardedBlock
@@ -18,7 +19,6 @@ from miniredis.datatypes.hashes import HashValue
 from miniredis.datatypes.lists.list_blocks import Block
 from miniredis.datatypes.lists.lists import ListValue
 from miniredis.datatypes.sets import SetValue
-from miniredis.datatypes.shards import append_pairs
 from miniredis.datatypes.sorted_sets.sorted_sets import SortedSet
 from miniredis.datatypes.streams.stream_blocks import StreamBlock
 from miniredis.datatypes.streams.streams import StreamValue
@@ -37,7 +37,7 @@ from miniredis.resp.numbers import format_double
 
 #: A collection with more elements, or more than STEP_BYTES of memory, is large.
 STEP_ELEMENTS: Final = 256
-STEP_SHARDS: Final = 8
+STEP_BUCKETS: Final = 8
 #: Copying a string up to this length takes about a millisecond; writers of a longer one have to wait.
 MAX_COPIED_BYTES: Final = 2 << 20
 #: Likewise for the pending entries and the message IDs of a stream.
@@ -97,7 +97,7 @@ def _read_texts(table: FrozenTable, has_values: bool) -> list[bytes]:
     """The next members, or fields and values alternating."""
     changed: list[tuple[bytes, object]] = []
     texts: list[bytes] = []
-    append_pairs(table.read(STEP_SHARDS, changed), texts, has_values)
+    append_pairs(table.read(STEP_BUCKETS, changed), texts, has_values)
     for member, old in changed:
         texts.append(member)
         if has_values:
@@ -196,7 +196,7 @@ class _FrozenScores(FrozenTable):
 
     def read_pairs(self) -> list[tuple[bytes, object]]:
         if self._left == 0:
-            return self.read_changed(STEP_SHARDS)
+            return self.read_changed(STEP_BUCKETS)
         start = self._next_rank()
         stop = min(start + STEP_ELEMENTS, self._value.size())
         members, scores = self._value.members(start, stop), self._value.scores(start, stop)

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
-from miniredis.datatypes.shards import value_records
+from miniredis.datatypes.buckets import value_records
 from miniredis.formats import lzf
 from miniredis.formats.module_items import MODULE_END, write_module_item
 from miniredis.formats.rdb_primitives import RdbSink

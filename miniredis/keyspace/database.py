@@ -11,7 +11,7 @@ from typing import Final
 
 from mypy_extensions import i64
 
-from miniredis.datatypes.shards import REPLACED_OBJECT, value_records
+from miniredis.datatypes.buckets import REPLACED_OBJECT, value_records
 from miniredis.datatypes.table import Table
 from miniredis.datatypes.value import Value
 from miniredis.keyspace.clock import KeyspaceClock, MemoryCount, Statistics

@@ -9,10 +9,10 @@ from __future__ import annotations
 
 from typing import Final, cast
 
-from miniredis.datatypes.shards import shard_lengths
+from miniredis.datatypes.buckets import bucket_lengths
 from miniredis.keyspace.database import Database
 from miniredis.keyspace.keyspace import Keyspace
-from miniredis.keyspace.samples import BUCKETS, LARGE_BYTES, Purpose, Sample, Samples, key_bytes
+from miniredis.keyspace.samples import LARGE_BYTES, SIZE_CLASSES, Purpose, Sample, Samples, key_bytes
 
 #: Keys in the samples of all databases together, and the minimum for each.
 SAMPLE_KEYS: Final = 1000
@@ -50,7 +50,7 @@ class MemoryEstimate:
             database.outliers[key] = None
 
     def walk(self) -> bool:
-        """Look for outliers in the next shard of keys; False if there is nothing more to do for now."""
+        """Look for outliers in the next bucket of keys; False if there is nothing more to do for now."""
         databases = self._keyspace.databases
         if self._db_index == 0 and self._position == 0:
             if self._walked_dirty == self._keyspace.effects.dirty:
@@ -63,7 +63,7 @@ class MemoryEstimate:
             if not database.table.is_repeated(place):
                 least = max(database.outlier_bytes, MIN_OUTLIER_BYTES)
                 others: list[object] = []
-                shard_lengths(directory[place], least - 1, [0] * BUCKETS, others)
+                bucket_lengths(directory[place], least - 1, [0] * SIZE_CLASSES, others)
                 for at in range(0, len(others), 2):
                     if key_bytes(cast(bytes, others[at]), others[at + 1]) >= least:
                         self.suspect(database, cast(bytes, others[at]))

@@ -9,14 +9,14 @@ from __future__ import annotations
 from enum import Enum, auto
 from typing import Final, cast
 
-from miniredis.datatypes.shards import shard_lengths
+from miniredis.datatypes.buckets import bucket_lengths
 from miniredis.datatypes.value import Value
 from miniredis.keyspace.database import KEY_OVERHEAD, STRING_OVERHEAD, Database, value_memory
 
 #: A key with at least this many bytes is *large*: a sample lists it.
 LARGE_BYTES: Final = 16 * 1024
 #: One for each bit length of a size.
-BUCKETS: Final = 64
+SIZE_CLASSES: Final = 64
 REUSED_MS: Final = 1000
 #: An incomplete sample is taken again after one change for every so many keys.
 KEYS_A_CHANGE: Final = 100
@@ -49,7 +49,7 @@ class Sample:
     def __init__(self, database: Database, wanted: int, purpose: Purpose) -> None:
         self.keys: int = 0
         #: Type -> the number of values for each bit length of their size.  For MEMORY_TOTAL it is incomplete.
-        self.counts: dict[bytes, list[int]] = {b"string": [0] * BUCKETS}
+        self.counts: dict[bytes, list[int]] = {b"string": [0] * SIZE_CLASSES}
         #: For MEMORY_TOTAL: the large keys; the bytes of all others, and of the largest collection among these.
         self.large_keys: list[bytes] = []
         self.small_bytes: int = 0
@@ -61,13 +61,13 @@ class Sample:
         table = database.table
         others: list[object] = []
         overhead = KEY_OVERHEAD + STRING_OVERHEAD
-        for place in range(table.shard_count()):
+        for place in range(table.bucket_count()):
             if self.keys >= wanted:
                 break
             if not table.is_repeated(place):
-                shard = table.shard(place)
-                self.keys += len(shard)
-                self.small_bytes += shard_lengths(shard, LARGE_BYTES - overhead - 1, self.counts[b"string"], others)
+                bucket = table.bucket(place)
+                self.keys += len(bucket)
+                self.small_bytes += bucket_lengths(bucket, LARGE_BYTES - overhead - 1, self.counts[b"string"], others)
         self.small_bytes += (self.keys - len(others) // 2) * overhead
         for at in range(0, len(others), 2):
             if purpose is Purpose.MEMORY_TOTAL:
@@ -93,9 +93,9 @@ class Sample:
             size = len(value)
         counts = self.counts.get(name)
         if counts is None:
-            counts = self.counts[name] = [0] * BUCKETS
-        bucket = min(size.bit_length(), BUCKETS - 1)
-        counts[bucket] = counts[bucket] + 1
+            counts = self.counts[name] = [0] * SIZE_CLASSES
+        size_class = min(size.bit_length(), SIZE_CLASSES - 1)
+        counts[size_class] = counts[size_class] + 1
 
     def is_current(self, database: Database) -> bool:
         """Whether the sample still describes the database."""

@@ -8,10 +8,10 @@ from __future__ import annotations
 
 from typing import Final, cast
 
+from miniredis.datatypes.buckets import value_records
 from miniredis.datatypes.expiring_sets import ExpiringSet
 from miniredis.datatypes.layouts import learn_layouts
 from miniredis.datatypes.limits import EncodingLimits
-from miniredis.datatypes.shards import value_records
 from miniredis.datatypes.sorted_sets.sorted_sets import SortedSet
 from miniredis.datatypes.streams.streams import StreamValue
 from miniredis.formats import rdb_file
@@ -61,7 +61,7 @@ def version_that_holds(keyspace: Keyspace, wanted: int) -> int:
         for database in keyspace.databases:
             table = database.table
             place = 0
-            while place < table.shard_count():
+            while place < table.bucket_count():
                 found, place = table.collections(place, SLICE)
                 for value in found:
                     version = values.version_for(value)
@@ -140,7 +140,7 @@ class SnapshotWriter:
         """Write the next keys of a database; those that need their codec are put into `_left_out`."""
         table = database.table
         writer = self._writer
-        if self._place >= table.shard_count() or table.size() == 0:
+        if self._place >= table.bucket_count() or table.size() == 0:
             self._place = 0
             self._database += 1
             return

@@ -8,10 +8,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass
 
+from miniredis.datatypes.buckets import Bucket, bucket_records, value_records
 from miniredis.datatypes.frozen import HeldBytes
 from miniredis.datatypes.layouts import learn_layouts
 from miniredis.datatypes.limits import EncodingLimits
-from miniredis.datatypes.shards import Shard, shard_records, value_records
 from miniredis.datatypes.streams.streams import StreamValue
 from miniredis.datatypes.table import Table
 from miniredis.datatypes.value import Value
@@ -63,13 +63,13 @@ class Form:
         """Continue the file with a database; `keys` is 0 if it was selected before."""
         raise NotImplementedError
 
-    def write_shards(
-        self, shards: list[Shard], expires: Table, access: KeyUsage | None, sink: RdbSink,
+    def write_buckets(
+        self, buckets: list[Bucket], expires: Table, access: KeyUsage | None, sink: RdbSink,
         others: list[tuple[bytes, object]],
     ) -> int:  # fmt: skip
         """Write the keys that C can write, and return their number; append the rest to `others`."""
-        for shard in shards:
-            others.extend(shard.pairs())
+        for bucket in buckets:
+            others.extend(bucket.pairs())
         return 0
 
     def large_value(self, value: object, held: HeldBytes) -> LargeValue | None:
@@ -173,18 +173,18 @@ class RdbForm(Form):
         else:
             self._writer.select(index)
 
-    def write_shards(
-        self, shards: list[Shard], expires: Table, access: KeyUsage | None, sink: RdbSink,
+    def write_buckets(
+        self, buckets: list[Bucket], expires: Table, access: KeyUsage | None, sink: RdbSink,
         others: list[tuple[bytes, object]],
     ) -> int:  # fmt: skip
         directory, shift = expires.layout()
         used = None if access is None else access.for_records()
         place = total = 0
-        while place < len(shards):
+        while place < len(buckets):
             left_out: list[tuple[bytes, object]] = []  # C does nothing once this list is long
             room = max(4 * STEP_BYTES - sink.size, 1)
-            records, place, keys = shard_records(
-                shards, place, directory, shift, self.compress, STEP_BYTES, left_out, self._stream_type, used, room
+            records, place, keys = bucket_records(
+                buckets, place, directory, shift, self.compress, STEP_BYTES, left_out, self._stream_type, used, room
             )
             sink.write_bytes(records)
             others += left_out

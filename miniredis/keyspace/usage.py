@@ -12,7 +12,7 @@ from typing import Final
 
 from mypy_extensions import i64
 
-from miniredis.datatypes.shards import UseOfKeys
+from miniredis.datatypes.buckets import UseOfKeys
 from miniredis.datatypes.table import Table
 from miniredis.keyspace.clock import KeyspaceClock
 

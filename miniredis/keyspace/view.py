@@ -16,9 +16,9 @@ from collections import deque
 from collections.abc import Callable, Iterator
 from typing import Final, cast
 
-from miniredis.datatypes.frozen import ABSENT, END, FrozenTable, HeldBytes, add_guard, end_of_shards, remove_guard
+from miniredis.datatypes.buckets import bucket_collections, value_records
+from miniredis.datatypes.frozen import ABSENT, END, FrozenTable, HeldBytes, add_guard, end_of_buckets, remove_guard
 from miniredis.datatypes.guards import TableGuard
-from miniredis.datatypes.shards import shard_collections, value_records
 from miniredis.datatypes.table import Table
 from miniredis.datatypes.value import Value
 from miniredis.formats.long_strings import STEP_BYTES
@@ -29,9 +29,9 @@ from miniredis.keyspace.keyspace import Keyspace
 from miniredis.keyspace.snapshot_forms import Form, SavedKey
 from miniredis.keyspace.usage import KeyUsage
 
-#: The shards that one step reads, and that it inspects for values which need a newer format.
-MAX_STEP_SHARDS: Final = 2 if value_records is None else 16
-INSPECTED_SHARDS: Final = 8 * MAX_STEP_SHARDS
+#: The buckets that one step reads, and that it inspects for values which need a newer format.
+MAX_STEP_BUCKETS: Final = 2 if value_records is None else 16
+INSPECTED_BUCKETS: Final = 8 * MAX_STEP_BUCKETS
 
 
 class _Entry:
@@ -300,8 +300,8 @@ class KeyspaceView:
         for database in self._databases:
             count = 1
             while database.keys.position < END:
-                is_light = self._write_shards(database, count)
-                count = min(2 * count, MAX_STEP_SHARDS) if is_light else max(count // 2, 1)
+                is_light = self._write_buckets(database, count)
+                count = min(2 * count, MAX_STEP_BUCKETS) if is_light else max(count // 2, 1)
                 yield
                 while self._queue:
                     yield from self._write_entry(self._queue.popleft())
@@ -313,16 +313,16 @@ class KeyspaceView:
         """Show the form all values that may need a newer format; `keep` shows those that change meanwhile."""
         position = database.keys.position
         while position < END:
-            end = end_of_shards(database.keys.table, position, INSPECTED_SHARDS)
+            end = end_of_buckets(database.keys.table, position, INSPECTED_BUCKETS)
             directory, shift = database.keys.table.layout()
-            for value in shard_collections(directory[position >> shift : end >> shift], 0, END)[0]:
+            for value in bucket_collections(directory[position >> shift : end >> shift], 0, END)[0]:
                 self._form.inspect(value)
             position = end
             yield
         # Hashes are not among these, although fields with an expiry need a newer format.
         position = 0
         while database.volatile_keys.size() > 0:
-            position, keys = database.volatile_keys.scan(position, 4 * INSPECTED_SHARDS)
+            position, keys = database.volatile_keys.scan(position, 4 * INSPECTED_BUCKETS)
             for key in keys:
                 self._form.inspect(database.keys.table.peek(key))
             yield
@@ -336,15 +336,15 @@ class KeyspaceView:
             self._selected = database
             database.was_selected = True
 
-    def _write_shards(self, database: _DatabaseView, count: int) -> bool:
-        """Write the keys of the next shards, or queue them; return whether that was little work."""
+    def _write_buckets(self, database: _DatabaseView, count: int) -> bool:
+        """Write the keys of the next buckets, or queue them; return whether that was little work."""
         self._select(database)
         sink = self._sink
         before = sink.size
         changed: list[tuple[bytes, object]] = []
         others: list[tuple[bytes, object]] = []
-        shards = database.keys.read(count, changed)
-        self.keys += len(changed) + self._form.write_shards(shards, database.expires, database.access, sink, others)
+        buckets = database.keys.read(count, changed)
+        self.keys += len(changed) + self._form.write_buckets(buckets, database.expires, database.access, sink, others)
         for _, record in changed:
             sink.write_bytes(cast(bytes, record))
         has_room = True

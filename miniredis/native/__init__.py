@@ -14,7 +14,7 @@ from typing import Any, Final
 MODULES: Final = (
     "bits", "bytework", "counting", "decimals", "digests", "doc_sets", "entries", "filters", "growth",
     "info_lines", "json_paths", "json_text", "lua_bridge", "lzf", "membership", "packed", "positions", "postings",
-    "ranges", "rdb_items", "samples", "shards", "sorting", "terms", "tls", "vectors",
+    "ranges", "rdb_items", "samples", "buckets", "sorting", "terms", "tls", "vectors",
 )  # fmt: skip
 
 

@@ -21,7 +21,7 @@ from contextlib import suppress
 from typing import Final, NoReturn
 
 from miniredis import operating_system, real_time
-from miniredis.datatypes.shards import value_records
+from miniredis.datatypes.buckets import value_records
 from miniredis.operating_system.free_memory import available_bytes
 
 #: The percentage of the process's memory that a child may copy.  Without the C code that is nearly everything; with it,

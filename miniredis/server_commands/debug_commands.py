@@ -222,9 +222,9 @@ def debug_htstats(ctx: Context, argv: list[bytes]) -> object:
     database = ctx.keyspace.databases[index]
     lines = ""
     for title, table in (("Dictionary", database.table), ("Expires", database.expires)):
-        sizes = [len(shard) for shard in table.shards()]
-        lines += f"[{title}]\n places: {table.shard_count()}\n shards: {len(sizes)}\n"
-        lines += f" number of elements: {table.size()}\n largest shard: {max(sizes)}\n"
+        sizes = [len(bucket) for bucket in table.buckets()]
+        lines += f"[{title}]\n places: {table.bucket_count()}\n buckets: {len(sizes)}\n"
+        lines += f" number of elements: {table.size()}\n largest bucket: {max(sizes)}\n"
     return Verbatim(b"txt", lines.encode())
 
 
@@ -392,7 +392,7 @@ def debug_client_eviction(ctx: Context, argv: list[bytes]) -> object:
 add_subcommand("DIGEST", "Show the fingerprint of all data.", 2, 2, debug_digest)
 add_subcommand("DIGEST-VALUE <key> [<key> ...]", "Show the fingerprints of values.", 2, 1 << 20, debug_digest_value)
 add_subcommand("ERROR <message>", "Reply with this error.", 3, 3, debug_error)
-add_subcommand("DICT-RESIZING <0|1>", "Accepted; tables grow shard by shard here.", 3, 3, debug_nothing)
+add_subcommand("DICT-RESIZING <0|1>", "Accepted; tables grow bucket by bucket here.", 3, 3, debug_nothing)
 add_subcommand("HTSTATS <db>", "Show how the hash tables of a database are filled.", 3, 3, debug_htstats)
 add_subcommand("HTSTATS-KEY <key> [full]", "Show how the table of a value is filled.", 3, 4, debug_htstats_key)
 add_subcommand(

@@ -1,4 +1,4 @@
-/* Keys of a shard, stored as text without the 33 bytes that a Python object adds.
+/* Keys of a bucket, stored as text without the 33 bytes that a Python object adds.
  *
  * If the value is a float, the key is a member of a sorted set, which needs the Python object too; the key is then a
  * pointer to that object.  The lowest bit of the key distinguishes both cases.  Before the text are four bytes of its

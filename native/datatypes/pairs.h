@@ -1,4 +1,4 @@
-/* A key of a shard with its value; part of shards.c.
+/* A key of a bucket with its value; part of buckets.c.
  *
  * The value is a Python object, or a short string whose bytes are *joined* to those of the key, in one allocation.  That
  * saves the header of an object and one wait for memory in each look-up, and reading it changes no reference count, so

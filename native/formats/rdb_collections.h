@@ -2,7 +2,7 @@
  * miniredis/formats write the same bytes.
  *
  * A value is written in parts, so that a large one does not need the same amount of memory again.  A part consists of
- * one or more shards or blocks, as many as there is room for.  Rare cases are left to the codecs: fields with an
+ * one or more buckets or blocks, as many as there is room for.  Rare cases are left to the codecs: fields with an
  * expiry, and consumer groups.
  */
 
@@ -91,31 +91,31 @@ write_pack(Writer *writer, Py_ssize_t count)
 
 /* -- tables */
 
-/* Whether the shards of a table are those implemented in C. */
+/* Whether the buckets of a table are those implemented in C. */
 static int
 is_table_known(PyObject *table)
 {
     PyObject *directory = object_at(table, TABLE_DIRECTORY);
-    return directory != NULL && IS_SHARD(PyList_GET_ITEM(directory, 0));
+    return directory != NULL && IS_BUCKET(PyList_GET_ITEM(directory, 0));
 }
 
 /* Write keys of a table from a place on, with their values if there are any; return the next place, or ENDED. */
 static Py_ssize_t
-write_shards(Writer *writer, PyObject *table, Py_ssize_t place, Py_ssize_t most, int has_values)
+write_buckets(Writer *writer, PyObject *table, Py_ssize_t place, Py_ssize_t most, int has_values)
 {
     PyObject *directory = object_at(table, TABLE_DIRECTORY);
     const Py_ssize_t places = PyList_GET_SIZE(directory);
     while (place < places) {
-        const Shard *shard = (Shard *)PyList_GET_ITEM(directory, place);
+        const Bucket *bucket = (Bucket *)PyList_GET_ITEM(directory, place);
         Py_ssize_t at;
-        for (at = 0; at < shard->count; at++) {
-            const Pair pair = shard->pairs[at];
+        for (at = 0; at < bucket->count; at++) {
+            const Pair pair = bucket->pairs[at];
             const Text key = text_of(pair.key);
             if (write_text(writer, key.text, key.size) < 0
                 || (has_values && write_text(writer, value_text(pair).text, value_text(pair).size) < 0))
                 return FAILED;
         }
-        while (++place < places && PyList_GET_ITEM(directory, place) == (PyObject *)shard)
+        while (++place < places && PyList_GET_ITEM(directory, place) == (PyObject *)bucket)
             ;
         if (writer->out.size >= most)
             break;
@@ -129,11 +129,11 @@ pack_table(Writer *writer, PyObject *table)
     PyObject *directory = object_at(table, TABLE_DIRECTORY);
     Py_ssize_t place, at;
     for (place = 0; place < PyList_GET_SIZE(directory); place++) {
-        const Shard *shard = (Shard *)PyList_GET_ITEM(directory, place);
-        if (place > 0 && PyList_GET_ITEM(directory, place - 1) == (PyObject *)shard)
+        const Bucket *bucket = (Bucket *)PyList_GET_ITEM(directory, place);
+        if (place > 0 && PyList_GET_ITEM(directory, place - 1) == (PyObject *)bucket)
             continue;
-        for (at = 0; at < shard->count; at++) {
-            const Pair pair = shard->pairs[at];
+        for (at = 0; at < bucket->count; at++) {
+            const Pair pair = bucket->pairs[at];
             const Text key = text_of(pair.key);
             if (add_element(&writer->pack, key.text, key.size) < 0
                 || add_element(&writer->pack, value_text(pair).text, value_text(pair).size) < 0)
@@ -202,7 +202,7 @@ write_hash(Writer *writer, PyObject *hash, Py_ssize_t part, Py_ssize_t most)
         return FAILED;
     if (table == Py_None)
         return write_pairs(writer, names, blob, 0) < 0 ? FAILED : ENDED;
-    return write_shards(writer, table, part, most, 1);
+    return write_buckets(writer, table, part, most, 1);
 }
 
 static int
@@ -239,7 +239,7 @@ write_set(Writer *writer, PyObject *set, Py_ssize_t part, Py_ssize_t most)
         return write_intset(writer, (Array *)integers);
     if (part == 0 && write_length(writer, table == Py_None ? number_at(set, SET_COUNT) : number_at(table, TABLE_SIZE)) < 0)
         return FAILED;
-    return table == Py_None ? write_blob(writer, object_at(set, SET_BLOB)) : write_shards(writer, table, part, most, 0);
+    return table == Py_None ? write_blob(writer, object_at(set, SET_BLOB)) : write_buckets(writer, table, part, most, 0);
 }
 
 /* -- sorted sets */

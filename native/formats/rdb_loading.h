@@ -496,7 +496,7 @@ note_expiry(PyObject *expiring, PyObject *key, long long expiry_ms)
 }
 
 /* load_records(data, position, directory, shift, crowded, most, limits, least_ms, expiring)
- *     -> (next position, number of keys, a key in a crowded shard | None)
+ *     -> (next position, number of keys, a key in a crowded bucket | None)
  */
 static PyObject *
 load_records(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
@@ -528,7 +528,7 @@ load_records(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
     start = source;
     while (keys < most && before < crowded) {
         PyObject *value = NULL;
-        Shard *shard;
+        Bucket *bucket;
         Py_hash_t hash;
         int type, stored = 0;
         start = source;
@@ -538,9 +538,9 @@ load_records(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
         key = read_text(&source);
         if (key != NULL)
             value = read_value(&source, type, args[6], &known);
-        if (value != NULL && (shard = shard_of(args[2], args[3], key, &hash)) != NULL && find(shard, text_of_bytes(key), TAG_OF(hash)) < 0) {
-            before = shard->count;
-            stored = insert(shard, key, hash, value, joins_values(args[2])) == 0
+        if (value != NULL && (bucket = bucket_of(args[2], args[3], key, &hash)) != NULL && find(bucket, text_of_bytes(key), TAG_OF(hash)) < 0) {
+            before = bucket->count;
+            stored = insert(bucket, key, hash, value, joins_values(args[2])) == 0
                 && (expiry_ms < 0 || note_expiry(args[8], key, expiry_ms) == 0);
         }
         Py_XDECREF(value);

@@ -27,13 +27,13 @@ number_of(PyObject *directory, long shift, Key key)
 {
     const Py_hash_t hash = hash_of(key);
     const unsigned long long place = ((unsigned long long)hash & POSITION_MASK) >> shift;
-    Shard *shard;
+    Bucket *bucket;
     Py_ssize_t at;
     if (place >= (unsigned long long)PyList_GET_SIZE(directory))
         return -1;
-    shard = (Shard *)PyList_GET_ITEM(directory, place);
-    at = IS_SHARD(shard) ? find(shard, text_of(key), TAG_OF(hash)) : -1;
-    return at < 0 || is_joined(shard->pairs[at]) ? -1 : PyLong_AsLongLong(held_object(shard->pairs[at]));
+    bucket = (Bucket *)PyList_GET_ITEM(directory, place);
+    at = IS_BUCKET(bucket) ? find(bucket, text_of(key), TAG_OF(hash)) : -1;
+    return at < 0 || is_joined(bucket->pairs[at]) ? -1 : PyLong_AsLongLong(held_object(bucket->pairs[at]));
 }
 
 static unsigned char *
@@ -106,10 +106,10 @@ write_record(Writer *writer, Pair pair, long long expiry_ms, const Access *acces
     return 0;
 }
 
-/* shard_records(directory, place, expires, shift, compress, most, others, stream_type, access[, limit])
+/* bucket_records(directory, place, expires, shift, compress, most, others, stream_type, access[, limit])
  * -> (bytes, next place, keys) */
 static PyObject *
-shard_records(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
+bucket_records(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
 {
     Py_ssize_t place, places, most, at, keys = 0;
     long shift;
@@ -119,7 +119,7 @@ shard_records(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
     const Access *used;
     if (nargs < 9 || nargs > 10 || !PyList_CheckExact(args[0]) || !PyList_CheckExact(args[2]) || !PyList_CheckExact(args[6])) {
         PyErr_SetString(
-            PyExc_TypeError, "shard_records(directory, place, expires, shift, compress, most, others, stream_type, access)");
+            PyExc_TypeError, "bucket_records(directory, place, expires, shift, compress, most, others, stream_type, access)");
         return NULL;
     }
     place = PyLong_AsSsize_t(args[1]);
@@ -141,19 +141,19 @@ shard_records(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
         return NULL;
     }
     some_expire = PyList_GET_SIZE(args[2]) > 1
-        || (PyList_GET_SIZE(args[2]) == 1 && IS_SHARD(PyList_GET_ITEM(args[2], 0))
-            && ((Shard *)PyList_GET_ITEM(args[2], 0))->count > 0);
+        || (PyList_GET_SIZE(args[2]) == 1 && IS_BUCKET(PyList_GET_ITEM(args[2], 0))
+            && ((Bucket *)PyList_GET_ITEM(args[2], 0))->count > 0);
     if (begin_records(&writer.out, most + most / 4 + 1024) < 0)
         return NULL;
     used = args[8] == Py_None ? NULL : &access;
     while (place < places && writer.out.size < most && PyList_GET_SIZE(args[6]) < TAGS) {
-        Shard *shard = (Shard *)PyList_GET_ITEM(args[0], place); /* borrowed, like all objects that are read here */
-        if (!IS_SHARD(shard)) {
-            PyErr_SetString(PyExc_TypeError, "a directory must be a list of shards");
+        Bucket *bucket = (Bucket *)PyList_GET_ITEM(args[0], place); /* borrowed, like all objects that are read here */
+        if (!IS_BUCKET(bucket)) {
+            PyErr_SetString(PyExc_TypeError, "a directory must be a list of buckets");
             goto failed;
         }
-        for (at = 0; at < shard->count; at++) {
-            const Pair pair = shard->pairs[at];
+        for (at = 0; at < bucket->count; at++) {
+            const Pair pair = bucket->pairs[at];
             const long long expiry_ms = some_expire ? number_of(args[2], shift, pair.key) : -1;
             const int written = expiry_ms == -1 && PyErr_Occurred() ? -1 : write_record(&writer, pair, expiry_ms, used, most);
             PyObject *item;
@@ -169,7 +169,7 @@ shard_records(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
             }
             Py_DECREF(item);
         }
-        while (++place < places && PyList_GET_ITEM(args[0], place) == (PyObject *)shard)
+        while (++place < places && PyList_GET_ITEM(args[0], place) == (PyObject *)bucket)
             ;
     }
     Py_XDECREF(writer.pack.bytes);
@@ -217,14 +217,14 @@ value_records(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
     return Py_BuildValue("Nn", end_records(&writer.out), next);
 }
 
-/* shard_collections(directory, place, most) -> (values, next place) */
+/* bucket_collections(directory, place, most) -> (values, next place) */
 static PyObject *
-shard_collections(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
+bucket_collections(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
 {
     Py_ssize_t place, most, at;
     PyObject *found;
     if (nargs != 3 || !PyList_CheckExact(args[0])) {
-        PyErr_SetString(PyExc_TypeError, "shard_collections(directory, place, most)");
+        PyErr_SetString(PyExc_TypeError, "bucket_collections(directory, place, most)");
         return NULL;
     }
     place = PyLong_AsSsize_t(args[1]);
@@ -239,11 +239,11 @@ shard_collections(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
     if (found == NULL)
         return NULL;
     for (; place < PyList_GET_SIZE(args[0]) && PyList_GET_SIZE(found) < most; place++) {
-        Shard *shard = (Shard *)PyList_GET_ITEM(args[0], place);
-        if (!IS_SHARD(shard) || (place > 0 && PyList_GET_ITEM(args[0], place - 1) == (PyObject *)shard))
+        Bucket *bucket = (Bucket *)PyList_GET_ITEM(args[0], place);
+        if (!IS_BUCKET(bucket) || (place > 0 && PyList_GET_ITEM(args[0], place - 1) == (PyObject *)bucket))
             continue;
-        for (at = 0; at < shard->count; at++) {
-            PyObject *value = held_object(shard->pairs[at]);
+        for (at = 0; at < bucket->count; at++) {
+            PyObject *value = held_object(bucket->pairs[at]);
             if (value != NULL && !is_usual(value) && PyList_Append(found, value) < 0) {
                 Py_DECREF(found);
                 return NULL;

@@ -9,8 +9,8 @@ from hypothesis import strategies as st
 
 from budget import examples
 from miniredis.datatypes import table as module
-from miniredis.datatypes.shards import new_shard
-from miniredis.datatypes.table import FETCHED_FROM, SHARD_LIMIT, Table, position_of
+from miniredis.datatypes.buckets import new_bucket
+from miniredis.datatypes.table import BUCKET_LIMIT, FETCHED_FROM, Table, position_of
 
 
 def filled(count: int) -> Table:
@@ -62,7 +62,7 @@ def test_random_actions_on_a_table_agree_with_a_dict(seed: int) -> None:
     model: dict[bytes, object] = {}
     universe = [b"%d" % number for number in range(random.choice([5, 100, 3000]))]
     for step in range(6000):
-        # Long phases of growth and of shrinking, so that shards split and merge.
+        # Long phases of growth and of shrinking, so that buckets split and merge.
         grows = random.random() < (0.9 if step // 1500 % 2 == 0 else 0.1)
         key = random.choice(universe)
         if grows:
@@ -81,7 +81,7 @@ def test_random_actions_on_a_table_agree_with_a_dict(seed: int) -> None:
         table.pop(key)
         if left % 40 == 0:
             table._check()
-    assert table.shard_count() <= 2
+    assert table.bucket_count() <= 2
 
 
 @pytest.mark.parametrize("expected", [0, 5000])
@@ -99,23 +99,23 @@ def test_set_all_stores_as_set_does(expected: int) -> None:
     assert len(table) == 5000
 
 
-def test_an_emptied_table_has_one_shard_again() -> None:
+def test_an_emptied_table_has_one_bucket_again() -> None:
     table = filled(5000)
-    assert table.shard_count() > 100
+    assert table.bucket_count() > 100
     for number in range(5000):
         table.pop(b"key:%d" % number)
     table._check()
-    assert table.shard_count() == 1
+    assert table.bucket_count() == 1
 
 
-def test_the_shards_contain_every_entry_once() -> None:
+def test_the_buckets_contain_every_entry_once() -> None:
     table = filled(1000)
     seen: list[bytes] = []
-    for place in range(table.shard_count()):
+    for place in range(table.bucket_count()):
         if not table.is_repeated(place):
-            seen.extend(table.shard(place))
+            seen.extend(table.bucket(place))
     assert sorted(seen) == sorted(table.keys())
-    assert sum(len(shard) for shard in table.shards()) == 1000
+    assert sum(len(bucket) for bucket in table.buckets()) == 1000
 
 
 def test_clear_deletes_every_entry() -> None:
@@ -274,7 +274,7 @@ def test_random_key_chooses_by_rank_after_many_failed_draws() -> None:
     table = filled(200)
     keys = table.keys()
     nearly_one = 1 - 2**-53
-    # The last rank of the last shard does not exist, so every one of these draws fails.
+    # The last rank of the last bucket does not exist, so every one of these draws fails.
     assert table.random_key(Scripted([nearly_one])) == keys[-1]
     assert table.random_key(Scripted([nearly_one] * 512 + [0.0])) == keys[0]
     assert table.random_key(Scripted([nearly_one] * 512 + [0.5])) == keys[100]
@@ -283,7 +283,7 @@ def test_random_key_chooses_by_rank_after_many_failed_draws() -> None:
 @pytest.mark.parametrize("places_for", [100, 100_000])
 @pytest.mark.parametrize("is_unique", [False, True])
 def test_a_sample_has_random_keys_with_their_values(places_for: int, is_unique: bool) -> None:
-    """In a table with many shards but few keys, random places rarely have one."""
+    """In a table with many buckets but few keys, random places rarely have one."""
     table = Table()
     table.expect(places_for)
     for number in range(90):
@@ -303,14 +303,14 @@ def test_a_directory_stops_doubling_at_its_limit() -> None:
     # Keys with equal hashes are hard to find, but keys whose hashes begin alike are not.
     table = Table()
     table._shift = module.POSITION_BITS - 10
-    table._directory = [new_shard() for _ in range(1 << 10)]
+    table._directory = [new_bucket() for _ in range(1 << 10)]
     table._narrow = 1 << 10
     keys = (b"%d" % number for number in range(1 << 62))
     alike = (key for key in keys if position_of(key) >> table._shift == 0)
-    for _ in range(SHARD_LIMIT + 20):
+    for _ in range(BUCKET_LIMIT + 20):
         table.set(next(alike), 1)
     table._check()
-    assert table.shard_count() == 1 << 10
+    assert table.bucket_count() == 1 << 10
     assert sorted(scan_all(table, 5)) == sorted(table.keys())
 
 
@@ -341,8 +341,8 @@ def test_fetch_changes_nothing() -> None:
 
 
 @pytest.mark.interpreted
-def test_loading_goes_on_after_a_full_shard_was_divided(monkeypatch: pytest.MonkeyPatch) -> None:
-    """The C function returns a key of the shard that it found full, or None at the end."""
+def test_loading_goes_on_after_a_full_bucket_was_divided(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The C function returns a key of the bucket that it found full, or None at the end."""
     table = filled(3)
     answers = [(10, 2, b"key:1"), (25, 1, None)]
     asked: list[int] = []

@@ -65,14 +65,14 @@ def native(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ModuleType]:
     """The module of the compiled server; otherwise it is built here, and tables use it."""
     if not str(hashes.__file__).endswith(".py"):
         learn_layouts()
-        yield import_module("miniredis.native._shards")
+        yield import_module("miniredis.native._buckets")
         return
-    module = build_native("shards", tmp_path_factory.mktemp("native"))
+    module = build_native("buckets", tmp_path_factory.mktemp("native"))
     teach_layouts(module.learn)
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(table, "new_shard", module.Shard)
+        patch.setattr(table, "new_bucket", module.Bucket)
         patch.setattr(dump, "value_records", module.value_records)
-        for name in ("shard_get", "shard_set", "shard_divide"):
+        for name in ("bucket_get", "bucket_set", "bucket_divide"):
             patch.setattr(table, name, getattr(module, name))
         yield module
 
@@ -107,11 +107,11 @@ def check(native: ModuleType, value: object, most: int) -> None:
     expected = by_codec(value, 11)
     assert in_parts(native, value, most) == expected
     assert dump.dump_value(build_registry(EncodingLimits()), value, compress=False)[1 : -dump.FOOTER_SIZE] == expected
-    shard = native.Shard()
-    native.shard_set([shard], 48, b"key", value)
+    bucket = native.Bucket()
+    native.bucket_set([bucket], 48, b"key", value)
     others: list[tuple[bytes, object]] = []
     stream_type = build_registry(EncodingLimits()).code_in(StreamValue(EncodingLimits()), 11)
-    written, _, keys = native.shard_records([shard], 0, [], 0, False, 1 << 20, others, stream_type, None)
+    written, _, keys = native.bucket_records([bucket], 0, [], 0, False, 1 << 20, others, stream_type, None)
     writer = RdbWriter(build_registry(EncodingLimits()), 11, compress=False)
     writer.take()
     writer.entry(b"key", value)
@@ -121,19 +121,19 @@ def check(native: ModuleType, value: object, most: int) -> None:
 
 def check_loading(native: ModuleType, record: bytes) -> bool:
     """Check that C loads what Python loads or refuses the record; return whether it loaded it."""
-    shard = native.Shard()
+    bucket = native.Bucket()
     limits = limits_of()
-    position, keys, _ = native.load_records(record, 0, [shard], 48, 100, 100, limits, 0, [])
+    position, keys, _ = native.load_records(record, 0, [bucket], 48, 100, 100, limits, 0, [])
     reader = RdbReader(build_registry(limits), verify=False)
     reader.feed(b"REDIS0011" + record)
     assert reader.next_event() == HEADER
     while (event := reader.next_event()) == UNDER_WAY:
         pass
     if keys == 0:
-        assert position == 0 and len(shard) == 0
+        assert position == 0 and len(bucket) == 0
         return False
     assert (event, position, keys) == (KEY, len(record), 1)
-    loaded: Any = native.shard_get([shard], 48, b"key")
+    loaded: Any = native.bucket_get([bucket], 48, b"key")
     expected: Any = reader.value
     assert by_codec(loaded, 11) == by_codec(expected, 11)
     assert (loaded.encoding(), loaded.size()) == (expected.encoding(), expected.size())
@@ -217,9 +217,9 @@ def test_a_value_compressed_in_c_is_loaded(native: ModuleType) -> None:
     for number in range(100):
         value.set(b"field:%03d" % number, b"the same text each time")
     registry = build_registry(EncodingLimits())
-    shard = native.Shard()
-    native.shard_set([shard], 48, b"key", value)
-    written, _, _ = native.shard_records([shard], 0, [], 0, True, 1 << 20, [], 19, None)
+    bucket = native.Bucket()
+    native.bucket_set([bucket], 48, b"key", value)
+    written, _, _ = native.bucket_records([bucket], 0, [], 0, True, 1 << 20, [], 19, None)
     assert len(written) < 1500
     source = RdbSource()
     source.feed(written)
@@ -257,12 +257,12 @@ def test_writing_collections_in_c_keeps_reference_counts(native: ModuleType) -> 
         large(ListValue(limits), lambda value, number: value.push_right(b"element %d" % number)),
         large(StreamValue(limits), lambda value, number: value.add(value.next_id(number), [b"field", b"text"])),
     ]
-    shard = native.Shard()
+    bucket = native.Bucket()
     for value in values:
-        native.shard_set([shard], 48, value.type_name(), value)
+        native.bucket_set([bucket], 48, value.type_name(), value)
     parts = [part for value in values for part in objects_of(value)]
     before = [sys.getrefcount(part) for part in parts]
-    _, _, keys = native.shard_records([shard], 0, [], 0, True, 1 << 20, [], 19, None)
+    _, _, keys = native.bucket_records([bucket], 0, [], 0, True, 1 << 20, [], 19, None)
     assert keys == len(values)
     assert [sys.getrefcount(part) for part in parts] == before
 
@@ -277,15 +277,15 @@ def test_values_with_expiries_or_groups_are_left_to_their_codecs(native: ModuleT
     grouped = StreamValue(limits)
     grouped.groups[b"group"] = ConsumerGroup(0, 0)
     registry = build_registry(limits)
-    shard = native.Shard()
+    bucket = native.Bucket()
     for value in (expiring, members, grouped):
         assert native.value_records(value, 0, False, 100) is None
         sink = RdbSink()
         registry.codec(value).save(value, sink)
         assert dump.dump_value(registry, value)[1 : -dump.FOOTER_SIZE] == sink.take()
-        native.shard_set([shard], 48, value.type_name(), value)
+        native.bucket_set([bucket], 48, value.type_name(), value)
     others: list[tuple[bytes, object]] = []
-    written, _, keys = native.shard_records([shard], 0, [], 0, False, 100, others, 19, None)
+    written, _, keys = native.bucket_records([bucket], 0, [], 0, False, 100, others, 19, None)
     assert (written, keys, len(others)) == (b"", 0, 3)
 
 
@@ -329,8 +329,8 @@ def test_damaged_records_never_crash_the_loader_in_c(native: ModuleType) -> None
         for place in range(len(record)):
             for byte in (0, 1, 63, 127, 128, 195, 255):
                 damaged = record[:place] + bytes([byte]) + record[place + 1 :]
-                native.load_records(damaged, 0, [native.Shard()], 48, 100, 100, limits, 0, [])
-            found = native.load_records(record[:place], 0, [native.Shard()], 48, 100, 100, limits, 0, [])
+                native.load_records(damaged, 0, [native.Bucket()], 48, 100, 100, limits, 0, [])
+            found = native.load_records(record[:place], 0, [native.Bucket()], 48, 100, 100, limits, 0, [])
             assert found == (0, 0, None)
 
 
@@ -348,10 +348,10 @@ def test_hashes_loaded_in_c_share_their_field_names(native: ModuleType) -> None:
     writer.take()
     for key, value in hashes_of.items():
         writer.entry(key, value)
-    shard = native.Shard()
-    _, keys, _ = native.load_records(writer.take(), 0, [shard], 48, 100, 100, limits, 0, [])
+    bucket = native.Bucket()
+    _, keys, _ = native.load_records(writer.take(), 0, [bucket], 48, 100, 100, limits, 0, [])
     assert keys == len(hashes_of)
-    loaded: dict[bytes, Any] = dict(shard.pairs())
+    loaded: dict[bytes, Any] = dict(bucket.pairs())
     for key, value in hashes_of.items():
         loaded[key]._check()
         assert loaded[key].items() == value.items()
@@ -368,12 +368,12 @@ def test_the_loader_in_c_stops_at_a_key_it_cannot_load(native: ModuleType) -> No
     writer.entry(b"c", b"text" * 100, 1000, 7)
     writer.entry(b"a", b"again")
     data = writer.take()
-    shard, expiring = native.Shard(), []
-    arguments = [[shard], 48, 100, 100, EncodingLimits()]
+    bucket, expiring = native.Bucket(), []
+    arguments = [[bucket], 48, 100, 100, EncodingLimits()]
     position, keys, crowded = native.load_records(data, 0, *arguments, 1001, expiring)
     assert (keys, crowded, expiring) == (2, None, [b"b", 2000])
     position, keys, crowded = native.load_records(data, position, *arguments, 1000, expiring)
     assert (keys, crowded, expiring) == (1, None, [b"b", 2000, b"c", 1000])
     assert native.load_records(data, position, *arguments, 0, []) == (position, 0, None)
-    assert sorted(shard.pairs()) == [(b"a", b"text"), (b"b", b"-12345"), (b"c", b"text" * 100)]
-    assert native.load_records(data, 0, [native.Shard()], 48, 1, 100, EncodingLimits(), 0, [])[1:] == (2, b"b")
+    assert sorted(bucket.pairs()) == [(b"a", b"text"), (b"b", b"-12345"), (b"c", b"text" * 100)]
+    assert native.load_records(data, 0, [native.Bucket()], 48, 1, 100, EncodingLimits(), 0, [])[1:] == (2, b"b")

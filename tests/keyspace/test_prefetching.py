@@ -55,7 +55,7 @@ def test_the_words_that_requests_look_up_are_prefetched(
     Calls of the same script or function have their first key later.
     """
     fetched: list[int] = []
-    monkeypatch.setattr(module, "shard_fetch", lambda directory, shift, requests, word: fetched.append(word))
+    monkeypatch.setattr(module, "bucket_fetch", lambda directory, shift, requests, word: fetched.append(word))
     database.fetch([first.split(), second.split()])
     assert fetched == words
 

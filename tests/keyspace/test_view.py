@@ -211,7 +211,7 @@ def test_a_large_value_is_saved_before_its_database_has_its_turn() -> None:
         each.check()
 
 
-def test_shards_with_more_bytes_than_a_step_are_written_in_several() -> None:
+def test_buckets_with_more_bytes_than_a_step_are_written_in_several() -> None:
     server = new_server()
     run_all(server.connect(), [[b"MSET", *numbered(b"key#", b"#" + b"x" * 4000, size=400)]])
     Stepped(server).check()

@@ -234,7 +234,7 @@ def test_a_table_keeps_the_length_of_its_texts_through_all_changes() -> None:
     assert table.text_bytes() == table.copy().text_bytes() == exact
 
 
-def test_a_table_whose_first_shard_is_empty_takes_its_sample_from_another() -> None:
+def test_a_table_whose_first_bucket_is_empty_takes_its_sample_from_another() -> None:
     table = Table()
     table.expect(10_000)
     table.set_all([b"%03d" % number for number in range(3)], [b"12345"] * 3)

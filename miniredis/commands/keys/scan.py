@@ -110,8 +110,8 @@ def keys_(ctx: Context, argv: list[bytes]) -> object:
         names = [key for key in db.table.keys_with_prefix(prefix) if pattern.matches(key)]
     else:
         names = []
-        for shard in db.table.shards():
-            for key in shard:
+        for bucket in db.table.buckets():
+            for key in bucket:
                 if pattern.matches(key):
                     names.append(key)
     return db.without_expired(names)

@@ -1,4 +1,4 @@
-/* Reads the keys of a table in the order of their positions, and the sizes of its values; part of shards.c. */
+/* Reads the keys of a table in the order of their positions, and the sizes of its values; part of buckets.c. */
 
 /* The value with this rank if `values` were sorted, by Hoare's selection (CACM 4(7), 1961); it reorders them. */
 static uint32_t
@@ -27,64 +27,64 @@ select_rank(uint32_t *values, Py_ssize_t count, Py_ssize_t rank)
     return values[rank];
 }
 
-/* shard_scan(shard, first, wanted, found) -> int */
+/* bucket_scan(bucket, first, wanted, found) -> int */
 static PyObject *
-shard_scan(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
+bucket_scan(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
 {
     uint32_t few[2 * TAGS], *positions = few, *ahead, last = UINT32_MAX, greatest = 0;
     Py_ssize_t wanted, at, count = 0;
     unsigned long long first;
-    const Shard *shard;
+    const Bucket *bucket;
     int failed = 0;
-    if (nargs != 4 || !IS_SHARD(args[0]) || !PyList_CheckExact(args[3])) {
-        PyErr_SetString(PyExc_TypeError, "shard_scan(shard, first, wanted, found)");
+    if (nargs != 4 || !IS_BUCKET(args[0]) || !PyList_CheckExact(args[3])) {
+        PyErr_SetString(PyExc_TypeError, "bucket_scan(bucket, first, wanted, found)");
         return NULL;
     }
-    shard = (Shard *)args[0];
+    bucket = (Bucket *)args[0];
     first = PyLong_AsUnsignedLongLong(args[1]);
     wanted = PyLong_AsSsize_t(args[2]);
     if (PyErr_Occurred())
         return NULL;
-    if (shard->count > TAGS && (positions = PyMem_New(uint32_t, 2 * (size_t)shard->count)) == NULL)
+    if (bucket->count > TAGS && (positions = PyMem_New(uint32_t, 2 * (size_t)bucket->count)) == NULL)
         return PyErr_NoMemory();
-    ahead = positions + shard->count;
-    for (at = 0; at < shard->count; at++)
-        FETCH((const char *)shard->pairs[at].key);
-    for (at = 0; at < shard->count; at++) {
-        positions[at] = ahead[count] = high_position(shard->pairs[at].key);
+    ahead = positions + bucket->count;
+    for (at = 0; at < bucket->count; at++)
+        FETCH((const char *)bucket->pairs[at].key);
+    for (at = 0; at < bucket->count; at++) {
+        positions[at] = ahead[count] = high_position(bucket->pairs[at].key);
         count += positions[at] >= first;
         if (positions[at] > greatest)
             greatest = positions[at];
     }
     if (wanted > 0 && count > wanted)
         last = select_rank(ahead, count, wanted - 1);
-    for (at = 0; !failed && at < shard->count; at++)
+    for (at = 0; !failed && at < bucket->count; at++)
         if (positions[at] >= first && positions[at] <= last)
-            failed = list_pair(args[3], shard->pairs[at], 0);
+            failed = list_pair(args[3], bucket->pairs[at], 0);
     if (positions != few)
         PyMem_Free(positions);
     return failed ? NULL : PyLong_FromUnsignedLongLong(last < greatest ? last + 1ULL : 0);
 }
 
-/* shard_lengths(shard, longest, counts, others) -> int */
+/* bucket_lengths(bucket, longest, counts, others) -> int */
 static PyObject *
-shard_lengths(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
+bucket_lengths(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
 {
     Py_ssize_t at, counts[64] = {0}, total = 0, longest, bits, most_bits = 0;
-    const Shard *shard;
-    if (nargs != 4 || !IS_SHARD(args[0]) || !PyList_CheckExact(args[2]) || PyList_GET_SIZE(args[2]) != 64
+    const Bucket *bucket;
+    if (nargs != 4 || !IS_BUCKET(args[0]) || !PyList_CheckExact(args[2]) || PyList_GET_SIZE(args[2]) != 64
         || !PyList_CheckExact(args[3])) {
-        PyErr_SetString(PyExc_TypeError, "shard_lengths(shard, longest, list of 64 counts, others)");
+        PyErr_SetString(PyExc_TypeError, "bucket_lengths(bucket, longest, list of 64 counts, others)");
         return NULL;
     }
-    shard = (Shard *)args[0];
+    bucket = (Bucket *)args[0];
     longest = PyLong_AsSsize_t(args[1]);
     if (longest == -1 && PyErr_Occurred())
         return NULL;
-    for (at = 0; at < shard->count; at++)
-        fetch_pair(&shard->pairs[at]);
-    for (at = 0; at < shard->count; at++) {
-        const Pair pair = shard->pairs[at];
+    for (at = 0; at < bucket->count; at++)
+        fetch_pair(&bucket->pairs[at]);
+    for (at = 0; at < bucket->count; at++) {
+        const Pair pair = bucket->pairs[at];
         const Py_ssize_t key_size = text_of(pair.key).size, size = has_bytes(pair) ? value_text(pair).size : -1;
         if (size < 0 || key_size + size > longest) {
             if (list_pair(args[3], pair, 1) < 0)

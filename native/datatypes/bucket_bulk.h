@@ -1,30 +1,30 @@
-/* Compares tables, draws random keys and encodes replies; part of shards.c. */
+/* Compares tables, draws random keys and encodes replies; part of buckets.c. */
 
 /* -- comparing two tables */
 
-/* Prefetch the pairs of a shard, whose waits for memory then overlap. */
+/* Prefetch the pairs of a bucket, whose waits for memory then overlap. */
 static void
-fetch_shard(const Shard *shard)
+fetch_bucket(const Bucket *bucket)
 {
     Py_ssize_t at;
-    for (at = 0; at < shard->count; at++)
-        FETCH((const void *)shard->pairs[at].key);
+    for (at = 0; at < bucket->count; at++)
+        FETCH((const void *)bucket->pairs[at].key);
 }
 
-/* shard_compare(directory, other, shift, wanted) -> list of bytes
+/* bucket_compare(directory, other, shift, wanted) -> list of bytes
  *
- * Both tables are in the order of positions, so the keys of a shard are in one or two shards of the other table.  No
- * key is hashed again: a shard has all bits of the hashes that this needs, unless the other table is very large.
+ * Both tables are in the order of positions, so the keys of a bucket are in one or two buckets of the other table.  No
+ * key is hashed again: a bucket has all bits of the hashes that this needs, unless the other table is very large.
  */
 static PyObject *
-shard_compare(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
+bucket_compare(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
 {
     PyObject *found, *last = NULL, *fetched = NULL;
     Py_ssize_t place, at;
     int wanted;
     long shift;
     if (nargs != 4 || !PyList_CheckExact(args[0]) || !PyList_CheckExact(args[1])) {
-        PyErr_SetString(PyExc_TypeError, "shard_compare(directory, other, shift, wanted)");
+        PyErr_SetString(PyExc_TypeError, "bucket_compare(directory, other, shift, wanted)");
         return NULL;
     }
     shift = PyLong_AsLong(args[2]);
@@ -34,33 +34,33 @@ shard_compare(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
     found = PyList_New(0);
     for (place = 0; found != NULL && place < PyList_GET_SIZE(args[0]); place++) {
         PyObject *item = PyList_GET_ITEM(args[0], place);
-        Shard *shard = (Shard *)item;
+        Bucket *bucket = (Bucket *)item;
         if (item == last)
             continue;
         last = item;
-        if (!IS_SHARD(item)) {
-            PyErr_SetString(PyExc_TypeError, "a directory must be a list of shards");
+        if (!IS_BUCKET(item)) {
+            PyErr_SetString(PyExc_TypeError, "a directory must be a list of buckets");
             Py_CLEAR(found);
             break;
         }
-        fetch_shard(shard);
-        for (at = 0; found != NULL && at < shard->count; at++) {
-            const Key key = shard->pairs[at].key;
+        fetch_bucket(bucket);
+        for (at = 0; found != NULL && at < bucket->count; at++) {
+            const Key key = bucket->pairs[at].key;
             const int is_known = shift >= LOW_BITS && at < TAGS;
             const Py_hash_t hash = is_known ? 0 : hash_of(key);
-            const unsigned char tag = is_known ? shard->tags[at] : TAG_OF(hash);
+            const unsigned char tag = is_known ? bucket->tags[at] : TAG_OF(hash);
             const size_t there = is_known ? (size_t)high_position(key) >> (shift - LOW_BITS) : place_of(hash, shift);
             PyObject *other, *object;
-            if (there >= (size_t)PyList_GET_SIZE(args[1]) || !IS_SHARD(other = PyList_GET_ITEM(args[1], there))) {
-                PyErr_SetString(PyExc_IndexError, "the other directory has no such shard");
+            if (there >= (size_t)PyList_GET_SIZE(args[1]) || !IS_BUCKET(other = PyList_GET_ITEM(args[1], there))) {
+                PyErr_SetString(PyExc_IndexError, "the other directory has no such bucket");
                 Py_CLEAR(found);
                 break;
             }
             if (other != fetched) {
                 fetched = other;
-                fetch_shard((Shard *)other);
+                fetch_bucket((Bucket *)other);
             }
-            if ((find((Shard *)other, text_of(key), tag) >= 0) != wanted)
+            if ((find((Bucket *)other, text_of(key), tag) >= 0) != wanted)
                 continue;
             object = key_object(key);
             if (object == NULL || PyList_Append(found, object) < 0)
@@ -73,7 +73,7 @@ shard_compare(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
 
 /* -- random keys */
 
-/* The highest number of keys in a shard, as RANKS in miniredis/datatypes/shards.py: the ranks that are drawn. */
+/* The highest number of keys in a bucket, as RANKS in miniredis/datatypes/buckets.py: the ranks that are drawn. */
 #define RANKS (TAGS - 1)
 
 /* The next number of the generator splitmix64. */
@@ -98,16 +98,16 @@ is_first_draw(uint64_t *drawn, size_t mask, uint64_t number)
     return 1;
 }
 
-/* shard_sample(directory, count, seed, is_unique, has_values) -> list
+/* bucket_sample(directory, count, seed, is_unique, has_values) -> list
  *
- * Draws a place and a rank, all pairs equally likely, and draws again if the shard has no such rank.  A shard with
+ * Draws a place and a rank, all pairs equally likely, and draws again if the bucket has no such rank.  A bucket with
  * several places would be drawn too often, so only its first place counts.
  */
 static PyObject *
-shard_sample(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
+bucket_sample(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
 {
     struct {
-        Shard *shard;
+        Bucket *bucket;
         Py_ssize_t rank;
     } draws[FETCHED];
     Py_ssize_t count, left, places, tries;
@@ -116,7 +116,7 @@ shard_sample(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
     PyObject *found;
     size_t mask = 63;
     if (nargs != 5 || !PyList_CheckExact(args[0])) {
-        PyErr_SetString(PyExc_TypeError, "shard_sample(directory, count, seed, is_unique, has_values)");
+        PyErr_SetString(PyExc_TypeError, "bucket_sample(directory, count, seed, is_unique, has_values)");
         return NULL;
     }
     places = PyList_GET_SIZE(args[0]);
@@ -140,28 +140,28 @@ shard_sample(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
         for (at = 0; at < batch; at++) {
             const uint64_t number = next_random(&state) % ((uint64_t)places * RANKS);
             const Py_ssize_t place = (Py_ssize_t)(number / RANKS);
-            PyObject *shard = PyList_GET_ITEM(args[0], place);
-            if (place > 0 && PyList_GET_ITEM(args[0], place - 1) == shard)
+            PyObject *bucket = PyList_GET_ITEM(args[0], place);
+            if (place > 0 && PyList_GET_ITEM(args[0], place - 1) == bucket)
                 continue;
-            FETCH(shard);
-            draws[chosen].shard = (Shard *)shard;
+            FETCH(bucket);
+            draws[chosen].bucket = (Bucket *)bucket;
             draws[chosen++].rank = (Py_ssize_t)(number % RANKS);
         }
         tries += batch;
         for (at = 0; at < chosen; at++)
-            if (IS_SHARD(draws[at].shard) && draws[at].rank < draws[at].shard->count)
-                FETCH(&draws[at].shard->pairs[draws[at].rank]);
+            if (IS_BUCKET(draws[at].bucket) && draws[at].rank < draws[at].bucket->count)
+                FETCH(&draws[at].bucket->pairs[draws[at].rank]);
             else
-                draws[at].shard = NULL;
+                draws[at].bucket = NULL;
         for (at = 0; at < chosen; at++)
-            if (draws[at].shard != NULL)
-                fetch_pair(&draws[at].shard->pairs[draws[at].rank]);
+            if (draws[at].bucket != NULL)
+                fetch_pair(&draws[at].bucket->pairs[draws[at].rank]);
         for (at = 0; found != NULL && at < chosen && left > 0; at++) {
-            const Shard *shard = draws[at].shard;
+            const Bucket *bucket = draws[at].bucket;
             /* Each pair has an address of its own, which no other may take during this call. */
-            if (shard == NULL || (is_unique && !is_first_draw(drawn, mask, (uint64_t)(size_t)&shard->pairs[draws[at].rank])))
+            if (bucket == NULL || (is_unique && !is_first_draw(drawn, mask, (uint64_t)(size_t)&bucket->pairs[draws[at].rank])))
                 continue;
-            if (list_pair(found, shard->pairs[draws[at].rank], has_values) < 0)
+            if (list_pair(found, bucket->pairs[draws[at].rank], has_values) < 0)
                 Py_CLEAR(found);
             left--;
         }
@@ -170,7 +170,7 @@ shard_sample(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
     return found;
 }
 
-/* Encodes the contents of shards for a reply.  Each key and value is read only once, because in a large table each
+/* Encodes the contents of buckets for a reply.  Each key and value is read only once, because in a large table each
  * access waits for memory.
  */
 
@@ -222,16 +222,16 @@ put_text(Reply *reply, Text text)
     return 1;
 }
 
-/* shard_replies(directory, with_keys, with_values) -> list of bytes, or None if a value is not bytes */
+/* bucket_replies(directory, with_keys, with_values) -> list of bytes, or None if a value is not bytes */
 static PyObject *
-shard_replies(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
+bucket_replies(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
 {
     Reply reply = {NULL, NULL, 0, 0};
     PyObject *last = NULL;
     Py_ssize_t place, at;
     int with_keys, with_values;
     if (nargs != 3 || !PyList_CheckExact(args[0])) {
-        PyErr_SetString(PyExc_TypeError, "shard_replies(directory, with_keys, with_values)");
+        PyErr_SetString(PyExc_TypeError, "bucket_replies(directory, with_keys, with_values)");
         return NULL;
     }
     with_keys = args[1] == Py_True;
@@ -241,20 +241,20 @@ shard_replies(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
         return NULL;
     for (place = 0; place < PyList_GET_SIZE(args[0]); place++) {
         PyObject *item = PyList_GET_ITEM(args[0], place);
-        Shard *shard = (Shard *)item;
+        Bucket *bucket = (Bucket *)item;
         if (item == last)
             continue;
         last = item;
-        if (!IS_SHARD(item)) {
-            PyErr_SetString(PyExc_TypeError, "a directory must be a list of shards");
+        if (!IS_BUCKET(item)) {
+            PyErr_SetString(PyExc_TypeError, "a directory must be a list of buckets");
             goto failed;
         }
-        for (at = 0; at < shard->count && at < AHEAD; at++)
-            fetch_pair(&shard->pairs[at]);
-        for (at = 0; at < shard->count; at++) {
-            const Pair pair = shard->pairs[at];
-            if (at + AHEAD < shard->count)
-                fetch_pair(&shard->pairs[at + AHEAD]);
+        for (at = 0; at < bucket->count && at < AHEAD; at++)
+            fetch_pair(&bucket->pairs[at]);
+        for (at = 0; at < bucket->count; at++) {
+            const Pair pair = bucket->pairs[at];
+            if (at + AHEAD < bucket->count)
+                fetch_pair(&bucket->pairs[at + AHEAD]);
             if (with_values && !has_bytes(pair))
                 goto failed; /* returns None without an exception */
             if ((with_keys && !put_text(&reply, text_of(pair.key)))
@@ -276,47 +276,47 @@ failed:
 
 /* -- keys by their beginning */
 
-#define SHARDS_AHEAD 3
+#define BUCKETS_AHEAD 3
 
-/* Prefetch for a walk through a directory: a later shard, the pairs of the one before it, the keys of the next one. */
+/* Prefetch for a walk through a directory: a later bucket, the pairs of the one before it, the keys of the next one. */
 static inline void
 fetch_ahead(PyObject *directory, Py_ssize_t place)
 {
-    const Shard *next;
+    const Bucket *next;
     Py_ssize_t at;
-    if (place + SHARDS_AHEAD >= PyList_GET_SIZE(directory))
+    if (place + BUCKETS_AHEAD >= PyList_GET_SIZE(directory))
         return;
-    FETCH(PyList_GET_ITEM(directory, place + SHARDS_AHEAD));
-    next = (Shard *)PyList_GET_ITEM(directory, place + 2);
-    for (at = 0; IS_SHARD(next) && at < next->count; at += 4)
+    FETCH(PyList_GET_ITEM(directory, place + BUCKETS_AHEAD));
+    next = (Bucket *)PyList_GET_ITEM(directory, place + 2);
+    for (at = 0; IS_BUCKET(next) && at < next->count; at += 4)
         FETCH(next->pairs + at);
-    next = (Shard *)PyList_GET_ITEM(directory, place + 1);
-    for (at = 0; IS_SHARD(next) && at < next->count; at++)
+    next = (Bucket *)PyList_GET_ITEM(directory, place + 1);
+    for (at = 0; IS_BUCKET(next) && at < next->count; at++)
         FETCH((const char *)next->pairs[at].key);
 }
 
-/* shard_prefixed(directory, prefix) -> list of bytes */
+/* bucket_prefixed(directory, prefix) -> list of bytes */
 static PyObject *
-shard_prefixed(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
+bucket_prefixed(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
 {
     PyObject *found;
     Py_ssize_t place, at;
     Text prefix;
     if (nargs != 2 || !PyList_CheckExact(args[0]) || !PyBytes_Check(args[1])) {
-        PyErr_SetString(PyExc_TypeError, "shard_prefixed(directory, prefix)");
+        PyErr_SetString(PyExc_TypeError, "bucket_prefixed(directory, prefix)");
         return NULL;
     }
     prefix = text_of_bytes(args[1]);
     found = PyList_New(0);
     for (place = 0; found != NULL && place < PyList_GET_SIZE(args[0]); place++) {
-        const Shard *shard = (Shard *)PyList_GET_ITEM(args[0], place);
+        const Bucket *bucket = (Bucket *)PyList_GET_ITEM(args[0], place);
         fetch_ahead(args[0], place);
-        if (!IS_SHARD(shard) || (place > 0 && PyList_GET_ITEM(args[0], place - 1) == (PyObject *)shard))
+        if (!IS_BUCKET(bucket) || (place > 0 && PyList_GET_ITEM(args[0], place - 1) == (PyObject *)bucket))
             continue;
-        for (at = 0; found != NULL && at < shard->count; at++) {
-            const Text key = text_of(shard->pairs[at].key);
+        for (at = 0; found != NULL && at < bucket->count; at++) {
+            const Text key = text_of(bucket->pairs[at].key);
             if (key.size >= prefix.size && memcmp(key.text, prefix.text, (size_t)prefix.size) == 0
-                && list_pair(found, shard->pairs[at], 0) < 0)
+                && list_pair(found, bucket->pairs[at], 0) < 0)
                 Py_CLEAR(found);
         }
     }

@@ -1,14 +1,14 @@
-/* Looks up and stores many keys of a table at once; part of shards.c. */
+/* Looks up and stores many keys of a table at once; part of buckets.c. */
 
-/* shard_choose(directory, shift, keys, wanted) -> list of bytes */
+/* bucket_choose(directory, shift, keys, wanted) -> list of bytes */
 static PyObject *
-shard_choose(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
+bucket_choose(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
 {
     PyObject *chosen;
     Py_ssize_t at;
     int wanted;
     if (nargs != 4 || !PyList_CheckExact(args[2])) {
-        PyErr_SetString(PyExc_TypeError, "shard_choose(directory, shift, keys, wanted)");
+        PyErr_SetString(PyExc_TypeError, "bucket_choose(directory, shift, keys, wanted)");
         return NULL;
     }
     wanted = args[3] == Py_True;
@@ -16,8 +16,8 @@ shard_choose(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
     for (at = 0; chosen != NULL && at < PyList_GET_SIZE(args[2]); at++) {
         PyObject *key = PyList_GET_ITEM(args[2], at);
         Py_hash_t hash;
-        Shard *shard = shard_of(args[0], args[1], key, &hash);
-        if (shard == NULL || ((find(shard, text_of_bytes(key), TAG_OF(hash)) >= 0) == wanted && PyList_Append(chosen, key) < 0))
+        Bucket *bucket = bucket_of(args[0], args[1], key, &hash);
+        if (bucket == NULL || ((find(bucket, text_of_bytes(key), TAG_OF(hash)) >= 0) == wanted && PyList_Append(chosen, key) < 0))
             Py_CLEAR(chosen);
     }
     return chosen;
@@ -54,26 +54,26 @@ place_of(Py_hash_t hash, long shift)
     return (size_t)(((unsigned long long)hash & POSITION_MASK) >> (shift & 63));
 }
 
-/* Prefetch the memory that looking up keys with these hashes in these shards will read.
+/* Prefetch the memory that looking up keys with these hashes in these buckets will read.
  *
  * A look-up in a large table waits for memory four times, each time for an address that it has just read.  Here the
  * waits for several keys overlap.
  */
 static void
-fetch(Shard *const *shards, const Py_hash_t *hashes, Py_ssize_t count)
+fetch(Bucket *const *buckets, const Py_hash_t *hashes, Py_ssize_t count)
 {
     const Pair *pairs[FETCHED];
     Py_ssize_t at;
     for (at = 0; at < count; at++) {
-        FETCH(shards[at]);
-        FETCH((char *)shards[at] + sizeof(Shard) - 1);
+        FETCH(buckets[at]);
+        FETCH((char *)buckets[at] + sizeof(Bucket) - 1);
     }
     for (at = 0; at < count; at++) {
-        const Shard *shard = shards[at];
+        const Bucket *bucket = buckets[at];
         const unsigned char *tag = NULL;
-        if (IS_SHARD(shard) && shard->count <= TAGS)
-            tag = memchr(shard->tags, TAG_OF(hashes[at]), (size_t)shard->count);
-        pairs[at] = tag == NULL ? NULL : shard->pairs + (tag - shard->tags);
+        if (IS_BUCKET(bucket) && bucket->count <= TAGS)
+            tag = memchr(bucket->tags, TAG_OF(hashes[at]), (size_t)bucket->count);
+        pairs[at] = tag == NULL ? NULL : bucket->pairs + (tag - bucket->tags);
         FETCH(pairs[at]);
     }
     for (at = 0; at < count; at++)
@@ -81,20 +81,20 @@ fetch(Shard *const *shards, const Py_hash_t *hashes, Py_ssize_t count)
             fetch_pair(pairs[at]);
 }
 
-/* shard_fetch(directory, shift, requests, word) -> None
+/* bucket_fetch(directory, shift, requests, word) -> None
  *
  * The keys are the words with this index in each request; shorter requests have none.
  */
 static PyObject *
-shard_fetch(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
+bucket_fetch(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
 {
-    Shard *shards[FETCHED];
+    Bucket *buckets[FETCHED];
     Py_hash_t hashes[FETCHED];
     const PyObject *previous = NULL;
     Py_ssize_t at, word, count = 0;
     long shift;
     if (nargs != 4 || !PyList_CheckExact(args[0]) || !PyList_CheckExact(args[2])) {
-        PyErr_SetString(PyExc_TypeError, "shard_fetch(directory, shift, requests, word)");
+        PyErr_SetString(PyExc_TypeError, "bucket_fetch(directory, shift, requests, word)");
         return NULL;
     }
     shift = PyLong_AsLong(args[1]);
@@ -117,9 +117,9 @@ shard_fetch(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
         hashes[count] = PyBytes_Type.tp_hash(key);
         place = place_of(hashes[count], shift);
         if (place < (size_t)PyList_GET_SIZE(args[0]))
-            shards[count++] = (Shard *)PyList_GET_ITEM(args[0], place);
+            buckets[count++] = (Bucket *)PyList_GET_ITEM(args[0], place);
     }
-    fetch(shards, hashes, count);
+    fetch(buckets, hashes, count);
     Py_RETURN_NONE;
 }
 
@@ -127,7 +127,7 @@ shard_fetch(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
 static int
 fetch_keys(PyObject *directory, PyObject *shift, PyObject *keys, Py_ssize_t first)
 {
-    Shard *shards[FETCHED];
+    Bucket *buckets[FETCHED];
     Py_hash_t hashes[FETCHED];
     const Py_ssize_t left = PyList_GET_SIZE(keys) - first, count = left < FETCHED ? left : FETCHED;
     Py_ssize_t at;
@@ -136,22 +136,22 @@ fetch_keys(PyObject *directory, PyObject *shift, PyObject *keys, Py_ssize_t firs
     for (at = 0; at < count; at++)
         FETCH(PyList_GET_ITEM(keys, first + at));
     for (at = 0; at < count; at++) {
-        shards[at] = shard_of(directory, shift, PyList_GET_ITEM(keys, first + at), &hashes[at]);
-        if (shards[at] == NULL)
+        buckets[at] = bucket_of(directory, shift, PyList_GET_ITEM(keys, first + at), &hashes[at]);
+        if (buckets[at] == NULL)
             return -1;
     }
-    fetch(shards, hashes, count);
+    fetch(buckets, hashes, count);
     return 0;
 }
 
-/* shard_find(directory, shift, words, first) -> list of objects */
+/* bucket_find(directory, shift, words, first) -> list of objects */
 static PyObject *
-shard_find(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
+bucket_find(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
 {
     PyObject *found;
     Py_ssize_t first, index, count;
     if (nargs != 4 || !PyList_CheckExact(args[2])) {
-        PyErr_SetString(PyExc_TypeError, "shard_find(directory, shift, words, first)");
+        PyErr_SetString(PyExc_TypeError, "bucket_find(directory, shift, words, first)");
         return NULL;
     }
     first = PyLong_AsSsize_t(args[3]);
@@ -166,12 +166,12 @@ shard_find(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
     for (index = 0; found != NULL && index < count; index++) {
         PyObject *key = PyList_GET_ITEM(args[2], first + index), *value = NULL;
         Py_hash_t hash;
-        Shard *shard = NULL;
+        Bucket *bucket = NULL;
         if (index % FETCHED != 0 || fetch_keys(args[0], args[1], args[2], first + index) == 0)
-            shard = shard_of(args[0], args[1], key, &hash);
-        if (shard != NULL) {
-            const Py_ssize_t at = find(shard, text_of_bytes(key), TAG_OF(hash));
-            value = at < 0 ? Py_NewRef(Py_None) : value_object(shard->pairs[at]);
+            bucket = bucket_of(args[0], args[1], key, &hash);
+        if (bucket != NULL) {
+            const Py_ssize_t at = find(bucket, text_of_bytes(key), TAG_OF(hash));
+            value = at < 0 ? Py_NewRef(Py_None) : value_object(bucket->pairs[at]);
         }
         if (value == NULL)
             Py_CLEAR(found);
@@ -181,14 +181,14 @@ shard_find(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
     return found;
 }
 
-/* shard_store(directory, shift, keys, values, first, most) -> (next index, number of new keys, is_crowded) */
+/* bucket_store(directory, shift, keys, values, first, most) -> (next index, number of new keys, is_crowded) */
 static PyObject *
-shard_store(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
+bucket_store(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
 {
     Py_ssize_t at, most, before = 0, added = 0;
     if (nargs != 6 || !PyList_CheckExact(args[2]) || !PyList_CheckExact(args[3])
         || PyList_GET_SIZE(args[2]) != PyList_GET_SIZE(args[3])) {
-        PyErr_SetString(PyExc_TypeError, "shard_store(directory, shift, keys, as many values, first, most)");
+        PyErr_SetString(PyExc_TypeError, "bucket_store(directory, shift, keys, as many values, first, most)");
         return NULL;
     }
     at = PyLong_AsSsize_t(args[4]);
@@ -202,15 +202,15 @@ shard_store(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
     for (; at < PyList_GET_SIZE(args[2]) && before < most; at++) {
         PyObject *key = PyList_GET_ITEM(args[2], at);
         Py_hash_t hash;
-        Shard *shard;
+        Bucket *bucket;
         int outcome;
         if (at % FETCHED == 0 && fetch_keys(args[0], args[1], args[2], at) < 0)
             return NULL;
-        shard = shard_of(args[0], args[1], key, &hash);
-        if (shard == NULL)
+        bucket = bucket_of(args[0], args[1], key, &hash);
+        if (bucket == NULL)
             return NULL;
-        before = shard->count;
-        outcome = store(shard, key, hash, PyList_GET_ITEM(args[3], at), joins_values(args[0]));
+        before = bucket->count;
+        outcome = store(bucket, key, hash, PyList_GET_ITEM(args[3], at), joins_values(args[0]));
         if (outcome == NOT_STORED)
             return NULL;
         if (outcome == ADDED)
