@@ -11,7 +11,7 @@ import sys
 from collections import defaultdict
 from pathlib import Path
 
-COMPLETE = ("resp", "config", "datatypes", "formats", "dispatch", "server_commands")
+COMPLETE = ("resp", "config", "datatypes", "formats", "dispatch", "engine_commands")
 WHOLE_PERCENT = 95.0
 
 

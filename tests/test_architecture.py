@@ -33,7 +33,7 @@ ORDER = (
     "keyspace",
     "commands",
     "dispatch",
-    "server_commands",
+    "engine_commands",
     "scripting",
     "server",
     "persistence",

@@ -34,7 +34,7 @@ MARKERS = {
     "slow": "takes seconds, or repeats a quick test with many more seeds",
 }
 #: Bytes in, bytes out.  Of the extended tests only these count for coverage: tracing more than doubles the time.
-INNER = ("resp/", "config/", "datatypes/", "formats/", "keyspace/", "commands/", "dispatch/", "server_commands/")
+INNER = ("resp/", "config/", "datatypes/", "formats/", "keyspace/", "commands/", "dispatch/", "engine_commands/")
 #: These run on the compiled build too, which checks declared types at run time.
 COMPILED = (*INNER, "scripting/", "modules/", "oracle/")
 #: The comparisons with real servers find most on the compiled build, and other tests cover their lines.

@@ -10,7 +10,7 @@ from types import ModuleType
 from typing import Final
 
 from miniredis import commands as data_commands
-from miniredis import server_commands
+from miniredis import engine_commands
 from miniredis.app.users import load_users
 from miniredis.app.wiring import follow_config
 from miniredis.cluster.commands import client_commands as cluster_client_commands
@@ -44,7 +44,7 @@ def groups_in(package: ModuleType) -> list[CommandGroup]:
 #: All command groups of a server; modules add more at runtime.
 COMMAND_GROUPS: Final[list[CommandGroup]] = [
     *groups_in(data_commands),
-    *groups_in(server_commands),
+    *groups_in(engine_commands),
     # These are named, because their packages have much code that only some servers import.
     cluster_commands.group,
     slot_commands.group,

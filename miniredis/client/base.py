@@ -9,7 +9,7 @@ from typing import Any, Generic
 from twisted.internet.defer import Deferred
 
 from miniredis.client.errors import NoScript, RedisError
-from miniredis.client.familiar import FamiliarMethods
+from miniredis.client.redis_py_forms import RedisPyMethods
 from miniredis.client.shapes import T
 from miniredis.client.values import Value, to_bytes
 
@@ -41,7 +41,7 @@ class Script:
             return await self._commands.execute("EVAL" + self._suffix, self.source, *rest)
 
 
-class Commands(FamiliarMethods[T], Generic[T]):
+class Commands(RedisPyMethods[T], Generic[T]):
     """The interface of clients, pipelines and transactions."""
 
     def script(self, source: Value, *, reads_only: bool = False) -> Script:

@@ -20,7 +20,7 @@ from miniredis.embedded.folder import Folder
 from miniredis.embedded.keywords import Directives
 from miniredis.operating_system import Feature, sharing
 
-SERVER_MODULE: Final = "miniredis.app.embedded"
+SERVER_MODULE: Final = "miniredis.app.folder_server"
 #: Variables that are meant for the application's interpreter alone.
 NOT_INHERITED: Final = ("PYTHONINSPECT", "PYTHONWARNINGS", "PYTHONDEVMODE", "PYTHONTRACEMALLOC", "PYTHONVERBOSE")
 #: The folder that has the package, even if the application changes its current folder or `sys.path` later.

@@ -5,6 +5,7 @@ from __future__ import annotations
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.dispatch.contexts import engine_of
+from miniredis.engine_commands.debug_commands import add_subcommand
 from miniredis.formats.errors import FormatError
 from miniredis.keyspace.snapshot import LOADED, SnapshotLoader, SnapshotWriter
 from miniredis.persistence.functions import StoredFunctions
@@ -13,7 +14,6 @@ from miniredis.persistence.persistence import Persistence
 from miniredis.persistence.set_aside import SetAside, restore_module_data, saved_module_data
 from miniredis.resp.errors import ReplyError, error, syntax_error
 from miniredis.resp.replies import OK, Status
-from miniredis.server_commands.debug_commands import add_subcommand
 
 group = CommandGroup("server")
 

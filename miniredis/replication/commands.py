@@ -12,6 +12,7 @@ from miniredis.commands.arguments import parse_int, parse_milliseconds
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.dispatch.contexts import engine_of, session_of
+from miniredis.engine_commands.debug_commands import add_subcommand
 from miniredis.replication.info import role_reply
 from miniredis.replication.replica import Replica
 from miniredis.replication.replication import ServerReplication
@@ -25,7 +26,6 @@ from miniredis.resp.errors import (
 )
 from miniredis.resp.numbers import parse_int64
 from miniredis.resp.replies import NO_REPLY, OK, Status
-from miniredis.server_commands.debug_commands import add_subcommand
 
 group = CommandGroup("server")
 

@@ -9,10 +9,10 @@ from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.contexts import engine_of, session_of
+from miniredis.engine_commands.debug_commands import add_subcommand, unknown_debug
 from miniredis.resp.errors import ReplyError, error
 from miniredis.resp.replies import OK, Several, Status
 from miniredis.scripting.connect import runner_of
-from miniredis.server_commands.debug_commands import add_subcommand, unknown_debug
 
 group = CommandGroup("scripting")
 

@@ -6,11 +6,11 @@ from miniredis.commands.context import Context
 from miniredis.commands.declaration import Command
 from miniredis.dispatch.contexts import engine_of
 from miniredis.dispatch.executor import Engine
+from miniredis.engine_commands.info import human
 from miniredis.resp.errors import ReplyError
 from miniredis.scripting.functions import Libraries
 from miniredis.scripting.runner import ScriptRunner
 from miniredis.scripting.shebang import NO_WRITES, script_flags
-from miniredis.server_commands.info import human
 
 
 def runner_of(ctx: Context) -> ScriptRunner:

@@ -8,6 +8,7 @@ from typing import Final
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.dispatch.contexts import engine_of
+from miniredis.engine_commands.info import clients_section, cpu_section, server_section, stats_section
 from miniredis.resp.errors import ReplyError, error, not_an_integer, wrong_number_of_arguments
 from miniredis.resp.glob import glob_match
 from miniredis.resp.numbers import parse_int64
@@ -21,7 +22,6 @@ from miniredis.sentinel.reports import describe_instance, sentinel_section
 from miniredis.sentinel.service import SentinelService
 from miniredis.sentinel.state import Sentinel
 from miniredis.sentinel.watch import take_hello
-from miniredis.server_commands.info import clients_section, cpu_section, server_section, stats_section
 
 group = CommandGroup("sentinel")
 group.container(

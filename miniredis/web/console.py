@@ -40,8 +40,8 @@ from miniredis.web.assets import Assets
 from miniredis.web.conversation import Conversation
 from miniredis.web.edits import Edit, Editor
 from miniredis.web.figures import ProcessFigures
-from miniredis.web.lane import Lane
 from miniredis.web.live import LiveFigures
+from miniredis.web.local_client import LocalClient
 from miniredis.web.logins import Login, Logins
 from miniredis.web.origin import host_is_ours, is_at_this_machine, origin_is_ours
 from miniredis.web.replies import command_of, error_of
@@ -138,11 +138,13 @@ class Console:
         )
         return login
 
-    def lane(self, request: Request, user: str, password: str | None, refused: Callable[[], None] = _nothing) -> Lane:
+    def lane(
+        self, request: Request, user: str, password: str | None, refused: Callable[[], None] = _nothing
+    ) -> LocalClient:
         """A connection to the engine for a single request."""
-        return Lane(self.factory, addresses(request), user, password, lambda event: None, refused, _nothing)
+        return LocalClient(self.factory, addresses(request), user, password, lambda event: None, refused, _nothing)
 
-    def lane_of(self, request: Request, login: Login) -> Lane:
+    def lane_of(self, request: Request, login: Login) -> LocalClient:
         """Open a lane for a logged-in user; end the login if the engine refuses it."""
         return self.lane(request, login.user, login.password, partial(self.logins.end, login))
 
@@ -159,7 +161,7 @@ class Console:
             lane_with_wrong = self.lane(request, user, secrets.token_hex(16))
             return lane_with_wrong.log_in().addCallback(tried_wrong, reply, lane_with_wrong)
 
-        def tried_wrong(reply: object, first: object, lane_with_wrong: Lane) -> object:
+        def tried_wrong(reply: object, first: object, lane_with_wrong: LocalClient) -> object:
             lane_with_wrong.close()
             return first if error_of(reply) else {"error": NO_PASSWORD_THERE}
 
@@ -322,7 +324,7 @@ class StatusPage(ConsolePage):
         lane.call([b"INFO"]).addCallback(self._answer, request, lane).addErrback(broken, request, self.console.engine)
         return NOT_DONE_YET
 
-    def _answer(self, reply: object, request: Request, lane: Lane) -> None:
+    def _answer(self, reply: object, request: Request, lane: LocalClient) -> None:
         lane.close()
         refusal = error_of(reply)
         if refusal:

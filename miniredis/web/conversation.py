@@ -32,10 +32,10 @@ from zope.interface import implementer
 
 from miniredis.server.protocol import SessionFactory
 from miniredis.web.edits import Edit, parse_edit
-from miniredis.web.lane import Lane
 from miniredis.web.live import LiveFigures, Sample
+from miniredis.web.local_client import LocalClient
 from miniredis.web.logins import Login
-from miniredis.web.node_lane import Endpoint, NodeLane
+from miniredis.web.node_client import Endpoint, NodeClient
 from miniredis.web.replies import command_of, error_of
 from miniredis.web.router import CHANGE_USER, HERE, LineRouter, Nodes, Router
 from miniredis.web.scans import Scanner, Scans, parse_scan
@@ -201,12 +201,12 @@ class Conversation:
         """Its lanes connect when they are first used."""
         user, password = self.login.user, self.login.password
         on_event = partial(self._event, name)
-        here = Lane(
+        here = LocalClient(
             self._factory, self._addresses, user, password, on_event, self._end_login, self._closed, name == "page"
         )
 
-        def open_lane(endpoint: Endpoint) -> NodeLane:
-            return NodeLane(self._reactor, endpoint, user, password, on_event, may_block=name != "page")
+        def open_lane(endpoint: Endpoint) -> NodeClient:
+            return NodeClient(self._reactor, endpoint, user, password, on_event, may_block=name != "page")
 
         return (LineRouter if name == "line" else Router)(self._nodes, here, open_lane, self._reactor)
 

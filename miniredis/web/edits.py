@@ -16,7 +16,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Any, Final
 
-from miniredis.web.lane import GONE, BaseLane, outside_of_engine
+from miniredis.web.local_client import GONE, ConsoleClient, outside_of_engine
 from miniredis.web.replies import argument, command_of, error_of
 
 CHANGED: Final = {"error": "Nothing was changed: the server no longer has what is shown.", "stale": True}
@@ -71,7 +71,7 @@ def matches(expected: object, reply: object) -> bool:
 class Editor:
     """Runs one edit on a lane of its own.  `is_asking`: the key has moved to a node that still imports its slot."""
 
-    def __init__(self, lane: BaseLane, reactor: Any, *, is_asking: bool = False) -> None:
+    def __init__(self, lane: ConsoleClient, reactor: Any, *, is_asking: bool = False) -> None:
         self._is_asking = is_asking
         self._lane = lane
         self._reactor = reactor

@@ -10,8 +10,8 @@ from collections.abc import Callable
 
 from miniredis import real_time
 from miniredis.dispatch.executor import Engine
+from miniredis.engine_commands.info import SECTIONS
 from miniredis.persistence.disk import Disk
-from miniredis.server_commands.info import SECTIONS
 from miniredis.web.histogram import PowerHistogram
 
 #: Sections of INFO whose figures can be read directly from the engine.

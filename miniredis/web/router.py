@@ -24,8 +24,8 @@ from miniredis.keyspace.slots import SLOTS, key_slot
 from miniredis.resp.errors import ReplyError
 from miniredis.server.outgoing import without_tls
 from miniredis.web.edits import Edit, Editor
-from miniredis.web.lane import GONE, BaseLane, Lane, outside_of_engine
-from miniredis.web.node_lane import Endpoint, NodeLane
+from miniredis.web.local_client import GONE, ConsoleClient, LocalClient, outside_of_engine
+from miniredis.web.node_client import Endpoint, NodeClient
 from miniredis.web.replies import error_of
 
 MAX_REDIRECTIONS: Final = 5
@@ -122,13 +122,15 @@ def _has_address(node: ClusterNode, host: bytes, port: int) -> bool:
 class Router:
     """The lanes of one purpose, one to each node that was needed."""
 
-    def __init__(self, nodes: Nodes, here: Lane, open_lane: Callable[[Endpoint], NodeLane], reactor: Any) -> None:
+    def __init__(
+        self, nodes: Nodes, here: LocalClient, open_lane: Callable[[Endpoint], NodeClient], reactor: Any
+    ) -> None:
         self.nodes = nodes
         self.here = here
         self.reactor = reactor
         self.is_closed = False
         self._open_lane = open_lane
-        self._others: dict[Endpoint, NodeLane] = {}
+        self._others: dict[Endpoint, NodeClient] = {}
 
     def close(self) -> None:
         """Close all lanes for good."""
@@ -141,7 +143,7 @@ class Router:
         for lane in others.values():
             lane.close()
 
-    def _lane(self, place: Place) -> BaseLane:
+    def _lane(self, place: Place) -> ConsoleClient:
         if place.node is None:
             return self.here
         endpoint = self.nodes.endpoint(place.node)
@@ -198,7 +200,9 @@ class LineRouter(Router):
     MULTI has no key, so a transaction begins anywhere, and moves when its first key shows where it belongs.
     """
 
-    def __init__(self, nodes: Nodes, here: Lane, open_lane: Callable[[Endpoint], NodeLane], reactor: Any) -> None:
+    def __init__(
+        self, nodes: Nodes, here: LocalClient, open_lane: Callable[[Endpoint], NodeClient], reactor: Any
+    ) -> None:
         super().__init__(nodes, here, open_lane, reactor)
         self._order = DeferredLock()
         self._watching: Place | None = None

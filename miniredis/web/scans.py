@@ -21,7 +21,7 @@ from twisted.internet.task import deferLater
 from miniredis.dispatch.acl.acl_users import ALLOWED
 from miniredis.dispatch.executor import Engine
 from miniredis.web.folders import MAX_LISTED, Entry, Folders
-from miniredis.web.lane import TOO_LARGE
+from miniredis.web.local_client import TOO_LARGE
 from miniredis.web.replies import argument, error_of, text_or_bytes
 from miniredis.web.router import Place, Router
 

@@ -1,4 +1,4 @@
-/* Writes the lines of INFO.  miniredis/server_commands/info_lines.py has the same functions in Python, documents them,
+/* Writes the lines of INFO.  miniredis/engine_commands/info_lines.py has the same functions in Python, documents them,
  * and is used if this file was not compiled.  The tests compare both.
  *
  * Only integers and plain ASCII are written here; a function in Python makes any other field safe.
@@ -208,7 +208,7 @@ static PyMethodDef methods[] = {
 };
 
 static struct PyModuleDef module = {
-    PyModuleDef_HEAD_INIT, "_info_lines", "The lines of INFO in C; see miniredis/server_commands/info_lines.py.", -1,
+    PyModuleDef_HEAD_INIT, "_info_lines", "The lines of INFO in C; see miniredis/engine_commands/info_lines.py.", -1,
     methods, NULL, NULL, NULL, NULL,
 };
 

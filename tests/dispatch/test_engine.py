@@ -13,7 +13,7 @@ from miniredis.dispatch.gates import GATE_SLOT_READS
 from miniredis.dispatch.hooks import ShutdownRequest
 from miniredis.dispatch.routing import read_from_replica
 from miniredis.dispatch.rules import Rule
-from miniredis.server_commands.info import human
+from miniredis.engine_commands.info import human
 from miniredis.testing.memory import MemoryClient, MemoryServer
 
 from commands.recording import Record

@@ -13,9 +13,9 @@ from miniredis.dispatch.freeing import PAUSE_SECONDS, Freeing
 from miniredis.dispatch.gates import GATE_BUSY
 from miniredis.dispatch.registry import CommandTable
 from miniredis.dispatch.rules import Rule
+from miniredis.engine_commands.client_commands import group as client_commands
+from miniredis.engine_commands.connection import group as connection
 from miniredis.resp.errors import ReplyError
-from miniredis.server_commands.client_commands import group as client_commands
-from miniredis.server_commands.connection import group as connection
 from miniredis.testing.memory import MemoryServer
 
 from cluster.harness import formed, nodes_of

@@ -17,9 +17,9 @@ from miniredis.datatypes.strings.hyperloglog import (
     registers,
     unpack_runs_in_python,
 )
+from miniredis.engine_commands.info_lines import info_line, info_lines
 from miniredis.resp.encoder import encode_command, encode_reply
 from miniredis.resp.numbers import add_long_double, add_plain_decimals, format_double, parse_double, round_double
-from miniredis.server_commands.info_lines import info_line, info_lines
 
 
 def run_decimals(data: bytes) -> None:

@@ -129,7 +129,7 @@ PAST_VULNERABILITIES: Final[list[tuple[str, str]]] = [
     (
         "before authentication: huge requests",
         "resp/test_decoder.py test_unauthenticated_clients_may_send_only_short_requests | "
-        "server_commands/test_authentication.py test_an_unauthenticated_client_may_not_send_large_requests",
+        "engine_commands/test_authentication.py test_an_unauthenticated_client_may_not_send_large_requests",
     ),
     (
         "before authentication: output that grows, refusals",

@@ -11,7 +11,7 @@ from twisted.internet.protocol import Factory, Protocol
 from miniredis.cluster.migration.link import ReactorLinks
 from miniredis.server.protocol import SessionFactory
 from miniredis.web import node_lane
-from miniredis.web.node_lane import ANSWER_S
+from miniredis.web.node_client import ANSWER_S
 from web.consoles import ConsoleUnderTest, WebSocket
 
 from cluster.harness import formed, nodes_of

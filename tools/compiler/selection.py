@@ -15,8 +15,8 @@ HOT_FUNCTIONS = Path(__file__).with_name("hot_functions.txt")
 COMPILED = """
     resp.* datatypes.* formats.* keyspace.* commands.* dispatch.* scripting.*
     config.config config.directive
-    server_commands.connection server_commands.pubsub_commands server_commands.transactions
-    server_commands.info server_commands.info_lines server_commands.key_sizes server_commands.memory_report
+    engine_commands.connection engine_commands.pubsub_commands engine_commands.transactions
+    engine_commands.info engine_commands.info_lines engine_commands.key_sizes engine_commands.memory_report
     server.*_loop
     persistence.aof_log
     replication.backlog replication.replica replication.stream

@@ -1,7 +1,7 @@
 """The time series module, and its commands that create and change series and delete samples.
 
 Those that add samples are in sample_commands.py, those for rules in rule_commands.py, and those that read ranges in
-reading.py and several.py.
+reading.py and label_queries.py.
 """
 
 from __future__ import annotations
@@ -11,6 +11,7 @@ from miniredis.modules.api import NOTIFY_MODULE, CommandGroup, Context, Module
 from miniredis.modules.builtin import VERSION
 from miniredis.modules.timeseries import first_release
 from miniredis.modules.timeseries.compaction import rewrite_buckets
+from miniredis.modules.timeseries.label_queries import label_queries
 from miniredis.modules.timeseries.options import (
     OPTIONS,
     SeriesOptions,
@@ -22,7 +23,6 @@ from miniredis.modules.timeseries.reading import changing, reading
 from miniredis.modules.timeseries.rule_commands import rule_commands
 from miniredis.modules.timeseries.sample_commands import sample_commands
 from miniredis.modules.timeseries.series import Series, problem
-from miniredis.modules.timeseries.several import several
 from miniredis.modules.timeseries.span import from_time, to_time
 from miniredis.resp.replies import OK
 
@@ -106,7 +106,7 @@ def ts_del(ctx: Context, argv: list[bytes]) -> object:
 module = Module(
     "timeseries",
     VERSION,
-    groups=[writing, sample_commands, rule_commands, reading, several],
+    groups=[writing, sample_commands, rule_commands, reading, label_queries],
     types=[Series],
     categories=["timeseries"],
 )

@@ -23,8 +23,8 @@ from miniredis.config.config import Config
 from miniredis.dispatch.environment import Log, TimeSource
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.registry import CommandTable
+from miniredis.engine_commands import authentication, connection, pubsub_commands, transactions
 from miniredis.keyspace.keyspace import Keyspace
-from miniredis.server_commands import authentication, connection, pubsub_commands, transactions
 
 #: Without containers, because other modules may declare their subcommands.
 DATA_GROUPS: Final = [

@@ -17,7 +17,7 @@ from miniredis.dispatch.stats.latency import (
     percentile_us,
     upper_bound_us,
 )
-from miniredis.server_commands.latency_graph import draw_spikes
+from miniredis.engine_commands.latency_graph import draw_spikes
 from miniredis.testing.memory import MemoryClient, MemoryServer
 
 

@@ -13,10 +13,10 @@ from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.stats.hot_keys import HotKeys
 from miniredis.dispatch.stats.latency import percentile_us
 from miniredis.dispatch.stats.statistics import Rate
+from miniredis.engine_commands.info_lines import fixed, info_line, info_lines
+from miniredis.engine_commands.key_sizes import size_fields
+from miniredis.engine_commands.memory_report import MemoryReport
 from miniredis.resp.replies import Verbatim
-from miniredis.server_commands.info_lines import fixed, info_line, info_lines
-from miniredis.server_commands.key_sizes import size_fields
-from miniredis.server_commands.memory_report import MemoryReport
 
 group = CommandGroup("server")
 

@@ -8,10 +8,10 @@ from miniredis.commands.arguments import parse_int
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.dispatch.contexts import engine_of
+from miniredis.engine_commands.memory_report import MemoryReport
 from miniredis.keyspace.database import EXPIRY_OVERHEAD, KEY_OVERHEAD, value_memory
 from miniredis.resp.errors import syntax_error
 from miniredis.resp.replies import OK, MapReply, Verbatim
-from miniredis.server_commands.memory_report import MemoryReport
 
 group = CommandGroup("server")
 group.container("MEMORY", since="4.0.0", summary="Commands about memory.")

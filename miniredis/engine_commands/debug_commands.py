@@ -24,6 +24,7 @@ from miniredis.datatypes.value import Value
 from miniredis.dispatch.acl.protected_commands import demand_permission
 from miniredis.dispatch.clients.clients import memory_of
 from miniredis.dispatch.contexts import engine_of, session_of
+from miniredis.engine_commands.config_commands import write_configuration
 from miniredis.formats.digest import digest_mix_number, digest_text
 from miniredis.formats.rdb_primitives import RdbSink
 from miniredis.resp.encoder import one_line
@@ -31,7 +32,6 @@ from miniredis.resp.errors import ReplyError, error, must_be_positive, no_such_k
 from miniredis.resp.glob import Glob
 from miniredis.resp.numbers import parse_double, parse_int64
 from miniredis.resp.replies import OK, Attribute, BigNumber, MapReply, Push, SetReply, Several, Status, Verbatim
-from miniredis.server_commands.config_commands import write_configuration
 
 group = CommandGroup("server")
 

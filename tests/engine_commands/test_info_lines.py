@@ -8,7 +8,7 @@ import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st
 
-from miniredis.server_commands.info_lines import fixed_in_python, info_line, info_lines_in_python
+from miniredis.engine_commands.info_lines import fixed_in_python, info_line, info_lines_in_python
 from native_build import build_native
 
 texts = st.text("ab_1 ,=:#\r\n\x7f\x85é", max_size=8)

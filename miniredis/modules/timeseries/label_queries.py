@@ -16,7 +16,7 @@ from miniredis.modules.timeseries.span import RangeOptions
 from miniredis.resp.errors import ReplyError, wrong_number_of_arguments
 from miniredis.resp.replies import MapReply, SetReply
 
-several = CommandGroup("module")
+label_queries = CommandGroup("module")
 
 NOT_READABLE: Final = (
     b"NOPERM TSDB: current user doesn't have read permission to one or more keys that match the specified filter"
@@ -85,7 +85,7 @@ SEVERAL_SYNTAX: Final = (
 )
 
 
-@several.command(
+@label_queries.command(
     "TS.MRANGE",
     arity=-4,
     flags="readonly touches_arbitrary_keys",
@@ -98,7 +98,7 @@ def ts_mrange(ctx: Context, argv: list[bytes]) -> object:
     return _ranges(ctx, argv, is_reverse=False)
 
 
-@several.command(
+@label_queries.command(
     "TS.MREVRANGE",
     arity=-4,
     since="1.4.0",
@@ -112,7 +112,7 @@ def ts_mrevrange(ctx: Context, argv: list[bytes]) -> object:
     return _ranges(ctx, argv, is_reverse=True)
 
 
-@several.command(
+@label_queries.command(
     "TS.MGET",
     arity=-3,
     flags="readonly touches_arbitrary_keys",
@@ -131,7 +131,7 @@ def _set_reply(ctx: Context, members: list[bytes]) -> object:
     return SetReply(replies) if ctx.resp == 3 else replies
 
 
-@several.command(
+@label_queries.command(
     "TS.QUERYINDEX",
     flags="readonly touches_arbitrary_keys",
     complexity="O(K) where K is the number of matching series",
@@ -143,7 +143,7 @@ def ts_queryindex(ctx: Context, argv: list[bytes]) -> object:
     return _set_reply(ctx, [key for key, _ in _readable(ctx, argv, filters_of(argv[1:]))])
 
 
-@several.command(
+@label_queries.command(
     "TS.QUERYLABELS",
     arity=-2,
     since="8.10.0",

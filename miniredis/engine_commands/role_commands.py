@@ -7,9 +7,9 @@ from miniredis.commands.declaration import CommandGroup
 from miniredis.dispatch.acl.acl_rules import RuleError
 from miniredis.dispatch.acl.acl_users import Selector
 from miniredis.dispatch.contexts import engine_of
+from miniredis.engine_commands.acl_commands import ADMIN_ALWAYS, ON_ALL_NODES
 from miniredis.resp.errors import error
 from miniredis.resp.replies import OK, MapReply
-from miniredis.server_commands.acl_commands import ADMIN_ALWAYS, ON_ALL_NODES
 
 group = CommandGroup("server")
 

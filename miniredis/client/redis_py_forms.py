@@ -95,7 +95,7 @@ WORDS: Final[dict[str, tuple[str, ...]]] = {
 }
 
 
-def familiar(name: str, method: Callable[..., Any]) -> Callable[..., Any]:
+def with_redis_py_forms(name: str, method: Callable[..., Any]) -> Callable[..., Any]:
     """Wrap a typed method so that it also accepts redis-py's forms."""
     code = method.__code__
     parameters = code.co_varnames[1 : code.co_argcount + code.co_kwonlyargcount]
@@ -151,14 +151,14 @@ ONLY_WORDS: Final = (
 )  # fmt: skip
 
 
-class FamiliarMethods(Methods[T]):
+class RedisPyMethods(Methods[T]):
     """The typed methods with redis-py's forms and names."""
 
     def __init_subclass__(cls, **options: Any) -> None:
         super().__init_subclass__(**options)
-        if FamiliarMethods in cls.__bases__:
+        if RedisPyMethods in cls.__bases__:
             for name in {*BY_POSITION, *DEFAULTS, *TAKE_LISTS, *ONLY_WORDS}:
-                setattr(cls, name, familiar(name, getattr(cls, name)))
+                setattr(cls, name, with_redis_py_forms(name, getattr(cls, name)))
 
     def delete(self, *keys: Value) -> Deferred[int]:
         """DEL."""

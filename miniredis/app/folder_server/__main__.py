@@ -1,4 +1,5 @@
-"""`python -m miniredis.app.embedded FOLDER`, which `embedded/launch.py` runs with the server's lock as standard input.
+"""`python -m miniredis.app.folder_server FOLDER`, which `embedded/launch.py` runs with the server's lock as standard
+input.
 
 If the start fails, the cause is written to standard error.
 """
@@ -26,7 +27,7 @@ def main() -> None:
     prepare_process()
     folder = Folder(sys.argv[1])
     launch = channel.decode(channel.Launch, os.environ.pop(channel.LAUNCH_VARIABLE))
-    from miniredis.app.embedded.settings import Settings, Unusable
+    from miniredis.app.folder_server.settings import Settings, Unusable
     from miniredis.app.programs.options import Start
     from miniredis.app.reactor import import_reactor
 
@@ -38,7 +39,7 @@ def main() -> None:
     except OSError as problem:
         sys.exit(cause_of(problem))
     import_reactor(with_tls=bool(settings.config.words("listen-endpoint")))
-    from miniredis.app.embedded.process import EmbeddedProcess
+    from miniredis.app.folder_server.process import EmbeddedProcess
 
     def new_process(start: Start, reactor: object) -> EmbeddedProcess:
         process = EmbeddedProcess(start, reactor, settings, launch, report)

@@ -18,7 +18,7 @@ from miniredis.resp.encoder import encode_command
 from miniredis.resp.errors import ProtocolError
 from miniredis.resp.reply_parser import NEEDS_MORE, ReplyParser
 from miniredis.server.outgoing import OutgoingProtocol, Wrap
-from miniredis.web.lane import MAX_REPLY_BYTES, TOO_LARGE, BaseLane, hello
+from miniredis.web.local_client import MAX_REPLY_BYTES, TOO_LARGE, ConsoleClient, hello
 from miniredis.web.replies import error_of
 
 CONNECT_S: Final = 3.0
@@ -46,7 +46,7 @@ class _Request:
     is_condition: bool
 
 
-class NodeLane(BaseLane):
+class NodeClient(ConsoleClient):
     """`may_block`: a person types the commands, so that a reply may take any time."""
 
     def __init__(
@@ -143,8 +143,8 @@ class NodeLane(BaseLane):
 class _Connection(OutgoingProtocol):
     """Cuts the received bytes into whole replies for its lane."""
 
-    def __init__(self, lane: NodeLane) -> None:
-        self._lane: NodeLane | None = lane
+    def __init__(self, lane: NodeClient) -> None:
+        self._lane: NodeClient | None = lane
         self._parser = ReplyParser()
         self._received = bytearray()
 

@@ -9,8 +9,8 @@ from miniredis.config.config import Config
 from miniredis.datatypes.buckets import POSITION_BITS
 from miniredis.datatypes.table import position_of
 from miniredis.dispatch.clients.connection import ClientConnection
+from miniredis.engine_commands import key_sizes
 from miniredis.keyspace.samples import Purpose, Sample
-from miniredis.server_commands import key_sizes
 from miniredis.testing.memory import MemoryClient, MemoryServer
 
 

@@ -9,10 +9,10 @@ from miniredis.commands.declaration import Command, CommandGroup
 from miniredis.dispatch.contexts import engine_of, session_of
 from miniredis.dispatch.stats.command_log import KINDS, SLOW, CommandLog
 from miniredis.dispatch.stats.latency import LatencyEvent, cumulative_by_power
+from miniredis.engine_commands.latency_graph import GRAPH_COLUMNS, draw_spikes
 from miniredis.resp.errors import error, printed, subcommand_syntax_error
 from miniredis.resp.numbers import parse_int64
 from miniredis.resp.replies import OK, MapReply, Verbatim
-from miniredis.server_commands.latency_graph import GRAPH_COLUMNS, draw_spikes
 
 group = CommandGroup("server")
 group.container("SLOWLOG", since="2.2.12", summary="Commands about the log of slow commands.")

@@ -11,10 +11,10 @@ from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.contexts import engine_of, session_of
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_NO_AUTH
+from miniredis.engine_commands.client_commands import check_name
 from miniredis.resp.errors import ReplyError, error, printed, syntax_error
 from miniredis.resp.numbers import parse_int64
 from miniredis.resp.replies import OK, MapReply
-from miniredis.server_commands.client_commands import check_name
 
 group = CommandGroup("connection")
 

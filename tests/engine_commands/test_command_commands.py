@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from miniredis.commands.declaration import Command, CommandGroup
+from miniredis.engine_commands import command_commands
 from miniredis.resp.replies import OK
-from miniredis.server_commands import command_commands
 from miniredis.testing.memory import MemoryServer
 
 

@@ -16,7 +16,7 @@ from typing import Any, Final
 from twisted.internet.threads import blockingCallFromThread
 
 from miniredis import real_time
-from miniredis.app.embedded.settings import Settings, Unusable
+from miniredis.app.folder_server.settings import Settings, Unusable
 from miniredis.embedded import channel
 from miniredis.embedded.channel import Greeting, Welcome, is_readable
 from miniredis.embedded.keywords import Directives

@@ -11,8 +11,8 @@ from typing import Any, Final, cast
 from twisted.internet.error import CannotListenError
 from twisted.logger import ILogObserver, LogEvent, globalLogPublisher
 
-from miniredis.app.embedded.members import Members
-from miniredis.app.embedded.settings import Settings
+from miniredis.app.folder_server.members import Members
+from miniredis.app.folder_server.settings import Settings
 from miniredis.app.platform import build_warning
 from miniredis.app.process import ServerProcess
 from miniredis.app.programs.options import Start

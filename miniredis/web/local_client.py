@@ -1,7 +1,8 @@
 """A client of the engine within the process: the console's commands are handled like those of any other client.
 
-A lane is a connection without a socket.  It logs in with HELLO, so users, their permissions, MULTI, limits and the
-append-only file apply to it.  CLIENT LIST shows it with the address of the browser.
+It is a connection without a socket, and a page has one for each purpose (its *lanes*).  It logs in with HELLO, so
+users, their permissions, MULTI, limits and the append-only file apply to it.  CLIENT LIST shows it with the address of
+the browser.
 """
 
 from __future__ import annotations
@@ -38,7 +39,7 @@ ANSWERED_BY_PUSHES: Final = (
 )
 
 
-class BaseLane(ABC):
+class ConsoleClient(ABC):
     """One connection to a server; replies arrive in the order of the commands.
 
     `on_event` gets push messages and lines of MONITOR.  After a close, the next command opens a new connection.
@@ -112,7 +113,7 @@ class BaseLane(ABC):
             take(error)
 
 
-class Lane(BaseLane):
+class LocalClient(ConsoleClient):
     """A connection to the engine of this process.
 
     `on_closed` is called when the server closes the connection, and `on_refused` if the user may no longer log in.
