@@ -201,12 +201,12 @@ crash: build/dist/installed
 ## fuzz: mutated inputs for every target, SECONDS each; prints how many (ARGS='--atheris' or names); then mixed commands beside redis-server
 fuzz: $(TEST_VENV)/complete
 	@PYTHONPATH=.:tests $(PY) -m fuzz --seconds $(SECONDS) $(ARGS)
-	@MINIREDIS_MIXED_SECONDS=$(SECONDS) PYTHONPATH=. $(PY) -m pytest --no-skips -q tests/oracle/test_oracle_mixed.py
+	@MINIREDIS_MIXED_SECONDS=$(SECONDS) PYTHONPATH=. $(PY) -m pytest --no-skips -q tests/oracle/datatypes/test_mixed.py
 
 ## soak: a mixed load for an hour, or SECONDS of it: flat memory, no unhandled error; then crowds of clients
 soak: SECONDS = 3600
 soak: build/dist/installed $(TEST_VENV)/complete
-	@MINIREDIS_SOAK_SECONDS=$(SECONDS) $(PY) -P -m pytest --no-skips -q tests/system/test_soak.py tests/system/test_load.py $(ARGS)
+	@MINIREDIS_SOAK_SECONDS=$(SECONDS) $(PY) -P -m pytest --no-skips -q tests/system/server/test_soak.py tests/system/server/test_load.py $(ARGS)
 
 ## long: all tests with many more examples and rounds; hours
 long: build/dist/installed $(TEST_VENV)/system

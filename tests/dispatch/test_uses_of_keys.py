@@ -1,6 +1,6 @@
 """Every command uses its keys and counts its changes, also those of modules and others that Redis 8.8 lacks.
 
-tests/oracle/test_oracle_side_effects.py compares the rest with Redis in more detail.
+tests/oracle/server/test_side_effects.py compares the rest with Redis in more detail.
 """
 
 from __future__ import annotations

@@ -31,7 +31,7 @@ reactor.addSystemEventTrigger("before", "shutdown", server.stop)
 """,
 }
 
-#: Blocks that install the package: (page, first line).  Only tests/system/test_documents.py runs them.
+#: Blocks that install the package: (page, first line).  Only tests/system/deployment/test_documents.py runs them.
 INSTALLING = {
     ("README.rst", "$ make run"),
     ("README.rst", "$ . .venv/bin/activate; mkdir ~/try; cp tap.conf ~/try; cd ~/try"),

@@ -10,7 +10,8 @@
 All commands of a page run as in one shell: they keep its folder and its environment.
 
 Ports in the pages are replaced by free ones, so that several pages can run at once, beside a server in use.  The
-programs are those of this source tree.  `tests/system/test_documents.py` has a session with the installed ones.
+programs are those of this source tree.  `tests/system/deployment/test_documents.py` has a session with the installed
+ones.
 """
 
 from __future__ import annotations

@@ -27,8 +27,8 @@ MISTAKES: Final[list[tuple[str, str]]] = [
         "output without a bound",
         "server/test_hub_loop.py test_a_subscriber_over_its_hard_limit_is_disconnected_and_logged | "
         "server/test_protocol.py test_a_client_over_its_output_limit_is_disconnected | "
-        "system/test_load.py test_a_stopped_subscriber_is_cut_off_at_its_limit | "
-        "system/test_load.py test_a_stopped_replica_is_cut_off_at_its_limit_and_catches_up",
+        "system/server/test_load.py test_a_stopped_subscriber_is_cut_off_at_its_limit | "
+        "system/server/test_load.py test_a_stopped_replica_is_cut_off_at_its_limit_and_catches_up",
     ),
     (
         "reading on without a limit while replies do not drain",
@@ -42,7 +42,7 @@ MISTAKES: Final[list[tuple[str, str]]] = [
         "keyspace/test_snapshot.py test_a_snapshot_is_loaded_in_steps | "
         "app/test_process.py test_objects_of_the_start_are_frozen_for_the_garbage_collector | "
         "dispatch/test_rare_ways.py test_idle_clients_are_checked_in_parts_and_all_within_a_second | "
-        "system/test_soak.py test_memory_is_flat_and_nothing_goes_unhandled",
+        "system/server/test_soak.py test_memory_is_flat_and_nothing_goes_unhandled",
     ),
     (
         "announced lengths",
@@ -64,7 +64,7 @@ MISTAKES: Final[list[tuple[str, str]]] = [
     (
         "errors of Deferreds that nobody handles",
         f"{MISTAKES_FILE} test_a_failed_deferred_becomes_an_error_reply_and_is_handled | "
-        "system/test_soak.py test_memory_is_flat_and_nothing_goes_unhandled",
+        "system/server/test_soak.py test_memory_is_flat_and_nothing_goes_unhandled",
     ),
     (
         "a bus without authentication or bounds",

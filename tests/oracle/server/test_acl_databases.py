@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 from oracle.comparison import Peer
 from oracle.normalise import users_in_order
 from oracle.peers import VALKEY_COMMANDS
-from oracle.test_oracle_acl import _log_entries, rules, steps
+from oracle.server.test_acl import _log_entries, rules, steps
 from oracle.wire import Command, script
 
 

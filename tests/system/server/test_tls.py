@@ -145,7 +145,7 @@ def test_a_certificate_is_a_user(serve: Serve, files: Path, tmp_path: Path) -> N
 
 def test_txredisapi(serve: Serve, files: Path) -> None:
     server = serve("ours")
-    script = Path(__file__).with_name("txredisapi_tls_session.py")
+    script = Path(__file__).parent.with_name("txredisapi_tls_session.py")
     words = [sys.executable, str(script), str(server.tls_port), str(files)]
     done = subprocess.run(words, capture_output=True, text=True, timeout=60)
     assert (done.stdout, done.returncode) == ("all well\n", 0), done.stdout + done.stderr

@@ -12,8 +12,8 @@ import pytest
 
 from persistence.harness import DiskServer
 
+from oracle.files.test_payloads import data_set
 from oracle.servers import ServerProcess, redis8_server, valkey_server
-from oracle.test_oracle_payloads import data_set
 from oracle.wire import Connection
 
 

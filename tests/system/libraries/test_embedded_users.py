@@ -18,7 +18,7 @@ from budget import nightly_except
 from system.conftest import ENVIRONMENT, ROOT, program
 from system.environments import PINS, node_environment, python_environment, redis_py
 
-PROGRAMS = Path(__file__).with_name("embedded")
+PROGRAMS = Path(__file__).parent.with_name("embedded")
 EXAMPLES = ROOT / "examples"
 
 GUNICORN = "web_workers.py gunicorn django_visits:app --bind 127.0.0.1:{port} --workers 2 --max-requests 10"

@@ -19,8 +19,8 @@ from oracle.servers import ServerProcess
 from oracle.wire import SocketConnection
 from system.networks import Networks
 from system.nodes import until
+from system.replication.test_sentinel_partition import PORT, Hosted, Scene
 from system.replication_load import ask, info
-from system.test_sentinel_partition import PORT, Hosted, Scene
 
 Start = Callable[..., ServerProcess]
 ON = ("--min-sync-replicas", "1", "--repl-diskless-sync-delay", "0")

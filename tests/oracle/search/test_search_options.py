@@ -11,8 +11,8 @@ import pytest
 from budget import examples
 
 from oracle.comparison import Peer
+from oracle.search.test_search_random import rounded
 from oracle.search_peer import searching_like
-from oracle.test_oracle_search_random import rounded
 
 WORDS = ["king", "queen", "running", "runs", "hello", "world", "x9", "2024", "the", "naïve", "Straße", "foo_bar"]
 #: Latin-1, and UTF-8 that was cut short.

@@ -15,10 +15,10 @@ import pytest
 from budget import examples
 
 from oracle.comparison import Peer
+from oracle.datatypes.test_sequences import DEFAULT, LOW
 from oracle.grammar import GROUPS, LEFT_OUT, NORMALISERS, Words, is_newer, parse, text
 from oracle.mixed import PRELUDE, called, sequence
 from oracle.normalise import Normaliser, shape, unordered, unordered_pairs
-from oracle.test_oracle_sequences import DEFAULT, LOW
 
 SECONDS = float(os.environ.get("MINIREDIS_MIXED_SECONDS", "0"))
 SEQUENCES = 12

@@ -16,7 +16,7 @@ import reference_servers
 
 from system.conftest import program
 from system.nodes import free_node_port, until
-from system.test_tls import TlsProcess, files
+from system.server.test_tls import TlsProcess, files
 
 __all__ = ["files"]  # a fixture
 

@@ -11,7 +11,7 @@ import pytest
 
 from system.conftest import ROOT, program
 from system.nodes import until
-from system.test_tls import TlsProcess
+from system.server.test_tls import TlsProcess
 from system.unit_limits import command_under
 
 SERVER = ROOT / "deploy" / "miniredis.service"

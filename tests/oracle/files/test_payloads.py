@@ -1,6 +1,6 @@
 """DUMP payloads exchanged with real servers in both directions, with equal digests.
 
-This file tests the codecs alone; test_oracle_dump.py tests the commands.
+This file tests the codecs alone; oracle/files/test_dump.py tests the commands.
 """
 
 from __future__ import annotations

@@ -18,12 +18,12 @@ from miniredis.resp.decoder import RequestDecoder
 from persistence.harness import DiskServer
 
 from oracle.comparison import Peer
+from oracle.datatypes.test_sequences import KEYS, compare_sequence, in_transactions, usual_limits  # noqa: F401
 from oracle.drawn import Drawer, shortened
 from oracle.grammar import LEFT_OUT, Words, is_wider, parse
 from oracle.ours import OurConnection
+from oracle.server.test_events import EVENTS
 from oracle.servers import ServerProcess, reference_server
-from oracle.test_oracle_events import EVENTS
-from oracle.test_oracle_sequences import KEYS, compare_sequence, in_transactions, usual_limits  # noqa: F401
 from oracle.wire import Command, Connection
 
 FAMILIES: Final = (

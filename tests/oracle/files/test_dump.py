@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from oracle.comparison import Peer
+from oracle.files.test_payloads import bulk, data_set, keys_of, value_digest
 from oracle.normalise import within
-from oracle.test_oracle_payloads import bulk, data_set, keys_of, value_digest
 from oracle.wire import Connection
 
 

@@ -16,7 +16,7 @@ from budget import nightly_except
 from oracle.servers import ServerProcess, die_with_parent
 from system.environments import node_environment, python_environment
 
-PROGRAMS = Path(__file__).with_name("users")
+PROGRAMS = Path(__file__).parent.with_name("users")
 
 #: The program -> its environment.
 PYTHON = {

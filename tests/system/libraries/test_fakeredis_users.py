@@ -13,7 +13,7 @@ from budget import nightly_except
 from system.conftest import program
 from system.environments import python_environment
 
-USERS = Path(__file__).with_name("users")
+USERS = Path(__file__).parent.with_name("users")
 
 
 def run(environment: str, folder: Path, *words: str) -> str:

@@ -16,8 +16,8 @@ from miniredis.resp.reply_parser import ReplyParser
 from persistence.harness import DiskServer
 from released.test_released_files import interpreted
 
+from oracle.files.test_payloads import data_set
 from oracle.servers import PLAIN_OPTIONS, ServerProcess, redis_server, reference_server, valkey_server
-from oracle.test_oracle_payloads import data_set
 from oracle.wire import Connection
 
 FIELD_EXPIRY = ["HSET mixed f 1 g 2", "HPEXPIREAT mixed 4102444800000 FIELDS 1 f", "HSET all f 1"]

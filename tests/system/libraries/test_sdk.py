@@ -12,10 +12,10 @@ import trustme
 from oracle.servers import PLAIN_OPTIONS, ServerProcess, redis_server
 from system.conftest import program
 from system.nodes import NodeProcess, Nodes, free_node_port
-from system.test_sentinel import NAME, OURS, REDIS, Start, Watched, watched
+from system.replication.test_sentinel import NAME, OURS, REDIS, Start, Watched, watched
 
 __all__ = ["watched"]  # a fixture
-SESSION = Path(__file__).with_name("sdk_session.py")
+SESSION = Path(__file__).parent.with_name("sdk_session.py")
 KINDS = pytest.mark.parametrize("kind", ["ours", "redis"])
 
 

@@ -11,7 +11,7 @@ from budget import nightly_except
 
 from oracle.servers import ServerProcess
 from system.environments import python_environment
-from system.test_users import PROGRAMS, run
+from system.libraries.test_users import PROGRAMS, run
 
 #: The program -> its environment.
 PYTHON = {

@@ -10,6 +10,6 @@ from oracle.servers import ServerProcess
 
 
 def test_a_session(empty: ServerProcess) -> None:
-    script = Path(__file__).with_name("txredisapi_session.py")
+    script = Path(__file__).parent.with_name("txredisapi_session.py")
     done = subprocess.run([sys.executable, str(script), str(empty.port)], capture_output=True, text=True, timeout=60)
     assert (done.stdout, done.returncode) == ("all well\n", 0), done.stdout + done.stderr

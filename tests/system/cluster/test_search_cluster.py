@@ -9,7 +9,7 @@ from redis.cluster import RedisCluster
 
 from system.conftest import program
 from system.nodes import NodeProcess, Nodes, free_node_port, until
-from system.test_tls import TlsProcess, files
+from system.server.test_tls import TlsProcess, files
 
 __all__ = ["files"]  # a fixture
 

@@ -12,7 +12,7 @@ import redis
 from oracle.servers import ServerProcess
 from system.conftest import WORDS, program
 from system.nodes import until
-from system.test_tls import TlsProcess, files
+from system.server.test_tls import TlsProcess, files
 
 __all__ = ["files"]  # a fixture
 

@@ -6,8 +6,8 @@ from collections.abc import Iterator
 
 import pytest
 
+from system.cluster.test_cluster import Load, client
 from system.nodes import NodeProcess, Nodes, run_cli, until, wait_agreed
-from system.test_cluster import Load, client
 
 #: Keys of slot 0, of every type that all three have.
 TYPES = """
