@@ -24,7 +24,7 @@ class Subcommand(NamedTuple):
 
 SUBCOMMANDS: Final = {
     "shell": Subcommand("miniredis.app.shell.main", "PATH [command]", "a prompt on the database of miniredis.open"),
-    "import": Subcommand("miniredis.transfer.importing", "FILE [database]", "store and index a CSV or JSON Lines file"),
+    "import": Subcommand("miniredis.transfer.importing", "FILE [database]", "store and index a table or JSON file"),
     "export": Subcommand("miniredis.transfer.exporting", "FILE [database]", "write hashes or JSON documents to one"),
     "--test": Subcommand("miniredis.testing.program", "[options]", "a server for a test suite; prints its URL"),
     "help": Subcommand("miniredis.app.programs.help_subcommand", "[topic]", "explain a subcommand or a directive"),
