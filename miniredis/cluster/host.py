@@ -41,9 +41,8 @@ class EngineEnvironment(Environment):
         self._connect = connect
         self._save = save
         self._own_session = engine.own_session(ClientConnection())
-        self.indexes = [KeysBySlot() for _ in engine.keyspace.databases]
-        for database, index in zip(engine.keyspace.databases, self.indexes, strict=True):
-            database.slots = index
+        for database in engine.keyspace.databases:
+            index = database.slots = KeysBySlot()
             for key, _ in database.table.items():
                 index.add(key)
         self.view: ClusterView | None = None
@@ -137,6 +136,11 @@ class EngineEnvironment(Environment):
         return max(now_ms - replication.link_down_since_ms(), 0)
 
     # -- data
+
+    @property
+    def indexes(self) -> list[KeysBySlot]:
+        """The keys by slot of each database; a full synchronisation beside the old data replaces them."""
+        return [each.slots for each in self.engine.keyspace.databases if each.slots is not None]
 
     def keys_in(self, slot: int) -> int:
         return sum(index.count(slot) for index in self.indexes)

@@ -115,3 +115,20 @@ def test_a_replaced_primary_does_not_hand_its_stale_slot_to_another_shard():
     world.run(2)
     assert b"have not confirmed this primary" in old.call("CLUSTER", "GETSLOTMIGRATIONS")
     assert world.elector.other_owners() == []
+
+
+def test_a_node_finds_the_keys_of_a_slot_after_a_full_synchronisation_beside_its_old_data():
+    world = Simulation(0, ClusterNodes, is_on=True, shape=(2, 1))
+    primary, replica = world.running()
+    assert Client(primary).call("SET list v") == b"+OK\r\n"
+    replica.call("CONFIG", "SET", "repl-diskless-load", "swapdb")
+    primary.call("DEBUG", "CHANGE-REPL-ID")
+    world.run(0.1)
+    world.run_until(primary.is_leading)
+    assert replica.call("CLUSTER", "COUNTKEYSINSLOT", key_slot(b"list")) == b":1\r\n"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", [1170])
+def test_seeds_that_have_once_failed(seed: int):
+    run_seed(seed)
