@@ -149,9 +149,9 @@ class Ledger:
         if position is None:
             written = self._written if self.is_intact else None
         elif self.is_durable():
-            logged = self._logged or position
+            logged = self._logged or self._marked
         elif log is not None and self._write_out(log):
-            written = self._written or position
+            written = self._written or self._marked
         if logged is self._logged and written is self._written and self._saved:
             return True
         self._logged, self._written = logged, written

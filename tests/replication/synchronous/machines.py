@@ -49,12 +49,12 @@ class SlowLog(LogBuffer):
         self.is_syncing = False
         self.has_base = base is None
         if base is not None:
-            server.clock.callLater(server.world.delay() * 10, self._base_written, base)
+            server.clock.callLater(server.world.delay() * 10, self.base_written, base)
 
     def _is_current(self) -> bool:
         return self.server.is_up and self.server.engine.replying.log_buffer is self
 
-    def _base_written(self, base: bytes) -> None:
+    def base_written(self, base: bytes) -> None:
         if self._is_current():
             self.has_base = True
             self.server.files.base, self.server.files.log = base, self.written

@@ -306,6 +306,19 @@ def test_processes_that_are_killed_with_a_log_recover_when_all_are_back(world: W
     assert serves(primary, Server(world, 7002, files, ahead.options), behind)
 
 
+def test_a_log_whose_base_was_finished_after_the_last_write_is_trusted_too(world: World):
+    primary, replica = formed(world, 2, appendonly="yes")
+    logs = [each.engine.replying.log_buffer for each in (primary, replica)]
+    for log in logs:
+        log.has_base = False
+    assert Client(primary).call("SET k v") == OK
+    world.run(1.5)
+    for log in logs:
+        log.base_written(b"")
+    world.run(1.5)
+    assert serves(*[restart(each, Restart.KILL) for each in (primary, replica)])
+
+
 def test_a_log_is_not_trusted_after_a_crash_of_the_machine_and_force_takes_the_newest_data(world: World):
     primary, ahead, behind = with_key(world, 3, appendonly="yes")
     primary, ahead = restart(primary, Restart.CRASH), restart(ahead, Restart.CRASH)
