@@ -315,7 +315,7 @@ class ServerProcess(Service):
                     reload()
                 except Exception as problem:
                     # The data that was read before stays in use.
-                    self.server.engine.log.failure("reloading files failed", problem)
+                    self.server.engine.log.defect("reloading files failed", problem)
             self.supervisor.ready()
         elif not self._stopping:
             self.server.log("warning", f"Received {signal.Signals(number).name} scheduling shutdown...")

@@ -44,7 +44,7 @@ class Shrinking:
             has_more = self._slice()
         except Exception as defect:
             # The next round of upkeep tries again.
-            self.engine.log.failure("making room failed", defect)
+            self.engine.log.defect("making room failed", defect)
             return
         if has_more:
             self._next = self.engine.time.call_later(PAUSE_SECONDS, self._run)

@@ -61,7 +61,7 @@ class Upkeep:
                 work()
             except Exception as defect:
                 self.engine.stats.counters.unexpected_errors += 1
-                self.engine.log.failure("periodic work failed", defect)
+                self.engine.log.defect("periodic work failed", defect)
         self.engine.stats.counters.periodic_ns += self.engine.time.monotonic_ns() - began_ns
         self.engine.stats.note_turn(began_ns)
         self.engine.stats.counters.periodic_turns += 1

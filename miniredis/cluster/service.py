@@ -147,7 +147,7 @@ class ClusterService:
                 self.world.redirect_waiting()
         except Exception as defect:
             self.engine.stats.counters.unexpected_errors += 1
-            self.engine.log.failure("a tick of the cluster failed", defect)
+            self.engine.log.defect("a tick of the cluster failed", defect)
 
     def _failed(self, failure: Any) -> None:
         self.engine.log("warning", f"the cluster's ticks have stopped: {failure.getTraceback()}")

@@ -94,7 +94,7 @@ class ServerLog:
     def __call__(self, level: str, text: str) -> None:
         self.write(level, text)
 
-    def failure(self, what: str, defect: BaseException | None, client_id: int = 0) -> None:
+    def defect(self, what: str, defect: BaseException | None, client_id: int = 0) -> None:
         """Log an exception with its traceback."""
         if self.write_event is not None:
             self.write_event("warning", what, client_id, defect)

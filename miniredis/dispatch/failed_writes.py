@@ -67,7 +67,7 @@ class FailedWrites:
         else:
             self.after_defect(ctx, command, argv, is_dirty=is_dirty)
             self._stats.counters.unexpected_errors += 1
-            self._log.failure(f"defect in command {command.full_name.decode()}", problem, ctx.client.id)
+            self._log.defect(f"defect in command {command.full_name.decode()}", problem, ctx.client.id)
             reply = internal_error()
         self._stats.count_error(reply.message)
         return reply
@@ -90,7 +90,7 @@ class FailedWrites:
             fitting = [self._replay_key(ctx, key) for key in keys]
             is_complete = len(keys) > 0 and all(fitting) and command.name not in BEYOND_KEYS
         except Exception as defect:
-            self._log.failure("a value cannot be saved after its command failed", defect)
+            self._log.defect("a value cannot be saved after its command failed", defect)
         if not is_complete and ctx.effects.replaying and not ctx.client.is_replaying:
             name = command.full_name.decode()
             self._log("warning", f"{name} {reason}: the append only file and the replicas get all data again")

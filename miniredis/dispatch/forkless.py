@@ -237,7 +237,7 @@ class ForklessSnapshots(Rule):
             engine.stats.note_latency(b"snapshot-slice", spent_ns)
             self._run_delayed()
         except Exception as defect:
-            engine.log.failure("a snapshot failed", defect)
+            engine.log.defect("a snapshot failed", defect)
         if self.running or self._for_room or self._for_values:
             self._schedule(0 if goes_on or not self.running else POLL_S)
 

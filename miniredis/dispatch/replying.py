@@ -127,7 +127,7 @@ class Replying:
         problem = failure.value
         if not isinstance(problem, ReplyError):
             self._stats.counters.unexpected_errors += 1
-            self._log.failure("a command that waited failed", problem, session.id)
+            self._log.defect("a command that waited failed", problem, session.id)
             problem = internal_error()
         if session.last_command is not None:
             session.last_command.failed += 1

@@ -84,13 +84,15 @@ class Replication:
 
     def allow_other_group(self) -> None:
         """Let the data of the next primary replace ours, even if that belongs to another min-sync-replicas group."""
+        raise NotImplementedError
 
     def forget_node(self, node_id: bytes, host: bytes, ports: list[int]) -> None:
         """This cluster node is gone for good; it may be a member of our min-sync-replicas group."""
+        raise NotImplementedError
 
     def group_fields(self) -> list[tuple[str, object]]:
         """The fields of INFO about min-sync-replicas; none while that is off."""
-        return []
+        raise NotImplementedError
 
     def is_following(self) -> bool:
         """Whether this server is a replica, like `engine.role.is_replica`."""

@@ -183,7 +183,7 @@ class ModuleServer:
             return 0 if self._measure is None else max(int(self._measure()), 0)
         except (Exception, SystemExit) as defect:
             self._measure = None
-            self.engine.log.failure(f"defect in module {self.module.name}", defect)
+            self.engine.log.defect(f"defect in module {self.module.name}", defect)
             return 0
 
     def _stop_reporting(self) -> None:
@@ -205,7 +205,7 @@ class ModuleServer:
         try:
             refuse_coroutine(call())
         except (Exception, SystemExit) as defect:
-            self.engine.log.failure(f"defect in module {self.module.name}", defect)
+            self.engine.log.defect(f"defect in module {self.module.name}", defect)
 
     def end(self) -> None:
         """Cancel all timers, and remove the event listeners and the report of memory."""

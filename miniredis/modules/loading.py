@@ -257,7 +257,7 @@ class LoadedModules(ModuleServers):
             raise
         except (Exception, SystemExit) as defect:
             loaded.undo()
-            self.engine.log.failure(f"defect in module {module.name}", defect)
+            self.engine.log.defect(f"defect in module {module.name}", defect)
             raise CannotLoad(f"its start failed: {defect!r}") from defect
         self._list_modules()
         self.engine.log("notice", f"Module '{module.name}' loaded from {path}")

@@ -219,7 +219,7 @@ class Snapshots:
             self.engine.log("warning", f"Error saving DB on disk: {problem.strerror}")
             return False
         except Exception as defect:  # in a module's code
-            self.engine.log.failure("Error saving DB on disk", defect)
+            self.engine.log.defect("Error saving DB on disk", defect)
             return False
         self.engine.log("notice", "DB saved on disk")
         self._note_success(dirty, self.path())

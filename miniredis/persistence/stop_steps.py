@@ -17,7 +17,7 @@ def run_stop_steps(engine: Engine, steps: Iterable[StopStep]) -> None:
     """Run all steps in order, and log those that fail.  Nothing waits for a Deferred that a step returns."""
 
     def failed(failure: Failure, name: str) -> None:
-        engine.log.failure(f"The stop goes on, although this failed: {name}", failure.value)
+        engine.log.defect(f"The stop goes on, although this failed: {name}", failure.value)
 
     for name, step in steps:
         maybeDeferred(step).addErrback(failed, name)

@@ -306,7 +306,7 @@ class PrimaryConnection(ConnectionUser):
             try:
                 work()
             except Exception as defect:
-                self.engine.log.failure("replication failed", defect)
+                self.engine.log.defect("replication failed", defect)
                 self.retry("")
 
         self._later = self.engine.time.call_later(delay_s, run)

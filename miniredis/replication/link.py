@@ -39,7 +39,7 @@ class TcpLink(OutgoingConnection, OutgoingProtocol):
         try:
             user.link_received(data)
         except Exception as defect:
-            self.engine.log.failure("replication failed", defect)
+            self.engine.log.defect("replication failed", defect)
             self.close()
             user.link_lost("a defect of this server")
 

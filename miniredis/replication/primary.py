@@ -315,7 +315,7 @@ class Primary(SyncHost):
         try:
             again = self.pump()
         except Exception as defect:
-            self.engine.log.failure("feeding replicas failed", defect)
+            self.engine.log.defect("feeding replicas failed", defect)
             again = bool(self.replicas)
         if again:
             self.schedule()

@@ -95,7 +95,7 @@ class SentinelService:
         self._loop.start(TICK_MS / 1000, now=True).addErrback(self._loop_failed)
 
     def _loop_failed(self, failure: Failure) -> None:
-        self.engine.log.failure("the sentinel's loop has stopped", failure.value)
+        self.engine.log.defect("the sentinel's loop has stopped", failure.value)
 
     def _watch_loop(self) -> None:
         """Restart the loop of ticks if it has stopped."""
@@ -116,23 +116,23 @@ class SentinelService:
         try:
             watch.tick(self.sentinel, now_ms)
         except Exception as defect:
-            self.engine.log.failure("a tick of the sentinel failed", defect)
+            self.engine.log.defect("a tick of the sentinel failed", defect)
         try:
             self._run_scripts(now_ms)
         except Exception as defect:
-            self.engine.log.failure("the sentinel's scripts failed", defect)
+            self.engine.log.defect("the sentinel's scripts failed", defect)
 
     # -- the interface `Environment`
 
     def connect(self, instance: Instance, opened: Callable[[str], None], lost: Callable[[], None]) -> Channel:
-        channel = TcpChannel(self._opening(instance, b"cmd"), opened, lost, self.engine.log.failure)
+        channel = TcpChannel(self._opening(instance, b"cmd"), opened, lost, self.engine.log.defect)
         self._connect(channel, instance)
         return channel
 
     def subscribe(
         self, instance: Instance, on_message: Callable[[bytes | None], None], lost: Callable[[], None]
     ) -> Channel:
-        channel = SubscriptionChannel(self._opening(instance, b"pubsub"), on_message, lost, self.engine.log.failure)
+        channel = SubscriptionChannel(self._opening(instance, b"pubsub"), on_message, lost, self.engine.log.defect)
         self._connect(channel, instance)
         return channel
 

@@ -456,5 +456,5 @@ class SessionFactory(Factory):
             try:
                 protocol.run_scheduled()
             except Exception as defect:
-                self.engine.log.failure("a defect ended a connection", defect)
+                self.engine.log.defect("a defect ended a connection", defect)
                 protocol.abort()

@@ -326,7 +326,7 @@ class SessionConnection(HubConnection):
 
     def fail(self, defect: Exception) -> None:
         self.engine.stats.counters.unexpected_errors += 1
-        self.engine.log.failure("a defect ended a connection", defect)
+        self.engine.log.defect("a defect ended a connection", defect)
         self.is_running = False
         self.lose()
 

@@ -176,7 +176,7 @@ class Handshake(HubConnection):
 
     def fail(self, defect: Exception) -> None:
         self.handshakes.engine.stats.counters.unexpected_errors += 1
-        self.handshakes.engine.log.failure("a defect ended a handshake", defect)
+        self.handshakes.engine.log.defect("a defect ended a handshake", defect)
         self.lose()
 
 

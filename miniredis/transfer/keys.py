@@ -31,10 +31,10 @@ def repeated_ids(column: str, ids: Iterable[tuple[str, int]], is_chosen: bool) -
     `ids` come with their lines, and are "" where they are missing.
     """
 
-    def present() -> Iterator[tuple[str, int]]:
+    def present() -> Iterator[list[str | int]]:
         for each in ids:
             if each[0]:
-                yield each
+                yield [*each]
             elif not is_chosen:
                 raise TransferError(f"line {each[1]} has no value in the column {shown(column)}; {_REMEDY}")
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import heapq
-import marshal
+import json
 import re
 import tempfile
 from collections.abc import Iterable, Iterator
@@ -13,14 +13,12 @@ from typing import Any, Final
 #: Items that are sorted in memory at a time, and that are read at a time from each sorted run.
 RUN_ITEMS: Final = 20_000
 PAGE_ITEMS: Final = 100
-#: Later versions of `marshal` look for objects that occur twice, which takes most of their time.
-_WITHOUT_REFERENCES: Final = 2
 _DIGITS: Final = re.compile(rb"\d+")
 _SORTABLE: Final = re.compile(rb"0.(\d+)", re.DOTALL)
 
 
 class Spool:
-    """A temporary file of plain values, which are read back by their places."""
+    """A temporary file of values that JSON can hold, which are read back by their places."""
 
     def __init__(self) -> None:
         self._file = tempfile.TemporaryFile()  # noqa: SIM115
@@ -32,14 +30,16 @@ class Spool:
         self._file.close()
 
     def write(self, value: Any) -> tuple[int, int]:
-        return self._file.seek(0, 2), self._file.write(marshal.dumps(value, _WITHOUT_REFERENCES))
+        text = json.dumps(value, ensure_ascii=False, check_circular=False, separators=(",", ":"))
+        return self._file.seek(0, 2), self._file.write(text.encode("utf-8", "surrogatepass"))
 
     def read(self, place: tuple[int, int]) -> Any:
         self._file.seek(place[0])
-        return marshal.loads(self._file.read(place[1]))
+        return json.loads(self._file.read(place[1]).decode("utf-8", "surrogatepass"))
 
 
 def sorted_on_disk(items: Iterable[Any]) -> Iterator[Any]:
+    """Items must come back from JSON as they were: texts or lists, but no tuples."""
     rest = iter(items)
     with Spool() as spool:
         runs = []
@@ -52,7 +52,8 @@ def sorted_on_disk(items: Iterable[Any]) -> Iterator[Any]:
 def in_natural_order(names: Iterable[bytes]) -> Iterator[bytes]:
     """Sorts `item:9` before `item:10`: while they are sorted, each run of digits has its length before it."""
     sortable = (_sortable(name) if name.isdigit() else _DIGITS.sub(_sortable_match, name) for name in names)
-    for each in sorted_on_disk(sortable):
+    for text in sorted_on_disk(each.decode("latin-1") for each in sortable):
+        each = text.encode("latin-1")
         yield each[2:] if each[:1] == b"0" and each[2:].isdigit() else b"".join(_SORTABLE.split(each))
 
 

@@ -497,5 +497,5 @@ def finish(request: HTTPRequest, body: bytes) -> None:
 
 def broken(failure: Any, request: Request, engine: Engine) -> None:
     """Log an internal error and answer 500, without details for the browser."""
-    engine.log.failure("the console failed", failure.value)
+    engine.log.defect("the console failed", failure.value)
     finish(request, refuse(request, HTTPStatus.INTERNAL_SERVER_ERROR, "Internal error; the log has the reason."))

@@ -254,7 +254,7 @@ class Conversation:
 
     def _failed(self, failure: Failure) -> dict[str, object]:
         assert failure.value is not None
-        self._factory.engine.log.failure("the console failed", failure.value)
+        self._factory.engine.log.defect("the console failed", failure.value)
         return {"reply": {"error": "ERR internal error; the log has the reason"}}
 
     def _replied(self, message: dict[str, object], number: int) -> None:

@@ -76,7 +76,7 @@ class LiveFigures:
         try:
             sample = self.sample()
         except Exception as defect:
-            self.engine.log.failure("no sample for the console's charts", defect)
+            self.engine.log.defect("no sample for the console's charts", defect)
             return
         for watcher in list(self._watchers):
             watcher(sample)

@@ -495,7 +495,7 @@ def test_an_exception_is_logged_as_json_with_client_and_traceback(start: Start) 
     try:
         raise RuntimeError("100% {broken}")
     except RuntimeError as defect:
-        process.server.engine.log.failure("a command failed", defect, 7)
+        process.server.engine.log.defect("a command failed", defect, 7)
     process.server.engine.log.about_client("warning", "{text} %s", 8)
     failed, plain = (json.loads(line) for line in log_of(process).splitlines()[-2:])
     assert (failed["level"], failed["message"], failed["client"]) == ("warning", "a command failed", 7)

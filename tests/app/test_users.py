@@ -26,7 +26,7 @@ def load(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Load:
         config = start_or_exit([str(tmp_path / "redis.conf")], "miniredis-server").config
         acl = MemoryServer().engine.acl
         load_users(acl, config)
-        acl.state.config.assign_lines("user", config.lines("user"))
+        acl._config.assign_lines("user", config.lines("user"))
         return acl
 
     return load_now
@@ -64,7 +64,7 @@ def test_a_rewritten_file_with_included_users_can_be_loaded(load: Load, tmp_path
     acl = load()
     acl.set_user(b"a", [b"-set"])
     acl.delete_user(b"gone")
-    config = acl.state.config
+    config = acl._config
     config.assign_lines("user", acl.config_lines())
     for _ in range(2):  # the second rewrite adds nothing
         text = rewrite(read_file("redis.conf"), config, find_files)

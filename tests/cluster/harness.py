@@ -41,6 +41,15 @@ class MemoryReplication(Replication):
     def leave_group(self) -> None:
         """There is no min-sync-replicas here."""
 
+    def allow_other_group(self) -> None:
+        """There is no group."""
+
+    def forget_node(self, node_id: bytes, host: bytes, ports: list[int]) -> None:
+        """There is no group."""
+
+    def group_fields(self) -> list[tuple[str, object]]:
+        return []
+
     def promote(self) -> None:
         self.primary = ("", 0)
 

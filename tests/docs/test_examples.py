@@ -55,7 +55,7 @@ def pytest_words(folder: Path) -> list[str]:
 
 
 def test_every_example_is_tested() -> None:
-    here = Path(__file__).read_text() + (ROOT / "tests" / "system" / "test_embedded_users.py").read_text()
+    here = Path(__file__).read_text() + (ROOT / "tests" / "system" / "libraries" / "test_embedded_users.py").read_text()
     assert [path.name for path in EXAMPLES.rglob("*.py") if path.name not in here] == []
 
 

@@ -364,6 +364,7 @@ def test_the_replication_interface_is_abstract():
         if not name.startswith(("_", "on_")):
             arguments: tuple[object, ...] = {
                 "follow": ("h", 1),
+                "forget_node": (b"", b"", []),
                 "take_origin": ({},),
                 "take_logged_position": (b"",),
                 "acknowledged_by": (0,),

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from miniredis.web import lane, scans
+from miniredis.web import local_client, scans
 from miniredis.web.conversation import BAD_MESSAGE
 from web.consoles import ConsoleUnderTest, WebSocket
 
@@ -134,7 +134,7 @@ def test_folders_of_a_large_result_are_scanned(page: WebSocket, monkeypatch: pyt
 
 def test_long_names_are_counted_but_not_all_sent(page: WebSocket, monkeypatch: pytest.MonkeyPatch) -> None:
     store(page, *numbered("k" * 1000, 40))
-    monkeypatch.setattr(lane, "MAX_REPLY_BYTES", 10_000)
+    monkeypatch.setattr(local_client, "MAX_REPLY_BYTES", 10_000)
     monkeypatch.setattr(scans, "MAX_NAME_BYTES", 3500)
     state = page.scan()
     assert (state["keys"], len(state["entries"]), len(state["largest"]), state["problems"]) == (40, 3, 3, [])

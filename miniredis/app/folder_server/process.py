@@ -74,7 +74,7 @@ class EmbeddedProcess(ServerProcess):
         except SystemExit:
             self._die("")
         except Exception as defect:
-            self.server.engine.log.failure("the start failed", defect)
+            self.server.engine.log.defect("the start failed", defect)
             self._die(repr(defect))
 
     def _note_warning(self, event: LogEvent) -> None:

@@ -130,7 +130,7 @@ class Blocking:
             reply = problem
         except Exception as defect:
             self._stats.counters.unexpected_errors += 1
-            self._log.failure("a command that waited failed", defect, session.id)
+            self._log.defect("a command that waited failed", defect, session.id)
             if session.last_command is not None:
                 self._failed_writes.after_defect(
                     session.context, session.last_command, waiter.argv, effects.dirty != dirty

@@ -499,7 +499,7 @@ def test_replies_of_the_acl_subcommands() -> None:
     def ask(text: str) -> bytes:
         return client.call(*text.encode().split())
 
-    assert ask("ACL HELP").startswith(b"*35\r\n")
+    assert ask("ACL HELP").startswith(b"*37\r\n")
     assert ask("ACL CAT").startswith(b"*%d\r\n$8\r\nkeyspace\r\n" % len(CATEGORIES))
     assert b"$4\r\nhget\r\n" in ask("ACL CAT HASH")
     assert ask("ACL CAT nosuch") == b"-ERR Unknown category 'nosuch'\r\n"

@@ -21,8 +21,8 @@ REFUSED = b"-EXECABORT Transaction discarded because of: "
         ("NX list", DISCARDED),
         ("XX none", DISCARDED),
         ("IFEQ list v", b"-WRONGTYPE"),
-        ("IFEQ k", REFUSED + b"wrong number of arguments for 'exec' command"),
-        ("NX k now", REFUSED + b"wrong number"),
+        ("IFEQ k", REFUSED + b"invalid check condition syntax"),
+        ("NX k now", REFUSED + b"invalid check condition syntax"),
         ("XX secret", REFUSED + b"NOPERM"),
     ],
 )

@@ -206,7 +206,7 @@ class Indexer:
         entry.long_document = None
         entry.current_index.remove(key)
         entry.current_index.count_failure(b"Internal error; see the log", key)
-        self.engine.log.failure(f"a document could not be indexed: {key!r}", defect)
+        self.engine.log.defect(f"a document could not be indexed: {key!r}", defect)
 
     def _index_later(self, entry: Entry, key: bytes) -> None:
         """Index a key after a long document, and go on with that one, so that the number of waiting keys is limited."""
@@ -319,7 +319,7 @@ class Indexer:
             if entry.scan is not None:
                 entry.scan.stop()
             entry.cleaning = None
-            self.engine.log.failure("an index could not be filled or cleaned", defect)
+            self.engine.log.defect("an index could not be filled or cleaned", defect)
         if len(waiting) > 1 or entry.is_scanning() or entry.cleaning is not None:
             self._fill_later()
 

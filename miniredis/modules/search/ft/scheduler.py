@@ -115,7 +115,7 @@ class RunningQuery:
         except ReplyError as refusal:
             reply = refusal.with_traceback(None)  # its frames refer to the query
         except Exception as defect:
-            self.engine.log.failure("a search failed", defect)
+            self.engine.log.defect("a search failed", defect)
             reply = internal_error()
         finally:
             platform.map_growing_memory(False)  # noqa: FBT003
