@@ -410,7 +410,8 @@ ELSEWHERE: Final = {
     "needs a file, a folder or a second server": "bgsave bgrewriteaof acl_load acl_save config_rewrite migrate"
     " backup_start backup_seal"
     " backup_abort backup_cleanup backup_status backup_list"
-    " module_load module_loadex module_unload function_restore restore restore_asking failover",
+    " module_load module_loadex module_unload function_restore restore restore_asking failover"
+    " syncgroup_force syncgroup_forget syncgroup_leave",
     "ends the server or what it is doing": "shutdown script_kill function_kill",
     "belongs to clusters": "cluster_migration trimslots"
     " clusterscan cluster_addslots cluster_addslotsrange cluster_bumpepoch cluster_links"

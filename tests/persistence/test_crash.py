@@ -126,7 +126,8 @@ def test_acknowledged_writes_survive_kill_9(
             folder = tmp_path / "appendonlydir"
             manifest = parse_manifest((folder / "appendonly.aof.manifest").read_bytes())
             known = {os.fsdecode(entry.name) for entry in (*manifest.files(), *manifest.history)}
-            assert set(os.listdir(folder)) <= known | {"appendonly.aof.manifest", "appendonly.aof.lock"}, turn
+            known |= {"appendonly.aof.manifest", "appendonly.aof.lock", "appendonly.aof.snapshot"}
+            assert set(os.listdir(folder)) <= known, turn
             assert not [name for name in os.listdir(tmp_path) if name.startswith("temp-")], turn
             if turn == ROUNDS:
                 return

@@ -165,6 +165,7 @@ def test_the_streams_of_all_databases_share_their_memory_and_a_replica_gets_the_
     streams = [database.table.get(b"__events__") for database in server.engine.keyspace.databases]
     assert sum(stream is not None for stream in streams) > 10
     assert sum(stream.memory() for stream in streams if stream is not None) <= limit // 10
+    client.run("CONFIG SET maxmemory 0")  # or the reads below could evict more keys
 
     replica = CommandServer().replaying_client()
     for index, argv in zip(log.databases, log.commands, strict=True):
