@@ -40,7 +40,7 @@ pip = $(1) -m pip --disable-pip-version-check -qq --log build/pip.log $(2) \
 	|| { grep -v WARNING build/pip.log | tail -n 40; exit 1; }
 
 .PHONY: test lint types types-macos types-windows windows quick extended coverage unit compiled system simulations processes alone thorough targets
-.PHONY: clients serial nightly
+.PHONY: clients serial computing nightly
 .PHONY: run sanitize sanitize-whole profile crash fuzz soak long bench docs dist news newest lowest latest-python pins clean
 
 ## run: serve on 127.0.0.1:6379 from an environment in .venv
@@ -149,14 +149,18 @@ clients:
 
 serial:
 	@$(MAKE) extended
-	@$(MAKE) compiled
-	@$(MAKE) sanitize
-	@$(MAKE) clients
+	@$(MAKE) -j 2 processes computing
+	@$(MAKE) alone
 
-## nightly: what CI has no time for: the coverage gates, fresh seeds, large sizes and rarer clients; goes on after a failure
+# Real processes wait half of the time.  These tests use it, at a lower priority.
+computing:
+	@nice -n 5 $(MAKE) compiled
+	@nice -n 5 $(MAKE) sanitize types-windows
+
+## nightly: what CI has no time for: the coverage gates, fresh seeds, large sizes and rarer clients and systems
 nightly:
 	@$(MAKE) -j 2 $(TEST_VENV)/system build/compiled/installed
-	@status=0; $(MAKE) unit || status=1; \
+	@status=0; $(MAKE) -k unit windows types-macos || status=1; \
 	$(MAKE) -k extended compiled processes alone simulations NIGHTLY=1 || status=1; exit $$status
 
 # These only compute: at the lowest priority they use the time in which the other tests wait.

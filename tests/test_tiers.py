@@ -57,7 +57,7 @@ def test_ci_runs_each_tier_once() -> None:
 def test_make_nightly_runs_the_coverage_gates_and_the_nightly_tests_of_each_tier() -> None:
     shown = commands_of("nightly")
     assert re.findall(r"--tier (\w+).*--cov ", shown) == ["quick", "extended"]
-    assert "tests/coverage_gate.py" in shown
+    assert "tests/coverage_gate.py" in shown and "tests/windows/wine.py" in shown and "--platform darwin" in shown
     assert {*re.findall(r"--tier (\w+).*-m nightly", shown)} == {*tiers.TIERS} - {"quick"}  # none of them is quick
     assert "make nightly" in (ROOT / ".github" / "workflows" / "nightly.yml").read_text()
 

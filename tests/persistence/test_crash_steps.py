@@ -65,9 +65,9 @@ def save_in_background(server: DiskServer, write: Callable[[], None]) -> None:
 @pytest.mark.parametrize(
     ("script", "policy", "forks"),
     [
-        (rewrite_twice, "everysec", "prefer-fork"),
+        pytest.param(rewrite_twice, "everysec", "prefer-fork", marks=pytest.mark.nightly),
         (rewrite, "always", "prefer-fork"),
-        (turn_off_and_on, "everysec", "prefer-fork"),
+        pytest.param(turn_off_and_on, "everysec", "prefer-fork", marks=pytest.mark.nightly),
         (save, "everysec", "prefer-fork"),
         (rewrite, "everysec", "prefer-forkless"),
         (turn_off_and_on, "always", "prefer-forkless"),

@@ -81,7 +81,12 @@ def check_that_writes_go_on_within_a_second(run: Run) -> None:
 
 @pytest.mark.parametrize("kind", [once, from_then_on])
 @pytest.mark.parametrize(
-    ("policy", "forks"), [("everysec", "prefer-fork"), ("always", "prefer-fork"), ("everysec", "prefer-forkless")]
+    ("policy", "forks"),
+    [
+        pytest.param("everysec", "prefer-fork", marks=pytest.mark.nightly),
+        ("always", "prefer-fork"),
+        ("everysec", "prefer-forkless"),
+    ],
 )
 @pytest.mark.slow
 def test_a_disk_error_at_any_operation_loses_no_acknowledged_write(

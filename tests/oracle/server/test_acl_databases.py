@@ -74,6 +74,7 @@ def test_commands_that_use_the_current_database_agree_with_valkey(valkey_oracle:
 def test_database_permissions_agree_with_valkey(valkey_oracle: Peer) -> None:
     valkey_oracle.compare_clients(
         [
+            (0, "FUNCTION FLUSH"),  # other tests share our server, and leave their libraries
             *rules("on", "nopass", "allkeys", "allchannels", "+@all", "db=1"),
             *steps(
                 """

@@ -222,6 +222,7 @@ def test_slots_move_while_redis_benchmark_runs(nodes: Nodes) -> None:
 
 
 @pytest.mark.timeout(300)
+@pytest.mark.nightly
 def test_it_is_managed_while_redis_benchmark_runs(nodes: Nodes) -> None:
     first = nodes.processes[0]
     running = subprocess.Popen(

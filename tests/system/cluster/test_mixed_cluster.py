@@ -9,6 +9,8 @@ import pytest
 from redis import Redis
 from redis.cluster import RedisCluster
 
+from budget import nightly_except
+
 from oracle.wire import SocketConnection
 from system.nodes import NodeProcess, Nodes, run_cli, shared_view, until
 
@@ -39,7 +41,7 @@ class MixedNodes(Nodes):
         self.wait_ok()
 
 
-@pytest.fixture(scope="module", params=["redis8", "valkey"])
+@pytest.fixture(scope="module", params=nightly_except(["redis8", "valkey"], "redis8"))
 def mixed(request: pytest.FixtureRequest) -> Iterator[MixedNodes]:
     running = MixedNodes(request.param)
     yield running

@@ -9,6 +9,8 @@ from pathlib import Path
 import pytest
 import trustme
 
+from budget import nightly_except
+
 from oracle.servers import PLAIN_OPTIONS, ServerProcess, redis_server
 from system.conftest import program
 from system.nodes import NodeProcess, Nodes, free_node_port
@@ -16,7 +18,7 @@ from system.replication.test_sentinel import NAME, OURS, REDIS, Start, Watched, 
 
 __all__ = ["watched"]  # a fixture
 SESSION = Path(__file__).parent.with_name("sdk_session.py")
-KINDS = pytest.mark.parametrize("kind", ["ours", "redis"])
+KINDS = pytest.mark.parametrize("kind", nightly_except(["ours", "redis"], "ours"))
 
 
 def session(*words: str) -> str:
@@ -42,7 +44,7 @@ def serve(start: Start) -> Iterator[Callable[..., ServerProcess]]:
         server.remove()
 
 
-@KINDS
+@pytest.mark.parametrize("kind", ["ours", "redis"])
 def test_every_feature_works_with_one_server(kind: str, serve: Callable[..., ServerProcess]) -> None:
     assert session("everything", f"redis://127.0.0.1:{serve(kind).port}") == "all well"
 

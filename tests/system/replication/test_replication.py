@@ -17,6 +17,8 @@ AT_ONCE = ("--repl-diskless-sync-delay", "0")
 #: (primary, replica)
 PAIRS = [("ours", "ours"), ("redis", "ours"), ("ours", "redis"), ("valkey", "ours"), ("ours", "valkey")]
 PAIRS += [("redis 7.0", "ours"), ("ours", "redis 7.0")]
+#: For the tests that take seconds with each pair.
+MAIN_PAIRS = [*PAIRS[:3], *(pytest.param(*pair, marks=pytest.mark.nightly) for pair in PAIRS[3:])]
 SERVERS = {"redis": redis8_server, "redis 7.0": redis_server, "valkey": valkey_server}
 
 
@@ -67,7 +69,7 @@ def test_a_replica_replaces_what_it_had(source: str, mode: str, serve: Start) ->
     until_same(primary, replica)
 
 
-@pytest.mark.parametrize(("primary", "replica"), PAIRS)
+@pytest.mark.parametrize(("primary", "replica"), MAIN_PAIRS)
 def test_a_link_that_breaks_every_second_costs_no_full_sync(primary: str, replica: str, serve: Start) -> None:
     source = serve(primary, "--repl-backlog-size", "64mb")
     target = serve(replica)
@@ -174,7 +176,7 @@ def test_the_replicas_of_a_primary_that_restarts_from_its_file_go_on(serve: Star
     assert info(again, "sync_partial_ok", "stats") == "1"
 
 
-@pytest.mark.parametrize(("primary", "replica"), PAIRS)
+@pytest.mark.parametrize(("primary", "replica"), MAIN_PAIRS)
 def test_failover_hands_the_role_over(primary: str, replica: str, serve: Start) -> None:
     first, second = serve(primary), serve(replica)
     follow(second, first.port)
@@ -281,7 +283,7 @@ def test_what_is_evicted_goes_everywhere(primary: str, replica: str, serve: Star
 LIBRARY = b"#!lua name=%s\nredis.register_function('%s', function(keys) return redis.call('INCR', keys[1]) end)"
 
 
-@pytest.mark.parametrize(("primary", "replica"), PAIRS)
+@pytest.mark.parametrize(("primary", "replica"), MAIN_PAIRS)
 def test_functions_come_along_and_what_they_do(primary: str, replica: str, serve: Start) -> None:
     source, target = serve(primary), serve(replica)
     assert ask(source, "FUNCTION", "LOAD", LIBRARY % (b"early", b"first")) == b"$5\r\nearly\r\n"

@@ -16,6 +16,8 @@ import pytest
 import redis
 from redis.sentinel import Sentinel
 
+from budget import nightly_except
+
 from oracle.servers import ServerProcess, redis8_server
 from system.conftest import ROOT, program
 from system.environments import node_environment
@@ -350,7 +352,7 @@ def client_command(client: str, ports: str) -> tuple[list[str], Path]:
 
 
 @pytest.mark.timeout(300)
-@pytest.mark.parametrize("client", ["ioredis", "txredisapi"])
+@pytest.mark.parametrize("client", nightly_except(["ioredis", "txredisapi"], "txredisapi"))
 def test_other_clients_keep_working_through_a_failover(
     client: str, watched: Watched, count: Callable[[str, int], None]
 ) -> None:
