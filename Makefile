@@ -32,6 +32,7 @@ TYPED := miniredis native twisted/plugins setup.py tools $(filter-out docs/conf.
 # $(call tier,NAME): the tests that tests/tiers.py sorts into this tier.  A choice may leave it without tests (status 5).
 CHOICE = $(strip $(if $(NIGHTLY),-m nightly) $(ARGS))
 tier = $(PY) -P -m pytest --no-skips -q -p no:cacheprovider --tier $(1) $(CHOICE) $(if $(CHOICE),|| test $$? = 5)
+NIGHTLY_TOO := -m 'nightly or not nightly'
 PARALLEL := -n $(WORKERS) --dist worksteal
 TRACED := $(if $(COVERAGE),--cov --cov-config=setup.cfg --cov-report=)
 MAKEFLAGS += --no-print-directory
@@ -147,8 +148,9 @@ clients:
 	@$(MAKE) processes
 	@$(MAKE) alone
 
+# Slow tests that run compiled too are interpreted only in `make nightly`, for its coverage.
 serial:
-	@$(MAKE) extended
+	@$(MAKE) extended ARGS='--without-tier compiled $(ARGS)'
 	@$(MAKE) -j 2 processes computing
 	@$(MAKE) alone
 
@@ -199,7 +201,7 @@ profile: build/compiled/installed
 crash: build/dist/installed
 	@MINIREDIS_SERVER=$(abspath build/system-venv/bin/miniredis-server) \
 	MINIREDIS_CRASH_ROUNDS=$(ROUNDS) MINIREDIS_TORN_STARTS=300 MINIREDIS_FLIPS=3000 PYTHONPATH=. \
-	$(PY) -m pytest --no-skips -q --timeout=3600 tests/persistence/test_crash.py tests/persistence/test_crash_steps.py \
+	$(PY) -m pytest --no-skips -q --timeout=3600 $(NIGHTLY_TOO) tests/persistence/test_crash.py tests/persistence/test_crash_steps.py \
 	tests/persistence/test_damage.py tests/persistence/test_faults.py $(ARGS)
 
 ## fuzz: mutated inputs for every target, SECONDS each; prints how many (ARGS='--atheris' or names); then mixed commands beside redis-server
@@ -214,7 +216,7 @@ soak: build/dist/installed $(TEST_VENV)/complete
 
 ## long: all tests with many more examples and rounds; hours
 long: build/dist/installed $(TEST_VENV)/system
-	@MINIREDIS_HYPOTHESIS=soak MINIREDIS_SOAK=1 PYTHONPATH=. $(PY) -m pytest --no-skips -q --timeout=7200 -m 'nightly or not nightly' $(ARGS)
+	@MINIREDIS_HYPOTHESIS=soak MINIREDIS_SOAK=1 PYTHONPATH=. $(PY) -m pytest --no-skips -q --timeout=7200 $(NIGHTLY_TOO) $(ARGS)
 
 BENCHED := build/system-venv/bin/miniredis-server --port {port} --dir {dir} --save "" --enable-debug-command yes
 
@@ -232,7 +234,7 @@ bench: build/dist/installed $(TEST_VENV)/complete
 
 ## targets: times and ratios of times beside their targets; fails if one is missed, so it needs an idle machine
 targets: build/compiled/installed $(TEST_VENV)/complete
-	@PYTHONPATH=build/compiled $(PY) -P -m pytest -q -p no:cacheprovider --compiled --targets tests/system bench/targets.py $(ARGS)
+	@PYTHONPATH=build/compiled $(PY) -P -m pytest -q -p no:cacheprovider --compiled --targets $(NIGHTLY_TOO) tests/system bench/targets.py $(ARGS)
 
 ## docs: HTML in docs/_build
 docs: $(TEST_VENV)/installed

@@ -99,6 +99,8 @@ def test_tests_are_sorted_by_folder_fixture_and_marker(tmp_path: Path) -> None:
         "system/test_a": {"processes": NAMES - {"alone"}, "alone": {"alone"}},
         "system/test_simulations": {"simulations": NAMES},
     }
+    shown = subprocess.check_output([*command, "--tier=extended", "--without-tier=compiled"], cwd=tmp_path, text=True)
+    assert "tests/app/test_a.py::test_slow" in shown and "tests/resp/" not in shown
     shown = subprocess.check_output([*command, "-m", "nightly"], cwd=tmp_path, text=True)
     assert sorted(re.findall(r"^tests/(\S+)\.py::test_(\w+)", shown, re.MULTILINE)) == [
         (name, "nightly") for name in sorted(files)

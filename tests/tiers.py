@@ -113,6 +113,7 @@ def is_compiled() -> bool:
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--tier", choices=TIERS, help="run only the tests of this tier")
+    parser.addoption("--without-tier", choices=TIERS, help="leave out the tests that this tier runs too")
     parser.addoption("--compiled", action="store_true", help="refuse to test anything but the compiled build")
 
 
@@ -150,13 +151,14 @@ def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool 
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Function]) -> None:
-    tier = config.getoption("--tier")
+    tier, without = config.getoption("--tier"), config.getoption("--without-tier")
     unwanted = {"interpreted"} if is_compiled() else set()
     if "nightly" not in config.getoption("-m"):
         unwanted.add("nightly")
     kept, left_out = [], []
     for item in items:
-        is_wanted = (tier is None or tier in tiers_of(item)) and not any(map(item.get_closest_marker, unwanted))
+        own = tiers_of(item) if tier else [None]
+        is_wanted = tier in own and not (without and without in own) and not any(map(item.get_closest_marker, unwanted))
         (kept if is_wanted else left_out).append(item)
     config.hook.pytest_deselected(items=left_out)
     items[:] = kept

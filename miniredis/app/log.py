@@ -32,6 +32,8 @@ class LogFile:
         """Raises `OSError` if `path` cannot be opened; an empty path is standard output."""
         self.path = os.path.abspath(path) if path else ""
         self._descriptor = self._open()
+        #: Whether a file that was deleted is created again.
+        self.is_made_again = True
 
     def _open(self) -> int:
         if not self.path:
@@ -40,7 +42,7 @@ class LogFile:
 
     def write(self, data: bytes) -> None:
         """Append `data`; ignore errors of the system."""
-        if self._was_moved():
+        if self._was_moved() and (self.is_made_again or not self._was_deleted()):
             self.reopen()
         with suppress(OSError):
             while data:
@@ -49,6 +51,9 @@ class LogFile:
     def _was_moved(self) -> bool:
         """Whether the path no longer names the open file: logrotate renames it and need not send a signal."""
         return bool(self.path) and self._descriptor >= 0 and not operating_system.is_at(self._descriptor, self.path)
+
+    def _was_deleted(self) -> bool:
+        return os.fstat(self._descriptor).st_nlink == 0 and not os.path.exists(self.path)
 
     def reopen(self) -> None:
         """Open the path again after its file was renamed; if that fails, keep writing to the old file."""
@@ -120,6 +125,10 @@ class ServerLog:
             for line in (event_text(event) + "\n" + event_failure(event)).split("\n"):
                 if line:
                     operating_system.write_system_log(_PRIORITIES[level], line.replace("\0", "\\x00"))
+
+    def leave_deleted(self) -> None:
+        """Do not create the log file again if it is deleted."""
+        self._file.is_made_again = False
 
     def reopen(self) -> None:
         """Open the log file again, for log rotation."""

@@ -83,7 +83,7 @@ def _no_cpu() -> tuple[float, float, float, float]:
 Log = Callable[[str, str], None]
 
 
-class ServerLog:
+class EngineLog:
     """The log of a server; call it with a level and a text."""
 
     def __init__(self, write: Log) -> None:

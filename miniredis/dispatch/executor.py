@@ -31,7 +31,7 @@ from miniredis.dispatch.clients.pubsub import KeyspaceNotifications, PubSub
 from miniredis.dispatch.clients.session import REPLY_ON, REPLY_SKIP, QueuedCommand, Session
 from miniredis.dispatch.clients.tracking import Tracking
 from miniredis.dispatch.delivery import Delivery
-from miniredis.dispatch.environment import Log, Platform, ServerLog, TimeSource
+from miniredis.dispatch.environment import EngineLog, Log, Platform, TimeSource
 from miniredis.dispatch.failed_writes import FailedWrites
 from miniredis.dispatch.freeing import Freeing
 from miniredis.dispatch.gates import (
@@ -101,7 +101,7 @@ class Engine(Server):
 
         # The outside.
         self.time = time
-        self.log = ServerLog(log)
+        self.log = EngineLog(log)
         self.platform = Platform()
         self.process = ProcessHooks(self.log)
         self.scripting = ScriptHooks()

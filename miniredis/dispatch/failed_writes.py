@@ -14,7 +14,7 @@ from miniredis.commands.declaration import MODULE, WRITE, Command
 from miniredis.commands.keys.serialization import replay_as_restore
 from miniredis.datatypes.value import Value
 from miniredis.dispatch.clients.clients import ClientTable
-from miniredis.dispatch.environment import ServerLog
+from miniredis.dispatch.environment import EngineLog
 from miniredis.dispatch.hooks import StorageHooks
 from miniredis.dispatch.stats.statistics import ServerStatistics
 from miniredis.resp.errors import ReplyError, client_error, internal_error
@@ -28,7 +28,7 @@ NEVER_EMPTY: Final = (b"list", b"set", b"zset", b"hash")
 class FailedWrites:
     """Decides what one server replays for a command that has failed."""
 
-    def __init__(self, clients: ClientTable, storage: StorageHooks, stats: ServerStatistics, log: ServerLog) -> None:
+    def __init__(self, clients: ClientTable, storage: StorageHooks, stats: ServerStatistics, log: EngineLog) -> None:
         self._clients = clients
         self._storage = storage
         self._stats = stats

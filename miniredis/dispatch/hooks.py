@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from mypy_extensions import mypyc_attr
 
 from miniredis.commands.declaration import Command
-from miniredis.dispatch.environment import ServerLog
+from miniredis.dispatch.environment import EngineLog
 
 
 @dataclass(eq=False)
@@ -26,7 +26,7 @@ class ShutdownRequest:
 class ProcessHooks:
     """The process that runs the server; `app` sets these."""
 
-    def __init__(self, log: ServerLog) -> None:
+    def __init__(self, log: EngineLog) -> None:
         self._log = log
         #: Absolute path of the configuration file; empty without one.
         self.config_file = ""

@@ -12,7 +12,7 @@ from miniredis.dispatch.clients.pubsub import subscription_confirmations
 from miniredis.dispatch.clients.reply_barrier import ReplyBarrier
 from miniredis.dispatch.clients.session import REPLY_ON, REPLY_SKIP, REPLY_SKIP_NEXT, Session
 from miniredis.dispatch.clients.tracking import Tracking
-from miniredis.dispatch.environment import ServerLog
+from miniredis.dispatch.environment import EngineLog
 from miniredis.dispatch.gates import (
     GATE_IMPORT,
     GATE_TRACKING,
@@ -36,7 +36,7 @@ class Replying:
     """The output of one server's clients, and what holds it back."""
 
     def __init__(
-        self, clients: ClientTable, tracking: Tracking, stats: ServerStatistics, timer: CallTimer, log: ServerLog
+        self, clients: ClientTable, tracking: Tracking, stats: ServerStatistics, timer: CallTimer, log: EngineLog
     ) -> None:
         self._keyspace = clients.keyspace
         self._waiting = clients.waiting

@@ -161,8 +161,12 @@ class TlsSocket:
         if self._is_tested:
             self._is_tested = False
         else:
-            with suppress(BlockingIOError):
+            try:
                 self._socket.send(b"")
+            except BlockingIOError:
+                pass
+            except OSError as problem:
+                raise ConnectionAbortedError("TLS has ended") from problem
         if self._calls is not None and self._calls[1](record):
             return True
         try:

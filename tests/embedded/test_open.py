@@ -301,6 +301,15 @@ def test_a_deleted_folder_ends_its_server_and_is_not_made_again(tmp_path: Path) 
     assert os.listdir(tmp_path) == []
 
 
+@pytest.mark.slow
+def test_a_folder_that_is_being_deleted_gets_no_new_log_file(tmp_path: Path) -> None:
+    with miniredis.open(tmp_path) as db:
+        client = db.client()
+        (tmp_path / "miniredis.log").unlink()
+        client.save()  # it writes a line to the log
+        assert not (tmp_path / "miniredis.log").exists()
+
+
 def test_without_unix_sockets_a_loopback_port_needs_the_secret(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(operating_system, "has", lambda feature: False)
     with miniredis.open(tmp_path, requirepass="") as db:

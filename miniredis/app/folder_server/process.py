@@ -52,6 +52,7 @@ class EmbeddedProcess(ServerProcess):
         self._is_unused = False
         #: The file of the users' lock, to notice if the folder is replaced.
         self._users_file = os.stat(self._folder.file("users.lock"))
+        self.log.leave_deleted()  # a warning about the missing files would make `rm -r` of the folder fail
         self._observer = cast(ILogObserver, self._note_warning)
         globalLogPublisher.addObserver(self._observer)
         self.server.on_ready.insert(0, self._ready)

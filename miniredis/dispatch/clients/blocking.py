@@ -12,7 +12,7 @@ from miniredis.dispatch.clients.clients import ClientTable
 from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.clients.waiting import Waiter
 from miniredis.dispatch.delivery import Delivery
-from miniredis.dispatch.environment import ServerLog, TimeSource
+from miniredis.dispatch.environment import EngineLog, TimeSource
 from miniredis.dispatch.failed_writes import FailedWrites
 from miniredis.dispatch.gates import GATE_ACL
 from miniredis.dispatch.stats.call_timer import CallTimer
@@ -25,7 +25,7 @@ class Blocking:
 
     def __init__(
         self, clients: ClientTable, admission: Admission, delivery: Delivery, failed_writes: FailedWrites,
-        stats: ServerStatistics, timer: CallTimer, time: TimeSource, log: ServerLog,
+        stats: ServerStatistics, timer: CallTimer, time: TimeSource, log: EngineLog,
     ) -> None:  # fmt: skip
         self._keyspace = clients.keyspace
         self._sessions = clients.sessions

@@ -13,7 +13,7 @@ from typing import Final
 from miniredis.config.config import Config
 from miniredis.dispatch.clients.clients import ClientTable, describe, memory_of, output_bytes
 from miniredis.dispatch.clients.session import Session
-from miniredis.dispatch.environment import ServerLog, TimeSource
+from miniredis.dispatch.environment import EngineLog, TimeSource
 from miniredis.dispatch.stats.statistics import ServerStatistics
 
 NORMAL: Final = 0
@@ -34,7 +34,7 @@ class ClientLimits:
     """The client limits of one server; 0 means no limit."""
 
     def __init__(
-        self, clients: ClientTable, config: Config, stats: ServerStatistics, time: TimeSource, log: ServerLog
+        self, clients: ClientTable, config: Config, stats: ServerStatistics, time: TimeSource, log: EngineLog
     ) -> None:
         self._clients = clients
         self._config = config

@@ -10,7 +10,7 @@ from typing import Final
 from miniredis.datatypes.streams.stream_ids import MAX_ID, format_id
 from miniredis.datatypes.streams.streams import StreamValue
 from miniredis.dispatch.admission import Admission
-from miniredis.dispatch.environment import ServerLog
+from miniredis.dispatch.environment import EngineLog
 from miniredis.dispatch.sinks import Replay
 from miniredis.keyspace.database import Database
 from miniredis.keyspace.effects import NOTIFY_KEY_MISS, NOTIFY_STREAM, Event
@@ -48,7 +48,7 @@ class EventStream:
         self,
         keyspace: Keyspace,
         admission: Admission,
-        log: ServerLog,
+        log: EngineLog,
         classes: int,
         key: bytes,
         pattern: bytes,

@@ -9,7 +9,7 @@ from typing import Final
 from mypy_extensions import i64
 
 from miniredis.dispatch.clients.clients import ClientTable
-from miniredis.dispatch.environment import ServerLog, TimeSource
+from miniredis.dispatch.environment import EngineLog, TimeSource
 from miniredis.dispatch.registry import CommandTable
 from miniredis.dispatch.stats.command_log import CommandLog
 from miniredis.dispatch.stats.latency import LatencyMonitor
@@ -125,7 +125,7 @@ class ServerStatistics:
     """Counters, rates, the logs of commands and the latency monitor."""
 
     def __init__(
-        self, keyspace: Keyspace, commands: CommandTable, clients: ClientTable, time: TimeSource, log: ServerLog
+        self, keyspace: Keyspace, commands: CommandTable, clients: ClientTable, time: TimeSource, log: EngineLog
     ) -> None:
         self._keyspace = keyspace
         self._commands = commands

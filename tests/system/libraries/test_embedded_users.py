@@ -64,7 +64,7 @@ def run_with(packages: Path, command: str, folder: Path) -> None:
 
 
 @pytest.mark.timeout(300)  # the first run installs
-@pytest.mark.parametrize("name", nightly_except(APPLICATIONS, "fastapi_visits.py", "django_visits.py", "rq_jobs.py"))
+@pytest.mark.parametrize("name", nightly_except(APPLICATIONS, "rq_jobs.py"))
 def test_an_application_goes_on_after_a_kill(name: str, tmp_path: Path) -> None:
     run(*APPLICATIONS[name], tmp_path)
 
@@ -83,6 +83,7 @@ def test_the_list_of_versions_ends_with_the_pinned_redis_py() -> None:
     assert f"redis=={REDIS_PY[-1]}" in (PINS / "redis.txt").read_text().split()
 
 
+@pytest.mark.nightly
 def test_under_gevent_a_waiting_client_lets_the_server_be_restarted(tmp_path: Path) -> None:
     run("freezegun", "gevent_kill.py", tmp_path)
 

@@ -47,6 +47,7 @@ def benchmark(server: ServerProcess, *words: str) -> list[str]:
 
 
 @pytest.mark.timeout(400)
+@pytest.mark.nightly
 def test_the_default_run(server: ServerProcess) -> None:
     assert benchmark(server, "-n", "20000") == DEFAULT_TESTS
 

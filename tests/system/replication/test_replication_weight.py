@@ -12,6 +12,7 @@ from collections.abc import Callable
 import pytest
 
 from bench_rows import Row
+from budget import nightly_except
 
 from oracle.servers import ServerProcess
 from oracle.wire import encode
@@ -65,7 +66,7 @@ def pour(server: ServerProcess, size: int, count: int, keys: int = 1000) -> None
                 missing -= len(client.recv(min(missing, 65536)))
 
 
-@pytest.mark.parametrize("diskless", ["yes", "no"])
+@pytest.mark.parametrize("diskless", nightly_except(["yes", "no"], "yes"))
 @pytest.mark.timeout(300)
 def test_a_replica_gets_a_million_keys_while_both_serve_clients(diskless: str, start: Start, bench_row: Row) -> None:
     primary = start(*AT_ONCE, "--repl-diskless-sync", diskless)

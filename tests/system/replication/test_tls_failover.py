@@ -13,6 +13,7 @@ import redis
 from redis.cluster import RedisCluster
 
 import reference_servers
+from budget import nightly_except
 
 from system.conftest import program
 from system.nodes import free_node_port, until
@@ -108,7 +109,7 @@ def test_a_cluster_replaces_a_killed_primary(run: Run, files: Path, count: Calla
     assert "All 16384 slots covered" in nodes[1].cli("--cluster", "check", addresses[1])
 
 
-@pytest.mark.parametrize("theirs", ["redis8", "valkey"])
+@pytest.mark.parametrize("theirs", nightly_except(["redis8", "valkey"], "redis8"))
 def test_nodes_of_redis_and_valkey_are_met_by_tls(run: Run, files: Path, theirs: str) -> None:
     cluster = ["--cluster-enabled", "yes", "--tls-cluster", "yes", "--cluster-node-timeout", str(NODE_TIMEOUT_MS)]
     programs = [reference_servers.command(theirs), *[[program("miniredis-server")]] * 2]
@@ -129,7 +130,7 @@ def seen(sentinel: TlsProcess) -> dict[str, Any]:
     return found
 
 
-@pytest.mark.parametrize("kind", ["miniredis-sentinel", "redis-sentinel"])
+@pytest.mark.parametrize("kind", nightly_except(["miniredis-sentinel", "redis-sentinel"], "miniredis-sentinel"))
 def test_sentinels_replace_a_killed_primary(
     run: Run, tmp_path: Path, kind: str, count: Callable[[str, int], None]
 ) -> None:
