@@ -22,7 +22,7 @@ import hiredis
 
 from history.checker import NEVER, Append, Seen, check_appends
 from replication.synchronous.electors import DEPOSED_S, ClusterNodes, Elector, Operator, Sentinels
-from replication.synchronous.machines import Client, Files, Restart, Server, is_settled
+from replication.synchronous.machines import HOST, Client, Files, Restart, Server, is_settled
 from replication.synchronous.maintenance import Maintenance
 from replication.world import World
 
@@ -345,8 +345,12 @@ class Simulation(World):
     def follow_advice(self) -> bool:
         """Run the commands that the servers name; return whether SYNCGROUP FORCE was one."""
         servers = self.running()
-        if any(each.is_leading() for each in servers):
+        if leader := next((each for each in servers if each.is_leading()), None):
+            replicas = {each.number for each in servers if each.engine.role.is_replica}
             for each in servers:
+                # It was added just before a failover, so no sentinel has learnt of it.
+                if each.replication.primary_address()[1] in replicas and not self.is_member(each, leader):
+                    each.call("REPLICAOF", HOST, leader.number)
                 if each.engine.role.is_replica and "SYNCGROUP LEAVE" in each.problem():
                     self.counts["left"] += each.call("SYNCGROUP", "LEAVE") == b"+OK\r\n"
             return False
@@ -354,6 +358,9 @@ class Simulation(World):
         if stuck is not None:
             Client(stuck).call("SYNCGROUP FORCE")
         return stuck is not None
+
+    def is_member(self, server: Server, leader: Server) -> bool:
+        return f"{HOST}:{server.number}".encode() in dict(leader.replication.group.fields())["sync_members"].split(b",")
 
     def is_mended(self) -> bool:
         return not self.is_on or is_settled(list(self.servers.values()))
