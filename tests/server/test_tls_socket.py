@@ -175,5 +175,5 @@ def test_openssl_does_not_write_to_a_broken_socket_since_it_would_read_no_more(m
 
     monkeypatch.setattr(plain, "send", fail)
     monkeypatch.setattr(connection, "send", pytest.fail)
-    with pytest.raises(BrokenPipeError):
+    with pytest.raises(ConnectionAbortedError):
         sock.send(b"x")
