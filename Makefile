@@ -41,7 +41,7 @@ pip = $(1) -m pip --disable-pip-version-check -qq --log build/pip.log $(2) \
 	|| { grep -v WARNING build/pip.log | tail -n 40; exit 1; }
 
 .PHONY: test lint types types-macos types-windows windows quick extended coverage unit compiled system simulations processes alone thorough targets
-.PHONY: clients serial computing nightly
+.PHONY: clients serial waiting computing nightly
 .PHONY: run sanitize sanitize-whole profile crash fuzz soak long bench docs dist news newest lowest latest-python pins clean
 
 ## run: serve on 127.0.0.1:6379 from an environment in .venv
@@ -151,13 +151,16 @@ clients:
 # Slow tests that run compiled too are interpreted only in `make nightly`, for its coverage.
 serial:
 	@$(MAKE) extended ARGS='--without-tier compiled $(ARGS)'
-	@$(MAKE) -j 2 processes computing
-	@$(MAKE) alone
+	@$(MAKE) -j 2 waiting computing
+
+waiting:
+	@$(MAKE) clients
+	@$(MAKE) types-windows
 
 # Real processes wait half of the time.  These tests use it, at a lower priority.
 computing:
 	@nice -n 5 $(MAKE) compiled
-	@nice -n 5 $(MAKE) sanitize types-windows
+	@nice -n 10 $(MAKE) sanitize
 
 ## nightly: what CI has no time for: the coverage gates, fresh seeds, large sizes and rarer clients and systems
 nightly:

@@ -80,7 +80,8 @@ def run_tests(package: Path, words: list[str], *, finds_leaks: bool = False) -> 
     runtime = subprocess.check_output([*COMPILER, "-print-file-name=libasan.so"], text=True).strip()
     environment = {
         **os.environ,
-        "PYTHONPATH": os.pathsep.join([str(package), str(TESTS)]),
+        # The plugin for leaks is this file, with its imports.
+        "PYTHONPATH": os.pathsep.join(map(str, [package, TESTS, ROOT] if finds_leaks else [package])),
         "MINIREDIS_NATIVE_FOLDER": str(FOLDER / "native"),
         # Python itself is not built with the sanitizers.  Libraries in C++ need their runtime loaded as early.
         "LD_PRELOAD": f"{runtime} libstdc++.so.6",

@@ -27,7 +27,7 @@ TESTS = Path(__file__).resolve().parent
 SYSTEM_TIERS = ("simulations", "processes", "alone")
 TIERS = ("quick", "extended", "compiled", *SYSTEM_TIERS)
 MARKERS = {
-    "alone": "has a deadline or measures a stall, so only the simulations run beside it",
+    "alone": "has a deadline or measures a stall, so only work of low priority runs beside it",
     "external": "needs a C compiler, a program of Redis or Valkey, or a download",
     "interpreted": "does what only plain Python can, such as replacing a method or counting lines",
     "nightly": "a large size, fresh seeds or a rarer client: runs in `make nightly`, or with `-m nightly`",
