@@ -64,6 +64,11 @@ def build_whole() -> Path:
 def pytest_configure() -> None:
     """As a plugin of pytest: look for leaks before Python takes itself apart, which leaves many objects behind."""
     atexit.register(lambda: ctypes.CDLL(None).__lsan_do_recoverable_leak_check() and os._exit(1))
+    ctypes.CDLL(None).__lsan_disable()  # libraries lose a few bytes once, when they are imported
+
+
+def pytest_collection_finish() -> None:
+    ctypes.CDLL(None).__lsan_enable()
 
 
 def tests_of_c() -> list[str]:
