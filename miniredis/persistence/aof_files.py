@@ -198,7 +198,7 @@ class AofFiles:
             return False
 
     def _snapshot_identity(self, path: str) -> bytes:
-        """It includes the time: whoever puts an equal backup in place wants its data back."""
+        """Checksum and modification time: a restored backup must be loaded even if its bytes are the same."""
         _, _, changed_ns, size = self.disk.identity(path)
         return b"%08x.%d" % (fingerprint(self.disk, path, size), changed_ns)
 

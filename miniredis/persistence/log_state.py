@@ -34,7 +34,7 @@ def fingerprint(disk: Disk, path: str, size: int) -> int:
 
 
 class LogOnDisk:
-    """The log that a manifest describes at this moment, whoever wrote it.  All methods raise OSError."""
+    """The log that a manifest describes now, from any server.  All methods raise OSError."""
 
     def __init__(self, disk: Disk, manifest_path: str) -> None:
         self._disk: Disk = disk

@@ -341,7 +341,7 @@ class Persistence(Rewriting):
         if self.log is not None:
             self._turn_off()
         with suppress(OSError, Refused):  # the next check tries again
-            self.disk.must_be_folder(self.engine.config.string("dir"))  # whoever has deleted it does not want it back
+            self.disk.must_be_folder(self.engine.config.string("dir"))  # a deleted data folder is not created again
             self._turn_on(links=True)
 
     def _pause_for_first_base(self) -> None:

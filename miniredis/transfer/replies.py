@@ -28,7 +28,7 @@ class ReplyReader:
         self._receive = receive
         self._lines: list[bytes] = []
         self._at = 0
-        #: What has arrived after the last line end.
+        #: The bytes received after the last line end.
         self._rest = b""
         self.received_bytes = 0
 

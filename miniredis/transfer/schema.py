@@ -34,7 +34,7 @@ _LAST_OPTIONS: Final = "sortable unf noindex indexmissing"
 
 @dataclass
 class _Values:
-    """What was found at one place of the records."""
+    """The kinds of values found at one place of the records."""
 
     count: int = 0
     kinds: set[type] = field(default_factory=set)

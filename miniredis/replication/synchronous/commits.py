@@ -371,7 +371,7 @@ class Commits:
         return {name for name, reached in self._offsets().items() if reached > offset}
 
     def findings(self) -> dict[bytes, Finding]:
-        """What we know about the replicas that are connected."""
+        """The state of each connected replica."""
         found: dict[bytes, Finding] = {}
         heard = self._heard(self.primary.now_ms())
         for replica in self.primary.replicas:

@@ -43,7 +43,7 @@ from miniredis.replication.synchronous.members import Roster, is_address, is_id,
 from miniredis.replication.synchronous.terms import Position, parse_position, position_of
 
 DAMAGED: Final = "The state file of min-sync-replicas is damaged; without it this server would join as a new one."
-#: So many former addresses, and so many released members, are remembered.
+#: The limit of remembered former addresses, and of released members.
 MAX_REMEMBERED: Final = 64
 #: So much of the stream after the last change of data is kept over a shutdown, for replicas that have missed it.
 TAIL_BYTES: Final = 4096

@@ -17,7 +17,7 @@ ANSWER_MS: Final = 1500
 
 @dataclass(frozen=True)
 class Finding:
-    """What is known about one member."""
+    """The known state of one member."""
 
     address: bytes
     standing: Standing
