@@ -66,7 +66,7 @@ def set_expiries(ctx: Context, key: bytes, value: Collection, items: list[bytes]
     if expiring is not value:
         ctx.db.put(key, expiring)  # also registers the key for active expiry
     else:
-        ctx.db.volatile_keys.set(key, value=True)
+        ctx.db.volatile_keys.schedule(key, at_ms, ctx.now_ms)
         if ctx.db.memory.active:
             ctx.db.recount(value)
     return expiring
@@ -79,10 +79,10 @@ class ExpiryCommands:
         self._kind = kind
         self._keyword = FIELDS if kind.is_field else MEMBERS
 
-    def read(self, ctx: Context, key: bytes) -> Collection | None:
+    def read(self, ctx: Context, key: bytes, named: list[bytes]) -> Collection | None:
         raise AssertionError("a subclass must define ExpiryCommands.read")
 
-    def write(self, ctx: Context, key: bytes) -> Collection | None:
+    def write(self, ctx: Context, key: bytes, named: list[bytes]) -> Collection | None:
         raise AssertionError("a subclass must define ExpiryCommands.write")
 
     def prepare(self, value: Collection) -> None:
@@ -120,7 +120,7 @@ class ExpiryCommands:
 
     def _expire(self, ctx: Context, argv: list[bytes], unit_ms: int, relative: bool) -> object:
         key = argv[1]
-        found = self.write(ctx, key)
+        found = self.write(ctx, key, argv)
         command = self._kind.letter + (b"expire" if unit_ms == SECONDS else b"pexpire") + (b"" if relative else b"at")
         when_ms = absolute_ms(ctx, argv[2], unit_ms, relative, command)
         condition, items = fields_to_expire(argv) if self._kind.is_field else members_to_expire(argv)
@@ -149,7 +149,7 @@ class ExpiryCommands:
 
     def _read_expiry(self, ctx: Context, argv: list[bytes], unit_ms: int, base_ms: int) -> object:
         """The expiries, counted from `base_ms`; rounded up, unlike those of keys, which TTL rounds."""
-        value = self.read(ctx, argv[1])
+        value = self.read(ctx, argv[1], argv)
         results: list[object] = []
         for item in listed_items(argv, 2, self._keyword):
             if value is None or not value.contains(item):
@@ -185,7 +185,7 @@ class ExpiryCommands:
 
     def persist(self, ctx: Context, argv: list[bytes]) -> object:
         key = argv[1]
-        value = self.write(ctx, key)
+        value = self.write(ctx, key, argv)
         results: list[object] = []
         persisted: list[bytes] = []
         for item in listed_items(argv, 2, self._keyword):

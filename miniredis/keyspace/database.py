@@ -13,7 +13,7 @@ from mypy_extensions import i64
 
 from miniredis.datatypes.buckets import REPLACED_OBJECT, value_records
 from miniredis.datatypes.table import Table
-from miniredis.datatypes.value import Value
+from miniredis.datatypes.value import Collection, Value
 from miniredis.keyspace.clock import KeyspaceClock, MemoryCount, Statistics
 from miniredis.keyspace.effects import (
     NOTIFY_EVICTED,
@@ -27,6 +27,7 @@ from miniredis.keyspace.effects import (
 from miniredis.keyspace.key_index import KeyIndex
 from miniredis.keyspace.slots import KeysBySlot
 from miniredis.keyspace.usage import KeyUsage
+from miniredis.keyspace.volatile_keys import VolatileKeys
 
 # What a lookup does with an expired key.
 EXPIRE_DELETE: Final = 0
@@ -67,8 +68,8 @@ class Database:
         self.memory = memory
         self.table = Table()
         self.expires = Table()  # key -> int, Unix time in milliseconds
-        #: Keys of hashes and sets that have fields or members with an expiry: key -> True, for active expiry.
-        self.volatile_keys = Table()
+        #: Keys that have fields or members with an expiry, for active expiry.
+        self.volatile_keys = VolatileKeys()
         #: Keys that are never evicted: key -> True.
         self.kept = Table()
         self.access: KeyUsage | None = None
@@ -212,7 +213,8 @@ class Database:
             self._account(key, value)
         # Most values are bytes, and testing for that is faster than testing for a class with subclasses.
         if not isinstance(value, bytes) and isinstance(value, Value) and value.has_expiries():
-            self.volatile_keys.set(key, value=True)
+            has_hidden = isinstance(value, Collection) and value.size() < value.stored_size()
+            self.volatile_keys.schedule(key, 0 if has_hidden else value.next_expiry_ms(), self.clock.now_ms)
         if self.key_index is not None:
             self.key_index.stored(key, value)
         outcome = self.table.store(key, value)
@@ -271,7 +273,7 @@ class Database:
         if self.expires.size() > 0:
             self.expires.pop(key)
         if self.volatile_keys.size() > 0:
-            self.volatile_keys.pop(key)
+            self.volatile_keys.remove(key)
         if self.kept.size() > 0:
             self.kept.pop(key)
         if self.access is not None:
@@ -306,7 +308,7 @@ class Database:
         self.table = Table()
         self.table.guards = guards  # MOVE may bring a value that a snapshot has not written yet
         self.expires = Table()
-        self.volatile_keys = Table()
+        self.volatile_keys = VolatileKeys()
         self.kept = Table()
         self.key_index = None
         if self.access is not None:
@@ -410,7 +412,7 @@ class Database:
 
     def recount_tables(self) -> None:
         """Count the present size of the tables beside the keys."""
-        records: i64 = self.volatile_keys.size() + self.kept.size()
+        records: i64 = 2 * self.volatile_keys.size() + self.kept.size()
         if self.access is not None:
             records += self.access.size()
         if self.slots is not None:

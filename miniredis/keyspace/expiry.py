@@ -1,7 +1,8 @@
 """Active expiry: deletes expired keys that no command looks up.
 
 Each call samples keys that have an expiry, database by database, and deletes the expired ones.  It goes on with a
-database while at least a quarter of a sample had expired and `time_is_left()`.  The caller delivers the effects.
+database while at least a quarter of a sample had expired and `time_is_left()`.  Fields and members are found by
+their time (volatile_keys.py).  The caller delivers the effects.
 """
 
 from __future__ import annotations
@@ -10,17 +11,31 @@ from collections.abc import Callable
 from typing import Final
 
 from miniredis.datatypes.value import Value
-from miniredis.keyspace.database import EXPIRE_DELETE
+from miniredis.keyspace.database import EXPIRE_DELETE, Database
 from miniredis.keyspace.field_expiry import delete_due_fields
 from miniredis.keyspace.keyspace import Keyspace
 
 SAMPLE: Final = 20
 #: Weight of a new sample in the running average of expired keys.
 STALE_WEIGHT: Final = 0.05
-#: Hashes and sets with expiring fields or members that are checked at once; for most, one comparison is enough.
+#: Keys with expiring fields or members that one call surveys.
 HASH_SAMPLE: Final = 200
 #: Fields of one hash that are deleted, and replayed in one HDEL, between two checks of the time.
 FIELDS_AT_ONCE: Final = 80
+
+
+def _expire_fields(database: Database, key: bytes, time_is_left: Callable[[], bool]) -> bool:
+    """Delete the expired items of a key and move it to a later slot; False if the time ran out first."""
+    value = database.table.get(key)
+    if isinstance(value, Value) and value.has_expiries():
+        while delete_due_fields(database, key, value, FIELDS_AT_ONCE) == FIELDS_AT_ONCE:
+            if not time_is_left():
+                return False
+        if value.has_expiries():
+            database.volatile_keys.reschedule(key, value.next_expiry_ms(), database.clock.now_ms)
+            return True
+    database.volatile_keys.remove(key)
+    return True
 
 
 class ActiveExpiry:
@@ -93,30 +108,33 @@ class ActiveExpiry:
                 return total
 
     def _run_fields(self, index: int, time_is_left: Callable[[], bool]) -> None:
-        """Delete expired fields of hashes and members of sets.
-
-        Each value stores its earliest expiry, so that checking a value without expired fields is fast.
-        """
+        """Delete the fields and members that are due, in the keys whose slot has come."""
         database = self.keyspace.databases[index]
-        now_ms = database.clock.now_ms
-        while True:
-            cursor, keys = database.volatile_keys.scan(self._field_cursors[index], HASH_SAMPLE)
-            self._field_cursors[index] = cursor
-            expired_now = 0
-            for key in keys:
-                value = database.table.get(key)
-                if not isinstance(value, Value) or not value.has_expiries():
-                    database.volatile_keys.pop(key)
-                    continue
-                value.show_hidden()
-                if value.next_expiry_ms() <= now_ms:
-                    expired_now += 1
-                    while delete_due_fields(database, key, value, FIELDS_AT_ONCE) == FIELDS_AT_ONCE and time_is_left():
-                        pass
-            if keys:
-                self.stale_hash_percent += (100.0 * expired_now / len(keys) - self.stale_hash_percent) * STALE_WEIGHT
-            if cursor == 0 or expired_now * 4 < len(keys) or not time_is_left():
-                return
+        self._survey_fields(database)
+        volatile = database.volatile_keys
+        for slot in volatile.due_slots(database.clock.now_ms):
+            keys = volatile.keys_in(slot, SAMPLE)
+            while keys:
+                for key in keys:
+                    if not _expire_fields(database, key, time_is_left):
+                        return
+                if not time_is_left():
+                    return
+                keys = volatile.keys_in(slot, SAMPLE)
+
+    def _survey_fields(self, database: Database) -> None:
+        """Forget keys that no longer have expiring items, and measure the share of those with expired ones."""
+        cursor, keys = database.volatile_keys.table.scan(self._field_cursors[database.index], HASH_SAMPLE)
+        self._field_cursors[database.index] = cursor
+        stale = 0
+        for key in keys:
+            value = database.table.peek(key)
+            if not isinstance(value, Value) or not value.has_expiries():
+                database.volatile_keys.remove(key)
+            elif value.next_expiry_ms() <= database.clock.now_ms:
+                stale += 1
+        if keys:
+            self.stale_hash_percent += (100.0 * stale / len(keys) - self.stale_hash_percent) * STALE_WEIGHT
 
     def _note_average(self, index: int, ttl_ms: int) -> None:
         database = self.keyspace.databases[index]

@@ -7,13 +7,15 @@ it until its primary sends HDEL, SREM or ZREM; commands from the primary or the 
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import Final
+from typing import Final, cast
 
-from miniredis.datatypes.value import Value
+from miniredis.datatypes.value import Collection, Value
 from miniredis.keyspace.database import EXPIRE_DELETE, EXPIRE_IGNORE, Database
 from miniredis.keyspace.effects import NOTIFY_EXPIRED, NOTIFY_GENERIC, NOTIFY_HASH, NOTIFY_SET, NOTIFY_ZSET
 
 ALL_DUE: Final = 1 << 62
+#: A command about named items deletes at most this many other expired ones; active expiry deletes the rest.
+DELETED_IN_PASSING: Final = 256
 
 
 @dataclass(frozen=True)
@@ -35,11 +37,17 @@ SORTED_SET_MEMBERS: Final = ItemKind(b"z", NOTIFY_ZSET, b"ZREM", is_field=False)
 _KINDS: Final = {b"hash": HASH_FIELDS, b"set": SET_MEMBERS, b"zset": SORTED_SET_MEMBERS}
 
 
-def settle_fields(database: Database, key: bytes, value: Value) -> bool:
-    """Apply the expiry policy before a command uses the value; False if nothing of it is left."""
+def settle_fields(database: Database, key: bytes, value: Value, named: list[bytes] | None = None) -> bool:
+    """Apply the expiry policy before a command uses the value; False if nothing of it is left.
+
+    A command that uses only items among the words `named` passes these; other expired items may then remain.
+    """
     policy = database.expire_policy
     if policy == EXPIRE_DELETE:
-        delete_due_fields(database, key, value, ALL_DUE)
+        if named is None:
+            delete_due_fields(database, key, value, ALL_DUE)
+        elif delete_due_fields(database, key, value, DELETED_IN_PASSING) == DELETED_IN_PASSING:
+            _delete_named(database, key, cast(Collection, value), named)
         return value.size() > 0
     if policy != EXPIRE_IGNORE:
         value.hide_due(database.clock.now_ms)
@@ -51,9 +59,20 @@ def settle_fields(database: Database, key: bytes, value: Value) -> bool:
 def delete_due_fields(database: Database, key: bytes, value: Value, limit: int) -> int:
     """Delete up to `limit` expired fields or members, and the key if none is left; return how many."""
     value.show_hidden()
-    due = value.delete_due(database.clock.now_ms, limit)
+    return _report(database, key, value, value.delete_due(database.clock.now_ms, limit))
+
+
+def _delete_named(database: Database, key: bytes, value: Collection, named: list[bytes]) -> None:
+    now_ms = database.clock.now_ms
+    _report(
+        database, key, value, [item for item in named if 0 <= value.expiry_of(item) <= now_ms and value.remove(item)]
+    )
+
+
+def _report(database: Database, key: bytes, value: Value, due: list[bytes]) -> int:
+    """Report that these items were deleted, and delete the key if none is left; return their number."""
     if not value.has_expiries():
-        database.volatile_keys.pop(key)
+        database.volatile_keys.remove(key)
     if not due:
         return 0
     kind = _KINDS[value.type_name()]

@@ -41,7 +41,7 @@ def snapshot_version(keyspace: Keyspace) -> int:
     """The lowest RDB version for expiring fields and members.  Checks every key that has them."""
     needed = RDB_VERSION
     for database in keyspace.databases:
-        for key, _ in database.volatile_keys.items():
+        for key, _ in database.volatile_keys.table.items():
             value = database.table.peek(key)
             if isinstance(value, ExpiringSet):
                 return rdb_version_of(TYPE_EXPIRY)

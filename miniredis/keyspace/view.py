@@ -64,7 +64,7 @@ class _DatabaseView(TableGuard):
         self.expires: Table = database.expires
         self.expiries: int = database.expires.size()
         self.kept: Table = database.kept
-        self.volatile_keys: Table = database.volatile_keys
+        self.volatile_keys: Table = database.volatile_keys.table
         self.access: KeyUsage | None = database.access
         self.was_selected: bool = False
         for table in (database.table, self.expires, self.kept):

@@ -34,11 +34,11 @@ group = CommandGroup("hash")
 
 
 class HashExpiry(ExpiryCommands):
-    def read(self, ctx: Context, key: bytes) -> Collection | None:
-        return read_hash(ctx, key)
+    def read(self, ctx: Context, key: bytes, named: list[bytes]) -> Collection | None:
+        return read_hash(ctx, key, named)
 
-    def write(self, ctx: Context, key: bytes) -> Collection | None:
-        return write_hash(ctx, key)
+    def write(self, ctx: Context, key: bytes, named: list[bytes]) -> Collection | None:
+        return write_hash(ctx, key, named)
 
     def prepare(self, value: Collection) -> None:
         cast(HashValue, value).make_room_for_expiries()
@@ -67,7 +67,7 @@ HASH_EXPIRY.declare(
 )
 def hgetex(ctx: Context, argv: list[bytes]) -> object:
     key = argv[1]
-    value = write_hash(ctx, key)
+    value = write_hash(ctx, key, argv)
     options = ItemOptions(ctx, argv, FIELDS, 1, b"hgetex")
     fields = options.items
     if value is None:
@@ -115,7 +115,7 @@ def hsetex(ctx: Context, argv: list[bytes]) -> object:
     options = ItemOptions(ctx, argv, FIELDS, 2, b"hsetex")
     pairs = options.items
     fields = pairs[::2]
-    value = write_hash(ctx, key)
+    value = write_hash(ctx, key, argv)
     if options.key_condition and (options.key_condition == b"XX") != (value is not None):
         return 0
     if not options.allows(value, fields):
@@ -166,7 +166,7 @@ def hsetex(ctx: Context, argv: list[bytes]) -> object:
 )
 def hgetdel(ctx: Context, argv: list[bytes]) -> object:
     key = argv[1]
-    value = write_hash(ctx, key)
+    value = write_hash(ctx, key, argv)
     fields = listed_items(argv, 2, FIELDS)
     if value is None:
         return [None] * len(fields)

@@ -9,26 +9,26 @@ from miniredis.keyspace.field_expiry import settle_fields
 from miniredis.resp.errors import wrong_type
 
 
-def read_hash(ctx: Context, key: bytes) -> HashValue | None:
-    """The hash at `key` for a command that only reads; counts a hit or a miss."""
+def read_hash(ctx: Context, key: bytes, named: list[bytes] | None = None) -> HashValue | None:
+    """The hash at `key` for a command that only reads; counts a hit or a miss.  `named`: see `settle_fields`."""
     value = ctx.db.lookup(key)
     if value is None:
         return None
     if not isinstance(value, HashValue):
         raise wrong_type()
-    if value.has_expiries() and not settle_fields(ctx.db, key, value):
+    if value.has_expiries() and not settle_fields(ctx.db, key, value, named):
         return None
     return value
 
 
-def write_hash(ctx: Context, key: bytes) -> HashValue | None:
+def write_hash(ctx: Context, key: bytes, named: list[bytes] | None = None) -> HashValue | None:
     """The hash at `key` for a command that changes it."""
     value = ctx.db.lookup_write(key)
     if value is None:
         return None
     if not isinstance(value, HashValue):
         raise wrong_type()
-    if value.has_expiries() and not settle_fields(ctx.db, key, value):
+    if value.has_expiries() and not settle_fields(ctx.db, key, value, named):
         # A replica may still store the hash with expired, hidden fields: a new hash must not inherit them.
         ctx.db.remove(key)
         return None

@@ -41,7 +41,7 @@ def _set_fields(ctx: Context, argv: list[bytes], name: bytes) -> int:
         raise wrong_number_of_arguments(name)
     key = argv[1]
     try:
-        value = write_hash(ctx, key)
+        value = write_hash(ctx, key, argv)
     except ReplyError:
         return change_flat(ctx, argv, sets=True)
     is_new = value is None
@@ -104,7 +104,7 @@ def hmset(ctx: Context, argv: list[bytes]) -> object:
 )
 def hsetnx(ctx: Context, argv: list[bytes]) -> object:
     key = argv[1]
-    value = write_hash(ctx, key)
+    value = write_hash(ctx, key, argv)
     if value is not None and value.contains(argv[2]):
         return 0
     is_new = value is None
@@ -128,7 +128,7 @@ def hsetnx(ctx: Context, argv: list[bytes]) -> object:
     reply="text?",
 )
 def hget(ctx: Context, argv: list[bytes]) -> object:
-    value = read_hash(ctx, argv[1])
+    value = read_hash(ctx, argv[1], argv)
     return None if value is None else value.get(argv[2])
 
 
@@ -143,7 +143,7 @@ def hget(ctx: Context, argv: list[bytes]) -> object:
     reply="texts?",
 )
 def hmget(ctx: Context, argv: list[bytes]) -> object:
-    value = read_hash(ctx, argv[1])
+    value = read_hash(ctx, argv[1], argv)
     found: list[object] = []
     for index in range(2, len(argv)):
         found.append(None if value is None else value.get(argv[index]))
@@ -234,7 +234,7 @@ def hlen(ctx: Context, argv: list[bytes]) -> object:
     reply="int",
 )
 def hexists(ctx: Context, argv: list[bytes]) -> object:
-    value = read_hash(ctx, argv[1])
+    value = read_hash(ctx, argv[1], argv)
     return 1 if value is not None and value.contains(argv[2]) else 0
 
 
@@ -248,7 +248,7 @@ def hexists(ctx: Context, argv: list[bytes]) -> object:
     reply="int",
 )
 def hstrlen(ctx: Context, argv: list[bytes]) -> object:
-    value = read_hash(ctx, argv[1])
+    value = read_hash(ctx, argv[1], argv)
     text = None if value is None else value.get(argv[2])
     return 0 if text is None else len(text)
 
@@ -266,7 +266,7 @@ def hstrlen(ctx: Context, argv: list[bytes]) -> object:
 def hdel(ctx: Context, argv: list[bytes]) -> object:
     key = argv[1]
     try:
-        value = write_hash(ctx, key)
+        value = write_hash(ctx, key, argv)
     except ReplyError:
         return change_flat(ctx, argv, sets=False)
     if value is None:
@@ -311,7 +311,7 @@ def _replace_value(ctx: Context, key: bytes, value: HashValue | None, field: byt
 def hincrby(ctx: Context, argv: list[bytes]) -> object:
     key, field = argv[1], argv[2]
     amount = parse_int(argv[3])
-    value = write_hash(ctx, key)
+    value = write_hash(ctx, key, argv)
     old = None if value is None else value.get(field)
     number = 0
     if old is not None:
@@ -347,7 +347,7 @@ def hincrbyfloat(ctx: Context, argv: list[bytes]) -> object:
             raise not_a_float()
         if not amount.is_finite:
             raise value_not_finite()
-    value = write_hash(ctx, key)
+    value = write_hash(ctx, key, argv)
     old = None if value is None else value.get(field)
     if old is None:
         old = b"0"

@@ -115,14 +115,11 @@ def type_(ctx: Context, argv: list[bytes]) -> object:
 def _transfer(source: Database, key: bytes, target: Database, new_key: bytes, value: object) -> None:
     """Move a value, its expiry and its other side records to a key that does not exist."""
     when_ms = source.expiry(key)
-    is_volatile = source.volatile_keys.contains(key)
     is_kept = source.kept.contains(key)
     source.remove(key)
     target.put(new_key, value)
     if when_ms != -1:
         target.expire_at(new_key, when_ms)
-    if is_volatile:
-        target.volatile_keys.set(new_key, value=True)
     if is_kept:
         target.kept.set(new_key, value=True)
 
@@ -268,8 +265,6 @@ def copy(ctx: Context, argv: list[bytes]) -> object:
     when_ms = ctx.db.expiry(key)
     if when_ms != -1:
         target.expire_at(new_key, when_ms)
-    if ctx.db.volatile_keys.contains(key):
-        target.volatile_keys.set(new_key, value=True)
     ctx.dirty(1)
     if ctx.effects.replaying and isinstance(value, Value) and not value.is_copied_by_redis():
         replay_as_restore(ctx, target, new_key, value)

@@ -20,11 +20,11 @@ group = CommandGroup("set")
 
 
 class SetExpiry(ExpiryCommands):
-    def read(self, ctx: Context, key: bytes) -> Collection | None:
-        return read_set(ctx, key)
+    def read(self, ctx: Context, key: bytes, named: list[bytes]) -> Collection | None:
+        return read_set(ctx, key, named)
 
-    def write(self, ctx: Context, key: bytes) -> Collection | None:
-        return write_set(ctx, key)
+    def write(self, ctx: Context, key: bytes, named: list[bytes]) -> Collection | None:
+        return write_set(ctx, key, named)
 
 
 SET_EXPIRY: Final = SetExpiry(SET_MEMBERS)
@@ -52,7 +52,7 @@ def saddex(ctx: Context, argv: list[bytes]) -> object:
     key = argv[1]
     options = ItemOptions(ctx, argv, MEMBERS, 1, b"saddex")
     members = options.items
-    value = write_set(ctx, key)
+    value = write_set(ctx, key, argv)
     if not options.allows(value, members):
         return 0
     when_ms = options.when_ms

@@ -39,7 +39,7 @@ KEEP_FACTOR: Final = 5
 def sadd(ctx: Context, argv: list[bytes]) -> object:
     key = argv[1]
     count = len(argv)
-    value = write_set(ctx, key)
+    value = write_set(ctx, key, argv)
     is_new = value is None
     if value is None:
         value = SetValue(ctx.keyspace.limits, argv[2], count - 2)
@@ -69,7 +69,7 @@ def sadd(ctx: Context, argv: list[bytes]) -> object:
 )
 def srem(ctx: Context, argv: list[bytes]) -> object:
     key = argv[1]
-    value = write_set(ctx, key)
+    value = write_set(ctx, key, argv)
     if value is None:
         return 0
     removed = 0
@@ -128,7 +128,7 @@ def smove(ctx: Context, argv: list[bytes]) -> object:
 )
 def sismember(ctx: Context, argv: list[bytes]) -> object:
     tells_missing = len(argv) > 3 and ends_with_option(argv, 3, b"XX")
-    value = read_set(ctx, argv[1])
+    value = read_set(ctx, argv[1], argv)
     if value is None:
         return -1 if tells_missing else 0
     return 1 if value.contains(argv[2]) else 0
@@ -145,7 +145,7 @@ def sismember(ctx: Context, argv: list[bytes]) -> object:
     reply="ints",
 )
 def smismember(ctx: Context, argv: list[bytes]) -> object:
-    value = read_set(ctx, argv[1])
+    value = read_set(ctx, argv[1], argv)
     found: list[object] = []
     for index in range(2, len(argv)):
         found.append(1 if value is not None and value.contains(argv[index]) else 0)

@@ -17,11 +17,11 @@ group = CommandGroup("sorted_set")
 
 
 class SortedSetExpiry(ExpiryCommands):
-    def read(self, ctx: Context, key: bytes) -> Collection | None:
-        return read_sorted_set(ctx, key)
+    def read(self, ctx: Context, key: bytes, named: list[bytes]) -> Collection | None:
+        return read_sorted_set(ctx, key, named)
 
-    def write(self, ctx: Context, key: bytes) -> Collection | None:
-        return write_sorted_set(ctx, key)
+    def write(self, ctx: Context, key: bytes, named: list[bytes]) -> Collection | None:
+        return write_sorted_set(ctx, key, named)
 
     def replay_expiry(self, ctx: Context, key: bytes, items: list[bytes], at_ms: int) -> None:
         for member in items:
@@ -29,7 +29,7 @@ class SortedSetExpiry(ExpiryCommands):
 
     def change(self, ctx: Context, key: bytes, member: bytes, at_ms: int) -> None:
         """Set the expiry of a member if it exists, or remove it for NO_EXPIRY; report and replay that."""
-        value = write_sorted_set(ctx, key)
+        value = write_sorted_set(ctx, key, [member])
         if value is None or not value.contains(member):
             return
         if at_ms != NO_EXPIRY:

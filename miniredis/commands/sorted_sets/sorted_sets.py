@@ -29,24 +29,24 @@ group = CommandGroup("sorted_set")
 RANDOM_PAIRS_MAX: Final = INT64_MAX // 2
 
 
-def read_sorted_set(ctx: Context, key: bytes) -> SortedSet | None:
-    """The sorted set at `key` for a command that only reads; counts a hit or a miss."""
+def read_sorted_set(ctx: Context, key: bytes, named: list[bytes] | None = None) -> SortedSet | None:
+    """The sorted set at `key` for a command that only reads; counts a hit or a miss.  `named`: see `settle_fields`."""
     value = ctx.db.lookup(key)
     if value is None:
         return None
     if not isinstance(value, SortedSet):
         raise wrong_type()
-    return None if value.has_expiries() and not settle_fields(ctx.db, key, value) else value
+    return None if value.has_expiries() and not settle_fields(ctx.db, key, value, named) else value
 
 
-def write_sorted_set(ctx: Context, key: bytes) -> SortedSet | None:
+def write_sorted_set(ctx: Context, key: bytes, named: list[bytes] | None = None) -> SortedSet | None:
     """The sorted set at `key` for a command that changes it."""
     value = ctx.db.lookup_write(key)
     if value is None:
         return None
     if not isinstance(value, SortedSet):
         raise wrong_type()
-    if value.has_expiries() and not settle_fields(ctx.db, key, value):
+    if value.has_expiries() and not settle_fields(ctx.db, key, value, named):
         # A replica may still store the set with expired, hidden members: a new set must not inherit them.
         ctx.db.remove(key)
         return None
@@ -155,7 +155,7 @@ def _add_one(ctx: Context, key: bytes, score: float, member: bytes) -> object:
 
 def _increment(ctx: Context, key: bytes, score: float, member: bytes) -> float:
     """Add to the score of a member; a new member starts at 0."""
-    value = write_sorted_set(ctx, key)
+    value = write_sorted_set(ctx, key, [member])
     is_new = value is None
     if value is None:
         value = SortedSet(ctx.keyspace.limits)
@@ -189,7 +189,7 @@ def add_pairs(ctx: Context, argv: list[bytes], options: AddOptions) -> object:
 
 def add_scored(ctx: Context, key: bytes, scores: list[float], members: list[bytes], options: AddOptions) -> object:
     """Add members with these scores; returns the reply of ZADD.  A member loses its expiry, except by an increment."""
-    value = write_sorted_set(ctx, key)
+    value = write_sorted_set(ctx, key, members)
     if value is None:
         if options.only_known:
             return None if options.increment else 0
@@ -269,7 +269,7 @@ def zincrby(ctx: Context, argv: list[bytes]) -> object:
 )
 def zrem(ctx: Context, argv: list[bytes]) -> object:
     key = argv[1]
-    value = write_sorted_set(ctx, key)
+    value = write_sorted_set(ctx, key, argv)
     if value is None:
         return 0
     removed = 0
@@ -315,7 +315,7 @@ def zcard(ctx: Context, argv: list[bytes]) -> object:
     reply="float?",
 )
 def zscore(ctx: Context, argv: list[bytes]) -> object:
-    value = read_sorted_set(ctx, argv[1])
+    value = read_sorted_set(ctx, argv[1], argv)
     return None if value is None else value.score(argv[2])
 
 
@@ -330,7 +330,7 @@ def zscore(ctx: Context, argv: list[bytes]) -> object:
     reply="floats",
 )
 def zmscore(ctx: Context, argv: list[bytes]) -> object:
-    value = read_sorted_set(ctx, argv[1])
+    value = read_sorted_set(ctx, argv[1], argv)
     found: list[object] = []
     for index in range(2, len(argv)):
         found.append(None if value is None else value.score(argv[index]))

@@ -49,7 +49,7 @@ class Expiry:
             for key, at_ms in database.expires.items():
                 if isinstance(at_ms, int) and at_ms <= until_ms:
                     found.append(Deadline(at_ms, database.index, key, is_field=False))
-            for key, _ in database.volatile_keys.items():
+            for key, _ in database.volatile_keys.table.items():
                 value = database.table.get(key)
                 if isinstance(value, Value) and value.has_expiries() and value.next_expiry_ms() <= until_ms:
                     found.append(Deadline(value.next_expiry_ms(), database.index, key, is_field=True))
