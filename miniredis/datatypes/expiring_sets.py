@@ -41,7 +41,7 @@ class ExpiringSet(SetValue):
         return other
 
     def memory(self) -> int:
-        return super().memory() + 200 * self._expiry.size()
+        return super().memory() + self._expiry.memory()
 
     def size(self) -> int:
         return super().size() - len(self._expiry.hidden)

@@ -19,6 +19,8 @@ from miniredis.datatypes.collector import untrack
 from miniredis.datatypes.guards import ExpiryGuard
 
 NO_EXPIRY: Final = -1
+_TIME_BYTES: Final = 50  # an entry of the dict
+_HEAP_ENTRY_BYTES: Final = 150  # the tuple, the number and a short name
 
 
 @mypyc_attr(acyclic=True)
@@ -38,6 +40,10 @@ class FieldExpiry:
 
     def size(self) -> int:
         return len(self._times)
+
+    def memory(self) -> int:
+        """The approximate size in bytes, with the outdated entries that renewals leave in the heap."""
+        return _TIME_BYTES * len(self._times) + _HEAP_ENTRY_BYTES * max(len(self._heap), len(self._times))
 
     def get(self, field: bytes) -> int:
         """The expiry in Unix milliseconds, or -1."""

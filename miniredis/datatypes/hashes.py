@@ -117,7 +117,7 @@ class HashValue(Collection):
         if table is not None:
             total += table.memory() + table.text_bytes() + 2 * _BYTES_HEADER * table.size()
         if self._expiry is not None:
-            total += 200 * self._expiry.size()
+            total += self._expiry.memory()
         return total
 
     # Fields.

@@ -37,7 +37,7 @@ class ExpiringSortedSet(SortedSet):
         return other
 
     def memory(self) -> int:
-        return super().memory() + 200 * self._expiry.size()
+        return super().memory() + self._expiry.memory()
 
     def stored_size(self) -> int:
         return self.size() + len(self._hidden_scores)
