@@ -100,6 +100,8 @@ class StorageHooks:
         self.on_unlogged_change: list[Callable[[], None]] = []
         #: Called after FLUSHALL, before its reply.
         self.on_flush_all: list[Callable[[], None]] = []
+        #: Set by search: saves the graphs of its vectors beside the snapshot.  Raises nothing.
+        self.save_graphs: Callable[[], None] | None = None
 
 
 def _nothing_to_keep() -> bool:

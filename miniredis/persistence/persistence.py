@@ -513,6 +513,8 @@ class Persistence(Rewriting):
             self.engine.log("notice", "Saving the final RDB snapshot before exiting.")
             if not self.snapshots.save():
                 return False
+        elif is_logged and self.log is not None:
+            self.snapshots.save_graphs()
         if is_logged:
             self.close()
         return is_logged

@@ -223,7 +223,12 @@ class Snapshots:
             return False
         self.engine.log("notice", "DB saved on disk")
         self._note_success(dirty, self.path())
+        self.save_graphs()
         return True
+
+    def save_graphs(self) -> None:
+        if self.engine.storage.save_graphs is not None:
+            self.engine.storage.save_graphs()
 
     def save_flushed(self) -> None:
         """After FLUSHALL: keep an older snapshot, finished or not, from bringing the keys back at the next start."""

@@ -33,6 +33,8 @@ class Catalog(IndexedKeys):
         self.aliases: dict[bytes, Entry] = {}
         #: Called with each new TEMPORARY index.
         self.watch: Callable[[Entry], None] | None = None
+        #: Called with an index that may have new, empty fields.
+        self.on_new_fields: Callable[[Entry], None] | None = None
         #: Called when the module is unloaded.
         self.on_stop: Callable[[], None] | None = None
         #: The dictionaries of FT.SPELLCHECK.
@@ -89,6 +91,7 @@ class Catalog(IndexedKeys):
         self.had_any = True
         entry = Entry(definition, self.indexer)
         self.entries[definition.name] = entry
+        self._note_new_fields(entry)
         self.memory.recount(entry.current_index)
         self.indexer.add_prefixes(entry)
         self._follow()
@@ -96,6 +99,10 @@ class Catalog(IndexedKeys):
         if definition.temporary_seconds and self.watch is not None:
             self.watch(entry)
         return entry
+
+    def _note_new_fields(self, entry: Entry) -> None:
+        if self.on_new_fields is not None:
+            self.on_new_fields(entry)
 
     def warn_of_libraries(self, definition: Definition) -> None:
         for missing in missing_libraries(definition.fields):
@@ -120,6 +127,7 @@ class Catalog(IndexedKeys):
         """Update an index after its definition changed; `rescans`: index all documents again."""
         entry.finish()
         entry.current_index.open_fields()
+        self._note_new_fields(entry)
         self.memory.recount(entry.current_index)
         if rescans:
             entry.stale_number = entry.current_index.documents.last_number
@@ -194,6 +202,7 @@ class Catalog(IndexedKeys):
             entry.forget_changes()
             self.memory.forget(entry.current_index)
             entry.current_index = SearchIndex(entry.definition)
+            self._note_new_fields(entry)
             self.memory.recount(entry.current_index)
             entry.cleaning = None
         self.indexer.rebuild(list(self.entries.values()))

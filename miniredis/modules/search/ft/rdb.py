@@ -20,6 +20,7 @@ from miniredis.modules.search.base.schema import (
 from miniredis.modules.search.expr.document_filter import DocumentFilter
 from miniredis.modules.search.ft.catalog import Catalog
 from miniredis.modules.search.ft.definitions import definition_commands
+from miniredis.modules.search.ft.graphs.graph_file import GraphFile
 from miniredis.modules.search.ft.saved_vectors import listed, load_vector, save_vector, vector_marks
 from miniredis.modules.search.index.definition import MAX_TEMPORARY_S, add_new_field
 from miniredis.resp.errors import ReplyError
@@ -286,8 +287,9 @@ def load_index(items: ItemReader, name: bytes, encoding: int, is_own: bool) -> S
 class SavedIndexes(ModuleAux):
     """The definitions of all indexes, saved before the keys."""
 
-    def __init__(self, catalog: Catalog) -> None:
+    def __init__(self, catalog: Catalog, graphs: GraphFile) -> None:
         self._catalog = catalog
+        self._graphs = graphs
 
     def name(self) -> str:
         return "ft_index0"
@@ -336,7 +338,7 @@ class SavedIndexes(ModuleAux):
             )  # each FT.CREATE of a log has begun a scan of its own
         elif busy:
             busy[0].catch_up()
-        return len(busy) > 0
+        return len(busy) > 0 or self._graphs.prepare()
 
     def commands(self) -> list[list[bytes]]:
         return definition_commands(self._catalog)

@@ -76,16 +76,51 @@ class VectorField:
         self._is_plain = not has_several
         #: The number of the last document that was added.
         self.newest: int = 0
+        #: While the server starts: new vectors wait outside the index, by label, for the links of a saved graph.
+        self.holds_back: bool = False
+        self.waiting: dict[int, bytes] = {}
+        #: How many vectors were added or removed, and that number when the graph was last saved.
+        self.changes: int = 0
+        self.saved_changes: int = -1
 
     def _new_index(self) -> Vectors:
         options = self.options
-        storage = STORAGE[options.data_type]
         if options.algorithm == b"FLAT":
-            return FlatIndex(options.dimension, options.metric, storage)
-        links, effort = max(min(options.m, MAX_M), 2), min(options.ef_construction, MAX_EF)
-        graph = VectorIndex(options.dimension, options.metric, storage, links, effort)
+            return FlatIndex(options.dimension, options.metric, STORAGE[options.data_type])
+        graph = self.new_graph()
         self.graph = graph
         return graph
+
+    def new_graph(self) -> Graph:
+        """An empty graph with the options of the field."""
+        options = self.options
+        links, effort = max(min(options.m, MAX_M), 2), min(options.ef_construction, MAX_EF)
+        return VectorIndex(options.dimension, options.metric, STORAGE[options.data_type], links, effort)
+
+    def label_end(self) -> int:
+        """All labels are lower than this."""
+        return len(self._owners)
+
+    def adopt(self, graph: Graph, labels: set[int]) -> None:
+        """Replace the empty graph by one that has the waiting vectors with these labels."""
+        self.graph = graph
+        self.index = graph
+        self.waiting = {label: vector for label, vector in self.waiting.items() if label not in labels}
+
+    def insert_waiting(self) -> Steps:
+        """Insert the waiting vectors, one in each step, and hold back no more."""
+        self.holds_back = False
+        for label in list(self.waiting):
+            if label in self.waiting:
+                self.index.add(label, self.waiting.pop(label))
+                self.changes += 1
+                yield
+        self.waiting = {}
+
+    def _complete(self) -> None:
+        """For a search before the start has ended, as by a script in the log."""
+        for _ in self.insert_waiting():
+            pass
 
     def memory(self) -> int:
         """The bytes of the present vectors."""
@@ -110,7 +145,11 @@ class VectorField:
     def _insert(self, number: int, vector: bytes) -> int:
         """Store a vector under a free label and return that."""
         label = self._free_labels.pop() if len(self._free_labels) else len(self._owners)
-        self.index.add(label, self._stored(vector))
+        if self.holds_back:
+            self.waiting[label] = self._stored(vector)
+        else:
+            self.index.add(label, self._stored(vector))
+        self.changes += 1
         if label < len(self._owners):
             self._owners[label] = number
         else:
@@ -121,7 +160,9 @@ class VectorField:
         """Remove the vectors of a document; returns how many there were."""
         labels = self._labels.pop(number, []) if self.has_several else self._pop_label(number)
         for label in labels:
-            self.index.remove(label)
+            if not self.index.remove(label):
+                self.waiting.pop(label, None)
+            self.changes += 1
             self._owners[label] = 0
             self._free_labels.append(label)
         if len(self._free_labels) == len(self._owners) - 1 >= MIN_FREED_LABELS:
@@ -152,6 +193,8 @@ class VectorField:
 
     def search(self, query: bytes, count: int, ef: int, allowed: bytearray | None, allowed_count: int) -> VectorSearch:
         """Search for the `count` nearest documents; `allowed` has the `filter_bit` of each that may be returned."""
+        if self.waiting:
+            self._complete()
         ef = max(ef or self.options.ef_runtime, count, MIN_EF)
         size = len(self.index)
         # Compare all vectors, without the graph, if few are allowed or many are wanted.
@@ -163,6 +206,8 @@ class VectorField:
 
     def search_within(self, query: bytes, radius: float, epsilon: float) -> VectorSearch:
         """Search for the documents within a distance."""
+        if self.waiting:
+            self._complete()
         epsilon = epsilon or self.options.epsilon
         scans = self.graph is None or len(self.index) <= FEW_ALLOWED
         return VectorSearch(self, self._stored(query), 0, 0, radius, epsilon, None, scans)

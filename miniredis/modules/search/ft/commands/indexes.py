@@ -35,6 +35,7 @@ from miniredis.modules.search.ft.coordinator.info_merging import merged_info
 from miniredis.modules.search.ft.coordinator.new_nodes import watch_new_nodes
 from miniredis.modules.search.ft.coordinator.shards import shards_of
 from miniredis.modules.search.ft.formatting import short_text
+from miniredis.modules.search.ft.graphs.graph_file import GraphFile
 from miniredis.modules.search.ft.index_access import catalog_of, demand_access, find_alias, find_index, readable_index
 from miniredis.modules.search.ft.indexer import Entry
 from miniredis.modules.search.ft.query_parsing import after_changes
@@ -416,7 +417,10 @@ def _start(server: ModuleServer) -> None:
     server.state = catalog
     server.engine.parts.add(catalog)
     add_sections(catalog)
-    for aux in (SavedIndexes(catalog), SavedDictionaries(catalog)):
+    graphs = GraphFile(catalog)
+    catalog.on_new_fields = graphs.hold_back
+    server.engine.storage.save_graphs = graphs.save
+    for aux in (SavedIndexes(catalog, graphs), SavedDictionaries(catalog)):
         server.engine.keyspace.values.register_aux(aux)
 
 
@@ -427,6 +431,7 @@ def _stop(server: ModuleServer) -> None:
         catalog.on_stop()
     for name in ("ft_index0", "scdtype00"):
         del server.engine.keyspace.values.module_aux[name]
+    server.engine.storage.save_graphs = None
     remove_sections(catalog)
     server.engine.parts.remove(Catalog)
     catalog.flushed()
