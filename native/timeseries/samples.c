@@ -7,19 +7,13 @@
 #include <stdint.h>
 #include <string.h>
 
-#define WORD 64
+#include "unpacking.h"
+
+#define WORD WORD_BITS
 #define MAX_LEADING 31
 #define UNSET 32
 #define INFINITE 0x7ff0000000000000ULL
 #define NAN_BITS 0x7ff8000000000000ULL
-
-static const int WIDTHS[] = {5, 8, 11, 15, 32};
-
-static uint64_t
-low(uint64_t bits, int length)
-{
-    return length == WORD ? bits : bits & ((1ULL << length) - 1);
-}
 
 /* -- packing */
 
@@ -41,7 +35,7 @@ static void
 put(Writer *to, uint64_t bits, int length)
 {
     int filled = (int)(to->used % WORD);
-    bits = low(bits, length);
+    bits = low_bits(bits, length);
     to->word |= bits << filled;
     if (filled + length >= WORD) {
         put_word(to, to->used / WORD * 8, to->word);
@@ -146,43 +140,6 @@ done:
 
 /* -- unpacking */
 
-typedef struct {
-    const unsigned char *data;
-    size_t at, limit;
-    int failed;
-} Reader;
-
-static uint64_t
-take(Reader *from, int length)
-{
-    uint64_t found = 0;
-    int have = 0;
-    if (from->at + (size_t)length > from->limit) {
-        from->failed = 1;
-        return 0;
-    }
-    while (have < length) {
-        int skipped = (int)(from->at % 8), part = 8 - skipped;
-        if (part > length - have)
-            part = length - have;
-        found |= low((uint64_t)(from->data[from->at / 8] >> skipped), part) << have;
-        have += part;
-        from->at += (size_t)part;
-    }
-    return found;
-}
-
-static uint64_t
-take_change(Reader *from)
-{
-    for (int kind = 0; kind < 5; kind++)
-        if (!take(from, 1)) {
-            uint64_t change = take(from, WIDTHS[kind]), edge = 1ULL << (WIDTHS[kind] - 1);
-            return change & edge ? change - 2 * edge : change;
-        }
-    return take(from, WORD);
-}
-
 static PyObject *
 unpack_samples(PyObject *self, PyObject *args)
 {
@@ -200,37 +157,9 @@ unpack_samples(PyObject *self, PyObject *args)
     values = PyBytes_FromStringAndSize(NULL, count * 8);
     if (times == NULL || values == NULL)
         goto done;
-    char *to_times = PyBytes_AS_STRING(times), *to_values = PyBytes_AS_STRING(values);
-    Reader from = {data.buf, 0, (size_t)data.len * 8, 0};
-    uint64_t distance = 0, all = time_ms;
-    int block = 0, trailing = 0;
-    for (Py_ssize_t at = 0; at < count; at++) {
-        if (at > 0) {
-            if (take(&from, 1))
-                distance += take_change(&from);
-            time_ms += distance;
-            if (take(&from, 1)) {
-                if (take(&from, 1)) {
-                    int leading = (int)take(&from, 5);
-                    block = (int)take(&from, 6) + 1;
-                    trailing = WORD - leading - block;
-                }
-                if (from.failed || !block || trailing < 0) {
-                    from.failed = 1;
-                    break;
-                }
-                value ^= take(&from, block) << trailing;
-            }
-            all |= time_ms;
-        }
-        memcpy(to_times + at * 8, &time_ms, 8);
-        memcpy(to_values + at * 8, &value, 8);
-    }
-    if (from.failed || all >> 63) {
-        PyErr_SetString(PyExc_ValueError, "a chunk of samples is damaged");
-        goto done;
-    }
-    result = PyTuple_Pack(2, times, values);
+    if (unpack_into((BitReader){data.buf, (size_t)data.len, 0}, count, time_ms, value, PyBytes_AS_STRING(times),
+                    PyBytes_AS_STRING(values)))
+        result = PyTuple_Pack(2, times, values);
 done:
     Py_XDECREF(times);
     Py_XDECREF(values);

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from array import array
 from contextlib import suppress
+from itertools import pairwise
 from random import Random
 from statistics import fmean
 from typing import Any
@@ -415,8 +416,8 @@ def test_packing_keeps_all_samples(samples: dict[int, float], size: int):
     for chunk in series.packed.of(blocks, size):
         assert len(chunk.data) == size and chunk.samples > 0
         unpack(chunk, times, values)
-    assert times == blocks.between(blocks.times, 0, blocks.count)
-    assert list(map(repr, values)) == list(map(repr, blocks.between(blocks.values, 0, blocks.count)))
+    assert times == blocks.between(0, blocks.count)[0]
+    assert list(map(repr, values)) == list(map(repr, blocks.between(0, blocks.count)[1]))
     assert series.packed.of(blocks, size) == PackedChunks().of(blocks, size)
 
 
@@ -563,7 +564,8 @@ def test_the_size_of_blocks_changes_no_reply(aggregate: str, monkeypatch: pytest
         replies += [call(client, text) for text in ("TS.GET t", "TS.RANGE sums - +", "TS.RANGE t - +", "DUMP t")]
     assert replies[:8] == replies[8:]
     # No change moves more samples than a block has.
-    sizes = [len(times) for times in server.engine.keyspace.databases[0].lookup(b"t").blocks.times]
+    blocks = server.engine.keyspace.databases[0].lookup(b"t").blocks
+    sizes = [end - start for start, end in pairwise([*blocks.starts, blocks.count])]
     assert len(sizes) > 30 and min(sizes) > 0 and max(sizes) < 8
 
 

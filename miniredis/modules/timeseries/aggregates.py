@@ -185,7 +185,7 @@ class Samples:
 
 
 def copied(blocks: SampleBlocks, begin: int, end: int) -> Samples:
-    return Samples(blocks.between(blocks.times, begin, end), blocks.between(blocks.values, begin, end))
+    return Samples(*blocks.between(begin, end))
 
 
 def with_neighbours(blocks: SampleBlocks, begin: int, end: int, lowest: int = 0) -> tuple[Samples, int, int]:

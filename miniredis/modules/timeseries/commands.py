@@ -94,7 +94,7 @@ def ts_del(ctx: Context, argv: list[bytes]) -> object:
             b" is not possible"
         )
     blocks = series.blocks
-    gone = blocks.between(blocks.times, blocks.find(first_ms), blocks.find(last_ms + 1))
+    gone = blocks.between(blocks.find(first_ms), blocks.find(last_ms + 1))[0]
     removed = series.remove(first_ms, last_ms)
     if removed:
         rewrite_buckets(ctx, series, gone)

@@ -104,6 +104,6 @@ def with_latest(ctx: Context, key: bytes, series: Series) -> Series:
     if sample is None:
         return series
     twin = Series()
-    twin.retention_ms, twin.blocks = series.retention_ms, series.blocks.sharing()
+    twin.retention_ms, twin.blocks = series.retention_ms, series.blocks.copy()
     twin.put(sample[0], sample[1], b"last")
     return twin

@@ -118,7 +118,7 @@ def _delete(ctx: Context, argv: list[bytes]) -> object:
     series = _existing(ctx, argv[1])
     last_ms = series.last_ms()
     begin, end = series.places(int(argv[2]), int(argv[3]))
-    gone = series.blocks.between(series.blocks.times, begin, end)
+    gone = series.blocks.between(begin, end)[0]
     if gone:
         series.remove(gone[0], gone[-1])
     for rule in series.rules[:]:

@@ -9,6 +9,9 @@ from __future__ import annotations
 
 from array import array
 from collections.abc import Callable
+from functools import lru_cache
+from math import isnan
+from struct import Struct
 from typing import Final, NamedTuple
 
 from miniredis.formats.errors import FormatError
@@ -25,6 +28,10 @@ MAX_LEADING: Final = 31
 UNSET: Final = 32
 INFINITE: Final = 0x7FF0000000000000
 NAN_BITS: Final = 0x7FF8000000000000
+#: A block in memory begins with its first time, the bits of its first value, and the number of its samples.
+BLOCK_HEAD: Final = Struct("=qQq")
+#: No packed sample takes more.
+MAX_SAMPLE_BYTES: Final = 24
 
 
 class Chunk(NamedTuple):
@@ -194,3 +201,20 @@ def unpack(chunk: Chunk, times: array[int], values: array[float]) -> None:
         raise FormatError(str(problem)) from None
     times.frombytes(found_times)
     values.frombytes(found_values)
+
+
+def pack_block(times: array[int], values: array[float]) -> bytes | None:
+    """Pack all samples, at least one, to keep them in memory; None if that would change any."""
+    bits = array("Q", values.tobytes())
+    if times[0] < 0 or (isnan(sum(values)) and any(_plain(each) != each for each in bits)):
+        return None
+    count, used, _, _, _, _, _, data = pack_samples(times, bits, 0, MAX_SAMPLE_BYTES * len(times))
+    return BLOCK_HEAD.pack(times[0], bits[0], count) + data[: (used + WORD - 1) // WORD * 8]
+
+
+@lru_cache(maxsize=4)
+def unpack_block(packed: bytes) -> tuple[array[int], array[float]]:
+    """The times and values of a block.  Callers share them, and must not change them."""
+    first_ms, first_value, count = BLOCK_HEAD.unpack_from(packed)
+    times, values = unpack_samples(packed[BLOCK_HEAD.size :], count, first_ms, first_value)
+    return array("q", times), array("d", values)

@@ -3,9 +3,13 @@
 from __future__ import annotations
 
 from array import array
+from typing import Final
 
 from miniredis.modules.timeseries.blocks import SampleBlocks
 from miniredis.modules.timeseries.gorilla import Chunk, pack
+
+#: What a chunk takes besides its data.
+CHUNK_BYTES: Final = 400
 
 
 class PackedChunks:
@@ -17,6 +21,9 @@ class PackedChunks:
         self._full: list[Chunk] = []
         self._samples = 0  # of all chunks in `_full`
         self._size = 0
+
+    def memory(self) -> int:
+        return len(self._full) * (self._size + CHUNK_BYTES)
 
     def changed(self, place: int) -> None:
         """Drop the chunks that contain samples from index `place` on."""
@@ -30,8 +37,8 @@ class PackedChunks:
         chunks, done = self._full, self._samples
         if done == blocks.count:
             return chunks[:]
-        values = array("Q", blocks.between(blocks.values, done, blocks.count).tobytes())
-        times = blocks.between(blocks.times, done, blocks.count)
+        times, doubles = blocks.between(done, blocks.count)
+        values = array("Q", doubles.tobytes())
         at = 0
         while True:
             chunk = pack(times, values, at, chunk_bytes)

@@ -54,7 +54,7 @@ def chunks_of(series: SeriesData) -> list[Described]:
         chunks = series.packed.of(blocks, series.chunk_bytes)
         return [Described(each.first_ms, each.last_ms, each.samples, each.size) for each in chunks]
     most = series.chunk_bytes // SAMPLE_BYTES
-    parts = [blocks.between(blocks.times, at, min(at + most, blocks.count)) for at in range(0, blocks.count, most)]
+    parts = [blocks.between(at, min(at + most, blocks.count))[0] for at in range(0, blocks.count, most)]
     return [Described(part[0], part[-1], len(part), series.chunk_bytes) for part in parts]
 
 

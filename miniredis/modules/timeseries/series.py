@@ -14,13 +14,12 @@ from mypy_extensions import mypyc_attr
 
 from miniredis.modules.items import ItemReader, ItemWriter
 from miniredis.modules.timeseries import saving
-from miniredis.modules.timeseries.aggregates import aggregate_bucket, aggregate_bucket_in_python, copied
+from miniredis.modules.timeseries.aggregates import aggregate_bucket, aggregate_bucket_in_python
 from miniredis.modules.timeseries.rules import Rule
 from miniredis.modules.timeseries.series_data import SeriesData
 from miniredis.resp.errors import ReplyError, error
 from miniredis.resp.numbers import INT64_MAX
 
-SAMPLE_BYTES: Final = 16
 SERIES_BYTES: Final = 900
 LABEL_BYTES: Final = 100
 #: Samples older than the retention are removed when they are more than this and more than a quarter of all.
@@ -83,7 +82,7 @@ class Series(SeriesData):
         oldest_ms = blocks.last_ms - self.retention_ms
         for rule in self.rules:
             oldest_ms = min(oldest_ms, rule.bucket_of(blocks.last_ms))
-        if blocks.time_at(allowed) < oldest_ms:
+        if blocks.is_before(allowed, oldest_ms):
             self.remove(0, oldest_ms - 1)
 
     def remove(self, first_ms: int, last_ms: int) -> int:
@@ -123,7 +122,7 @@ class Series(SeriesData):
     # -- copying and saving
 
     def memory(self) -> int:
-        total = SERIES_BYTES + self.blocks.count * SAMPLE_BYTES + LABEL_BYTES * len(self.rules)
+        total = SERIES_BYTES + self.blocks.memory() + self.packed.memory() + LABEL_BYTES * len(self.rules)
         for name, value in self.labels.items():
             total += len(name) + len(value) + LABEL_BYTES
         return total
@@ -133,9 +132,8 @@ class Series(SeriesData):
 
     def copy(self) -> Series:
         """Copy the samples and settings, but not the rules."""
-        twin, blocks = Series(), self.blocks
-        samples = copied(blocks, 0, blocks.count)
-        twin.blocks.assign(samples.times, samples.values)
+        twin = Series()
+        twin.blocks = self.blocks.copy()
         twin.retention_ms, twin.chunk_bytes, twin.policy = self.retention_ms, self.chunk_bytes, self.policy
         twin.encoding_name, twin.labels = self.encoding_name, dict(self.labels)
         twin.ignore_ms, twin.ignore_difference = self.ignore_ms, self.ignore_difference
