@@ -42,6 +42,8 @@ class Greeting:
     secret: str = ""
     #: Whether the process had the database open before this server started; then it is never refused.
     is_returning: bool = False
+    #: The folder with the process's copy of miniredis, from which it would start a server.
+    install: str = ""
 
 
 @dataclass(frozen=True)
@@ -51,6 +53,8 @@ class Welcome:
     password: str = ""
     #: The loopback port for clients; 0 with a Unix socket.
     port: int = 0
+    #: The keywords with passwords, for the start of the next server: no file has them.
+    secrets: Directives = field(default_factory=dict)
 
 
 Message = TypeVar("Message", Launch, Greeting, Welcome)

@@ -2,7 +2,8 @@
 
     users.lock      shared by all processes that have the database open; the server stops when it can lock it alone
     server.lock     held by the server; the process that gets it starts a server, and passes the lock on
-    keywords.json   the directives in use, for the next server if this one is killed
+    keywords.json   the directives in use, but no passwords, for the next server if this one is killed
+    settings.json   the directives that the folder remembers after the last close
     redis.sock      the socket for clients
     control.sock    the socket for `channel.py`
 
@@ -84,12 +85,17 @@ class Folder:
         except FileNotFoundError:
             return ""
 
-    def write(self, name: str, text: str) -> None:
-        """Replace a file at once.  Only the holder of the server's lock writes."""
+    def write(self, name: str, text: str, is_lasting: bool = False) -> None:
+        """Replace a file at once; a lasting one survives a power cut.  Only the holder of the server's lock writes."""
         temporary = self.file(name + ".tmp")
         with open(temporary, "w", encoding="ascii") as file:
             file.write(text)
+            if is_lasting:
+                file.flush()
+                operating_system.sync_file(file.fileno())
         operating_system.replace_file(temporary, self.file(name))
+        if is_lasting:
+            operating_system.sync_folder(self.private)
 
     def remove(self, name: str) -> None:
         with suppress(FileNotFoundError):

@@ -16,6 +16,10 @@ REFUSED: Final = {
     "cluster-local": "miniredis-cluster starts local clusters",
 }
 
+#: Among the keywords that are kept for the next server: the names of those with passwords, whose values are not stored.
+#: It is no directive, so a server of an older version refuses to start instead of running without the passwords.
+WITHHELD: Final = "withheld"
+
 
 def directives_of(keywords: Mapping[str, object]) -> Directives:
     """Keywords that are None are left out.  Raises TypeError for one that cannot be a directive."""

@@ -17,7 +17,7 @@ from miniredis import operating_system
 from miniredis.embedded import channel
 from miniredis.embedded.errors import OpenError
 from miniredis.embedded.folder import Folder
-from miniredis.embedded.keywords import Directives
+from miniredis.embedded.keywords import WITHHELD, Directives
 from miniredis.operating_system import Feature, sharing
 
 SERVER_MODULE: Final = "miniredis.app.folder_server"
@@ -31,13 +31,18 @@ ROOT: Final = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__
 no_fork: Final = threading.RLock()
 
 
-def launch(folder: Folder, directives: Directives) -> BinaryIO | None:
-    """Start a server and return the pipe for `await_start`; None if there is a server.  Raises `OSError`."""
+def launch(folder: Folder, directives: Directives, knows_secrets: bool) -> BinaryIO | None:
+    """Start a server and return the pipe for `await_start`.  Raises `OSError`.
+
+    Returns None if there is a server, or if one of the processes that know its passwords has to start the next.
+    """
     with no_fork, ExitStack() as passed:
         lock = folder.lock_server()
         if lock is None:
             return None
         passed.callback(os.close, lock)
+        if not knows_secrets and WITHHELD in folder.kept_keywords():
+            return None
         _reserve_standard_descriptors(passed)
         sockets = []
         if operating_system.has(Feature.UNIX_SOCKETS):

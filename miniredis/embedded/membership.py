@@ -23,7 +23,7 @@ from miniredis.embedded.channel import Greeting, Welcome, is_readable
 from miniredis.embedded.errors import OpenError, cause_of
 from miniredis.embedded.folder import LOG_FILE, Folder
 from miniredis.embedded.keywords import Directives
-from miniredis.embedded.launch import await_start, launch, no_fork
+from miniredis.embedded.launch import ROOT, await_start, launch, no_fork
 from miniredis.operating_system import Feature, LockMode, sharing
 
 #: The pause before a lock or a connection is tried again.
@@ -165,7 +165,8 @@ class Membership:
         """Connect to the server, or to a new one.  Raises `OpenError` and `OSError`."""
         starts = 0
         for _ in range(MAX_CONNECTS):
-            report = launch(self.folder, self._directives)
+            directives = {**self._directives, **self.welcome.secrets}
+            report = launch(self.folder, directives, knows_secrets=self.is_open or starts > 0)
             if report is not None:
                 starts += 1
                 with report:
@@ -190,7 +191,7 @@ class Membership:
         else:
             raise ConnectionRefusedError("the server does not listen yet")
         try:
-            channel.send(connection, Greeting(self._directives, secret, is_returning=self.is_open))
+            channel.send(connection, Greeting(self._directives, secret, is_returning=self.is_open, install=ROOT))
             welcome = channel.receive(connection, Welcome)
             if welcome.refusal:
                 raise OpenError(self.folder.path, welcome.refusal)

@@ -86,7 +86,8 @@ def start_orphan(
     """Start a program that calls `become_orphan` first, and return a pipe from its standard error.  Raises `OSError`.
 
     It gets no signals from this process's terminal, and is not its child: `os.wait` does not see it, and it leaves no
-    zombie.  `passed` are further descriptors for it; Windows cannot pass any.
+    zombie.  If this process adopts orphans, the next call removes the zombie.  `passed` are further descriptors for the
+    program; Windows cannot pass any.
     """
     import subprocess  # imported here: a server does not need it
 
@@ -113,13 +114,30 @@ def start_orphan(
                 process = start(flags)
             process.returncode = 0  # nobody has to wait for a process here; Popen would warn that it still runs
         else:
-            start(0).wait()
+            _reap_adopted()
+            process = start(0)
+            process.wait()
+            _adopted_groups.add(process.pid)
+            _reap_adopted()
     except BaseException:
         os.close(reading)
         raise
     finally:
         os.close(writing)
     return open(reading, "rb")
+
+
+if sys.platform != "win32":
+    #: The process groups of orphans that became children of this process, as all do if it is the first of a container.
+    _adopted_groups: set[int] = set()
+
+    def _reap_adopted() -> None:
+        for group in list(_adopted_groups):
+            try:
+                while os.waitpid(-group, os.WNOHANG)[0]:
+                    pass
+            except ChildProcessError:
+                _adopted_groups.discard(group)
 
 
 def become_orphan() -> None:

@@ -8,6 +8,8 @@ from __future__ import annotations
 
 import os
 import sys
+from contextlib import suppress
+from importlib import import_module
 
 from miniredis import operating_system
 from miniredis.app.main import prepare_process, run
@@ -25,6 +27,7 @@ def main() -> None:
     os.dup2(null, 0)
     os.umask(0o077)
     prepare_process()
+    _import_zope()
     folder = Folder(sys.argv[1])
     launch = channel.decode(channel.Launch, os.environ.pop(channel.LAUNCH_VARIABLE))
     from miniredis.app.folder_server.settings import Settings, Unusable
@@ -47,6 +50,15 @@ def main() -> None:
         return process
 
     run(Start(settings.config, "", folder=folder.path), new_process)
+
+
+def _import_zope() -> None:
+    """Twisted needs this namespace package, which any zope.py would hide, even at the end of the module path."""
+    places = sys.path[:]
+    sys.path[:] = [place for place in places if not os.path.isfile(os.path.join(place, "zope.py"))]
+    with suppress(ImportError):  # Twisted's import reports it
+        import_module("zope")
+    sys.path[:] = places
 
 
 if __name__ == "__main__":

@@ -16,6 +16,7 @@ from typing import Any, Final
 from twisted.internet.threads import blockingCallFromThread
 
 from miniredis import real_time
+from miniredis.app.folder_server.install import has_package
 from miniredis.app.folder_server.settings import Settings, Unusable
 from miniredis.embedded import channel
 from miniredis.embedded.channel import Greeting, Welcome, is_readable
@@ -36,6 +37,12 @@ class Members:
         self._on_leave = on_leave
         #: The keywords of the processes that gave some; used in the reactor's thread only.
         self._keywords: dict[socket.socket, Directives] = {}
+        #: The folder with each process's copy of miniredis.
+        self._installs: dict[socket.socket, str] = {}
+
+    def can_start_server(self) -> bool:
+        """Whether the copy of miniredis of any process is still there."""
+        return any(has_package(root) for root in list(self._installs.values()))
 
     def start(self, listening: socket.socket) -> None:
         listening.settimeout(None)
@@ -59,7 +66,10 @@ class Members:
             refusal = ""
             if greeting.directives:
                 refusal = blockingCallFromThread(self._reactor, self._admit, connection, greeting)
-            channel.send(connection, Welcome(refusal, self._settings.config.string("requirepass"), self._port))
+            if not refusal:
+                self._installs[connection] = greeting.install
+            password = self._settings.config.string("requirepass")
+            channel.send(connection, Welcome(refusal, password, self._port, self._settings.secrets()))
             connection.recv(1)
         self._reactor.callFromThread(self._leave, connection)
 
@@ -78,6 +88,7 @@ class Members:
 
     def _leave(self, connection: socket.socket) -> None:
         self._keywords.pop(connection, None)
+        self._installs.pop(connection, None)
         self._on_leave()
 
 

@@ -11,6 +11,7 @@ from typing import Any, Final, cast
 from twisted.internet.error import CannotListenError
 from twisted.logger import ILogObserver, LogEvent, globalLogPublisher
 
+from miniredis.app.folder_server.install import InstallWatch
 from miniredis.app.folder_server.members import Members
 from miniredis.app.folder_server.settings import Settings
 from miniredis.app.platform import build_warning
@@ -21,6 +22,7 @@ from miniredis.embedded.errors import cause_of
 from miniredis.embedded.folder import LOG_FILE
 from miniredis.operating_system import LockMode, replace_file
 from miniredis.persistence.stop_steps import StopStep
+from miniredis.scripting.runner import ScriptRunner
 from miniredis.server.listener import UnixSessionPort
 from miniredis.server.protocol import SessionFactory
 
@@ -29,6 +31,9 @@ LOOPBACK_PORTS: Final = range(20_000, 32_768)
 PORT_ATTEMPTS: Final = 100
 #: A larger log file is renamed at the start, and replaces the one before it.
 MAX_LOG_BYTES: Final = 1 << 20
+#: The last close rewrites an append-only file that has at least so many bytes, and so many times those of the data.
+SHRINK_FROM_BYTES: Final = 1 << 20
+SHRINK_FROM_FACTOR: Final = 2
 
 
 class EmbeddedProcess(ServerProcess):
@@ -50,6 +55,9 @@ class EmbeddedProcess(ServerProcess):
         self._warnings_before_load = 0
         self._port = 0
         self._is_unused = False
+        self._has_tried_shrinking = False
+        self._members: Members | None = None
+        self._install = InstallWatch(lambda: reactor.callFromThread(self._make_way))
         #: The file of the users' lock, to notice if the folder is replaced.
         self._users_file = os.stat(self._folder.file("users.lock"))
         self.log.leave_deleted()  # a warning about the missing files would make `rm -r` of the folder fail
@@ -59,6 +67,9 @@ class EmbeddedProcess(ServerProcess):
         # First, so that persistence does not write to a folder that was replaced.
         self.server.upkeep.rounds.insert(0, self._stop_if_unused)
         self.server.persistence.persistence.answers_unwritten = False
+        self.server.upkeep.rounds.append(self._make_way)
+        self._serve_others = self.server.engine.process.while_busy
+        self.server.engine.process.while_busy = self._while_busy
 
     # -- start
 
@@ -100,7 +111,8 @@ class EmbeddedProcess(ServerProcess):
             return
         self._settings.keep()
         self.server.persistence.persistence.count_growth_from_base()
-        Members(self._settings, self._port, self.reactor, self._stop_if_unused).start(control)
+        self._members = Members(self._settings, self._port, self.reactor, self._stop_if_unused)
+        self._members.start(control)
         told = [" ".join(text.splitlines()) for text in self._warnings[self._warnings_before_load :]]
         lines = [WARNING + text.encode("utf-8", "backslashreplace") for text in told]
         self._end_report(b"\n".join([*lines, READY, b""]))
@@ -152,17 +164,65 @@ class EmbeddedProcess(ServerProcess):
         self._die("", 0)
         return True
 
+    def _make_way(self) -> None:
+        """If this server's code was removed and it needs more of it, let a process that has its own start the next."""
+        if self._stopping or not self._install.lacks_code or self._members is None:
+            return
+        if self._members.can_start_server():
+            self._install.lacks_code = False  # one attempt for each failed import
+            self.server.log("warning", "This server's copy of miniredis was removed. Another server takes over.")
+            if self._save_for_stop(save=None if self.config.flag("appendonly") else True, is_forced=False):
+                self._die("", 0)  # at once: further requests would get wrong errors
+
+    def _while_busy(self) -> None:
+        """End a slow script that nobody waits for: the reactor does not run before that, so the server cannot stop."""
+        if self._serve_others is not None:
+            self._serve_others()
+        if not self._is_unused:
+            self._is_unused = self._lock_out_users()
+        runner = self.server.engine.parts.get(ScriptRunner)
+        if not self._is_unused or runner.run is None:
+            return
+        self.server.log("warning", "No process has the database open any more: the slow script is ended.")
+        log = self.server.persistence.persistence.log
+        if runner.run.has_written and log is not None and log.has_base and not log.trouble():
+            runner.abandon()  # the log has all other writes, and a snapshot would have half of the script
+            self._save_for_stop(save=False, is_forced=True)
+            self._die("", 0)
+        runner.is_killed = True
+
     def _stop_if_unused(self) -> None:
         """The lock is kept to the end, so a process that opens the database now waits for the next server."""
         if self._stopping:
             return
         if not self._is_unused:
             self._is_unused = self._lock_out_users()
-        # Short programs would never get a rewrite done otherwise.
-        if self._is_unused and not self.server.persistence.persistence.is_rewriting():
+        if self._is_unused and self._finish_rewrites():
             self._stopping = True
             self.server.log("notice", "No process has the database open any more.")
             self.reactor.callLater(0, self.reactor.stop)
+
+    def _finish_rewrites(self) -> bool:
+        """Begin a rewrite if much data was deleted; True when none is left.  Short programs need the wait."""
+        persistence = self.server.persistence.persistence
+        if persistence.is_rewriting():
+            return False
+        if self._has_tried_shrinking or not self._is_log_oversized():
+            return True
+        if persistence.has_child():
+            return False
+        self._has_tried_shrinking = True
+        return not persistence.begin_rewrite()
+
+    def _is_log_oversized(self) -> bool:
+        persistence = self.server.persistence.persistence
+        size = persistence.current_size()
+        return (
+            persistence.log is not None
+            and self.config.int("auto-aof-rewrite-percentage") > 0
+            and size > max(SHRINK_FROM_BYTES, persistence.size_after_rewrite)
+            and size > SHRINK_FROM_FACTOR * self.server.engine.memory.used()
+        )
 
     def _lock_out_users(self) -> bool:
         try:

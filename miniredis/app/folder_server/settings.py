@@ -1,11 +1,13 @@
 """The configuration of an embedded server: its defaults, and the keywords of all processes that have it open.
 
 A keyword takes effect when it is first given, as by CONFIG SET, and stays until the last process has left.  It is
-refused if a process that is still there gave another value, since that process may rely on it.
+refused if a process that is still there gave another value, since that process may rely on it.  Those in
+`REMEMBERED` stay until another value is given.
 """
 
 from __future__ import annotations
 
+import json
 import os
 from collections.abc import Iterable
 from contextlib import suppress
@@ -16,7 +18,7 @@ from miniredis.config.config import NAMED, Config, SetFailed
 from miniredis.config.reader import ConfigError, Line, printable
 from miniredis.embedded.channel import LOOPBACK, Launch
 from miniredis.embedded.folder import LOG_FILE, Folder
-from miniredis.embedded.keywords import Directives
+from miniredis.embedded.keywords import WITHHELD, Directives
 
 #: Where these differ from a server's defaults.
 DEFAULTS: Final[Directives] = {
@@ -28,6 +30,12 @@ DEFAULTS: Final[Directives] = {
     "auto-aof-rewrite-min-size": [["8mb"]],
 }
 SECRET_BYTES: Final = 24
+#: The keywords that tell where the data is and how much of it there may be.  None of them runs code or opens a port,
+#: since a folder may come from somebody else.
+REMEMBERED: Final = ("databases", "dbfilename", "appendfilename", "appenddirname", "maxmemory", "maxmemory-policy")
+SETTINGS_FILE: Final = "settings.json"
+#: Keeps the loopback ports' password, and the files of running processes, out of a repository.
+GIT_IGNORE: Final = f"*\n!{SETTINGS_FILE}\n"
 
 
 class Unusable(Exception):
@@ -41,9 +49,11 @@ class Settings:
         self.folder = folder
         #: The keywords in effect.
         self.keywords: Directives = {**launch.directives, **folder.kept_keywords()}
+        self.keywords.pop(WITHHELD, None)
+        self._remembered = remembered(folder)
         #: The password of the loopback ports; empty with Unix sockets.
         self.secret = "" if launch.sockets else self._secret()
-        directives = {**DEFAULTS, **self.keywords}
+        directives = {**DEFAULTS, **self._remembered, **self.keywords}
         if self.secret and directives.get("requirepass", [[""]]) == [[""]]:
             directives["requirepass"] = [[self.secret]]
         self.config = _configuration(directives)
@@ -81,10 +91,42 @@ class Settings:
         may_have_changed = name in NAMED and not (NAMED[name].fixed or NAMED[name].file_only)
         return not may_have_changed and name in self.keywords and value == _value(name, self.keywords)
 
+    def secrets(self) -> Directives:
+        """The keywords that may contain a password.  The processes keep them in memory for the next server."""
+        return {name: lines for name, lines in dict(self.keywords).items() if _is_secret(name) and lines != [[""]]}
+
     def keep(self) -> None:
         """Store the keywords for the next server.  If that fails, each process gives its own again when it returns."""
+        secrets = self.secrets()
+        kept = {name: lines for name, lines in self.keywords.items() if name not in secrets}
+        if secrets:
+            kept[WITHHELD] = [list(secrets)]
         with suppress(OSError):
-            self.folder.keep_keywords(self.keywords)
+            self.folder.keep_keywords(kept)
+        with suppress(OSError):
+            if not self.folder.read(".gitignore"):
+                self.folder.write(".gitignore", GIT_IGNORE)
+        lasting = self._remembered | {name: lines for name, lines in kept.items() if name in REMEMBERED}
+        if lasting != self._remembered:
+            with suppress(OSError):
+                self.folder.write(SETTINGS_FILE, json.dumps(lasting), is_lasting=True)
+                self._remembered = lasting
+
+
+def remembered(folder: Folder) -> Directives:
+    """The keywords that the folder remembers.  Raises `Unusable` and `OSError`."""
+    path = folder.file(SETTINGS_FILE)
+    if not os.path.exists(path):
+        return {}
+    try:
+        found = {name: lines for name, lines in json.loads(folder.read(SETTINGS_FILE)).items() if name in REMEMBERED}
+        _configuration(found)
+    except (ValueError, TypeError, AttributeError, RecursionError, Unusable) as problem:
+        raise Unusable(
+            f"{path} is damaged. Delete it, and give again those of these keywords that the database had: "
+            + ", ".join(name.replace("-", "_") for name in REMEMBERED)
+        ) from problem
+    return found
 
 
 def _configuration(directives: Directives) -> Config:
@@ -113,5 +155,10 @@ def _text(lines: list[list[str]]) -> bytes:
 
 def _shown(name: str, directives: Directives) -> str:
     """The value for an error message, unless it may contain a password."""
-    is_secret = any(part in name for part in ("pass", "auth", "secret", "user", "token"))
-    return "" if is_secret else f": {printable(_text(directives[name]))}"
+    return "" if _is_secret(name) else f": {printable(_text(directives[name]))}"
+
+
+def _is_secret(name: str) -> bool:
+    if name in NAMED:
+        return NAMED[name].sensitive
+    return any(part in name for part in ("pass", "auth", "secret", "user", "token"))
