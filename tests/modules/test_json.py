@@ -337,7 +337,10 @@ def test_json_resp_and_debug_memory_describe_a_document(client: MemoryClient):
         'MERGE d $ {"a":null,"o":{"x":null,"y":{"z":null,"w":1}},"l":{"k":[]},"n":2}', 'MERGE d $.l {"a":null}',
     ],
 )  # fmt: skip
-def test_the_size_of_a_document_follows_each_change_without_measuring_all(client: MemoryClient, command: str):
+def test_the_size_of_a_document_follows_each_change_without_measuring_all(
+    client: MemoryClient, command: str, monkeypatch: pytest.MonkeyPatch
+):
+    monkeypatch.setattr("miniredis.modules.json.value.pack", lambda text, deepest: b"")  # it stays a tree
     call(client, 'JSON.SET d $ {"a":"b","l":[1,"two",{"x":"y"}],"o":{"x":[1,2]}}')
     value = client.session.context.db.peek(b"d")
     assert isinstance(value, JsonValue)

@@ -11,7 +11,7 @@ import pytest
 from miniredis.config.config import Config
 from miniredis.config.reader import read_lines
 from miniredis.modules.json.packing import MAX_PACKED_VALUES
-from miniredis.modules.json.value import MAX_GROWN_BYTES, JsonValue
+from miniredis.modules.json.value import MAX_GROWN_BYTES, SMALL_BYTES, JsonValue
 from miniredis.testing.memory import MemoryClient, MemoryServer
 from modules import json_samples as samples
 from modules.servers import call, serving
@@ -75,6 +75,49 @@ def test_a_document_with_an_embedding_stays_packed(command: str) -> None:
     assert stored(client).packed and stored(client).memory() < MAX_GROWN_BYTES
 
 
+@pytest.mark.parametrize("creates", [b"no", b"yes"])
+def test_a_small_document_is_packed_after_each_command(creates: bytes) -> None:
+    client = connected(creates)
+    text = json.dumps({"n": 1, "b": True, "s": "x" * 300, "l": ["y" * 300, 2], "o": {"n": 1}}).encode()
+    for command in (
+        'MERGE k $ {"paid":true,"n":null}', "MERGE k $..n 2", "MERGE k $.new 1", "SET k $..n 2", "SET k $.p.q.r 1",
+        "SET k $ [0.5] FPHA FP16", "MSET k $.n 2 k $.m 3", "MSET k $.n 2 k $.m ?", "DEL k $.n", "DEL k $..n",
+        "DEL k $..none", "CLEAR k $.o", "CLEAR k $.s", "NUMINCRBY k $..n 1", "NUMINCRBY k $..n ?", "TOGGLE k $.*",
+        "TOGGLE k .none", 'STRAPPEND k $.s "z"', "ARRAPPEND k $.l 1", "ARRINSERT k $.l 9 1", "ARRPOP k $.*",
+        "ARRTRIM k $.l 0 0",
+    ):  # fmt: skip
+        client.call(b"JSON.SET", b"k", b"$", text)
+        call(client, "JSON." + command)
+        assert stored(client).packed, command
+    call(client, "DEL k")
+    call(client, "JSON.MERGE k $ {}")
+    assert stored(client).packed
+
+
+@pytest.mark.parametrize("command", ["DEL k $.l", "CLEAR k $.l", "ARRTRIM k $.l 0 1", "SET k $.l 1"])
+def test_a_document_that_becomes_small_is_packed_and_counted_so(command: str) -> None:
+    server, client = serving(JSON, maxmemory=b"100mb")
+    client.call(b"JSON.SET", b"k", b"$", json.dumps({"l": [1] * 1000}).encode())
+    before = server.engine.keyspace.memory.used
+    call(client, "JSON." + command)
+    assert stored(client).packed and server.engine.keyspace.memory.used < before - 30_000
+
+
+def test_a_change_does_not_convert_a_large_document(monkeypatch: pytest.MonkeyPatch) -> None:
+    _, client = serving(JSON)
+    client.call(b"JSON.SET", b"k", b"$", json.dumps({"l": [1] * 1000}).encode())
+    monkeypatch.delattr("miniredis.modules.json.value.serialize")
+    for command in ("ARRPOP k $.l", "ARRAPPEND k $.l 1", 'MERGE k $ {"a":1}', "DEL k $.a"):
+        assert not call(client, "JSON." + command).startswith(b"-")
+
+
+def test_an_array_that_gets_many_values_is_unpacked() -> None:
+    _, client = serving(JSON)
+    call(client, "JSON.SET k $ []")
+    call(client, "JSON.ARRAPPEND k $" + " 10" * MAX_PACKED_VALUES * 2)
+    assert not stored(client).packed
+
+
 def test_a_document_with_many_values_is_not_packed() -> None:
     _, client = serving(JSON)
     client.call(b"JSON.SET", b"k", b"$", json.dumps([1] * MAX_PACKED_VALUES).encode())
@@ -87,7 +130,7 @@ def test_a_document_with_many_values_is_not_packed() -> None:
 
 def test_unpacking_is_counted_even_if_the_command_changes_nothing() -> None:
     server, client = serving(JSON, maxmemory=b"100mb")
-    client.call(b"JSON.SET", b"k", b"$", json.dumps([{"a": 1}] * 50).encode())
+    client.call(b"JSON.SET", b"k", b"$", json.dumps([{"a": 1}] * 50 + ["x" * SMALL_BYTES]).encode())
     before = server.engine.keyspace.memory.used
     assert call(client, "JSON.DEL k $..none") == b":0\r\n"
     assert server.engine.keyspace.memory.used > before + 5000

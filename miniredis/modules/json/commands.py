@@ -17,11 +17,11 @@ from miniredis.modules.json.documents import (
     Place,
     definite_place,
     demand_room,
+    draft_of,
     edited,
     no_document,
     place_at,
     remove_name,
-    tree_of,
     write_document,
 )
 from miniredis.modules.json.half_floats import CONVERSIONS, with_floats
@@ -144,7 +144,8 @@ def _write(
 
     `size` is the length of its text.
     """
-    root = tree_of(ctx, document)
+    draft = draft_of(ctx, document)
+    root = draft.tree
     missing: list[Missing] = []
     targets: list[_Target] = []
     places = find_or_plan(path, root) if _may_create(ctx, root, path, condition) else []
@@ -161,8 +162,11 @@ def _write(
     demand_room(ctx, len(targets) + len(missing), size)
     for absent in missing:
         absent.create(copy_of(node))
-        document.forget_size()
-    return _put(document, targets, node, merges) or bool(missing)
+        draft.forget_size()
+    if not _put(draft, targets, node, merges) and not missing:
+        return False
+    document.take(draft)
+    return True
 
 
 def _write_packed(document: JsonValue, path: Path, condition: bytes, value: bytes) -> bool | None:
@@ -241,6 +245,7 @@ def json_set(ctx: Context, argv: list[bytes]) -> object:
             return None
         document = document or JsonValue(None)
         document.replace(node, packed)
+        document.may_be_small = options is not NO_OPTIONS  # without options `pack` has seen the text already
     else:
         changed: bool | None = None
         if document is not None and document.packed and path.is_definite:
@@ -284,7 +289,7 @@ def json_mset(ctx: Context, argv: list[bytes]) -> object:
             continue
         if document is None:
             raise error(NOT_AT_ROOT)
-        places = _targets(tree_of(ctx, document), path, b"")
+        places = _targets(draft_of(ctx, document).tree, path, b"")
         node = parse(text)
         _demand_depth(places, node)
         demand_room(ctx, len(places), len(text))
@@ -294,9 +299,10 @@ def json_mset(ctx: Context, argv: list[bytes]) -> object:
         if targets is None:
             document.replace(value.tree, value.packed)
         else:
-            tree_of(ctx, document)  # an earlier value of the command may have replaced it
-            if not _put(document, targets, value.tree):
+            draft = draft_of(ctx, document)
+            if not _put(draft, targets, value.tree):
                 continue
+            document.take(draft)
         edited(ctx, key, document, b"json.mset")
     return OK
 
@@ -380,8 +386,12 @@ def _delete_definite(ctx: Context, document: JsonValue, keys: Keys) -> int:
 def _delete_all(ctx: Context, document: JsonValue, path: Path) -> int:
     """Delete the nodes at a path and count them.  A filter that matches the root deletes nothing, as in Redis."""
     places: list[Keys] = []
-    path.find(tree_of(ctx, document), places)
-    return sum([_delete_definite(ctx, document, keys) for keys in outermost(places)])
+    draft = draft_of(ctx, document)
+    path.find(draft.tree, places)
+    count = sum([_delete_definite(ctx, draft, keys) for keys in outermost(places)])
+    if count:
+        document.take(draft)
+    return count
 
 
 def _delete(ctx: Context, argv: list[bytes]) -> object:
@@ -434,12 +444,14 @@ def json_clear(ctx: Context, argv: list[bytes]) -> object:
         raise no_document()
     cleared = 0
     places: list[Keys] = []
-    for number, node in enumerate(path.find(tree_of(ctx, document), places)):
-        place = place_at(document, places[number]) if _is_full(node) else None
+    draft = draft_of(ctx, document)
+    for number, node in enumerate(path.find(draft.tree, places)):
+        place = place_at(draft, places[number]) if _is_full(node) else None
         if place is None:
             continue
         place.put({} if isinstance(place.node, dict) else [] if isinstance(place.node, list) else 0)
         cleared += 1
     if cleared:
+        document.take(draft)
         edited(ctx, argv[1], document, b"json.clear")
     return cleared

@@ -8,16 +8,17 @@ from typing import Final
 from miniredis.commands.context import Context
 from miniredis.keyspace.effects import NOTIFY_MODULE
 from miniredis.modules.json.creation import Missing, creates_paths, find_or_plan
-from miniredis.modules.json.packing import Keys, locate
+from miniredis.modules.json.packing import MAX_PACKED_VALUES, Keys, locate
 from miniredis.modules.json.path import Path
 from miniredis.modules.json.text import DEEPEST, DEEPEST_STORED, Json, copy_of, decode, depth_of, serialize, too_deep
-from miniredis.modules.json.value import JsonValue
+from miniredis.modules.json.value import SMALL_BYTES, JsonValue
 from miniredis.resp.errors import ReplyError, error
 
 #: Removing a name from an object with at most this many names moves the last name into its place, as Redis does.
 #: Larger objects keep their order.
 SMALL_OBJECT: Final = 256
-#: A change converts a node of a packed document to objects and back; for a longer node it unpacks the document.
+#: A change converts a node of a packed document to objects and back; for a longer node it unpacks the document,
+#: unless that is small.
 MAX_CONVERTED_BYTES: Final = 256
 #: The lowest value of proto-max-bulk-len.
 MIN_BULK_LIMIT: Final = 1 << 20
@@ -37,13 +38,18 @@ def write_document(ctx: Context, key: bytes) -> JsonValue | None:
     return _document(ctx.db.lookup_write(key))
 
 
-def tree_of(ctx: Context, document: JsonValue) -> Json:
-    """The root of a stored document, for a change in place."""
+def draft_of(ctx: Context, document: JsonValue) -> JsonValue:
+    """A stored document as a tree, for a change; call `document.take` with it afterwards.
+
+    For a small packed document it is a copy, so that a command that fails or changes nothing leaves that packed.
+    """
     if document.packed:
+        if len(document.packed) <= SMALL_BYTES:
+            return JsonValue(document.root)
         document.unpack()
         if ctx.db.memory.active:  # even if the command then changes nothing
             ctx.db.recount(document)
-    return document.tree
+    return document
 
 
 # -- errors
@@ -127,7 +133,10 @@ class PackedPlace(Place):
         self.node = node
 
     def finish(self) -> None:
-        self.document.splice(self._start, self._end, serialize(self.node))
+        part = serialize(self.node)
+        self.document.splice(self._start, self._end, part)
+        if len(part) > MAX_CONVERTED_BYTES and part.count(b",") >= MAX_PACKED_VALUES:
+            self.document.unpack()  # `edited` counts its values exactly
 
 
 def place_at(document: JsonValue, keys: Keys) -> Place | None:
@@ -150,9 +159,9 @@ def definite_place(ctx: Context, document: JsonValue, keys: Keys) -> Place | Non
     """The node with these keys in a stored document, for a change; None if it does not exist."""
     if document.packed:
         start, end = locate(document.packed, keys)
-        if end - start <= MAX_CONVERTED_BYTES:
+        if end - start <= MAX_CONVERTED_BYTES or len(document.packed) <= SMALL_BYTES:
             return PackedPlace(document, start, end, len(keys)) if end else None
-        tree_of(ctx, document)
+        document = draft_of(ctx, document)  # not a copy, as it is not small
     return place_at(document, keys)
 
 
@@ -170,7 +179,8 @@ def remove_name(document: JsonValue, node: dict[str, Json], name: str) -> None:
 
 
 def edited(ctx: Context, key: bytes, document: JsonValue, event: bytes) -> None:
-    """Record a change of the document: update its memory count, replicate it and send a keyspace event."""
+    """Record a change of the document: pack it if it is small, count its memory, replicate it, send an event."""
+    document.pack_if_small()
     ctx.db.put(key, document)
     ctx.changed(NOTIFY_MODULE, event, key)
 
@@ -213,6 +223,7 @@ class Change:
         if document is None:
             raise no_document()
         self._document = document
+        self._draft = document
         self._missing: list[tuple[Missing, Json]] = []
         self._places: list[Keys] = []
         self._only = definite_place(ctx, document, path.head) if path.is_definite else None
@@ -221,7 +232,8 @@ class Change:
         if self._only is not None:
             self.found.append(self._only.node)
             return
-        root = tree_of(ctx, document)
+        self._draft = draft_of(ctx, document)
+        root = self._draft.tree
         self.found = path.find(root, self._places)
         if start is not None and creates_paths(ctx, path):
             self._plan_creation(root, start)
@@ -260,7 +272,7 @@ class Change:
         replies: list[object] = []
         for place_to_create, value in self._missing:
             place_to_create.create(value)
-            self._document.forget_size()
+            self._draft.forget_size()
         has_changed = bool(self._missing)
         fits = self._kind.fits
         try:
@@ -268,7 +280,7 @@ class Change:
                 if not fits(node):
                     replies.append(None)
                     continue
-                place = self._only or place_at(self._document, self._places[number])
+                place = self._only or place_at(self._draft, self._places[number])
                 if place is not None and (place.node is node or fits(place.node)):
                     replies.append(change(place))
                     place.finish()
@@ -280,6 +292,7 @@ class Change:
         finally:
             # After an error the earlier changes remain, here and wherever the command is replayed.
             if has_changed:
+                self._document.take(self._draft)
                 edited(self._ctx, self._key, self._document, self._event)
         return replies
 

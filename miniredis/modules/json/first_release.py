@@ -12,7 +12,7 @@ from math import isfinite
 from typing import Any, Final
 
 from miniredis.modules.api import NOTIFY_MODULE, Context
-from miniredis.modules.json.documents import edited, no_document, tree_of, write_document
+from miniredis.modules.json.documents import edited, no_document, write_document
 from miniredis.modules.json.first_release_paths import Place, Step, find, parse_path
 from miniredis.modules.json.text import (
     DEEPEST_STORED,
@@ -41,7 +41,8 @@ class _Edit:
         if document is None and (self.steps or not creates):
             raise no_document()
         self.document = document or JsonValue(None)
-        root = tree_of(ctx, self.document)
+        self.document.replace(self.document.root)  # `finish` packs and counts it again
+        root = self.document.tree
         self.places = find(self.steps, root, root)
 
     def put(self, place: Place, node: Json) -> None:

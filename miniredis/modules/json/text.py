@@ -209,11 +209,14 @@ def measure_in_python(document: Json, most_bytes: int = 1 << 62) -> int:
         node = waiting.pop()
         size += NODE_BYTES
         if isinstance(node, dict):
-            waiting += node.values()
-            size += sum(map(len, node)) + NAME_BYTES * len(node)
+            size += NAME_BYTES * len(node)
+            if size <= most_bytes:
+                waiting += node.values()
+                size += sum(map(len, node))
         elif isinstance(node, list):
-            waiting += node
             size += ELEMENT_BYTES * len(node)
+            if size <= most_bytes:
+                waiting += node
         elif isinstance(node, str):
             size += len(node)
     return size

@@ -18,6 +18,11 @@ from miniredis.resp.errors import ReplyError
 DOCUMENT_BYTES: Final = 104
 #: A longer packed document is unpacked when it gets more values.
 MAX_GROWN_BYTES: Final = 2048
+#: A document with at most so much text, and few values, is packed after each change.  The limit bounds what a change
+#: costs.
+SMALL_BYTES: Final = 4096
+#: A tree that measures more is not converted to find out whether it is small.
+SMALL_TREE_BYTES: Final = 6 * SMALL_BYTES
 
 
 @mypyc_attr(acyclic=True)
@@ -36,6 +41,8 @@ class JsonValue(ModuleValue):
         self.tree = tree
         #: The size of the tree is measured when it is first needed, and then follows each change; -1 until then.
         self._bytes = -1
+        #: Whether the tree is new or has lost something since `pack_if_small` last looked at it.
+        self.may_be_small = True
 
     @property
     def root(self) -> Json:
@@ -59,10 +66,28 @@ class JsonValue(ModuleValue):
         self.packed = packed
         self.tree = tree
         self._bytes = -1
+        self.may_be_small = True
 
     def unpack(self) -> None:
         if self.packed:
             self.replace(self.root)
+
+    def pack_if_small(self) -> None:
+        """Call this after a change.  It takes a bounded time, however large the document is."""
+        if self.packed or not self.may_be_small:
+            return
+        self.may_be_small = False
+        size = self._bytes if self._bytes >= 0 else measure(self.tree, SMALL_TREE_BYTES)
+        if size > SMALL_TREE_BYTES:
+            return
+        text = serialize(self.tree)
+        if len(text) <= SMALL_BYTES and pack(text, DEEPEST_STORED):
+            self.replace(None, text)
+
+    def take(self, draft: JsonValue) -> None:
+        """Keep the changes that were made in a result of `draft_of`."""
+        if draft is not self:
+            self.replace(draft.tree)
 
     def splice(self, start: int, end: int, part: bytes) -> None:
         """Replace a part of a packed document."""
@@ -78,6 +103,11 @@ class JsonValue(ModuleValue):
 
     def resized(self, added: Json, removed: Json) -> None:
         """Note that a change added as much as `added` has more than `removed`, for instance [1, 2] and []."""
+        if isinstance(removed, str):
+            if not isinstance(added, str) or len(added) < len(removed):
+                self.may_be_small = True
+        elif isinstance(removed, (dict, list)) and removed:
+            self.may_be_small = True
         if self._bytes >= 0:
             self._bytes += measure(added) - measure(removed)
 
@@ -86,6 +116,7 @@ class JsonValue(ModuleValue):
             self._bytes += NAME_BYTES + len(name) + measure(node)
 
     def name_removed(self, name: str, node: Json) -> None:
+        self.may_be_small = True
         if self._bytes >= 0:
             self._bytes -= NAME_BYTES + len(name) + measure(node)
 
