@@ -15,6 +15,7 @@
 #define NODE_BYTES 32
 #define ELEMENT_BYTES 8
 #define NAME_BYTES 64
+#define WIDE_TEXT_BYTES 48
 
 /* No Python code runs while it holds something, so all calls can share it. */
 static Output scratch = {.most = PY_SSIZE_T_MAX / 2};
@@ -190,16 +191,26 @@ depth_of(PyObject *module, PyObject *node)
     return depth < 0 ? NULL : PyLong_FromLong(depth);
 }
 
+/* The memory for the letters of a string; 0 for another node. */
+static inline long long
+text_bytes(PyObject *node)
+{
+    if (!PyUnicode_Check(node))
+        return 0;
+    return (long long)PyUnicode_GET_LENGTH(node) * PyUnicode_KIND(node)
+           + (PyUnicode_IS_ASCII(node) ? 0 : WIDE_TEXT_BYTES);
+}
+
 static long long
 size_with(PyObject *node, long long size, long long most, int depth)
 {
     PyObject *name, *child;
     Py_ssize_t at = 0;
-    size += NODE_BYTES + (PyUnicode_Check(node) ? PyUnicode_GET_LENGTH(node) : 0);
+    size += NODE_BYTES + text_bytes(node);
     if (is_too_deep(depth))
         return -1;
     while (size >= 0 && size <= most && next_child(node, &at, &name, &child)) {
-        size += name != NULL && PyUnicode_Check(name) ? NAME_BYTES + PyUnicode_GET_LENGTH(name) : ELEMENT_BYTES;
+        size += name != NULL ? NAME_BYTES + text_bytes(name) : ELEMENT_BYTES;
         size = size_with(child, size, most, depth + 1);
     }
     return size;

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import struct
+import sys
 from random import Random
 
 import pytest
@@ -134,6 +135,19 @@ def test_unpacking_is_counted_even_if_the_command_changes_nothing() -> None:
     before = server.engine.keyspace.memory.used
     assert call(client, "JSON.DEL k $..none") == b":0\r\n"
     assert server.engine.keyspace.memory.used > before + 5000
+
+
+@pytest.mark.parametrize("letter", ["e", "\u00e9", "\u20ac", "\U0001f600"])
+def test_text_in_a_tree_is_counted_with_the_width_of_its_letters(letter: str) -> None:
+    _, client = serving(JSON)
+    words = "x" * 2 * SMALL_BYTES + letter
+    client.call(b"JSON.SET", b"k", b"$", json.dumps({"many": [1] * MAX_PACKED_VALUES}).encode())
+    before = stored(client).memory()
+    client.call(b"JSON.MERGE", b"k", b"$", json.dumps({words: words}).encode())
+    assert stored(client).memory() - before == pytest.approx(2 * sys.getsizeof(words), abs=100)
+    assert stored(client).memory() == stored(client).copy().memory()
+    client.call(b"JSON.MERGE", b"k", b"$", json.dumps({words: None}).encode())
+    assert stored(client).memory() == before
 
 
 def test_a_bson_double_that_json_lacks_becomes_null() -> None:

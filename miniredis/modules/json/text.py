@@ -32,6 +32,8 @@ NODE_BYTES: Final = 32
 #: What an element adds to an array, and a name to an object besides its text.
 ELEMENT_BYTES: Final = 8
 NAME_BYTES: Final = 2 * NODE_BYTES
+#: What a string with letters outside ASCII has more: a longer header, and it is never shared.
+WIDE_TEXT_BYTES: Final = 48
 
 
 def _integer(text: str) -> int | float:
@@ -201,6 +203,16 @@ def copy_of_in_python(document: Json) -> Json:
     return document
 
 
+def text_bytes(text: str) -> int:
+    """The memory for the letters of a string.  Python gives each as many bytes as the widest needs: 1, 2 or 4."""
+    if text.isascii():
+        return len(text)
+    if len(text.encode("latin-1", "ignore")) == len(text):
+        return WIDE_TEXT_BYTES + len(text)
+    has_pairs = len(text.encode("utf-16-le", "surrogatepass")) > 2 * len(text)
+    return WIDE_TEXT_BYTES + len(text) * (4 if has_pairs else 2)
+
+
 def measure_in_python(document: Json, most_bytes: int = 1 << 62) -> int:
     """The approximate size in bytes; it stops counting above `most_bytes`."""
     size = 0
@@ -212,13 +224,13 @@ def measure_in_python(document: Json, most_bytes: int = 1 << 62) -> int:
             size += NAME_BYTES * len(node)
             if size <= most_bytes:
                 waiting += node.values()
-                size += sum(map(len, node))
+                size += sum(map(text_bytes, node))
         elif isinstance(node, list):
             size += ELEMENT_BYTES * len(node)
             if size <= most_bytes:
                 waiting += node
         elif isinstance(node, str):
-            size += len(node)
+            size += text_bytes(node)
     return size
 
 

@@ -10,7 +10,17 @@ from miniredis.formats.errors import FormatError
 from miniredis.modules.items import ItemReader, ItemWriter
 from miniredis.modules.json.old_format import OLD_ENCODING, old_document_text
 from miniredis.modules.json.packing import MAX_PACKED_BYTES, pack
-from miniredis.modules.json.text import DEEPEST_STORED, NAME_BYTES, Json, copy_of, decode, measure, parse, serialize
+from miniredis.modules.json.text import (
+    DEEPEST_STORED,
+    NAME_BYTES,
+    Json,
+    copy_of,
+    decode,
+    measure,
+    parse,
+    serialize,
+    text_bytes,
+)
 from miniredis.modules.values import ModuleValue
 from miniredis.resp.errors import ReplyError
 
@@ -113,12 +123,12 @@ class JsonValue(ModuleValue):
 
     def name_added(self, name: str, node: Json) -> None:
         if self._bytes >= 0:
-            self._bytes += NAME_BYTES + len(name) + measure(node)
+            self._bytes += NAME_BYTES + text_bytes(name) + measure(node)
 
     def name_removed(self, name: str, node: Json) -> None:
         self.may_be_small = True
         if self._bytes >= 0:
-            self._bytes -= NAME_BYTES + len(name) + measure(node)
+            self._bytes -= NAME_BYTES + text_bytes(name) + measure(node)
 
     def copy(self) -> JsonValue:
         return JsonValue(copy_of(self.tree), self.packed)
