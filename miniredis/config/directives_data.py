@@ -329,6 +329,20 @@ APPEND_ONLY: Final = DirectiveGroup(
             "Write a checksum after each write to the append-only file, to detect damage when loading.",
             "own",
         ),
+        Directive(
+            "aof-history-seconds",
+            _LONG_COUNT,
+            "0",
+            "Keep replaced append-only files this long, so that miniredis restore can go back in time; 0 for off.",
+            "own",
+        ),
+        Directive(
+            "aof-history-dir",
+            Text("path"),
+            "",
+            "Move the files of aof-history-seconds to this folder; if empty, they stay in dir.",
+            "own protected",
+        ),
         Directive("aof-disable-auto-gc", _YES_NO, "no", "Keep old append-only files after a rewrite."),
         Directive(
             "aof-rewrite-incremental-fsync",

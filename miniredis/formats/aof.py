@@ -5,6 +5,9 @@ hex digits>:<bytes>` contains the checksum of that many bytes before it, back to
 the text.  For any server it is a normal PING without effect, even if redis-cli --pipe sends the file.  The first
 release wrote the same text in a line of its own.
 
+With aof-history-seconds there are time marks, `#HISTORY:<begin|time|end>:<unix seconds>`.  Unlike `#TS` they show where
+commands may have been written without them: before a `begin`, and after the last mark.
+
 `AofReader` receives chunks and returns one event at a time.  It returns commands before it has read the checksum that
 covers them: the caller must discard everything it has loaded if a later call raises FormatError.
 """
@@ -24,7 +27,7 @@ from miniredis.resp.bytework import split_requests
 NEED_INPUT: Final = 0  # call feed() or finish()
 COMMAND: Final = 1  # argv
 TIMESTAMP: Final = 2  # timestamp_s
-NOTE: Final = 3  # any other annotation, ignored
+NOTE: Final = 3  # any other annotation: note
 COVERED: Final = 4  # a checksum, which matches unless `verify` is off
 END: Final = 5
 TORN: Final = 6  # the text ends within a record or a transaction: truncate the file to valid_offset
@@ -47,6 +50,10 @@ _CHECKSUM_WORD: Final = b"#CRC64:"
 _POSITION_WORD: Final = b"#SYNC:"
 POSITION_FIELD: Final = b"sync-position"
 _TIMESTAMP: Final = re.compile(rb"#TS:([0-9]{1,18})\Z")
+MARK_BEGIN: Final = b"begin"
+MARK_TIME: Final = b"time"
+MARK_END: Final = b"end"
+HISTORY_MARK: Final = re.compile(rb"#HISTORY:(begin|time|end):([0-9]{1,11})")
 _SIZES: Final = [b"$%d\r\n" % size for size in range(256)]
 _COUNTS: Final = [b"*%d\r\n" % count for count in range(64)]
 
@@ -69,6 +76,10 @@ def position_line(position: bytes) -> bytes:
 
 def timestamp_line(now_s: int) -> bytes:
     return b"#TS:%d\r\n" % now_s
+
+
+def history_line(kind: bytes, now_s: int) -> bytes:
+    return b"#HISTORY:%b:%d\r\n" % (kind, now_s)
 
 
 def checksum_line(crc: int, covered: int) -> bytes:
@@ -108,6 +119,7 @@ class AofReader:
         self._crc: int = 0
         self.argv: list[bytes] = []
         self.timestamp_s: int = -1
+        self.note: bytes = b""
         #: The text of the last position annotation.
         self.sync_position: bytes = b""
         #: The text is damaged from the next record on; all events returned so far are correct.
@@ -286,6 +298,7 @@ class AofReader:
         end = self._line(position, MAX_ANNOTATION - 2)
         line = self._data[position:end]
         event = NOTE
+        self.note = line
         found = _TIMESTAMP.match(line)
         if found is not None:
             self.timestamp_s = int(found[1])

@@ -23,7 +23,7 @@ from typing import Final
 
 from miniredis.config.config import Config
 from miniredis.dispatch.log_buffer import LogBuffer
-from miniredis.formats.aof import checksum_record, timestamp_line
+from miniredis.formats.aof import MARK_BEGIN, MARK_END, MARK_TIME, checksum_record, history_line, timestamp_line
 from miniredis.formats.crc64 import crc64
 from miniredis.persistence.disk import Disk, InThread
 
@@ -70,6 +70,10 @@ class AofLog(LogBuffer):
         self._checksum_bytes: int = 0  # approximate bytes of checksums in the file
         self._size_at_tick: int = 0
         self._stamped_s: int = 0
+        #: Time marks for aof-history-seconds, with which the next write starts.
+        self._marks: bytes = b""
+        self._marked_s: int = -1  # the time of the last mark; -1 if the next one is a `begin`
+        self._has_commands_since_mark: bool = False
         self._written: int = 0  # the part of `appended` that was written
         self._synced: int = 0
         self._is_syncing: bool = False
@@ -88,6 +92,7 @@ class AofLog(LogBuffer):
         self._crc = crc
         self._checksum_bytes = size // MAX_CHECKSUMS
         self.forget_database()
+        self._mark_time()
 
     def switch(self, path: str) -> None:
         """Continue in a new, empty file.  Call `write_out` first.  The old file is synced and closed in a thread."""
@@ -114,6 +119,9 @@ class AofLog(LogBuffer):
         self._crc = 0
         self._checksum_bytes = 0
         self._stamped_s = 0
+        self._marks = b""
+        self._marked_s = -1
+        self._mark_time()
         self.forget_database()
         if self.annotation:
             self.annotate(self.annotation)
@@ -145,6 +153,7 @@ class AofLog(LogBuffer):
         """
         if self.descriptor < 0:
             return
+        self.end_marks()
         if not self.flush() and (self.is_displaced or self.config.text("appendfsync") != b"always"):
             self.release(self.appended)
         with suppress(OSError):
@@ -203,8 +212,12 @@ class AofLog(LogBuffer):
         """Retry failed writes, and sync if it is time to."""
         if self.descriptor < 0:
             return
+        if self._has_commands_since_mark or self._marked_s < 0:
+            self._mark_time()
         if not self.is_empty() or self._unfinished or self.is_behind():
             self.settle()
+        elif self._marks:
+            self._write()
         elif self._uncovered > 0 and self._checksum_bytes * MAX_CHECKSUMS < self.size == self._size_at_tick:
             self._write(with_checksum=True)
         self._size_at_tick = self.size
@@ -225,16 +238,20 @@ class AofLog(LogBuffer):
         """Write everything to the file; False if that failed."""
         if self.is_displaced:
             self.take()
+            self._marks = b""
             self._unfinished = b""
             self._written = self.appended
             return True
         if self._unfinished and not self._finish():
             return False
         covers = self.config.flag("aof-checksum")
-        if self.is_empty() and not (with_checksum and covers and self._uncovered > 0):
+        if self.is_empty() and not self._marks and not (with_checksum and covers and self._uncovered > 0):
             return True
         data = self.take()
-        head = self._stamp() if data else b""
+        if data:
+            self._mark_time()
+            self._has_commands_since_mark = True
+        head = self._marks + self._stamp() if data else self._marks
         text = head + data if head else data
         covers = covers and (with_checksum or self._uncovered + len(text) >= COVER_BYTES)
         if covers:
@@ -249,7 +266,7 @@ class AofLog(LogBuffer):
         except OSError as problem:
             if self._take_back(text, written):
                 if not data:
-                    return True  # only a checksum, which can be written later
+                    return True  # only a checksum or time marks, which can be written later
                 self.put_back(data)
                 self._stamped_s = 0
                 self._write_failed(problem)
@@ -264,6 +281,7 @@ class AofLog(LogBuffer):
     def _note_written(self, text: bytes, covers: bool) -> None:
         """Count `text` as written; it is in the file, or the next write starts with its rest."""
         self.size += len(text)
+        self._marks = b""
         if covers:
             self._uncovered = 0
             self._crc = 0
@@ -308,6 +326,27 @@ class AofLog(LogBuffer):
             return b""
         self._stamped_s = now_s
         return timestamp_line(now_s)
+
+    def _mark_time(self) -> None:
+        """Add a time mark, unless the last one is of this second."""
+        if self.config.int("aof-history-seconds") == 0:
+            if self._marked_s >= 0:
+                self._mark(MARK_END)
+        elif self._marked_s < 0:
+            self._mark(MARK_BEGIN)
+        elif self._marked_s != self.unix_s():
+            self._mark(MARK_TIME)
+
+    def end_marks(self) -> None:
+        """Write the collected commands and add a last time mark for this file, if it has marks."""
+        if self._marked_s >= 0 and self._write() and self._marked_s >= 0:
+            self._mark(MARK_END)
+
+    def _mark(self, kind: bytes) -> None:
+        now_s = self.unix_s()
+        self._marks += history_line(kind, now_s)
+        self._marked_s = -1 if kind == MARK_END else now_s
+        self._has_commands_since_mark = False
 
     def _write_failed(self, problem: OSError) -> None:
         self.write_error = problem.strerror or str(problem)

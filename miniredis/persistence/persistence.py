@@ -312,6 +312,7 @@ class Persistence(Rewriting):
         self._watch_files()
         if self.log is not None:
             self.log.tick()
+            self.history.poll()
         self._poll_rewrite()
         self.snapshots.poll()
         self.backup.poll()
@@ -538,6 +539,7 @@ class Persistence(Rewriting):
         if self.log is None:
             return not self._loss
         self.engine.log("notice", "Calling fsync() on the AOF file.")
+        self.log.end_marks()  # before the last snapshot notes the state of the log
         if not self.log.flush() or self.log.trouble():
             self.engine.log("warning", f"Error writing the AOF file before exiting: {self.log.trouble()}")
             return False

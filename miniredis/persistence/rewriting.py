@@ -22,6 +22,7 @@ from miniredis.persistence.child import Child, Progress
 from miniredis.persistence.command_base import CommandBase
 from miniredis.persistence.disk import Disk, InThread
 from miniredis.persistence.file_step import FileStep
+from miniredis.persistence.history.keeper import Keeper
 from miniredis.persistence.loading import LoadError
 from miniredis.persistence.snapshots import Snapshots
 from miniredis.persistence.writers import NO_MEMORY, Content, Writer
@@ -39,6 +40,7 @@ class Rewriting:
         self.in_thread: InThread = in_thread
         self.snapshots: Snapshots = Snapshots(engine, disk, in_thread)
         self.files: AofFiles = AofFiles(engine.config, disk)
+        self.history: Keeper = Keeper(engine, self.files, in_thread)
         self.log: AofLog | None = None
         self.is_rewrite_scheduled: bool = False
         self.rewrites: int = 0
@@ -243,6 +245,7 @@ class Rewriting:
             try:
                 if problem is not None:
                     raise problem
+                log.end_marks()
                 log.write_out(with_checksum=True)
                 size = log.size
                 log.switch(path)
@@ -345,8 +348,9 @@ class Rewriting:
         def follow(problem: OSError | None) -> None:
             if problem is None:
                 self.files.manifest = manifest
+            self.history.after(problem)
 
-        self._begin_step(work, follow)
+        self._begin_step(self.history.before(work), follow)
 
     def _drop_base(self, child: Writer) -> None:
         with suppress(OSError):

@@ -1,0 +1,92 @@
+"""What a running server does for aof-history-seconds.  All work on files is done in the thread."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable, Iterator
+from threading import Lock
+from typing import Final
+
+from miniredis.dispatch.executor import Engine
+from miniredis.persistence.aof_files import AofFiles
+from miniredis.persistence.disk import InThread
+from miniredis.persistence.history.archive import Archive
+
+TIDY_EVERY_S: Final = 60
+
+
+class Keeper:
+    """Keeps the files that a rewrite replaces, moves them to aof-history-dir, and deletes them when they are old."""
+
+    def __init__(self, engine: Engine, files: AofFiles, in_thread: InThread) -> None:
+        self._engine: Engine = engine
+        self._files: AofFiles = files
+        self._in_thread: InThread = in_thread
+        #: Tidying must not delete the incomplete generation that another thread is keeping.
+        self._lock = Lock()
+        self._steps: Iterator[None] | None = None
+        self._is_busy: bool = False
+        self._next_ns: int = 0
+
+    def before(self, delete: Callable[[], None]) -> Callable[[], None]:
+        """A function for the thread that keeps the manifest's history, and only then calls `delete`."""
+        if not self._engine.config.int("aof-history-seconds"):
+            return delete
+        archive, manifest, now_s = self._archive(), self._files.manifest, self._engine.keyspace.now_ms // 1000
+
+        def work() -> None:
+            with self._lock:
+                archive.keep(manifest, now_s)
+            delete()
+
+        return work
+
+    def after(self, problem: OSError | None) -> None:
+        """Call this when the function of `before` has ended."""
+        self._next_ns = 0
+        if self._engine.config.int("aof-history-seconds"):
+            self._report(problem)
+
+    def poll(self) -> None:
+        """Do one step of tidying, if that is due."""
+        engine = self._engine
+        seconds = engine.config.int("aof-history-seconds")
+        if not seconds:
+            self._steps = None
+        if not seconds or self._is_busy:
+            return
+        if self._steps is None:
+            if engine.time.monotonic_ns() < self._next_ns:
+                return
+            self._next_ns = engine.time.monotonic_ns() + TIDY_EVERY_S * 1_000_000_000
+            other = engine.config.string("aof-history-dir")
+            other = other and os.path.normpath(os.path.join(os.path.dirname(self._files.folder()), other))
+            self._steps = self._archive().tidy(engine.keyspace.now_ms // 1000 - seconds, other)
+        self._step(self._steps)
+
+    def _step(self, steps: Iterator[None]) -> None:
+        has_more = False
+
+        def work() -> None:
+            nonlocal has_more
+            with self._lock:
+                try:
+                    has_more = next(steps, False) is None
+                except ValueError as problem:  # a zero byte in the path
+                    raise OSError(str(problem)) from None
+
+        def done(problem: OSError | None) -> None:
+            self._is_busy = False
+            if not has_more:
+                self._steps = None
+            self._report(problem)
+
+        self._is_busy = True
+        self._in_thread(work, done)
+
+    def _archive(self) -> Archive:
+        return Archive(self._files.disk, self._files.manifest_path())
+
+    def _report(self, problem: OSError | None) -> None:
+        if problem is not None:
+            self._engine.log("warning", f"Can't move or delete old append only files, which stay for now: {problem}")

@@ -1,0 +1,94 @@
+"""`miniredis history PATH`, and what it shares with `miniredis restore`."""
+
+from __future__ import annotations
+
+import os
+import sys
+import time
+from argparse import ArgumentParser
+from collections.abc import Sequence
+from datetime import UTC, datetime
+from glob import escape, glob
+from typing import Final
+
+from miniredis.formats.errors import FormatError
+from miniredis.persistence.disk import Disk
+from miniredis.persistence.history.timeline import Flush, Timeline
+
+PATH_HELP: Final = "the dir of a server, a folder of miniredis.open, or the manifest of an append-only file"
+#: How often the files are read if a server moves them meanwhile.
+ATTEMPTS: Final = 3
+
+
+class Refusal(Exception):
+    """The message says why nothing was done."""
+
+
+def find_manifest(path: str) -> str:
+    """The absolute path of the manifest that a user means.  Raises Refusal."""
+    if not os.path.exists(path):
+        raise Refusal(f"{path} does not exist")
+    path = os.path.abspath(path)
+    if os.path.isfile(path) and path.endswith(".manifest"):
+        return path
+    found = glob(os.path.join(escape(path), "*.manifest")) or [
+        each
+        for each in glob(os.path.join(escape(path), "*", "*.manifest"))
+        if ".unread-" not in os.path.basename(os.path.dirname(each))
+    ]
+    if not found:
+        raise Refusal(f"{path} has no append-only file. A history needs appendonly yes and aof-history-seconds")
+    if len(found) > 1:
+        raise Refusal(f"there are several append-only files. Name one of: {', '.join(sorted(found))}")
+    return found[0]
+
+
+def read_timeline(manifest_path: str, now_s: int) -> Timeline:
+    """Raises Refusal and OSError."""
+    try:
+        for _ in range(ATTEMPTS):
+            timeline = Timeline(Disk(), manifest_path, now_s)
+            if not timeline.problems:
+                break
+    except FormatError as problem:
+        raise Refusal(f"{manifest_path}: {problem}") from None
+    for text in timeline.problems:
+        print(f"Left out: {text}", file=sys.stderr)
+    return timeline
+
+
+def shown_time(time_s: int) -> str:
+    """Local time, in a form that --to accepts."""
+    try:
+        return datetime.fromtimestamp(time_s, UTC).astimezone().isoformat(" ")
+    except (OverflowError, OSError, ValueError):
+        return f"@{time_s}"
+
+
+def shown_flush(flush: Flush) -> str:
+    return f"{flush.command} at {'an unknown time' if flush.time_s is None else shown_time(flush.time_s)}"
+
+
+def shown_spans(timeline: Timeline) -> str:
+    lines = [f"  from {shown_time(first_s)} to {shown_time(last_s)}" for first_s, last_s in timeline.spans()]
+    if not lines:
+        return "No time can be restored. A history begins a second after aof-history-seconds is set."
+    return "\n".join(["Times that can be restored:", *lines])
+
+
+def main(words: Sequence[str]) -> int:
+    parser = ArgumentParser(
+        "miniredis history", description="Show the times that miniredis restore can go back to, and the flushes."
+    )
+    parser.add_argument("path", metavar="PATH", help=PATH_HELP)
+    path = parser.parse_args(words).path
+    try:
+        timeline = read_timeline(find_manifest(path), int(time.time()))
+    except (Refusal, OSError) as problem:
+        print(f"miniredis history: {problem}", file=sys.stderr)
+        return 1
+    print(shown_spans(timeline))
+    print("Flushes:" if timeline.flushes else "No flushes.")
+    for number, flush in enumerate(timeline.flushes, 1):
+        print(f"  {number}: {shown_flush(flush)}")
+    return 1 if timeline.problems else 0

@@ -1,0 +1,184 @@
+"""Reads which moments the files of a log can restore.  It changes nothing, and a server may be running.
+
+A moment is the start of a second.  The log up to a time mark (formats/aof.py) has the data of all moments after the
+previous mark, up to its own.  Commands between any mark and a `begin` may have been written without marks, so their
+time is unknown, and those moments are out of reach.
+"""
+
+from __future__ import annotations
+
+import os
+from dataclasses import dataclass
+
+from miniredis.formats import aof
+from miniredis.formats.aof import AofReader
+from miniredis.formats.errors import FormatError
+from miniredis.formats.manifest import Manifest, parse_manifest
+from miniredis.persistence.disk import Disk
+from miniredis.persistence.history.archive import CONTENTS, Archive, age_order, path_in, replaced_generations
+from miniredis.persistence.loading import CHUNK
+from miniredis.persistence.log_lock import LOCK_SUFFIX, is_locked
+
+
+@dataclass(frozen=True, slots=True)
+class Point:
+    """A place in a generation: an offset in the increment with this index."""
+
+    folder: str
+    generation: Manifest
+    increment: int
+    offset: int
+
+
+@dataclass(frozen=True, slots=True)
+class Stretch:
+    """The moments, both included, at which the data was that of `point`."""
+
+    first_s: int
+    last_s: int
+    point: Point
+
+
+@dataclass(slots=True)
+class Flush:
+    command: str
+    #: Before the command, or before its transaction.
+    point: Point
+    time_s: int | None = None
+
+
+class Timeline:
+    """All that is known about one log, oldest first.  Raises OSError and FormatError."""
+
+    def __init__(self, disk: Disk, manifest_path: str, now_s: int) -> None:
+        self._disk: Disk = disk
+        self.stretches: list[Stretch] = []
+        self.flushes: list[Flush] = []
+        #: What could not be read.
+        self.problems: list[str] = []
+        self.may_lack_last_flush: bool = False
+        # The state of the generation that is being read.
+        self._mark_s: int | None = None
+        self._has_ended: bool = False
+        self._has_commands: bool = False
+        self._undated: list[Flush] = []
+        archive = Archive(disk, manifest_path)
+        # In the order in which a server moves files, so that none is missed.
+        manifest = parse_manifest(disk.read_file(manifest_path))
+        replaced = [(archive.fingerprint_of(each), each) for each in replaced_generations(manifest)]
+        kept = self._kept(archive)
+        for folder in kept:
+            self._read_kept(folder)
+        for ending, generation in replaced:
+            if ending and not any(folder.endswith(ending) for folder in kept):
+                self._read(archive.log_folder, generation)
+        end = self._read(archive.log_folder, manifest)
+        is_running = is_locked(manifest_path.removesuffix(".manifest") + LOCK_SUFFIX)
+        if end is not None and is_running and not self._has_ended and not self._has_commands:
+            self._add_stretch(now_s, end)
+
+    def spans(self) -> list[tuple[int, int]]:
+        """The first and last moment of each period without a gap."""
+        spans: list[tuple[int, int]] = []
+        for first_s, last_s in sorted((each.first_s, each.last_s) for each in self.stretches):
+            if spans and first_s <= spans[-1][1] + 1:
+                spans[-1] = (spans[-1][0], max(spans[-1][1], last_s))
+            else:
+                spans.append((first_s, last_s))
+        return spans
+
+    def point_at(self, moment_s: int) -> Point | None:
+        """If the clock was set back and showed this time twice, the first one."""
+        return next((each.point for each in self.stretches if each.first_s <= moment_s <= each.last_s), None)
+
+    def _kept(self, archive: Archive) -> list[str]:
+        found = dict.fromkeys(archive.generations(archive.home), archive.home)
+        for place in archive.other_places():
+            found.update(dict.fromkeys(archive.generations(place), place))
+            if not self._disk.exists(place):
+                self._leave_out(f"{place}, where older files were kept, is missing")
+        # A server that was killed may have kept a generation twice.
+        names = {name.rpartition("-")[2]: name for name in found}.values()
+        return [os.path.join(found[name], name) for name in sorted(names, key=age_order)]
+
+    def _leave_out(self, problem: str) -> None:
+        self.problems.append(problem)
+        self.may_lack_last_flush = True
+
+    def _read_kept(self, folder: str) -> None:
+        try:
+            generation = parse_manifest(self._disk.read_file(os.path.join(folder, CONTENTS)))
+        except (OSError, FormatError) as problem:
+            self._leave_out(f"{folder}: {problem}")
+        else:
+            self._read(folder, generation)
+
+    def _read(self, folder: str, generation: Manifest) -> Point | None:
+        """Read a generation as far as it is sound; return its end if all of it is."""
+        self._mark_s, self._has_ended, self._has_commands, self._undated = None, False, False, []
+        end, is_torn = None, False
+        try:
+            # Newest first: a server has completed a file before it writes to the next.
+            sizes = [self._disk.size(path_in(folder, entry)) for entry in reversed(generation.files())][::-1]
+        except OSError as problem:
+            self._leave_out(str(problem))
+            return None
+        for index, entry in enumerate(generation.increments):
+            size = sizes[index - len(generation.increments)]
+            path, start = path_in(folder, entry), Point(folder, generation, index, 0)
+            stretches, flushes = len(self.stretches), len(self.flushes)
+            reader = AofReader()
+            try:
+                if is_torn and size:
+                    raise FormatError("the file before it is incomplete")
+                reader = AofReader(0, self._disk.size_without_zeros(path, size))
+                is_torn = not self._read_increment(path, reader, start) or is_torn
+                if size < entry.size:
+                    raise FormatError(f"it has {size} bytes, but {entry.size} were written")
+            except (OSError, FormatError) as problem:
+                self._leave_out(f"{path}: {problem}")
+                sound = reader.covered_from
+                self.stretches[stretches:] = [each for each in self.stretches[stretches:] if each.point.offset < sound]
+                self.flushes[flushes:] = [each for each in self.flushes[flushes:] if each.point.offset < sound]
+                return None
+            end = Point(folder, generation, index, reader.valid_offset)
+        return None if is_torn else end
+
+    def _read_increment(self, path: str, reader: AofReader, start: Point) -> bool:
+        """False if the file ends within a record."""
+        fed, database = 0, "0"
+        while True:
+            offset = reader.valid_offset
+            event = reader.next_event()
+            if event == aof.COMMAND:
+                self._has_commands = True
+                name = reader.argv[0].upper()
+                if name == b"SELECT":
+                    database = reader.argv[-1].decode("ascii", "replace")
+                elif name in (b"FLUSHALL", b"FLUSHDB"):
+                    command = "FLUSHALL" if name == b"FLUSHALL" else f"FLUSHDB of database {database}"
+                    flush = Flush(command, Point(start.folder, start.generation, start.increment, offset))
+                    self.flushes.append(flush)
+                    self._undated.append(flush)
+                    self.may_lack_last_flush = False
+            elif event == aof.NOTE and (mark := aof.HISTORY_MARK.fullmatch(reader.note)):
+                self._take_mark(mark[1], int(mark[2]), Point(start.folder, start.generation, start.increment, offset))
+            elif event == aof.NEED_INPUT:
+                if chunk := self._disk.read_part(path, fed, CHUNK):
+                    reader.feed(chunk)
+                    fed += len(chunk)
+                else:
+                    reader.finish()
+            elif event in (aof.END, aof.TORN):
+                return event == aof.END
+
+    def _take_mark(self, kind: bytes, time_s: int, point: Point) -> None:
+        if kind != aof.MARK_BEGIN or not self._has_commands:
+            self._add_stretch(time_s, point)
+            for flush in self._undated:
+                flush.time_s = self._mark_s
+        self._mark_s, self._has_ended, self._has_commands, self._undated = time_s, kind == aof.MARK_END, False, []
+
+    def _add_stretch(self, last_s: int, point: Point) -> None:
+        if self._mark_s is not None and self._mark_s < last_s:
+            self.stretches.append(Stretch(self._mark_s + 1, last_s, point))

@@ -1,0 +1,287 @@
+"""aof-history-seconds, `miniredis history` and `miniredis restore`: a restored folder has the digest of its moment."""
+
+from __future__ import annotations
+
+import os
+import random
+import shutil
+from collections.abc import Callable
+from contextlib import suppress
+from itertools import count
+from pathlib import Path
+
+import pytest
+
+from miniredis.persistence.disk import Disk
+from miniredis.persistence.history import archive, restore, show
+from miniredis.persistence.history.timeline import Timeline
+from miniredis.persistence.log_lock import LogLock
+from persistence.harness import Crash, CrashingDisk, DiskServer, FaultyDisk, only_the
+
+START_S = 1_700_000_000
+
+
+class Story:
+    """Servers that follow each other in one folder, and the digest at the start of each second."""
+
+    def __init__(self, root: Path, **options: str) -> None:
+        self.root, self.folder = root, root / "data"
+        self.folder.mkdir(parents=True)
+        self.options = {"appendonly": "yes", "aof_history_seconds": "1000", **options}
+        self.now_s = START_S
+        self.digests: dict[int, bytes] = {}
+        self.numbers = count()
+        self.start()
+
+    def start(self, disk: Disk | None = None, **options: str) -> None:
+        self.server = DiskServer(self.folder, disk, **{**self.options, **options})
+        self.server.set_wall_ms(self.now_s * 1000)
+        self.server.load()
+
+    def run(self, *lines: str) -> None:
+        client = self.server.client()
+        for line in lines:
+            assert not client.run(line).startswith(b"-"), line
+
+    def second(self, *lines: str) -> None:
+        self.run(*lines or [f"RPUSH list {next(self.numbers)}"])
+        self.now_s += 1
+        self.digests[self.now_s] = self.server.digest()
+        self.server.poll(1)
+
+    def rewrite(self) -> None:
+        self.run("BGREWRITEAOF")
+        self.server.wait_for_child()
+        for _ in range(5):  # the steps of moving its files
+            self.server.persistence.poll()
+
+    def timeline(self) -> Timeline:
+        return Timeline(Disk(), show.find_manifest(str(self.folder)), self.now_s)
+
+    def restored(self, *words: str) -> bytes | None:
+        new = self.root / f"new-{next(self.numbers)}"
+        if restore.main([str(self.folder), *words, str(new)]):
+            assert not list(self.root.glob(new.name + "*"))
+            return None
+        server = DiskServer(new, appendonly="yes").load()
+        server.persistence.close()
+        return server.digest()
+
+    def reachable(self) -> list[int]:
+        """The moments that can be restored, less START_S; each must have the right data."""
+        found = {moment: self.restored("--to", f"@{moment}") for moment in self.digests}
+        assert [moment for moment in found if found[moment] not in (None, self.digests[moment])] == []
+        return [moment - START_S for moment in found if found[moment]]
+
+    def files(self) -> dict[Path, bytes]:
+        return {path: path.read_bytes() for path in self.folder.rglob("*") if path.is_file()}
+
+
+@pytest.fixture(autouse=True)
+def no_syncs(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(Disk, "sync", lambda self, descriptor: None)
+    monkeypatch.setattr(Disk, "sync_folder", lambda self, path: None)
+
+
+@pytest.mark.parametrize(
+    "options",
+    [
+        {},
+        {"aof_history_dir": "../far", "aof_use_rdb_preamble": "no", "appendfsync": "always"},
+        {"aof_disable_auto_gc": "yes", "aof_checksum": "no", "appendfilename": "x", "appenddirname": "y"},
+    ],
+)
+def test_every_moment_across_rewrites_and_restarts(tmp_path: Path, options: dict[str, str]) -> None:
+    story, chance = Story(tmp_path, **options), random.Random(len(options))
+    for step in range(12):
+        story.run(f"SELECT {chance.randrange(3)}", f"INCRBY n {step}")
+        event = (step + chance.randrange(2)) % 5
+        if event < 2:
+            story.rewrite()
+        elif event == 2:
+            assert story.server.persistence.stop(None)
+            story.start()
+        elif event == 3:  # a rewrite that fails leaves a further increment
+            story.run("BGREWRITEAOF")
+            story.server.persistence.kill_rewrite()
+        story.second(*chance.choice([(), ("PING",), ("FLUSHDB",), ("MULTI", "INCR a", f"SADD s {step}", "EXEC")]))
+        if chance.randrange(5) == 0:
+            story.start()  # after a kill
+    story.server.persistence.stop(None)
+    before = story.files()
+    assert story.reachable() == list(range(1, 13))
+    assert story.timeline().spans() == [(START_S + 1, START_S + 12)]
+    assert story.files() == before
+    assert bool(list(tmp_path.glob("far/*/*/*.incr.aof"))) == ("aof_history_dir" in options)
+
+
+def test_times_without_marks_are_refused_with_the_spans(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    story = Story(tmp_path)
+    story.second()
+    story.start(aof_history_seconds="0", aof_timestamp_enabled="yes")
+    story.second()
+    story.second()
+    story.start()
+    story.second()
+    for name, off, on in [("aof-history-seconds", "0", "1000"), ("appendonly", "no", "yes")]:
+        story.run(f"CONFIG SET {name} {off}")
+        story.second()
+        story.second()
+        story.run(f"CONFIG SET {name} {on}")
+        story.server.wait_for_child()
+        story.second()
+    assert story.reachable() == [1, 4, 7, 10]
+    assert f"from {show.shown_time(START_S + 4)} to " in capsys.readouterr().err
+
+
+def test_an_idle_server_reaches_the_present(tmp_path: Path) -> None:
+    story = Story(tmp_path)
+    story.second()
+    story.now_s += 50
+    assert story.timeline().spans() == [(START_S + 1, START_S + 1)]
+    lock = LogLock(str)
+    lock.acquire(story.server.persistence.files.lock_path())
+    assert story.timeline().spans() == [(START_S + 1, story.now_s)]
+    lock.release()
+
+
+def test_before_a_flush(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    story = Story(tmp_path)
+    assert story.restored("--before-flush") is None
+    digests = []
+    for lines in (["FLUSHALL"], ["SELECT 2", "MULTI", "SET in 1", "flushdb", "EXEC"]):
+        story.run("SET a 1", "SELECT 2", f"SET b {story.now_s}")
+        digests.append(story.server.digest())
+        story.second(*lines)
+        story.rewrite()
+    assert [story.restored("--before-flush-number", "1"), story.restored("--before-flush")] == digests
+    assert story.restored("--before-flush-number", "0") is None
+    assert show.main([str(story.folder)]) == 0
+    assert f"2: FLUSHDB of database 2 at {show.shown_time(START_S + 1)}" in capsys.readouterr().out
+
+
+@pytest.mark.parametrize("other", ["", "../far"])
+def test_old_files_are_deleted(tmp_path: Path, other: str) -> None:
+    story = Story(tmp_path, aof_history_seconds="2", aof_history_dir=other)
+    for _ in range(6):
+        story.second()
+        story.rewrite()
+    story.second()
+    story.server.persistence.history.after(None)  # do not wait for the next tidying
+    story.server.persistence.poll()
+    assert story.reachable() == [5, 6, 7]
+
+
+def test_off_leaves_no_trace(tmp_path: Path) -> None:
+    story = Story(tmp_path, aof_history_seconds="0", aof_history_dir="far")
+    story.second()
+    story.rewrite()
+    story.second()
+    story.server.persistence.stop(None)
+    assert os.listdir(story.folder) == ["appendonlydir"]
+    assert not any(b"#HISTORY" in data for data in story.files().values())
+
+
+def test_the_last_snapshot_matches_the_log(tmp_path: Path) -> None:
+    story = Story(tmp_path)
+    story.second()
+    story.server.persistence.stop(True)
+    story.start(appendonly="no")
+    assert not story.server.said("may hold more")
+
+
+@pytest.mark.parametrize("crashes", [True, False])
+def test_a_crash_or_error_at_each_step_of_keeping_loses_nothing(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, crashes: bool
+) -> None:
+    monkeypatch.setattr(archive, "STEP_BYTES", 150)
+    story = Story(tmp_path, aof_disable_auto_gc="yes")
+    story.second("SET a 1", "FLUSHALL", "SET b 2")
+    story.rewrite()
+    story.second()
+    files = story.server.persistence.files
+    replaced = {entry.name.decode(): Path(files.path(entry.name)).read_bytes() for entry in files.manifest.history}
+
+    def keep(disk: Disk, now_s: int) -> None:
+        kept = archive.Archive(disk, files.manifest_path())
+        kept.keep(files.manifest, now_s)
+        for name in replaced.keys() & os.listdir(files.folder()):
+            disk.unlink(files.path(name.encode()))
+        list(kept.tidy(0, str(tmp_path / "far")))
+
+    for step in count(1):
+        disk = CrashingDisk(step) if crashes else FaultyDisk()
+        disk.fails = only_the(step)
+        for place, each in enumerate((disk, Disk())):
+            with suppress(Crash, OSError):
+                keep(each, story.now_s + place)
+            timeline = story.timeline()
+            assert (timeline.spans(), len(timeline.flushes), timeline.problems) == ([(START_S + 1, START_S + 2)], 1, [])
+        assert {path.name: path.read_bytes() for path in tmp_path.glob("far/*/*/appendonly.*")} == replaced
+        assert [path.name for path in story.folder.glob("*.history/*/*")] == ["elsewhere"]
+        if disk.operations < step:
+            break
+        shutil.rmtree(tmp_path / "far")
+        shutil.rmtree(files.folder() + ".history")
+        for name, data in replaced.items():
+            Path(files.folder(), name).write_bytes(data)
+
+
+@pytest.mark.parametrize("obstacle", ["appendonlydir.history", "far"])
+def test_files_that_cannot_be_moved_stay(tmp_path: Path, obstacle: str) -> None:
+    story = Story(tmp_path, aof_history_dir="far")
+    (story.folder / obstacle).touch()
+    story.second()
+    story.rewrite()
+    story.second()
+    assert story.server.said("Can't move or delete old append only files")
+    assert story.reachable() == [1, 2]
+
+
+def test_without_hard_links(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(Disk, "link", lambda self, path, other: os.link(path + "-missing", other))
+    story = Story(tmp_path)
+    story.second()
+    story.rewrite()
+    assert story.reachable() == [1]
+
+
+def flipped(data: bytes, place: int) -> bytes:
+    return data[:place] + bytes([data[place] ^ 1]) + data[place + 1 :]
+
+
+@pytest.mark.parametrize("damage", [flipped, lambda data, place: data[:place]], ids=["flip", "cut"])
+def test_damage_never_gives_wrong_data(tmp_path: Path, damage: Callable[[bytes, int], bytes]) -> None:
+    story = Story(tmp_path)
+    for _ in range(2):
+        story.second()
+        story.rewrite()
+    for path in story.folder.glob("*.history/*/*-2-*/*"):
+        data = path.read_bytes()
+        for place in range(0, len(data), 13):
+            path.write_bytes(damage(data, place))
+            assert story.restored("--to", f"@{START_S + 2}") in (None, story.digests[START_S + 2])
+        assert 1 in story.reachable()
+        path.write_bytes(data)
+
+
+def test_a_missing_other_folder_is_reported(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    story = Story(tmp_path, aof_history_dir="../far")
+    story.second()
+    story.rewrite()
+    story.second()
+    shutil.rmtree(tmp_path / "far")
+    assert story.reachable() == [2]
+    assert show.main([str(story.folder)]) == 1
+    assert "is missing" in capsys.readouterr().err
+
+
+def test_mistakes(tmp_path: Path) -> None:
+    story = Story(tmp_path)
+    story.second()
+    for new in (tmp_path, story.folder / "inside"):
+        assert restore.main([str(story.folder), "--to", f"@{story.now_s}", str(new)]) == 1
+    for text in ("", "soon", "0001-01-01", "999999999999 weeks ago", "@" + "9" * 18):
+        assert story.restored("--to", text) is None
+    assert restore.parse_time("10 Minutes ago", 1000) == 400
+    assert restore.parse_time(show.shown_time(START_S), 0) == START_S
