@@ -12,9 +12,10 @@ from typing import TYPE_CHECKING, Any
 from urllib.parse import quote
 from weakref import WeakSet
 
+from miniredis.embedded import places
 from miniredis.embedded.channel import LOOPBACK
-from miniredis.embedded.errors import OpenError, cause_of
-from miniredis.embedded.folder import Folder
+from miniredis.embedded.errors import OpenError
+from miniredis.embedded.folder import Purpose
 from miniredis.embedded.keywords import directives_of
 from miniredis.embedded.membership import Membership
 
@@ -23,30 +24,28 @@ if TYPE_CHECKING:
     import redis.asyncio
 
 
-def open(path: str | os.PathLike[str], /, **directives: object) -> Database:
+def open(path: str | os.PathLike[str], /, *, readonly: bool = False, **directives: object) -> Database:
     """Open the database in the folder `path`, which is made if it is missing, and wait until its data is loaded.
 
     Any number of processes of one user may open the same path.  A write that was answered survives the kill of any
     process.  `directives` are those of redis.conf, with underscores: `appendfsync="always"`, `port=6379`.  A list has
     the words of a directive, a list of lists several lines.
 
+    `":memory:"` is a new database that stores nothing.  With `readonly` the folder is only read: the database has the
+    data of this moment, and refuses writes.
+
     Raises `OpenError` with the cause, also if another process has the database open with another value of a keyword.
     """
-    membership = Membership(folder_at(path), directives_of(directives))
+    if not isinstance(readonly, int):
+        raise TypeError(f"readonly must be True or False, not {type(readonly).__name__}")
+    name = places.name_of(path)
     # This import takes half as long as the start of a server, and the first client needs it.
-    membership.join(meanwhile=_import_redis)
-    return Database(membership.share())
+    membership = places.join(name, directives_of(directives), readonly, meanwhile=_import_redis)
+    return Database(membership.share(), name)
 
 
-def folder_at(path: str | os.PathLike[str]) -> Folder:
-    """Raises `OpenError`."""
-    given = os.fsdecode(path)
-    if not given:
-        raise OpenError("''", "the path is empty")
-    try:
-        return Folder(os.path.realpath(given))
-    except OSError as problem:  # the current folder was deleted
-        raise OpenError(given, cause_of(problem)) from problem
+def _open_again(name: str, temporary_path: str) -> Database:
+    return Database(places.join_again(name, temporary_path).share(), name)
 
 
 def _import_redis() -> None:
@@ -60,7 +59,8 @@ class Database:
     `open` creates it.
     """
 
-    def __init__(self, membership: Membership) -> None:
+    def __init__(self, membership: Membership, name: str = "") -> None:
+        self._name = name or membership.folder.path
         self._membership = membership
         #: Held from the first `close` on: the membership may serve other objects, so each leaves it only once.
         self._closed = Lock()
@@ -68,8 +68,8 @@ class Database:
 
     @property
     def path(self) -> str:
-        """The absolute path of the folder."""
-        return self._membership.folder.path
+        """The absolute path of the folder, or `:memory:`."""
+        return self._name
 
     @property
     def url(self) -> str:
@@ -106,6 +106,24 @@ class Database:
 
         return new_async_client(self._open_membership(), options)
 
+    def backup(self, path: str | os.PathLike[str]) -> None:
+        """Write all data to a new or empty folder, which `open` can open.  The database goes on serving meanwhile.
+
+        The backup has the data of one moment during this call.  Raises `OSError`, such as `FileExistsError`, and the
+        errors of redis-py; ValueError for a path that names no folder.
+        """
+        from miniredis.embedded.backup import back_up
+
+        try:
+            target = places.name_of(path)
+        except OpenError as problem:
+            raise ValueError(f"cannot back up to {problem.path}: {problem.cause}") from None
+        if target == places.MEMORY:
+            raise ValueError(f"cannot back up to {target}: a backup needs a folder")
+        encoding = {"encoding": sys.getfilesystemencoding(), "encoding_errors": sys.getfilesystemencodeerrors()}
+        with self.client(decode_responses=True, **encoding) as client:
+            back_up(client, target)
+
     def close(self) -> None:
         """End this use of the database.  The last one returns when the data is saved and the server has ended."""
         for pool in list(self._pools):
@@ -128,6 +146,8 @@ class Database:
 
     def __reduce__(self) -> tuple[object, ...]:
         """Another process that receives this object, as an argument of multiprocessing, opens the same path."""
+        if self._membership.purpose is not Purpose.STORAGE:
+            return _open_again, (self.path, self._membership.folder.path)
         return open, (self.path,)
 
     def __repr__(self) -> str:

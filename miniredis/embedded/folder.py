@@ -4,6 +4,7 @@
     server.lock     held by the server; the process that gets it starts a server, and passes the lock on
     keywords.json   the directives in use, but no passwords, for the next server if this one is killed
     settings.json   the directives that the folder remembers after the last close
+    purpose         only in a temporary folder: what it is for, and its path
     redis.sock      the socket for clients
     control.sock    the socket for `channel.py`
 
@@ -17,6 +18,7 @@ import json
 import os
 import re
 from contextlib import suppress
+from enum import Enum
 from typing import Final
 
 from miniredis import operating_system
@@ -28,6 +30,16 @@ LOG_FILE: Final = "miniredis.log"
 #: Paths that every library takes from a URL unchanged, and that leave room for a name in the 104 bytes of a socket's
 #: address on macOS.
 PLAIN_PATH: Final = re.compile(r"[\w./-]{1,90}", re.ASCII)
+
+
+class Purpose(Enum):
+    """All folders but those for `STORAGE` are temporary: they are deleted when their last user has left."""
+
+    STORAGE = "storage"
+    #: `:memory:`
+    MEMORY = "memory"
+    #: The copy that `readonly=True` serves.
+    READING = "reading"
 
 
 class Folder:
@@ -111,6 +123,30 @@ class Folder:
 
     def forget_keywords(self) -> None:
         self.remove("keywords.json")
+
+    # -- temporary folders
+
+    def set_purpose(self, purpose: Purpose) -> None:
+        self.write("purpose", self._mark(purpose))
+
+    def purpose(self) -> Purpose:
+        """Does not raise."""
+        with suppress(OSError):
+            mark = self.read("purpose")
+            return next((each for each in Purpose if mark == self._mark(each)), Purpose.STORAGE)
+        return Purpose.STORAGE
+
+    def _mark(self, purpose: Purpose) -> str:
+        """It has the path, so that a copy of a temporary folder is not deleted."""
+        return json.dumps([purpose.value, self.path])
+
+    def delete(self) -> None:
+        """Delete as much of a temporary folder as possible.  Does not raise."""
+        from shutil import rmtree  # seldom needed
+
+        with suppress(OSError):
+            self.remove_link()
+        rmtree(self.path, ignore_errors=True)
 
     # -- the path of sockets
 

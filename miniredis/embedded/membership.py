@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import os
 import socket
+import sys
 import threading
 import time
 from collections.abc import Callable
@@ -21,7 +22,7 @@ from miniredis import operating_system
 from miniredis.embedded import channel
 from miniredis.embedded.channel import Greeting, Welcome, is_readable
 from miniredis.embedded.errors import OpenError, cause_of
-from miniredis.embedded.folder import LOG_FILE, Folder
+from miniredis.embedded.folder import LOG_FILE, Folder, Purpose
 from miniredis.embedded.keywords import Directives
 from miniredis.embedded.launch import ROOT, await_start, launch, no_fork
 from miniredis.operating_system import Feature, LockMode, sharing
@@ -36,6 +37,10 @@ MAX_SILENT_STARTS: Final = 5
 BACKOFF_S: Final = (0.1, 0.5, 1.0, 2.0, 5.0)
 #: How often the link to the sockets is renewed.
 RENEW_LINK_S: Final = 3600
+#: How long the end of a process waits for the server to stop; the server goes on without it.
+MAX_EXIT_WAIT_S: Final = 60
+#: Why `:memory:` gets no second server.
+LOST: Final = "its server has ended, and the data with it"
 
 
 class Membership:
@@ -43,6 +48,7 @@ class Membership:
 
     def __init__(self, folder: Folder, directives: Directives) -> None:
         self.folder = folder
+        self.purpose = folder.purpose()
         self._directives = directives
         #: The answer of the latest server.
         self.welcome = Welcome()
@@ -117,6 +123,24 @@ class Membership:
         self._release()
         with suppress(OSError):  # the folder was deleted
             while self._is_stopping():
+                time.sleep(RETRY_S)
+        if self.purpose is not Purpose.STORAGE:
+            # The server does this too, but it may have been killed, and on Windows its files stay while it runs.
+            with no_fork, suppress(OSError):
+                if not os.path.isdir(self.folder.private) or not self.folder.has_users():
+                    self.folder.delete()
+
+    def leave_at_exit(self) -> None:
+        """As `leave`, when Python has frozen all other threads: they cannot be joined, and may hold `no_fork`."""
+        if not self.is_open or self._connection is None or not self.folder.is_users_lock(self._lock):
+            return
+        self.is_open = False
+        os.close(self._lock)
+        self._alarm[0].send(b"x")  # a connection does not end while a thread polls it
+        self._disconnect()
+        if self.purpose is Purpose.STORAGE:
+            deadline = time.monotonic() + MAX_EXIT_WAIT_S
+            while self.folder.has_server() and not self.folder.has_users() and time.monotonic() < deadline:
                 time.sleep(RETRY_S)
 
     def connect_client(self) -> socket.socket:
@@ -230,6 +254,9 @@ class Membership:
             if not self.folder.is_users_lock(self._lock):
                 self.failure = OpenError(self.folder.path, "it was deleted or moved while it was open")
                 return
+            if ended and self.purpose is Purpose.MEMORY:  # an empty database would hide the loss
+                self.failure = OpenError(":memory:", LOST)
+                return
             try:
                 if self._connection is None or ended:
                     self._disconnect()
@@ -254,6 +281,25 @@ def _connected(address: str | tuple[str, int]) -> socket.socket:
     return connection
 
 
+class Exit:
+    """Makes a process that ends without `close` wait for the last save, so that the folder is at rest afterwards.
+
+    `atexit` would be too early: other exit handlers, daemon threads and destructors may still use the database.  After
+    all of these, Python clears the modules that are still alive, the latest first, and in each the names with an
+    underscore first.  So `__del__` can use what this module has imported, but none of its private names.
+    """
+
+    def __init__(self, memberships: set[Membership]) -> None:
+        self._memberships = memberships
+        self._module = sys.modules.get(__name__)  # keeps it alive until then
+
+    def __del__(self) -> None:
+        if sys.is_finalizing():
+            for membership in list(self._memberships):
+                with suppress(Exception):  # the end of the process releases everything anyway
+                    membership.leave_at_exit()
+
+
 def _after_fork() -> None:
     no_fork.release()
     for membership in list(_memberships):
@@ -265,4 +311,5 @@ def _after_fork() -> None:
 
 #: Also keeps them open when the application has dropped its `Database` and uses only a client or the URL.
 _memberships: Final[set[Membership]] = set()
+_exit: Final = Exit(_memberships)
 sharing.around_fork(no_fork.acquire, no_fork.release, _after_fork)

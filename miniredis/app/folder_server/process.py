@@ -17,9 +17,10 @@ from miniredis.app.folder_server.settings import Settings
 from miniredis.app.platform import build_warning
 from miniredis.app.process import ServerProcess
 from miniredis.app.programs.options import Start
+from miniredis.dispatch.write_refusals import refuse_writes
 from miniredis.embedded.channel import LOOPBACK, READY, WARNING, Launch
 from miniredis.embedded.errors import cause_of
-from miniredis.embedded.folder import LOG_FILE
+from miniredis.embedded.folder import LOG_FILE, Purpose
 from miniredis.operating_system import LockMode, replace_file
 from miniredis.persistence.stop_steps import StopStep
 from miniredis.scripting.runner import ScriptRunner
@@ -110,6 +111,8 @@ class EmbeddedProcess(ServerProcess):
             self._die(cause_of(problem))
             return
         self._settings.keep()
+        if self._folder.purpose() is Purpose.READING:
+            refuse_writes(self.server.engine.admission, "reading", b"READONLY The database was opened read-only.")
         self.server.persistence.persistence.count_growth_from_base()
         self._members = Members(self._settings, self._port, self.reactor, self._stop_if_unused)
         self._members.start(control)
@@ -198,6 +201,9 @@ class EmbeddedProcess(ServerProcess):
         if not self._is_unused:
             self._is_unused = self._lock_out_users()
         if self._is_unused and self._finish_rewrites():
+            if self._folder.purpose() is not Purpose.STORAGE:
+                self._folder.delete()
+                self._die("", 0)
             self._stopping = True
             self.server.log("notice", "No process has the database open any more.")
             self.reactor.callLater(0, self.reactor.stop)

@@ -13,10 +13,9 @@ from miniredis.app.shell.command_help import describe
 from miniredis.app.shell.connection import STREAMING, Connection
 from miniredis.app.shell.editing import Editing
 from miniredis.app.shell.output import Style, formatted
-from miniredis.embedded.database import folder_at
+from miniredis.embedded import places
 from miniredis.embedded.errors import OpenError, cause_of
 from miniredis.embedded.keywords import directives_of
-from miniredis.embedded.membership import Membership
 from miniredis.resp.errors import ReplyError
 from miniredis.resp.quoting import split_arguments
 
@@ -41,6 +40,7 @@ def parse_options(words: Sequence[str]) -> argparse.Namespace:
     add("-x", dest="reads_argument", action="store_true", help="standard input is the command's last argument")
     add("--raw", dest="style", action="store_const", const=Style.RAW, help="plain values; the default for a pipe")
     add("--no-raw", dest="style", action="store_const", const=Style.TYPED, help="types and quotes, as on a terminal")
+    add("--readonly", action="store_true", help="read the data of this moment, and never change the folder")
     add("--with", dest="keywords", nargs=2, action="append", default=[], metavar=("DIRECTIVE", "VALUE"),
         help="a keyword of miniredis.open that the data needs, such as databases or loadmodule")  # fmt: skip
     add("path", metavar="PATH", help="the folder of the database; it is made if it is missing")
@@ -64,16 +64,16 @@ def _leading_options(words: list[str]) -> list[str]:
 def main(words: Sequence[str]) -> int:
     options = parse_options(words)
     try:
-        membership = Membership(folder_at(options.path), directives_of(dict(options.keywords)))
-        is_new = not os.path.exists(membership.folder.path)
-        membership.join()
+        name = places.name_of(options.path)
+        is_new = name != places.MEMORY and not os.path.exists(name)
+        membership = places.join(name, directives_of(dict(options.keywords)), options.readonly)
     except (OpenError, TypeError) as problem:
         _complain(f"miniredis shell: {problem}")
         return 1
     except KeyboardInterrupt:
         return INTERRUPTED
     if is_new:
-        _complain(f"Created the database {membership.folder.path}")
+        _complain(f"Created the database {name}")
     connection = Connection(membership, options.database, options.protocol)
     shell = Shell(connection, options.style or (Style.TYPED if sys.stdout.isatty() else Style.RAW))
     try:
@@ -81,7 +81,7 @@ def main(words: Sequence[str]) -> int:
             last = [sys.stdin.buffer.read()] if options.reads_argument else []
             shell.run([*map(os.fsencode, options.command), *last])
         elif sys.stdin.isatty():
-            shell.converse(os.path.basename(membership.folder.path), membership.folder.file("history"))
+            shell.converse(os.path.basename(name), membership.folder.file("history"))
             return 0
         else:
             shell.run_lines(sys.stdin.buffer)

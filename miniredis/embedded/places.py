@@ -1,0 +1,93 @@
+"""Turns the path that `open` gets into the folder that is served.
+
+`:memory:` and a read-only database are served from a temporary folder, which is deleted after its last user has left.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Callable
+from typing import Final
+
+from miniredis.embedded.errors import OpenError, cause_of
+from miniredis.embedded.folder import Folder, Purpose
+from miniredis.embedded.keywords import Directives
+from miniredis.embedded.launch import no_fork
+from miniredis.embedded.membership import LOST, Membership
+
+MEMORY: Final = ":memory:"
+#: One letter would be a drive of Windows.
+URL: Final = re.compile(r"[a-z][a-z0-9+.-]+://", re.IGNORECASE)
+
+
+def name_of(path: str | os.PathLike[str]) -> str:
+    """`MEMORY`, or an absolute path without links.  A folder that exists is always meant.  Raises `OpenError`."""
+    given = os.fsdecode(path)
+    if not given:
+        raise OpenError("''", "the path is empty")
+    if not os.path.isdir(given):
+        if given == MEMORY:
+            return MEMORY
+        if url := URL.match(given):  # the rest may have a password
+            raise OpenError(f"{url[0]}...", "it is a URL, not a folder; redis-cli or redis-py connect to a server")
+        given = os.path.expanduser(given)
+    try:
+        return os.path.realpath(given)
+    except OSError as problem:  # the current folder was deleted
+        raise OpenError(given, cause_of(problem)) from problem
+
+
+def join(
+    name: str, directives: Directives, readonly: bool, meanwhile: Callable[[], object] | None = None
+) -> Membership:
+    """Open the database that `name_of` has named.  Raises `OpenError`."""
+    if name != MEMORY and not readonly:
+        membership = Membership(Folder(name), directives)
+        membership.join(meanwhile)
+        return membership
+    if name == MEMORY and readonly:
+        raise OpenError(name, "it starts empty, so it cannot be read-only")
+    try:
+        return _join_temporary(name, directives, meanwhile)
+    except OSError as problem:
+        raise OpenError(name, cause_of(problem)) from problem
+
+
+def _join_temporary(name: str, directives: Directives, meanwhile: Callable[[], object] | None) -> Membership:
+    # Imported here: most programs need neither, and they take milliseconds.
+    from tempfile import mkdtemp
+
+    from miniredis.embedded.copies import copy_data
+
+    folder = Folder(os.path.realpath(mkdtemp(prefix="miniredis-")))
+    try:
+        folder.create()
+        defaults: Directives = {"save": [[""]]}
+        if name == MEMORY:
+            folder.set_purpose(Purpose.MEMORY)
+            defaults["appendonly"] = [["no"]]
+        else:
+            folder.set_purpose(Purpose.READING)
+            copy_data(name, folder.path, directives)
+        membership = Membership(folder, {**defaults, **directives})
+        membership.join(meanwhile)
+    except BaseException as problem:
+        folder.delete()
+        if isinstance(problem, OpenError):
+            raise OpenError(name, problem.cause.replace(folder.path, name)) from None
+        raise
+    return membership
+
+
+def join_again(name: str, temporary_path: str) -> Membership:
+    """Become one more user of a temporary folder.  Raises `OpenError`."""
+    folder = Folder(temporary_path)
+    if folder.purpose() is Purpose.STORAGE:
+        raise OpenError(name, "it ended with its last close")
+    with no_fork:
+        if folder.purpose() is Purpose.MEMORY and not folder.has_server():
+            raise OpenError(name, LOST)
+    membership = Membership(folder, {})
+    membership.join()
+    return membership

@@ -1,0 +1,144 @@
+"""What users of SQLite expect: special names, backups, reading only, and a folder at rest after the program."""
+
+from __future__ import annotations
+
+import os
+import pickle
+import shutil
+import tempfile
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import pytest
+import redis
+
+import miniredis
+from miniredis.app.shell.main import main as shell
+from miniredis.embedded import copies
+from miniredis.embedded.places import name_of
+from tests.embedded.processes import eventually, is_served, kill_server, output_of
+
+
+@pytest.fixture
+def temporary(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    """The system's temporary folder; the current one is its parent."""
+    folder = tmp_path / "temporary"
+    folder.mkdir()
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(tempfile, "tempdir", str(folder))
+    return folder
+
+
+def state_of(folder: str) -> dict[Path, tuple[int, int]]:
+    return {path: (path.stat().st_ctime_ns, path.stat().st_size) for path in [Path(folder), *Path(folder).rglob("*")]}
+
+
+def test_a_special_name_is_a_folder_only_if_that_exists(temporary: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("HOME", str(temporary))
+    assert (name_of("~/x"), name_of(":memory:")) == (str(temporary / "x"), ":memory:")
+    for name in ("~/x", ":memory:", "redis://host"):
+        os.makedirs(name)
+        assert name_of(name) == str(temporary.parent / name)
+
+
+def test_what_cannot_be_opened_leaves_no_folder(temporary: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    assert shell(["redis://:secret@localhost:1", "ping"]) == 1
+    assert "redis://...: it is a URL" in capsys.readouterr().err
+    assert shell(["--readonly", "missing", "ping"]) == 1
+    for name, cause in ((".", "no database"), (":memory:", "starts empty")):
+        with pytest.raises(miniredis.OpenError, match=cause):
+            miniredis.open(name, readonly=True)
+    with pytest.raises(TypeError, match="readonly"):
+        miniredis.open("missing", readonly="no")
+    assert list(temporary.parent.rglob("*")) == [temporary]
+
+
+def test_memory_is_private_and_leaves_only_its_backup(temporary: Path) -> None:
+    with miniredis.open(":memory:") as db, miniredis.open(":memory:") as other:
+        db.client().set("key", "value")
+        assert (db.path, other.client().dbsize()) == (":memory:", 0)
+        pickled = pickle.dumps(db)
+        with pickle.loads(pickled) as same:
+            same.backup("backup")
+        assert db.client().get("key") == b"value"
+        kill_server(other)
+        with pytest.raises(redis.ConnectionError, match="and the data with it"):
+            other.client().ping()
+    with pytest.raises(miniredis.OpenError, match="last close"):
+        pickle.loads(pickled)
+    assert (sorted(os.listdir()), os.listdir(temporary)) == (["backup", "temporary"], [])
+    with miniredis.open("backup") as restored:
+        assert restored.client().get("key") == b"value"
+
+
+def test_backups_wait_for_other_saves_and_replace_nothing(shared: miniredis.Database, tmp_path: Path) -> None:
+    client = shared.client()
+    client.bgsave()
+    client.set("late", "written after a save began")
+    with ThreadPoolExecutor() as pool:
+        list(pool.map(shared.backup, [tmp_path / "a", tmp_path / "b" / "c"]))
+    for name in ("a", "b/c"):
+        assert b"late" in (tmp_path / name / "dump.rdb").read_bytes()
+    for used in (tmp_path / "a", shared.path):
+        with pytest.raises(FileExistsError):
+            shared.backup(used)
+    with pytest.raises(ValueError, match="needs a folder"):
+        shared.backup(":memory:")
+
+
+def test_reading_sees_the_log_refuses_writes_and_changes_nothing(shared: miniredis.Database, temporary: Path) -> None:
+    shared.client().set("key", "only in the log")
+    shutil.copytree(Path(shared.path, "appendonlydir"), "app/appendonlydir")
+    before = state_of("app")
+    with miniredis.open("app", readonly=True) as db:
+        client = db.client()
+        assert (db.path, client.get("key")) == (os.path.abspath("app"), b"only in the log")
+        kill_server(db)
+        for command in (["SET", "a", 1], ["FLUSHALL"], ["EVAL", "return redis.call('del', 'key')", 0]):
+            with pytest.raises(redis.ReadOnlyError):
+                client.execute_command(*command)
+        assert client.save()
+    assert (state_of("app"), os.listdir(temporary)) == (before, [])
+
+
+def test_a_rewrite_during_the_copy_does_not_mix_files(
+    shared: miniredis.Database, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    client, open_to_read = shared.client(), copies.open_to_read
+
+    def rewrite_first(path: str) -> object:
+        monkeypatch.undo()
+        client.bgrewriteaof()
+        eventually(lambda: not client.info("persistence")["aof_rewrite_in_progress"])
+        return open_to_read(path)
+
+    monkeypatch.setattr(copies, "open_to_read", rewrite_first)
+    copies.copy_data(shared.path, str(tmp_path), {})
+    originals = {path.name for path in Path(shared.path, "appendonlydir").iterdir() if path.suffix != ".lock"}
+    assert set(os.listdir(tmp_path / "appendonlydir")) == originals
+
+
+def test_the_copy_follows_the_names_that_the_folder_remembers(tmp_path: Path) -> None:
+    for name in ("app", "copy"):
+        (tmp_path / name / ".miniredis").mkdir(parents=True)
+    (tmp_path / "app/.miniredis/settings.json").write_text('{"dbfilename": [["own.rdb"]]}')
+    (tmp_path / "app/own.rdb").write_text("data")
+    copies.copy_data(str(tmp_path / "app"), str(tmp_path / "copy"), {})
+    assert {path.name for path in (tmp_path / "copy").rglob("*.*")} == {".miniredis", "settings.json", "own.rdb"}
+
+
+WITHOUT_CLOSE = """
+import atexit, sys, tempfile
+atexit.register(lambda: client.set("from-handler", 1))
+import miniredis
+tempfile.tempdir = sys.argv[2]
+miniredis.open(":memory:")
+client = miniredis.open(sys.argv[1]).client()
+"""
+
+
+def test_an_exit_without_close_waits_for_the_last_save(temporary: Path, tmp_path: Path) -> None:
+    output_of(WITHOUT_CLOSE, tmp_path / "app", temporary)
+    assert not is_served(tmp_path / "app")
+    assert b"from-handler" in (tmp_path / "app" / "dump.rdb").read_bytes()
+    eventually(lambda: not os.listdir(temporary))
