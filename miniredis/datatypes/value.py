@@ -79,8 +79,12 @@ class Value:
         """Prepare for a call of `memory` after each change, as under maxmemory: make it exact and fast from now on."""
 
     def memory(self) -> int:
-        """The approximate size in bytes; may be extrapolated from a sample."""
+        """The bytes that the value takes of the process's memory.  It is asked after use, so it should be O(1)."""
         raise AssertionError("a value type knows its memory")
+
+    def flat(self) -> bytes | None:
+        """All of the value in its flat form (flat_forms.py), or None if it must stay an object."""
+        return None
 
 
 @mypyc_attr(acyclic=True)

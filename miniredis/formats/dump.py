@@ -10,7 +10,6 @@ from __future__ import annotations
 from typing import Final
 
 from miniredis.datatypes.buckets import value_records
-from miniredis.datatypes.layouts import learn_layouts
 from miniredis.formats.crc64 import crc64
 from miniredis.formats.errors import FormatError
 from miniredis.formats.rdb_file import OPCODE_FUNCTION, OPCODE_FUNCTION_PRE_RELEASE
@@ -45,7 +44,6 @@ def payload_version(payload: bytes, registry: ValueRegistry) -> int:
 
 def _save(codec: ValueCodec, value: object, sink: RdbSink) -> None:
     """Write a value as `codec.save` does: in C, unless that does not support the value."""
-    learn_layouts()
     pieces: list[bytes] = []
     part = 0  # the next part to encode; -1 after the last one
     while value_records is not None and part >= 0:

@@ -9,7 +9,6 @@ from __future__ import annotations
 
 from typing import Final
 
-from miniredis.datatypes.layouts import learn_layouts
 from miniredis.datatypes.table import Table
 from miniredis.formats import compressed_stream
 from miniredis.formats.crc64 import crc64
@@ -128,7 +127,6 @@ class RdbReader:
         """Load the next keys directly into a table, as far as `Table.load` supports them; return their number."""
         if not self._fresh or self._has_metadata:
             return 0
-        learn_layouts()  # without them, collections are not supported
         source = self._source
         limits = self._registry.limits
         source.position, keys = table.load(source.buffer(), source.position, most, limits, least_ms, expiring)

@@ -13,6 +13,7 @@ from typing import Final
 
 from mypy_extensions import mypyc_attr
 
+from miniredis.datatypes.flat_forms import FlatLoader, Opener
 from miniredis.datatypes.limits import EncodingLimits
 from miniredis.formats.compact.packed import BATCH, PackedReader
 from miniredis.formats.digest import EXPIRY_MARK, digest_mix, digest_mix_number, digest_xor
@@ -245,6 +246,14 @@ class ValueCodec:
     def load(self, code: int, version: int) -> ValueLoader:
         """Create a loader for `code`, one of `codes()`, in data of this RDB version."""
         raise AssertionError("a subclass must define ValueCodec.load")
+
+    def flat_openers(self) -> dict[int, Opener]:
+        """For each form that `Value.flat` of this type may return, the function that makes the value again."""
+        return {}
+
+    def flat_loaders(self) -> dict[int, FlatLoader]:
+        """For type codes whose small values can be loaded without an object, the function that checks them."""
+        return {}
 
     def digest(self, value: object, digest: int) -> int:
         """Add the contents of `value` to `digest`."""

@@ -10,7 +10,6 @@ from typing import Final, cast
 
 from miniredis.datatypes.buckets import value_records
 from miniredis.datatypes.expiring_sets import ExpiringSet
-from miniredis.datatypes.layouts import learn_layouts
 from miniredis.datatypes.limits import EncodingLimits
 from miniredis.datatypes.sorted_sets.sorted_sets import SortedSet
 from miniredis.datatypes.streams.streams import StreamValue
@@ -84,7 +83,6 @@ class SnapshotWriter:
     """
 
     def __init__(self, keyspace: Keyspace, compress: bool = True, checksum: bool = True, version: int = 0) -> None:
-        learn_layouts()
         self._keyspace: Keyspace = keyspace
         self.version: int = version_that_holds(keyspace, version)
         self._writer: RdbWriter = RdbWriter(keyspace.values, self.version, compress, checksum)

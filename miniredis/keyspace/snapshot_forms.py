@@ -10,7 +10,6 @@ from dataclasses import dataclass
 
 from miniredis.datatypes.buckets import Bucket, bucket_records, value_records
 from miniredis.datatypes.frozen import HeldBytes
-from miniredis.datatypes.layouts import learn_layouts
 from miniredis.datatypes.limits import EncodingLimits
 from miniredis.datatypes.streams.streams import StreamValue
 from miniredis.datatypes.table import Table
@@ -111,7 +110,6 @@ class RdbForm(Form):
         compress: bool, checksum: bool,
     ) -> None:  # fmt: skip
         super().__init__(keyspace, compress)
-        learn_layouts()
         self._wanted: int = version
         self._needed: int = RDB_VERSION
         #: It may rise until the head is written.  What was encoded in a lower version is valid in the higher one.

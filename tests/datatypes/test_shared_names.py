@@ -6,7 +6,6 @@ from random import Random
 
 import pytest
 
-from miniredis.datatypes import layouts
 from miniredis.datatypes.hashes import HashValue
 from miniredis.datatypes.limits import EncodingLimits
 from miniredis.datatypes.shared_names import MOST, SharedNames
@@ -113,26 +112,3 @@ def test_a_hash_with_shared_names_is_converted_above_its_limit() -> None:
             value.set(b"limited:%d" % number, b"x")
     assert value.encoding() == b"hashtable"
     assert value.size() == 6
-
-
-def test_every_example_of_a_layout_differs_from_its_class_in_the_attributes_it_names() -> None:
-    learned: dict[str, int] = {}
-
-    def learn(name: str, example: object, others: dict[str, object]) -> None:
-        for attribute, other in others.items():
-            assert getattr(example, attribute) is not other
-        learned[name] = len(others)
-
-    layouts.teach_layouts(learn)
-    assert learned["HashValue"] == 7
-    assert learned["StreamValue"] == 8
-
-
-@pytest.mark.interpreted
-def test_layouts_are_learned_once(monkeypatch: pytest.MonkeyPatch) -> None:
-    names: list[str] = []
-    monkeypatch.setattr(layouts, "learn_layout", lambda name, example, others: names.append(name))
-    monkeypatch.setattr(layouts, "_learned", layouts._Learned())
-    layouts.learn_layouts()
-    layouts.learn_layouts()
-    assert names.count("HashValue") == 1
