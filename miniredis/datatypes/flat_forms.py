@@ -5,7 +5,7 @@
     +------+---------------------------+
 
 A command sees an object all the same.  The table *opens* the bytes with the opener of their form, and later stores
-what `Value.flat` returns then.  An unchanged value should return the bytes that it was opened from, which costs nothing.
+what `Value.flat` returns then.  An unchanged value should return the very bytes that it was opened from.
 
 A form below `CONVERTED` is an RDB type code, and the rest is what Redis stores for that code, so saving is copying.
 """
@@ -34,6 +34,6 @@ PRIVATE_MODULES: Final = 192
 
 #: The flat form -> the value.
 Opener = Callable[[bytes], object]
-#: A value of an RDB file -> its flat form; None if it is corrupt, empty or unusual, which the codec's loader then finds.
+#: A value of an RDB file -> its flat form; None if it is corrupt, empty or unusual: the codec loads that.
 #: The argument is the listpack or intset; for a plain set or hash (codes 2 and 4) it is the list of its strings.
 FlatLoader = Callable[[Any], bytes | None]
