@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
+from typing import Protocol
 
 from mypy_extensions import mypyc_attr
 
@@ -86,6 +87,27 @@ class ScriptHooks:
         self.scripts_call_any_command = False
 
 
+class IndexFile(Protocol):
+    """A kind of index with a file beside the snapshot; persistence/indexes/index_files.py writes and reads it."""
+
+    #: Follows the name of the snapshot.  embedded/copies.py lists it too.
+    suffix: str
+    #: The first bytes of the file, which name its kind and version.
+    magic: bytes
+
+    def size(self) -> int:
+        """The number of items that a file would hold; with 0 the file is deleted."""
+
+    def unsaved(self) -> int:
+        """The number of changes that the file last read or written lacks."""
+
+    def pieces(self) -> Iterator[bytes]:
+        """The content, in pieces that take under a millisecond and may be empty.  Commands run between them."""
+
+    def note_saved(self) -> None:
+        """The file has the content of the last call of `pieces`."""
+
+
 class StorageHooks:
     """The copies of the data in files and on replicas; `persistence` and `replication` set these."""
 
@@ -100,8 +122,8 @@ class StorageHooks:
         self.on_unlogged_change: list[Callable[[], None]] = []
         #: Called after FLUSHALL, before its reply.
         self.on_flush_all: list[Callable[[], None]] = []
-        #: Set by search: saves the graphs of its vectors beside the snapshot.  Raises nothing.
-        self.save_graphs: Callable[[], None] | None = None
+        #: Added by modules: the kinds of indexes that are saved beside the snapshot.
+        self.index_files: list[IndexFile] = []
 
 
 def _nothing_to_keep() -> bool:

@@ -315,6 +315,7 @@ class Persistence(Rewriting):
             self.history.poll()
         self._poll_rewrite()
         self.snapshots.poll()
+        self.snapshots.index_files.poll(is_logged=self.log is not None)
         self.backup.poll()
         if not self.has_child() and (self.is_rewrite_scheduled or self._is_rewrite_due()):
             self.begin_rewrite()
@@ -515,7 +516,7 @@ class Persistence(Rewriting):
             if not self.snapshots.save():
                 return False
         elif is_logged and self.log is not None:
-            self.snapshots.save_graphs()
+            self.snapshots.index_files.save()
         if is_logged:
             self.close()
         return is_logged
@@ -531,6 +532,7 @@ class Persistence(Rewriting):
             ("ending the rewrite", self.kill_rewrite),
             ("ending the backup", self.backup.stop),
             ("ending the snapshot", self.snapshots.cancel),
+            ("ending the file of an index", self.snapshots.index_files.cancel),
             ("completing copies of replaced data", partial(self.snapshots.end_copies, waits=True)),
         ]
 
@@ -548,6 +550,7 @@ class Persistence(Rewriting):
     def close(self) -> None:
         """Write nothing from now on."""
         self._is_stopped = True
+        self.snapshots.index_files.cancel()
         if self.log is not None:
             self.log.close()
 

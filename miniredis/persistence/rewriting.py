@@ -206,6 +206,7 @@ class Rewriting:
             self._child = self.snapshots.writers.start(
                 "Background append only file rewriting", self.base_content(), self.files.temporary_path
             )
+            self.snapshots.index_files.request()
         except OSError as problem:
             self._cannot_rewrite(problem)
 

@@ -21,6 +21,7 @@ from miniredis.keyspace.snapshot_forms import RdbForm
 from miniredis.persistence.child import Child, Progress
 from miniredis.persistence.disk import Disk, InThread
 from miniredis.persistence.functions import StoredFunctions
+from miniredis.persistence.indexes.index_files import IndexFiles
 from miniredis.persistence.log_lock import is_locked
 from miniredis.persistence.writers import Content, Writer, Writers, method_of
 
@@ -39,6 +40,7 @@ class Snapshots:
         self.engine: Engine = engine
         self.disk: Disk = disk
         self.writers: Writers = Writers(engine, disk, in_thread)
+        self.index_files: IndexFiles = IndexFiles(engine, self.writers, self.path, self.temporary_path)
         #: The writer of a BGSAVE; as in Redis's messages, one without a fork is called a child too.
         self.child: Writer | None = None
         self.last_method: str = method_of(None)
@@ -223,12 +225,8 @@ class Snapshots:
             return False
         self.engine.log("notice", "DB saved on disk")
         self._note_success(dirty, self.path())
-        self.save_graphs()
+        self.index_files.save()
         return True
-
-    def save_graphs(self) -> None:
-        if self.engine.storage.save_graphs is not None:
-            self.engine.storage.save_graphs()
 
     def save_flushed(self) -> None:
         """After FLUSHALL: keep an older snapshot, finished or not, from bringing the keys back at the next start."""
@@ -269,6 +267,7 @@ class Snapshots:
             engine.log("warning", f"Can't save in background: {problem.strerror}")
             self._note_failure()
             return False
+        self.index_files.request()
         return True
 
     def keep_copy(self) -> bool:

@@ -39,6 +39,11 @@ def method_of(writer: Writer | None) -> str:
     return "none" if writer is None else "fork" if isinstance(writer, Child) else "forkless"
 
 
+def new_label() -> str:
+    """A new label for a temporary file that this process writes itself."""
+    return f"{os.getpid()}-{next(_NUMBERS)}"
+
+
 def _leave(path: str) -> None:
     """The file keeps its name."""
 
@@ -102,7 +107,7 @@ class Writers:
         finish: Callable[[str], None] = _leave,
     ) -> ForklessWriter:
         """Write a running snapshot to a file; by default one that need not survive a crash."""
-        label = f"{os.getpid()}-{next(_NUMBERS)}"
+        label = new_label()
         file = SnapshotFile(self.disk, temporary(label), sync_every, finish)
         return ForklessWriter(snapshot, file, self.in_thread, label, self.engine.keyspace.now_ms // 1000)
 

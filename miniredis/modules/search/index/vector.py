@@ -81,7 +81,7 @@ class VectorField:
         self.waiting: dict[int, bytes] = {}
         #: How many vectors were added or removed, and that number when the graph was last saved.
         self.changes: int = 0
-        self.saved_changes: int = -1
+        self.saved_changes: int = 0
 
     def _new_index(self) -> Vectors:
         options = self.options

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import struct
 from collections.abc import Callable
+from hashlib import sha256
 from pathlib import Path
 from random import Random
 
@@ -113,7 +114,14 @@ def test_an_old_file_serves_only_unchanged_vectors(tmp_path: Path, log: str, cha
 
 def with_links(change: Callable[[bytes], bytes]) -> Callable[[bytes], bytes]:
     """Changes the links in a file, and gives it a valid checksum."""
-    return lambda data: graph_file.encode_file({n: change(links) for n, links in graph_file.decode_file(data).items()})
+
+    def changed(data: bytes) -> bytes:
+        start = data.index(b"\n") + 1
+        ((name, links),) = graph_file.split_file(memoryview(data)[start:-32]).items()
+        content = data[:start] + b"".join(struct.pack("<Q", len(part)) + part for part in (name, change(links)))
+        return content + sha256(content).digest()
+
+    return changed
 
 
 DAMAGE: dict[str, Callable[[bytes], bytes | None]] = {

@@ -419,7 +419,7 @@ def _start(server: ModuleServer) -> None:
     add_sections(catalog)
     graphs = GraphFile(catalog)
     catalog.on_new_fields = graphs.hold_back
-    server.engine.storage.save_graphs = graphs.save
+    server.engine.storage.index_files.append(graphs)
     for aux in (SavedIndexes(catalog, graphs), SavedDictionaries(catalog)):
         server.engine.keyspace.values.register_aux(aux)
 
@@ -431,7 +431,7 @@ def _stop(server: ModuleServer) -> None:
         catalog.on_stop()
     for name in ("ft_index0", "scdtype00"):
         del server.engine.keyspace.values.module_aux[name]
-    server.engine.storage.save_graphs = None
+    server.engine.storage.index_files.clear()
     remove_sections(catalog)
     server.engine.parts.remove(Catalog)
     catalog.flushed()
