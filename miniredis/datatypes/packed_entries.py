@@ -1,66 +1,93 @@
-"""Byte strings packed into one blob that can be read from both ends.
+"""Single elements of a listpack that is known to be valid; formats/compact/listpack.py reads those from outside.
 
-An entry is its length, its bytes, and its length again.  A length under 255 takes one byte; others take the byte 255
-and four more, in reverse order at the end of the entry, so that its last byte always shows which form it has.
-resp/bytework.py packs and unpacks entries.  A short element has two bytes of overhead, as in a listpack of Redis.
-`listpack_size` computes the size that an element would have in a real listpack, which also packs integers: the
-thresholds of the configuration refer to that size.
+An element is its encoding and data, and then the length of both in groups of 7 bits, to be read backwards.  Text in the
+form of a 64-bit integer is stored as one.  The thresholds of the configuration refer to the sizes of such elements.
 """
 
 from __future__ import annotations
 
 from typing import Final
 
-from mypy_extensions import i64
-
-from miniredis.resp.bytework import LENGTH_BYTES, LONG
+from miniredis.resp.numbers import parse_int64
 
 LISTPACK_HEADER: Final = 7  # a listpack has six bytes before its entries and one after them
 INT64_MAX: Final = 9223372036854775807
 
 
-def pack_entry(element: bytes) -> bytes:
-    length = len(element)
-    if length < LONG:
-        edge = LENGTH_BYTES[length]
-        return b"%b%b%b" % (edge, element, edge)
-    wide = length.to_bytes(4, "little")
-    return b"\xff" + wide + element + wide + b"\xff"
+def _back_length_size(length: int) -> int:
+    if length <= 127:
+        return 1
+    return 2 if length < 16383 else 3 if length < 2097151 else 4 if length < 268435455 else 5
 
 
-def skip_forward(raw: bytes, offset: int, count: int) -> int:
-    """The offset that is `count` entries after `offset`."""
-    at: i64 = offset
-    left: i64 = count
-    while left > 0:
-        left -= 1
-        length: i64 = raw[at]
-        if length < LONG:
-            at += length + 2
+def encode_element(text: bytes) -> bytes:
+    number = parse_int64(text)
+    if number is None:
+        length = len(text)
+        if length < 64:
+            body = bytes([0x80 | length]) + text
+        elif length < 4096:
+            body = (0xE000 | length).to_bytes(2, "big") + text
         else:
-            at += int.from_bytes(raw[at + 1 : at + 5], "little") + 10
-    return at
+            body = b"\xf0" + length.to_bytes(4, "little") + text
+    elif 0 <= number <= 127:
+        body = bytes([number])
+    elif -4096 <= number <= 4095:
+        body = (0xC000 | number & 8191).to_bytes(2, "big")
+    else:
+        size = listpack_integer_size(number) - 2
+        body = bytes([0xF4 if size == 8 else 0xEF + size]) + number.to_bytes(size, "little", signed=True)
+    back = [len(body) >> 7 * group & 127 | 128 for group in range(_back_length_size(len(body)) - 1, -1, -1)]
+    back[0] &= 127
+    return body + bytes(back)
 
 
-def skip_backward(raw: bytes, offset: int, count: int) -> int:
-    """The offset that is `count` entries before `offset`."""
-    at: i64 = offset
-    left: i64 = count
-    while left > 0:
-        left -= 1
-        length: i64 = raw[at - 1]
-        if length < LONG:
-            at -= length + 2
-        else:
-            at -= int.from_bytes(raw[at - 5 : at - 1], "little") + 10
-    return at
+def _length_at(raw: bytes, offset: int) -> int:
+    """The length of the encoding and data of the element at `offset`."""
+    first = raw[offset]
+    if first < 0x80:
+        return 1
+    if first < 0xC0:
+        return 1 + (first & 0x3F)
+    if first < 0xE0:
+        return 2
+    if first < 0xF0:
+        return 2 + ((first & 0x0F) << 8 | raw[offset + 1])
+    if first == 0xF0:
+        return 5 + int.from_bytes(raw[offset + 1 : offset + 5], "little")
+    return 9 if first == 0xF4 else first - 0xEE
 
 
-def offset_of(raw: bytes, index: int, total: int) -> int:
-    """The offset of entry `index` of `total` (the end for `index == total`), searched from the nearer end."""
-    if index * 2 <= total:
-        return skip_forward(raw, 0, index)
-    return skip_backward(raw, len(raw), total - index)
+def decode_element(raw: bytes, offset: int) -> bytes:
+    first = raw[offset]
+    end = offset + _length_at(raw, offset)
+    if first < 0x80:
+        return b"%d" % first
+    if first < 0xC0:
+        return raw[offset + 1 : end]
+    if first < 0xE0:
+        number = (first & 0x1F) << 8 | raw[offset + 1]
+        return b"%d" % (number - 8192 if number >= 4096 else number)
+    if first <= 0xF0:
+        return raw[offset + (5 if first == 0xF0 else 2) : end]
+    return b"%d" % int.from_bytes(raw[offset + 1 : end], "little", signed=True)
+
+
+def element_after(raw: bytes, offset: int) -> int:
+    """The offset after the element at `offset`."""
+    length = _length_at(raw, offset)
+    return offset + length + _back_length_size(length)
+
+
+def element_before(raw: bytes, offset: int) -> int:
+    """The offset of the element that ends at `offset`."""
+    length = shift = 0
+    while True:
+        offset -= 1
+        length |= (raw[offset] & 127) << shift
+        shift += 7
+        if raw[offset] < 128:
+            return offset - length
 
 
 def listpack_integer_size(number: int) -> int:

@@ -307,7 +307,10 @@ def debug_quicklist(ctx: Context, argv: list[bytes]) -> object:
     for place in range(value.block_count()):
         node = value.node(place)
         container = "plain" if node.plain else "compressed" if node.compressed else "packed"
-        log("notice", f"node {place}: {container}, {node.count} elements, {node.size} bytes, {node.stored} stored")
+        log(
+            "notice",
+            f"node {place}: {container}, {node.count} elements, {node.size} bytes, {node.stored_bytes()} stored",
+        )
     return Status(b"Quicklist structure printed on stdout")
 
 

@@ -26,7 +26,6 @@ from miniredis.datatypes.table import Table
 from miniredis.datatypes.value import Collection, Value
 from miniredis.formats.codecs import array_codec, stream_codec
 from miniredis.formats.codecs.list_codec import CONTAINER_PACKED, CONTAINER_PLAIN
-from miniredis.formats.compact.listpack import encode
 from miniredis.formats.long_strings import STEP_BYTES, write_long_string, write_texts
 from miniredis.formats.member_expiry import expiry_command
 from miniredis.formats.rdb_file import EXTENSION, OPCODE_AUX
@@ -296,22 +295,18 @@ class _List(LargeValue):
         self._blocks: FrozenBlocks = FrozenBlocks(cast(list[GuardedBlock], value.blocks()), held)
         self._compressor: Compressor | None = value.limits.list_compressor
 
-    def _entries(self, block: Block) -> list[bytes]:
-        entries: list[bytes] = []
-        block.read_into(entries, self._compressor, 0, block.count)
-        return entries
-
     def save(self, sink: RdbSink) -> Iterator[None]:
         sink.write_length(self._blocks.count)
         for _ in range(self._blocks.count):
             block = cast(Block, self._blocks.read())
-            sink.write_length(CONTAINER_PACKED if block.large is None else CONTAINER_PLAIN)
-            yield from write_long_string(encode(self._entries(block)) if block.large is None else block.large, sink)
+            sink.write_length(CONTAINER_PLAIN if block.plain else CONTAINER_PACKED)
+            yield from write_long_string(block.saved(self._compressor), sink)
             yield
 
     def replay(self, key: bytes, sink: CommandSink) -> Iterator[None]:
         for _ in range(self._blocks.count):
-            yield from _replay_in_groups([b"RPUSH", key], self._entries(cast(Block, self._blocks.read())), 1, sink)
+            elements = cast(Block, self._blocks.read()).elements(self._compressor)
+            yield from _replay_in_groups([b"RPUSH", key], elements, 1, sink)
 
     def close(self) -> None:
         self._blocks.close()

@@ -13,8 +13,6 @@ from typing import Any, Final
 from miniredis.native import from_native, native_module
 from miniredis.resp.numbers import format_double
 
-LONG: Final = 255
-LENGTH_BYTES: Final[list[bytes]] = [bytes([length]) for length in range(LONG)]
 #: Replies that are nested deeper are encoded by encoder.py.
 MAX_DEPTH: Final = 32
 
@@ -103,47 +101,6 @@ def add_request_in_python(buffer: bytearray, argv: list[bytes], most: int) -> in
     return len(data)
 
 
-def pack_entries_in_python(elements: list[bytes]) -> bytes:
-    """Concatenate the entries of packed_entries.py for `elements`."""
-    parts: list[bytes] = []
-    for element in elements:
-        length = len(element)
-        if length < LONG:
-            edge = LENGTH_BYTES[length]
-            parts.append(edge)
-            parts.append(element)
-            parts.append(edge)
-        else:
-            wide = length.to_bytes(4, "little")
-            parts.append(b"\xff" + wide + element + wide + b"\xff")
-    return b"".join(parts)
-
-
-def unpack_entries_in_python(out: list[bytes], raw: bytes | bytearray, offset: int, count: int) -> int:
-    """Append `count` entries that start at `offset`; return the offset after them."""
-    while count > 0:
-        count -= 1
-        length = raw[offset]
-        offset += 1
-        tail = 1
-        if length == LONG:
-            length = int.from_bytes(raw[offset : offset + 4], "little")
-            offset += 4
-            tail = 5
-        if len(raw) - offset < length + tail:
-            raise IndexError("entries end in the middle")
-        out.append(bytes(raw[offset : offset + length]))
-        offset += length + tail
-    return offset
-
-
-def encode_entries_in_python(raw: bytes | bytearray, index: int, count: int) -> bytes:
-    """Encode `count` entries from `index` on as bulk strings."""
-    found: list[bytes] = []
-    unpack_entries_in_python(found, raw, 0, index + count)
-    return b"".join([encode_bulk_in_python(element) for element in found[index:]])
-
-
 def key_slot_in_python(key: bytes) -> int:
     """The cluster slot of a key: CRC16 (XMODEM) of its name or of its hash tag."""
     start = key.find(b"{") + 1
@@ -180,13 +137,6 @@ put_request: Final[Callable[[Any, int, list[bytes]], int]] = from_native(
 )
 add_request: Final[Callable[[bytearray, list[bytes], int], int]] = from_native(
     "bytework", "add_request", add_request_in_python
-)
-pack_entries: Final[Callable[[list[bytes]], bytes]] = from_native("bytework", "pack_entries", pack_entries_in_python)
-unpack_entries: Final[Callable[[list[bytes], bytes | bytearray, int, int], int]] = from_native(
-    "bytework", "unpack_entries", unpack_entries_in_python
-)
-encode_entries: Final[Callable[[bytes | bytearray, int, int], bytes]] = from_native(
-    "bytework", "encode_entries", encode_entries_in_python
 )
 key_slot: Final[Callable[[bytes], int]] = from_native("bytework", "key_slot", key_slot_in_python)
 mark_of_key: Final[Callable[[bytearray, bytes], int]] = from_native("bytework", "mark_of_key", mark_of_key_in_python)

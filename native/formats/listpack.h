@@ -12,7 +12,7 @@
 #define LISTPACK_END 255
 #define MAX_ELEMENT_HEAD 16 /* maximum size of an element without its text */
 
-static int
+static inline int
 begin_records(Records *records, Py_ssize_t expected)
 {
     records->size = 0;
@@ -20,7 +20,7 @@ begin_records(Records *records, Py_ssize_t expected)
     return records->bytes == NULL ? -1 : 0;
 }
 
-static PyObject *
+static inline PyObject *
 end_records(Records *records)
 {
     _PyBytes_Resize(&records->bytes, records->size);
@@ -28,7 +28,7 @@ end_records(Records *records)
 }
 
 /* Write the size of an element after it, in the form that is read backwards. */
-static unsigned char *
+static inline unsigned char *
 put_back_length(unsigned char *at, unsigned long long length)
 {
     int groups = length <= 127 ? 1 : length < 16383 ? 2 : length < 2097151 ? 3 : length < 268435455 ? 4 : 5, group;
@@ -37,7 +37,7 @@ put_back_length(unsigned char *at, unsigned long long length)
     return at;
 }
 
-static unsigned char *
+static inline unsigned char *
 put_element_number(unsigned char *at, long long number)
 {
     unsigned char *start = at;
@@ -59,7 +59,7 @@ put_element_number(unsigned char *at, long long number)
 }
 
 /* Whether the text is a 64-bit integer in canonical form. */
-static int
+static inline int
 is_number(const char *text, Py_ssize_t size, long long *number)
 {
     const int is_negative = size > 0 && text[0] == '-';
@@ -78,7 +78,7 @@ is_number(const char *text, Py_ssize_t size, long long *number)
     return 1;
 }
 
-static unsigned char *
+static inline unsigned char *
 put_element(unsigned char *at, const char *text, Py_ssize_t size)
 {
     unsigned char *start = at;
@@ -99,7 +99,7 @@ put_element(unsigned char *at, const char *text, Py_ssize_t size)
     return put_back_length(at + size, at + size - start);
 }
 
-static int
+static inline int
 add_element(Records *records, const char *text, Py_ssize_t size)
 {
     unsigned char *start;
@@ -110,7 +110,7 @@ add_element(Records *records, const char *text, Py_ssize_t size)
     return 0;
 }
 
-static int
+static inline int
 add_number(Records *records, unsigned long long number)
 {
     unsigned char *start;
@@ -122,7 +122,7 @@ add_number(Records *records, unsigned long long number)
 }
 
 /* Write the end mark and the header; 0 if the listpack is too large, -1 with an exception. */
-static int
+static inline int
 close_listpack(Records *records, Py_ssize_t count)
 {
     unsigned char *start;
@@ -137,7 +137,7 @@ close_listpack(Records *records, Py_ssize_t count)
     return 1;
 }
 
-static int
+static inline int
 add_elements(Records *records, PyObject *elements)
 {
     Py_ssize_t index;

@@ -17,7 +17,7 @@ typedef struct {
     char digits[INTEGER_TEXT];
 } Elements;
 
-static int
+static inline int
 begin_elements(Elements *elements, PyObject *pack)
 {
     const unsigned char *start = (const unsigned char *)PyBytes_AS_STRING(pack);

@@ -14,7 +14,7 @@ typedef struct {
     Py_ssize_t size;
 } Records;
 
-static int
+static inline int
 make_room(Records *records, Py_ssize_t more)
 {
     Py_ssize_t capacity = PyBytes_GET_SIZE(records->bytes);
@@ -23,7 +23,7 @@ make_room(Records *records, Py_ssize_t more)
     return _PyBytes_Resize(&records->bytes, capacity + capacity / 2 + more);
 }
 
-static unsigned char *
+static inline unsigned char *
 put_number(unsigned char *at, unsigned long long number, int bytes)
 {
     while (bytes-- > 0) {
@@ -33,7 +33,7 @@ put_number(unsigned char *at, unsigned long long number, int bytes)
     return at;
 }
 
-static unsigned char *
+static inline unsigned char *
 put_length(unsigned char *at, unsigned long long length)
 {
     int shift;
@@ -53,7 +53,7 @@ put_length(unsigned char *at, unsigned long long length)
 }
 
 /* Write the text as an integer of 8, 16 or 32 bits if it is one in canonical form; else return NULL. */
-static unsigned char *
+static inline unsigned char *
 put_integer(unsigned char *at, const char *text, Py_ssize_t size)
 {
     const int is_negative = size > 0 && text[0] == '-';
@@ -77,7 +77,7 @@ put_integer(unsigned char *at, const char *text, Py_ssize_t size)
 }
 
 /* The buffer must have room for the text and RDB_MOST_HEAD / 2 bytes. */
-static unsigned char *
+static inline unsigned char *
 put_string(unsigned char *at, const char *text, Py_ssize_t size, int compress)
 {
     if (size <= INTEGER_TEXT_LIMIT) {

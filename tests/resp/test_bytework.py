@@ -14,15 +14,12 @@ from miniredis.resp import decoder, encoder
 from miniredis.resp.bytework import (
     add_request_in_python,
     encode_bulk_in_python,
-    encode_entries_in_python,
     encode_plain_in_python,
     fill_in_python,
     key_slot_in_python,
     make_room_in_python,
     mark_of_key_in_python,
-    pack_entries_in_python,
     put_request_in_python,
-    unpack_entries_in_python,
 )
 from miniredis.resp.decoder import RequestDecoder
 from miniredis.resp.encoder import append_bulk, append_reply, encode_command
@@ -78,45 +75,6 @@ def test_integers_beyond_64_bits_are_left_to_the_general_encoder(native: ModuleT
 @given(value=texts)
 def test_bulk_strings_are_encoded_equally_in_c_and_python(native: ModuleType, value: bytes) -> None:
     assert native.encode_bulk(value) == encode_bulk_in_python(value)
-
-
-@given(elements=st.lists(texts, max_size=40), left_out=st.integers(0, 40))
-def test_entries_are_packed_and_unpacked_equally_in_c_and_python(
-    native: ModuleType, elements: list[bytes], left_out: int
-) -> None:
-    packed = native.pack_entries(elements)
-    assert packed == pack_entries_in_python(elements)
-    count = max(len(elements) - left_out, 0)
-    for raw in (packed, bytearray(packed)):
-        here: list[bytes] = []
-        there: list[bytes] = []
-        assert native.unpack_entries(here, raw, 0, count) == unpack_entries_in_python(there, raw, 0, count)
-        assert here == there == elements[:count]
-        index = left_out % (count + 1)
-        replies = native.encode_entries(raw, index, count - index)
-        assert replies == encode_entries_in_python(raw, index, count - index)
-        assert replies == b"".join([encode_bulk_in_python(element) for element in elements[index:count]])
-
-
-@given(raw=st.binary(max_size=30), offset=st.integers(0, 30), count=st.integers(0, 5))
-def test_incomplete_entries_are_refused_in_c_and_python(
-    native: ModuleType, raw: bytes, offset: int, count: int
-) -> None:
-    results: list[object] = []
-    for unpack in (native.unpack_entries, unpack_entries_in_python):
-        found: list[bytes] = []
-        try:
-            results.append(unpack(found, raw, offset, count))
-        except IndexError:
-            results.append("torn")
-    assert results[0] == results[1]
-    results = []
-    for encode in (native.encode_entries, encode_entries_in_python):
-        try:
-            results.append(encode(raw, offset, count))
-        except IndexError:
-            results.append("torn")
-    assert results[0] == results[1]
 
 
 @given(argv=st.lists(st.binary(max_size=120), max_size=4), position=st.integers(-1, 201))
@@ -188,12 +146,6 @@ def test_deeply_nested_replies_are_left_to_the_general_encoder(native: ModuleTyp
         ("add_request", (bytearray(), [b"PING"])),
         ("encode_plain", (b"",)),
         ("encode_plain", (b"", "2")),
-        ("pack_entries", (1,)),
-        ("pack_entries", ([1],)),
-        ("encode_entries", ("x", 0, 1)),
-        ("encode_entries", (b"x", "0", 1)),
-        ("unpack_entries", ([], "x", 0, 1)),
-        ("unpack_entries", ([], b"x", "0", 1)),
         ("release_requests", ((),)),
         ("split_requests", (b"", 0, 1, 1)),
         ("split_requests", (b"", "0", 1, 1, [])),

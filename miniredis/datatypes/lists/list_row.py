@@ -10,6 +10,7 @@ only invalidates the entries of the blocks after it, which are computed again wh
 from __future__ import annotations
 
 from bisect import bisect_right
+from typing import Final
 
 from mypy_extensions import mypyc_attr
 
@@ -17,39 +18,86 @@ from miniredis.datatypes.collector import untrack
 from miniredis.datatypes.limits import EncodingLimits
 from miniredis.datatypes.lists.list_blocks import (
     ESTIMATED_OVERHEAD,
-    NODE_SIZES,
+    MIN_COMPRESSED,
+    MIN_IMPROVEMENT,
     Block,
     exceeds_limit,
     is_large,
-    single,
 )
+from miniredis.datatypes.lists.list_packs import EMPTY, pack_count, pack_delete, pack_insert, pack_read, pack_splice
 from miniredis.datatypes.packed_entries import LISTPACK_HEADER
-from miniredis.datatypes.value import Value
+
+ROW_BYTES: Final = 260  # the object and its two lists
+BLOCK_BYTES: Final = 124  # a block, its entry in the list, and the header and rounding of its `bytes`
 
 
 @mypyc_attr(acyclic=True)
-class BlockRow(Value):
-    """Blocks in order; a list encoded as a listpack has at most one."""
+class BlockRow:
+    """Blocks in order.  Only `_count_in`, `_count_out` and `_set_data` change what `memory` counts."""
 
     def __init__(self, limits: EncodingLimits) -> None:
-        self.limits: EncodingLimits = limits
-        self._blocks: list[Block] = []
+        self.limits: Final[EncodingLimits] = limits
+        self.blocks: list[Block] = []
+        self.size: int = 0  # elements
         self._starts: list[int] = []
-        self._size: int = 0
-        #: Length of all elements that have a block of their own: a sample of the blocks could miss a huge one.
-        self._large_bytes: int = 0
-        self._is_listpack: bool = True
-        untrack(self._blocks)
+        self._data_bytes: int = 0
+        untrack(self.blocks)
         untrack(self._starts)
+
+    def memory(self) -> int:
+        return ROW_BYTES + BLOCK_BYTES * len(self.blocks) + self._data_bytes
+
+    def _count_in(self, block: Block) -> Block:
+        """Call this for a block that is added to the list."""
+        self.size += block.count
+        self._data_bytes += len(block.data)
+        return block
+
+    def _count_out(self, block: Block) -> None:
+        """Call this for a block that is removed from the list."""
+        self.size -= block.count
+        self._data_bytes -= len(block.data)
+
+    def _set_data(self, block: Block, data: bytes, compressed: bool) -> None:
+        self._data_bytes += len(data) - len(block.data)
+        block.data = data
+        block.compressed = compressed
+
+    def _pack(self, block: Block) -> bytes:
+        return block.pack(self.limits.list_compressor) if block.compressed else block.data
+
+    def _store(self, block: Block, pack: bytes) -> None:
+        """Give a block other elements."""
+        if block.guards is not None:
+            block.tell_guards()
+        count = pack_count(pack)
+        self.size += count - block.count
+        block.count = count
+        block.size = len(pack) - 1
+        self._set_data(block, pack, compressed=False)
+
+    def _put(self, block: Block, offset: int, element: bytes) -> None:
+        self._store(block, pack_insert(self._pack(block), offset, element))
+
+    def _delete(self, block: Block, offset: int, count: int) -> None:
+        self._store(block, pack_delete(self._pack(block), offset, count))
+
+    def _split(self, place: int, offset: int) -> Block:
+        """Move the elements from `offset` on to a new block after this one, and return that."""
+        block = self.blocks[place]
+        upper = self._count_in(Block(pack_delete(self._pack(block), 0, offset), plain=False))
+        self._delete(block, offset, upper.count)
+        self._add_block(place + 1, upper)
+        return upper
 
     def _place_of(self, index: int) -> int:
         """The number of the block that holds element `index`, which must exist."""
-        blocks = self._blocks
+        blocks = self.blocks
         head = blocks[0].count
         if index < head:
             return 0
         last = len(blocks) - 1
-        if index >= self._size - blocks[last].count:
+        if index >= self.size - blocks[last].count:
             return last
         starts = self._starts
         known = len(starts)
@@ -68,9 +116,9 @@ class BlockRow(Value):
         """The index of the first element of the block that `_place_of` has just returned."""
         if place == 0:
             return 0
-        blocks = self._blocks
+        blocks = self.blocks
         if place == len(blocks) - 1:
-            return self._size - blocks[place].count
+            return self.size - blocks[place].count
         starts = self._starts
         return starts[place] - starts[1] + blocks[0].count
 
@@ -84,31 +132,22 @@ class BlockRow(Value):
 
     def _single(self, element: bytes, large: bool) -> Block:
         """A new block of one element, which the caller adds to the list."""
-        if large:
-            self._large_bytes += len(element)
-        return single(element, large)
-
-    def _uncount(self, block: Block) -> None:
-        """Call this before a block is removed or loses elements."""
-        if block.large is not None:
-            self._large_bytes -= len(block.large)
+        return self._count_in(Block(element if large else pack_insert(EMPTY, 0, element), large))
 
     def _add_block(self, place: int, block: Block) -> None:
         self._forget(place - 1 if place > 0 else 0)
-        self._blocks.insert(place, block)
+        self.blocks.insert(place, block)
 
-    # Sizes, and the encoding that follows from them.
+    # The limits of a block.
 
     def _is_large(self, element: bytes) -> bool:
-        """Whether the element needs a node of its own; never in a listpack."""
+        """Whether the element needs a node of its own."""
         limits = self.limits
-        return not self._is_listpack and is_large(
-            limits.list_max_listpack_size, limits.quicklist_packed_threshold, len(element)
-        )
+        return is_large(limits.list_max_listpack_size, limits.quicklist_packed_threshold, len(element))
 
     def _allows(self, block: Block, length: int) -> bool:
         """Whether the block has room for an element of `length` bytes."""
-        if block.large is not None:
+        if block.plain:
             return False
         limits = self.limits
         threshold = limits.quicklist_packed_threshold
@@ -117,93 +156,53 @@ class BlockRow(Value):
         size = block.size + length + ESTIMATED_OVERHEAD
         return not exceeds_limit(limits.list_max_listpack_size, size, block.count + 1)
 
-    def _grow(self, length: int, count: int) -> None:
-        """Become a quicklist if `count` more elements of `length` bytes in total are too many for a listpack."""
-        if self._blocks:
-            length += self._blocks[0].size
-            count += self._blocks[0].count
-        else:
-            length += LISTPACK_HEADER
-        if exceeds_limit(self.limits.list_max_listpack_size, length, count):
-            self._is_listpack = False
-
-    def _shrink(self, half: bool) -> None:
-        """Become a listpack if only one block is left and it is within the limit, or within half of it if `half`."""
-        if len(self._blocks) != 1:
-            return
-        block = self._blocks[0]
-        if block.large is not None:
-            return
-        fill = self.limits.list_max_listpack_size
-        parts = 2 if half else 1
-        if fill < 0:
-            if block.size > NODE_SIZES[-fill - 1 if fill > -5 else 4] // parts:
-                return
-        elif block.count > (fill if fill > 0 else 1) // parts:
-            return
-        block.decompress(self.limits.list_compressor)
-        self._is_listpack = True
-
-    def _clear(self) -> None:
-        self._blocks = []
-        self._starts = []
-        self._size = 0
-        self._large_bytes = 0
-
     # Changes in the middle of the list.
 
     def _insert(self, place: int, offset: int, element: bytes, after: bool) -> None:
         """Insert an element before or after entry `offset` of a block, into the same node as Redis would."""
-        blocks = self._blocks
+        blocks = self.blocks
         block = blocks[place]
-        compressor = self.limits.list_compressor
         large = self._is_large(element)
         at_head = not after and offset == 0
         at_tail = after and offset == block.count - 1
-        if self._is_listpack or (not large and self._allows(block, len(element))):
-            block.decompress(compressor)
-            block.insert(offset + 1 if after else offset, element)
+        if not large and self._allows(block, len(element)):
+            self._put(block, offset + 1 if after else offset, element)
             self._compress_inner(block, place)
             self._forget(place)
         elif at_tail or at_head:
             beside = place + 1 if at_tail else place - 1
             if not large and 0 <= beside < len(blocks) and self._allows(blocks[beside], len(element)):
                 neighbour = blocks[beside]
-                neighbour.decompress(compressor)
-                if at_tail:
-                    neighbour.prepend(element)
-                else:
-                    neighbour.append(element)
+                self._put(neighbour, 0 if at_tail else neighbour.count, element)
                 self._compress_inner(neighbour, beside)
                 self._forget(min(place, beside))
             else:
                 self._add_block(place + 1 if at_tail else place, self._single(element, large))
                 self._compress_near(place)
         else:
-            block.decompress(compressor)
-            upper = block.split(offset + 1 if after else offset)
-            self._add_block(place + 1, upper)
+            upper = self._split(place, offset + 1 if after else offset)
             if large:
                 self._add_block(place + 1, self._single(element, large=True))
             elif after:
-                upper.prepend(element)
+                self._put(upper, 0, element)
             else:
-                block.append(element)
+                self._put(block, block.count, element)
             self._merge_around(place if not large else place + 1)
 
     def _replace_by_large(self, place: int, offset: int, element: bytes) -> None:
         """Replace a packed entry by an element that needs a node of its own."""
-        block = self._blocks[place]
+        block = self.blocks[place]
         if block.count == 1:
-            self._blocks[place] = self._single(element, large=True)
+            self._count_out(block)
+            self.blocks[place] = self._single(element, large=True)
             return
         if offset == 0:
-            block.delete(0, 1)
+            self._delete(block, 0, 1)
             self._add_block(place, self._single(element, large=True))
             return
         if offset < block.count - 1:
-            self._add_block(place + 1, block.split(offset + 1))
-        block.delete(offset, 1)
+            self._split(place, offset + 1)
+        self._delete(block, offset, 1)
         self._add_block(place + 1, self._single(element, large=True))
 
     def _merge_around(self, place: int) -> None:
@@ -216,20 +215,18 @@ class BlockRow(Value):
 
     def _merge(self, place: int) -> int:
         """Merge the block at `place` with the next one if both exist and fit into one; return 1 if merged, else 0."""
-        blocks = self._blocks
+        blocks = self.blocks
         if place < 0 or place + 1 >= len(blocks):
             return 0
         block = blocks[place]
         other = blocks[place + 1]
-        if block.large is not None or other.large is not None:
+        if block.plain or other.plain:
             return 0
         size = block.size + other.size - LISTPACK_HEADER
         if exceeds_limit(self.limits.list_max_listpack_size, size, block.count + other.count):
             return 0
-        compressor = self.limits.list_compressor
-        block.decompress(compressor)
-        other.decompress(compressor)
-        block.merge(other)
+        self._store(block, pack_splice(self._pack(block), block.count, 0, pack_read(self._pack(other), 0, other.count)))
+        self._count_out(other)
         self._forget(place - 1 if place > 0 else 0)
         del blocks[place + 1]
         return 1
@@ -240,13 +237,22 @@ class BlockRow(Value):
         """Compress a changed block if it is far enough from both ends."""
         depth = self.limits.list_compress_depth
         compressor = self.limits.list_compressor
-        if depth > 0 and compressor is not None and depth <= place < len(self._blocks) - depth:
-            block.compress(compressor)
+        if depth == 0 or compressor is None or not depth <= place < len(self.blocks) - depth:
+            return
+        if block.compressed or block.plain or block.size < MIN_COMPRESSED:
+            return
+        compressed = compressor.compress(block.data)
+        if compressed is not None and len(compressed) + MIN_IMPROVEMENT <= block.size:
+            self._set_data(block, compressed, compressed=True)
+
+    def _decompress(self, block: Block) -> None:
+        if block.compressed:
+            self._set_data(block, self._pack(block), compressed=False)
 
     def _compress_near(self, place: int) -> None:
         if self.limits.list_compress_depth > 0:
-            for near in range(max(place - 3, 0), min(place + 4, len(self._blocks))):
-                self._compress_inner(self._blocks[near], near)
+            for near in range(max(place - 3, 0), min(place + 4, len(self.blocks))):
+                self._compress_inner(self.blocks[near], near)
             self._compress_ends()
 
     def _compress_ends(self) -> None:
@@ -254,25 +260,24 @@ class BlockRow(Value):
         depth = self.limits.list_compress_depth
         if depth == 0:
             return
-        compressor = self.limits.list_compressor
-        blocks = self._blocks
+        blocks = self.blocks
         last = len(blocks) - 1
         for distance in range(min(depth, last + 1)):
-            blocks[distance].decompress(compressor)
-            blocks[last - distance].decompress(compressor)
+            self._decompress(blocks[distance])
+            self._decompress(blocks[last - distance])
         if last >= depth:
             self._compress_inner(blocks[depth], depth)
             self._compress_inner(blocks[last - depth], last - depth)
 
     def _check(self) -> None:
-        compressor = self.limits.list_compressor
-        total = 0
-        for place, block in enumerate(self._blocks):
-            block._check(compressor)
+        for place, block in enumerate(self.blocks):
+            elements = block.elements(self.limits.list_compressor)
+            assert len(elements) == block.count > 0
+            if not block.plain:
+                assert self._pack(block) == pack_splice(EMPTY, 0, 0, elements)
+                assert block.size == len(self._pack(block)) - 1
             if 1 < place < len(self._starts):
-                assert self._starts[place] == self._starts[place - 1] + self._blocks[place - 1].count
-            total += block.count
-        assert total == self._size
-        assert self._large_bytes == sum([len(block.large) for block in self._blocks if block.large is not None])
-        assert len(self._starts) <= max(len(self._blocks), 2)
-        assert not self._is_listpack or len(self._blocks) <= 1
+                assert self._starts[place] == self._starts[place - 1] + self.blocks[place - 1].count
+        assert self.size == sum([block.count for block in self.blocks])
+        assert self._data_bytes == sum([len(block.data) for block in self.blocks])
+        assert len(self._starts) <= max(len(self.blocks), 2)

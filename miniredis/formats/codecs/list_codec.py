@@ -4,9 +4,12 @@ from __future__ import annotations
 
 from typing import Final
 
+from miniredis.datatypes.flat_forms import FLAT_LIMIT, LIST_LISTPACK, FlatLoader, Opener
 from miniredis.datatypes.limits import EncodingLimits
+from miniredis.datatypes.lists.list_blocks import fits_listpack
+from miniredis.datatypes.lists.list_packs import pack_adopt, pack_count
 from miniredis.datatypes.lists.lists import ListValue
-from miniredis.formats.compact.listpack import ListpackReader, encode
+from miniredis.formats.compact.listpack import ListpackReader
 from miniredis.formats.compact.packed import BATCH, PackedReader
 from miniredis.formats.compact.ziplist import ZiplistReader
 from miniredis.formats.digest import digest_mix
@@ -50,13 +53,24 @@ class ListCodec(ValueCodec):
         assert isinstance(value, ListValue)
         sink.write_length(value.block_count())
         for place in range(value.block_count()):
-            entries = value.block_entries(place)
-            if value.node(place).plain:
-                sink.write_length(CONTAINER_PLAIN)
-                sink.write_string(entries[0])
-            else:
-                sink.write_length(CONTAINER_PACKED)
-                sink.write_string(encode(entries))
+            block = value.node(place)
+            sink.write_length(CONTAINER_PLAIN if block.plain else CONTAINER_PACKED)
+            sink.write_string(block.saved(self._limits.list_compressor))
+
+    def flat_openers(self) -> dict[int, Opener]:
+        return {LIST_LISTPACK: self._open_flat}
+
+    def _open_flat(self, pack: bytes) -> object:
+        return ListValue(self._limits, pack)
+
+    def flat_loaders(self) -> dict[int, FlatLoader]:
+        return {TYPE_QUICKLIST_2: self._load_flat}
+
+    def _load_flat(self, listpack: bytes) -> bytes | None:
+        pack = pack_adopt(listpack) if len(listpack) < FLAT_LIMIT else None
+        if pack is None or pack_count(pack) == 0:
+            return None
+        return pack if fits_listpack(self._limits.list_max_listpack_size, len(listpack), pack_count(pack), 1) else None
 
     def load(self, code: int, version: int) -> ValueLoader:
         if code == TYPE_ZIPLIST:
@@ -110,6 +124,10 @@ class _ListLoader(CountedLoader):
             raise FormatError("unknown container of a list node")
 
     def _read_node(self, blob: bytes) -> None:
+        pack = pack_adopt(blob) if self._code == TYPE_QUICKLIST_2 and len(blob) <= NODE_LIMIT else None
+        if pack is not None and pack_count(pack) > 0:
+            self._list.load_pack(pack)
+            return
         reader: PackedReader = ZiplistReader(blob) if self._code == TYPE_QUICKLIST else ListpackReader(blob)
         if len(blob) <= NODE_LIMIT:
             entries = reader.read_all()

@@ -14,8 +14,7 @@ from miniredis.datatypes.compression import Compressor
 from miniredis.datatypes.limits import EncodingLimits
 from miniredis.datatypes.lists.list_blocks import MIN_COMPRESSED, exceeds_limit, is_large
 from miniredis.datatypes.lists.lists import ListValue
-from miniredis.datatypes.packed_entries import listpack_size, pack_entry, skip_backward, string_size
-from miniredis.resp.bytework import pack_entries
+from miniredis.datatypes.packed_entries import encode_element, listpack_size, string_size
 
 
 class Zlib(Compressor):
@@ -101,16 +100,6 @@ def test_elements_of_any_length_are_returned_unchanged(length: int) -> None:
     assert value.pop_left() == b"a"
     assert value.pop_left() == element
     assert elements_of(value) == [b"b"]
-
-
-def test_skip_backward_works_for_entries_of_any_length() -> None:
-    entries = [b"x" * 254, b"y" * 255, b"", b"z" * 70000]
-    raw = bytes(pack_entries(entries))
-    offset = len(raw)
-    for entry in reversed(entries):
-        offset = skip_backward(raw, offset, 1)
-        assert raw[offset:].startswith(pack_entry(entry))
-    assert offset == 0
 
 
 def test_listpack_sizes_of_integers_and_strings_equal_those_of_redis() -> None:
@@ -342,10 +331,10 @@ def test_remove_deletes_the_first_the_last_or_all_matches() -> None:
 
 def test_remove_ignores_bytes_that_look_like_an_entry() -> None:
     """The packed form of an element may occur inside another element."""
-    value = list_of([pack_entry(b"a"), b"a", b"x" + pack_entry(b"a")])
+    value = list_of([encode_element(b"a"), b"a", b"x" + encode_element(b"a")])
     assert value.positions(b"a", 1, 0, 0) == [1]
     assert value.remove(b"a", 0) == 1
-    assert elements_of(value) == [pack_entry(b"a"), b"x" + pack_entry(b"a")]
+    assert elements_of(value) == [encode_element(b"a"), b"x" + encode_element(b"a")]
     assert value.remove(b"a", 0) == 0
 
 
@@ -372,7 +361,7 @@ def test_compress_depth_compresses_the_inner_blocks() -> None:
     value = list_of([b"element number %08d" % number for number in range(100)], limits)
     packed = [value.node(place).compressed for place in range(value.block_count())]
     assert packed == [False, False] + [True] * 6 + [False, False]
-    assert value.node(4).stored < value.node(4).size
+    assert value.node(4).stored_bytes() < value.node(4).size
     assert value.get(45) == b"element number %08d" % 45
     value.trim(30, 69)
     assert [value.node(place).compressed for place in range(value.block_count())] == [False] * 4
@@ -543,7 +532,7 @@ def test_the_base_compressor_is_abstract() -> None:
 
 @pytest.mark.parametrize("fill", [-2, -1, 40, 3])
 def test_queues_of_changing_length_agree_with_a_python_list(fill: int) -> None:
-    """Elements at the ends stay unpacked for a while: pushes, pops and reads in random order."""
+    """Pushes, pops and reads in random order."""
     random = Random(fill)
     value = ListValue(limits_with(fill))
     model: list[bytes] = []

@@ -1,0 +1,210 @@
+"""The operations of a long list, which is a row of blocks.  Indexes are checked and not negative."""
+
+from __future__ import annotations
+
+from mypy_extensions import mypyc_attr
+
+from miniredis.datatypes.lists.list_blocks import ESTIMATED_OVERHEAD, Block, exceeds_limit
+from miniredis.datatypes.lists.list_packs import (
+    pack_count,
+    pack_find,
+    pack_get,
+    pack_read,
+    pack_remove,
+    pack_reply,
+    pack_splice,
+)
+from miniredis.datatypes.lists.list_row import BlockRow
+from miniredis.datatypes.packed_entries import listpack_size
+from miniredis.resp.encoder import append_bulk
+
+
+@mypyc_attr(acyclic=True)
+class Quicklist(BlockRow):
+    def copy(self) -> Quicklist:
+        twin = Quicklist(self.limits)
+        for block in self.blocks:
+            twin.blocks.append(twin._count_in(block.copy()))
+        return twin
+
+    def append_block(self, block: Block) -> None:
+        self.blocks.append(self._count_in(block))
+        self._compress_ends()
+
+    # Operations at both ends.
+
+    def push(self, element: bytes, left: bool) -> None:
+        blocks = self.blocks
+        if blocks:
+            block = blocks[0 if left else -1]
+            if self._allows(block, len(element)):
+                self._put(block, 0 if left else block.count, element)
+                return
+            starts = self._starts
+            if left and len(starts) > 1:
+                starts.insert(1, starts[1] - block.count)
+            elif not left and 1 < len(starts) == len(blocks):
+                starts.append(starts[-1] + block.count)
+        blocks.insert(0 if left else len(blocks), self._single(element, self._is_large(element)))
+        self._compress_ends()
+
+    def extend(self, elements: list[bytes], left: bool) -> None:
+        """Push each element in turn, but copy each block only once."""
+        at = 0
+        while at < len(elements):
+            end = self._fitting(self.blocks[0 if left else -1], elements, at) if self.blocks else at
+            if end == at:
+                self.push(elements[at], left)
+                at += 1
+                continue
+            block = self.blocks[0 if left else -1]
+            added = elements[at:end]
+            if left:
+                added.reverse()
+            self._store(block, pack_splice(self._pack(block), 0 if left else block.count, 0, added))
+            at = end
+
+    def _fitting(self, block: Block, elements: list[bytes], at: int) -> int:
+        """The index of the first element from `at` on for which the block has no room."""
+        fill = self.limits.list_max_listpack_size
+        threshold = self.limits.quicklist_packed_threshold
+        size = block.size
+        count = block.count
+        while at < len(elements) and not block.plain:
+            length = len(elements[at])
+            count += 1
+            if 0 < threshold <= length or exceeds_limit(fill, size + length + ESTIMATED_OVERHEAD, count):
+                break
+            size += listpack_size(elements[at])
+            at += 1
+        return at
+
+    def pop(self, left: bool) -> bytes:
+        block = self.blocks[0 if left else -1]
+        offset = 0 if left else block.count - 1
+        element = block.data if block.plain else pack_get(self._pack(block), offset)
+        if block.count > 1:
+            self._delete(block, offset, 1)
+        elif left:
+            self.drop_first(1)
+        else:
+            self.drop_last(1)
+        return element
+
+    def drop_first(self, count: int) -> None:
+        blocks = self.blocks
+        whole = 0
+        while whole < len(blocks) and count >= blocks[whole].count:
+            count -= blocks[whole].count
+            self._count_out(blocks[whole])
+            whole += 1
+        if count > 0:
+            self._delete(blocks[whole], 0, count)
+        if whole > 0:
+            del blocks[:whole]
+            del self._starts[:whole]
+            self._compress_ends()
+
+    def drop_last(self, count: int) -> None:
+        blocks = self.blocks
+        kept = len(blocks)
+        while kept > 0 and count >= blocks[kept - 1].count:
+            kept -= 1
+            count -= blocks[kept].count
+            self._count_out(blocks[kept])
+        if count > 0:
+            self._delete(blocks[kept - 1], blocks[kept - 1].count - count, count)
+        if kept < len(blocks):
+            del blocks[kept:]
+            self._keep_starts(kept)
+            self._compress_ends()
+
+    # Access by index.
+
+    def get(self, index: int) -> bytes:
+        place = self._place_of(index)
+        block = self.blocks[place]
+        return block.data if block.plain else pack_get(self._pack(block), index - self._start_of(place))
+
+    def read(self, start: int, count: int, encoded: bool) -> list[bytes]:
+        """`count` elements from `start` on; if `encoded`, as pieces of a reply."""
+        found: list[bytes] = []
+        place = self._place_of(start)
+        offset = start - self._start_of(place)
+        while count > 0:
+            block = self.blocks[place]
+            here = min(block.count - offset, count)
+            if block.plain and encoded:
+                append_bulk(found, block.data)
+            elif block.plain:
+                found.append(block.data)
+            elif encoded:
+                found.append(pack_reply(self._pack(block), offset, here))
+            else:
+                found.extend(pack_read(self._pack(block), offset, here))
+            count -= here
+            offset = 0
+            place += 1
+        return found
+
+    def set(self, index: int, element: bytes) -> None:
+        place = self._place_of(index)
+        offset = index - self._start_of(place)
+        block = self.blocks[place]
+        if self._is_large(element):
+            self._replace_by_large(place, offset, element)
+        elif block.plain:
+            # The element is stored as if it were inserted, possibly in the next block.
+            self._insert(place, 0, element, after=True)
+            self._count_out(block)
+            del self.blocks[place]
+            place = max(place - 1, 0)
+            self._forget(place)
+        else:
+            self._store(block, pack_splice(self._pack(block), offset, 1, [element]))
+        self._compress_near(place)
+
+    # Search by value.
+
+    def find_in(self, block: Block, element: bytes, most: int) -> list[int]:
+        """As `pack_find`, for a block of any kind."""
+        if block.plain:
+            return [0] if block.data == element else []
+        return pack_find(self._pack(block), element, most)
+
+    def insert(self, pivot: bytes, element: bytes, after: bool) -> bool:
+        for place in range(len(self.blocks)):
+            offsets = self.find_in(self.blocks[place], pivot, 1)
+            if offsets:
+                self._insert(place, offsets[0], element, after)
+                return True
+        return False
+
+    def remove(self, element: bytes, most: int, backwards: bool) -> None:
+        """Remove at most `most` equal elements."""
+        blocks = self.blocks
+        final_size = self.size - most
+        emptied: set[int] = set()
+        for step in range(len(blocks)):
+            left = self.size - final_size
+            if left == 0:
+                break
+            place = len(blocks) - 1 - step if backwards else step
+            block = blocks[place]
+            if block.plain:
+                if block.data == element:
+                    self._count_out(block)
+                    emptied.add(place)
+                continue
+            pack = pack_remove(self._pack(block), element, -left if backwards else left)
+            if pack_count(pack) == 0:
+                self._count_out(block)
+                emptied.add(place)
+            elif pack_count(pack) < block.count:
+                self._store(block, pack)
+                self._compress_inner(block, place)
+                self._forget(place)
+        if emptied:
+            blocks[:] = [block for place, block in enumerate(blocks) if place not in emptied]
+            self._forget(0)
+            self._compress_ends()
