@@ -107,8 +107,6 @@ class MiniRedisService(Service):
         )
         self.replication.replication.history.random = SystemRandom()  # servers of tests share their seed
         self.upkeep.rounds.append(self.replication.tick)
-        full_syncs = self.replication.replication.primary.full_syncs
-        self.upkeep.has_child = lambda: self.persistence.persistence.has_child() or full_syncs.is_making()
         stalls = StallWatch(
             figures.stalls, real_time.clock.monotonic_ns, lambda: 1_000_000_000 // config.int("hz"), queued_reader()
         )

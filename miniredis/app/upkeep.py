@@ -17,13 +17,6 @@ from miniredis.dispatch.executor import Engine
 EXPIRY_SHARE: Final = 25
 #: Percentage points that each further step of effort adds.
 EXPIRY_SHARE_A_STEP: Final = 2
-#: A task that estimates memory pauses this many times as long as it took.
-ESTIMATE_PAUSE: Final = 200
-#: Without maxmemory, the peak of memory is updated at most this often.
-PEAK_INTERVAL_NS: Final = 1_000_000_000
-#: The search for large values runs this long at a time, and for at most so many buckets of keys.
-WALK_NS: Final = 400_000
-WALK_BUCKETS: Final = 200
 
 
 class Upkeep:
@@ -39,16 +32,11 @@ class Upkeep:
             self.free,
             engine.stats.sample_rates,
             self.note_memory,
-            self.find_large_values,
             self.note_use_of_keys,
             self.shrinking.begin,
             engine.client_limits.check_clients,
         ]
-        #: Whether a forked child shares the memory: reading a value then copies its page.
-        self.has_child: Callable[[], bool] = lambda: False
         self._deadline_ns: int = 0
-        self._next_peak_ns: int = 0
-        self._next_walk_ns: int = 0
 
     def run(self) -> None:
         """Run one round."""
@@ -83,22 +71,7 @@ class Upkeep:
 
     def note_memory(self) -> None:
         """Update the peak memory that INFO shows, even if no client asks for it while it lasts."""
-        now_ns = self.engine.time.monotonic_ns
-        began_ns = now_ns()
-        if self.engine.keyspace.memory.active or began_ns >= self._next_peak_ns:
-            self.engine.memory.used()
-            self._next_peak_ns = began_ns + max((now_ns() - began_ns) * ESTIMATE_PAUSE, PEAK_INTERVAL_NS)
-
-    def find_large_values(self) -> None:
-        """Continue the search for values that the sample behind used_memory would miss."""
-        now_ns = self.engine.time.monotonic_ns
-        began_ns = now_ns()
-        if self.engine.keyspace.memory.active or began_ns < self._next_walk_ns or self.has_child():
-            return
-        for _ in range(WALK_BUCKETS):
-            if not self.engine.memory.estimate.walk() or now_ns() - began_ns >= WALK_NS:
-                break
-        self._next_walk_ns = began_ns + (now_ns() - began_ns) * ESTIMATE_PAUSE
+        self.engine.memory.used()
 
     def note_use_of_keys(self) -> None:
         """Note whether any key was used since the last round, for the first OBJECT IDLETIME."""

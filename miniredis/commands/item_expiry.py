@@ -66,9 +66,7 @@ def set_expiries(ctx: Context, key: bytes, value: Collection, items: list[bytes]
     if expiring is not value:
         ctx.db.put(key, expiring)  # also registers the key for active expiry
     else:
-        ctx.db.volatile_keys.schedule(key, at_ms, ctx.now_ms)
-        if ctx.db.memory.active:
-            ctx.db.recount(value)
+        ctx.db.volatile_keys.schedule(key, at_ms)
     return expiring
 
 
@@ -109,8 +107,6 @@ class ExpiryCommands:
         self._report(ctx, key, self._kind.removal.lower(), items)
         if value.stored_size() == 0:
             ctx.remove_empty(key)
-        elif ctx.db.memory.active:
-            ctx.db.recount(value)
 
     def _report(self, ctx: Context, key: bytes, event: bytes, items: list[bytes]) -> None:
         ctx.changed(self._kind.event_class, event, key)

@@ -30,7 +30,6 @@ def edit_string(ctx: Context, key: bytes, value: bytes | bytearray | None, lengt
     """Return the string of `key` as a bytearray to change in place, padded with zeros to at least `length` bytes."""
     if isinstance(value, bytearray):
         if len(value) < length:
-            ctx.db.grown(length - len(value))
             value.extend(bytes(length - len(value)))
         return value
     edited = bytearray(length) if not value else bytearray(value.ljust(length, b"\x00"))

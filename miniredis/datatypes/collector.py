@@ -17,4 +17,4 @@ def untrack_in_python(container: object) -> None:
 
 
 #: For containers whose items never refer to other objects that can refer back.
-untrack: Final[Callable[[object], None]] = from_native("buckets", "untrack", untrack_in_python)
+untrack: Final[Callable[[object], None]] = from_native("records", "untrack", untrack_in_python)

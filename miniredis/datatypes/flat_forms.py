@@ -13,7 +13,10 @@ A form below `CONVERTED` is an RDB type code, and the rest is what Redis stores 
 from __future__ import annotations
 
 from collections.abc import Callable
+from sys import getsizeof
 from typing import Any, Final
+
+from miniredis.datatypes.value import Value
 
 #: A longer flat form, or a longer string, is not stored in the record: each command would copy it.
 FLAT_LIMIT: Final = 2048
@@ -37,3 +40,35 @@ Opener = Callable[[bytes], object]
 #: A value of an RDB file -> its flat form; None if it is corrupt, empty or unusual: the codec loads that.
 #: The argument is the listpack or intset; for a plain set or hash (codes 2 and 4) it is the list of its strings.
 FlatLoader = Callable[[Any], bytes | None]
+
+
+FORMS: Final = 256
+_ALLOCATION_BYTES: Final = 32
+
+
+class FlatForms:
+    """The forms of the types that one server knows."""
+
+    def __init__(self) -> None:
+        #: By form, and by RDB type code.  Tables refer to these lists.
+        self.openers: list[Opener | None] = [None] * FORMS
+        self.loaders: list[FlatLoader | None] = [None] * FORMS
+
+    def add(self, openers: dict[int, Opener], loaders: dict[int, FlatLoader]) -> None:
+        for form, opener in openers.items():
+            self.openers[form] = opener
+        for code, loader in loaders.items():
+            self.loaders[code] = loader
+
+    def stored_form(self, value: object, may_flatten: bool) -> object:
+        """The flat form of a value that was used, if it may and can have one; else the bytes that it takes."""
+        if not isinstance(value, Value):
+            return getsizeof(value) + _ALLOCATION_BYTES
+        try:
+            flat = value.flat() if may_flatten else None
+            if flat is not None and len(flat) <= FLAT_LIMIT and self.openers[flat[0]] is not None:
+                return flat
+            value.keep_measuring()
+            return max(value.memory(), 0)
+        except Exception:  # a module's defect: MEMORY USAGE reports it, and all else must go on working
+            return 0

@@ -6,20 +6,18 @@ yet first changes, and drops it when that part is read.
 
 from __future__ import annotations
 
-from bisect import bisect_right
-from typing import Final
+from typing import Final, cast
 
-from miniredis.datatypes.buckets import POSITION_MASK, Bucket, bucket_divide, new_bucket, value_records
 from miniredis.datatypes.field_expiry import FieldExpiry
 from miniredis.datatypes.guards import BlockGuard, ExpiryGuard, GuardedBlock, TableGuard
+from miniredis.datatypes.records import END as END
+from miniredis.datatypes.records import IS_FLAT
 from miniredis.datatypes.table import Table, position_of
 
-#: The position after the last one of a table.
-END: Final = POSITION_MASK + 1
 #: Stands for the old value of a key that had none.
 ABSENT: Final = object()
 #: The cost of an old entry beside its key and its text.
-ENTRY_BYTES: Final = 150 if value_records is None else 64
+ENTRY_BYTES: Final = 32 if IS_FLAT else 150
 BLOCK_BYTES: Final = 200
 
 
@@ -39,39 +37,6 @@ def remove_guard(table: Table, guard: TableGuard) -> None:
     table.guards = [each for each in table.guards or [] if each is not guard] or None
 
 
-def end_of_buckets(table: Table, begin: int, count: int) -> int:
-    """The position after `count` buckets, from the one that has the position `begin` on."""
-    directory, shift = table.layout()
-    place = begin >> shift
-    while count > 0 and place < len(directory):
-        bucket = directory[place]
-        while place < len(directory) and directory[place] is bucket:
-            place += 1
-        count -= 1
-    return place << shift
-
-
-def _buckets_between(table: Table, begin: int, end: int, ends: list[int]) -> list[Bucket]:
-    """The buckets with exactly the keys from position `begin` to before `end`; appends their ends to `ends`."""
-    directory, shift = table.layout()
-    found: list[Bucket] = []
-    while begin < end:
-        place = begin >> shift
-        bucket = directory[place]
-        if not found and (place << shift < begin or table.is_repeated(place)):
-            upper = new_bucket()
-            bucket_divide(bucket.clone(), begin, new_bucket(), upper)
-            bucket = upper
-        begin = end_of_buckets(table, begin, 1)
-        if begin > end:
-            lower = new_bucket()
-            bucket_divide(bucket.clone(), end, lower, new_bucket())
-            bucket = lower
-        found.append(bucket)
-        ends.append(begin)
-    return found
-
-
 def _entry_bytes(key: bytes, old: object) -> int:
     return ENTRY_BYTES + len(key) + (len(old) if isinstance(old, bytes) else 0)
 
@@ -79,7 +44,7 @@ def _entry_bytes(key: bytes, old: object) -> int:
 class FrozenTable(TableGuard):
     """A table as it was when this object was created.  Call `close` at the end.
 
-    It is read in the order of positions, which splits and merges of buckets do not change.
+    It is read in the order of positions, which never changes.
     """
 
     def __init__(self, table: Table, held: HeldBytes) -> None:
@@ -89,12 +54,13 @@ class FrozenTable(TableGuard):
         self.position: int = 0 if table.size() > 0 else END
         self._held: HeldBytes = held
         self._held_here: int = 0
-        self._old: Table = Table()  # key that changed before it was read -> its old value, or ABSENT
+        #: Key that changed before it was read -> its old value, or ABSENT.
+        self.old: Table = Table()
         add_guard(table, self)
 
     def is_unread(self, key: bytes) -> bool:
         """Whether `key` was neither read nor kept."""
-        return position_of(key) >= self.position and not self._old.contains(key)
+        return position_of(key) >= self.position and not self.old.contains(key)
 
     def before_change(self, table: object, key: bytes) -> None:
         if self.is_unread(key):
@@ -103,7 +69,7 @@ class FrozenTable(TableGuard):
 
     def keep(self, key: bytes, old: object) -> None:
         """Let `read` return `old` for this unread key; with ABSENT, leave the key out."""
-        self._old.set(key, old)
+        self.old.set(key, old)
         self._count(_entry_bytes(key, old))
 
     def _count(self, size: int) -> None:
@@ -112,47 +78,35 @@ class FrozenTable(TableGuard):
 
     def changed_among(self, keys: list[bytes]) -> list[bytes]:
         """Those of `keys` for which something is kept."""
-        return self._old.choose(keys, wanted=True) if self._old.size() > 0 else []
+        return self.old.choose(keys, wanted=True) if self.old.size() > 0 else []
 
-    def read(self, count: int, changed: list[tuple[bytes, object]]) -> list[Bucket]:
-        """About `count` more buckets, valid until the table changes; old entries are appended to `changed`."""
-        end = end_of_buckets(self.table, self.position, count)
-        if self._old.size() > 0:
-            end = min(end, end_of_buckets(self._old, self.position, count))
-        ends: list[int] = []
-        buckets = _buckets_between(self.table, self.position, end, ends)
-        keys = self._take_old(end, changed)
-        if keys:
-            buckets = [bucket.clone() for bucket in buckets]
-            for key in keys:
-                buckets[bisect_right(ends, position_of(key))].take(key)
-        return buckets
+    def end_of(self, count: int) -> int:
+        """The position after about `count` more keys."""
+        return min(self.table.advance(self.position, count), self.old.advance(self.position, count))
 
-    def read_changed(self, count: int) -> list[tuple[bytes, object]]:
-        """The old entries in the next `count` buckets of them, for a reader that has seen all unchanged keys."""
-        changed: list[tuple[bytes, object]] = []
-        self._take_old(end_of_buckets(self._old, self.position, count), changed)
-        return changed
+    def read(self, count: int) -> list[object]:
+        """About `count` more keys, each followed by its value."""
+        end = self.end_of(count)
+        return self.table.between(self.position, end, self.old, with_values=True) + self.take_old(end)
 
-    def _take_old(self, end: int, changed: list[tuple[bytes, object]]) -> list[bytes]:
-        """Advance to `end`: append the old entries before it to `changed`, and return all keys that have changed."""
-        keys: list[bytes] = []
-        if self._old.size() > 0:
-            pairs = [pair for bucket in _buckets_between(self._old, self.position, end, []) for pair in bucket.pairs()]
-            for key, old in pairs:
-                self._old.pop(key)
-                self._count(-_entry_bytes(key, old))
-                keys.append(key)
-                if old is not ABSENT:
-                    changed.append((key, old))
+    def take_old(self, end: int) -> list[object]:
+        """Advance to `end`, and return the old entries before it: each key is followed by its value."""
+        changed: list[object] = []
+        found = self.old.between(self.position, end, None, with_values=True)
+        for at in range(0, len(found), 2):
+            key, old = cast(bytes, found[at]), found[at + 1]
+            self.old.discard(key)
+            self._count(-_entry_bytes(key, old))
+            if old is not ABSENT:
+                changed += (key, old)
         self.position = end
-        return keys
+        return changed
 
     def close(self) -> None:
         remove_guard(self.table, self)
         self.position = END
         self.table = Table()
-        self._old = Table()
+        self.old = Table()
         self._count(-self._held_here)
 
 

@@ -107,15 +107,11 @@ class HashValue(Collection):
     def large_table(self) -> Table | None:
         return self._table
 
-    def keep_measuring(self) -> None:
-        if self._table is not None:
-            self._table.keep_text_bytes()
-
     def memory(self) -> int:
         total = _OBJECT_BYTES + _BYTES_HEADER + len(self._blob)
         table = self._table
         if table is not None:
-            total += table.memory() + table.text_bytes() + 2 * _BYTES_HEADER * table.size()
+            total += table.memory()
         if self._expiry is not None:
             total += self._expiry.memory()
         return total

@@ -45,7 +45,6 @@ class PathHash(Value):
     """Every path has at least one field."""
 
     def __init__(self, limits: EncodingLimits) -> None:
-        self.accounted = 0
         self._limits = limits
         self._records = Table()
         self._order = SortedSet(limits)

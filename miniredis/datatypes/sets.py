@@ -107,17 +107,13 @@ class SetValue(Collection):
     def large_table(self) -> Table | None:
         return self._table
 
-    def keep_measuring(self) -> None:
-        if self._table is not None:
-            self._table.keep_text_bytes()
-
     def memory(self) -> int:
         total = _OBJECT_BYTES + _BYTES_HEADER + len(self._blob)
         if self._integers is not None:
             total += 64 + len(self._integers) * self._integers.itemsize
         table = self._table
         if table is not None:
-            total += table.memory() + table.text_bytes() + _BYTES_HEADER * table.size()
+            total += table.memory()
         return total
 
     def integers(self) -> array[int] | None:

@@ -9,18 +9,18 @@ collector ignores them.  Nothing in a value refers back to it, so it cannot be p
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING
+
 from mypy_extensions import mypyc_attr
 
-from miniredis.datatypes.field_expiry import FieldExpiry
-from miniredis.datatypes.table import Table
+if TYPE_CHECKING:  # tables hold values, and large values hold tables
+    from miniredis.datatypes.field_expiry import FieldExpiry
+    from miniredis.datatypes.table import Table
 
 
 @mypyc_attr(allow_interpreted_subclasses=True, acyclic=True)
 class Value:
     """A list, hash, set, sorted set, stream, array, or a module type."""
-
-    #: The size in bytes that the database last counted for this value.
-    accounted: int = 0
 
     def type_name(self) -> bytes:
         """The reply of TYPE: b"list", b"hash", ..."""
@@ -76,7 +76,7 @@ class Value:
         return True
 
     def keep_measuring(self) -> None:
-        """Prepare for a call of `memory` after each change, as under maxmemory: make it exact and fast from now on."""
+        """Called before the keyspace measures the value; one that is slow to measure may keep its size from now on."""
 
     def memory(self) -> int:
         """The bytes that the value takes of the process's memory.  It is asked after use, so it should be O(1)."""

@@ -368,8 +368,6 @@ class Engine(Server):
     def _admit_pieces(self, session: Session, argv: list[bytes]) -> bool:
         """Check the size of a request that arrived in pieces; False if the client was disconnected for it."""
         self._note_large_request(session, argv)
-        if len(argv) > 2:
-            self.memory.estimate.suspect(session.context.db, argv[1])
         return self.client_limits.admit(session, command_size(argv))
 
     def _note_large_request(self, session: Session, argv: list[bytes]) -> None:
@@ -432,8 +430,6 @@ class Engine(Server):
                 # Do this after `deliver`, which removes changed keys from the tracking table: a GET that deletes an
                 # expired key must still be recorded.
                 self.tracking.remember(session, command, argv)
-        if effects.memory is not None:
-            self.keyspace.settle_memory(session.context.db)
         return reply
 
     def call_queued(self, session: Session, queued: QueuedCommand) -> object:

@@ -1,7 +1,7 @@
 """maxmemory: evicts keys before commands that need memory, or refuses these commands.
 
-The limit applies to used_memory, our own estimate (`MemoryUsage.counted`), not to the memory of the process: the
-estimate falls as soon as a key is deleted, and is always the same for the same data and clients.
+The limit applies to used_memory, our own count (`MemoryUsage.counted`), not to the memory of the process: the
+count falls as soon as a key is deleted, and is always the same for the same data and clients.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ EVICTIONS_A_COMMAND: Final = 128
 
 
 class MemoryLimit(Rule):
-    """The memory limit of one server; while it is 0, the memory of keys is not counted."""
+    """The memory limit of one server."""
 
     def __init__(
         self,
@@ -64,7 +64,6 @@ class MemoryLimit(Rule):
     def set_limit(self, limit: int) -> None:
         """Set the limit in bytes; 0 for none."""
         self.limit = limit
-        self._keyspace.count_memory(limit > 0)
         if limit > 0 or self._clients.memory.limit > 0:
             self._admission.gates |= GATE_MEMORY
         else:

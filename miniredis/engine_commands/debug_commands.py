@@ -221,10 +221,8 @@ def debug_htstats(ctx: Context, argv: list[bytes]) -> object:
         raise error(b"Out of range database")
     database = ctx.keyspace.databases[index]
     lines = ""
-    for title, table in (("Dictionary", database.table), ("Expires", database.expires)):
-        sizes = [len(bucket) for bucket in table.buckets()]
-        lines += f"[{title}]\n places: {table.bucket_count()}\n buckets: {len(sizes)}\n"
-        lines += f" number of elements: {table.size()}\n largest bucket: {max(sizes)}\n"
+    for title, size in (("Dictionary", database.size()), ("Expires", database.table.expiring())):
+        lines += f"[{title}]\n number of elements: {size}\n"
     return Verbatim(b"txt", lines.encode())
 
 

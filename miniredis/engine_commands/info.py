@@ -368,7 +368,7 @@ def hotkeys_section(engine: Engine) -> Fields:
 
 def keysizes_section(engine: Engine) -> Fields:
     with_memory = engine.config.flag("key-memory-histograms")
-    return size_fields(engine.keyspace.databases, engine.memory.estimate.samples, with_memory=with_memory)
+    return size_fields(engine.keyspace.databases, engine.memory.samples, with_memory=with_memory)
 
 
 def debug_section(engine: Engine) -> Fields:
@@ -388,7 +388,7 @@ def keyspace_section(engine: Engine) -> Fields:
     return [
         (
             f"db{database.index}",
-            f"keys={database.size()},expires={database.expires.size()},avg_ttl={database.average_ttl_ms},"
+            f"keys={database.size()},expires={database.table.expiring()},avg_ttl={database.average_ttl_ms},"
             f"subexpiry={database.volatile_keys.size()},keys_with_volatile_items={database.volatile_keys.size()}",
         )
         for database in engine.keyspace.databases

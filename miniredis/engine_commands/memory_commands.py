@@ -7,9 +7,10 @@ from typing import Final
 from miniredis.commands.arguments import parse_int
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
+from miniredis.datatypes.records import EXPIRY_OVERHEAD, KEY_OVERHEAD
 from miniredis.dispatch.contexts import engine_of
 from miniredis.engine_commands.memory_report import MemoryReport
-from miniredis.keyspace.database import EXPIRY_OVERHEAD, KEY_OVERHEAD, value_memory
+from miniredis.keyspace.database import value_memory
 from miniredis.resp.errors import syntax_error
 from miniredis.resp.replies import OK, MapReply, Verbatim
 
@@ -38,11 +39,10 @@ def memory_usage(ctx: Context, argv: list[bytes]) -> object:
             raise syntax_error()
         at += 2
     key = argv[2]
-    value = ctx.db.peek(key)
-    if value is None:
+    if not ctx.db.exists(key):
         return None
-    expiry = EXPIRY_OVERHEAD if ctx.db.expiry(key) >= 0 else 0
-    return len(key) + KEY_OVERHEAD + expiry + value_memory(value)
+    value_memory(ctx.db.table.peek(key))  # the table hides a module's defect
+    return ctx.db.table.memory_of(key)
 
 
 @group.command(
@@ -86,7 +86,7 @@ def memory_stats(ctx: Context, argv: list[bytes]) -> object:
                 b"overhead.hashtable.main",
                 database.size() * KEY_OVERHEAD,
                 b"overhead.hashtable.expires",
-                database.expires.size() * EXPIRY_OVERHEAD,
+                database.table.expiring() * EXPIRY_OVERHEAD,
             ]
             flat += [b"db.%d" % database.index, MapReply(list[object](overhead))]
     wasted = report.rss - report.allocated

@@ -6,10 +6,10 @@ tables of keys, the clients, and what scripts, indexes and modules hold outside 
 
 from __future__ import annotations
 
+from miniredis.datatypes.records import EXPIRY_OVERHEAD, KEY_OVERHEAD
 from miniredis.dispatch.clients.clients import memory_of
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.stats.memory_usage import EMPTY_BYTES
-from miniredis.keyspace.database import KEY_OVERHEAD
 
 
 class MemoryReport:
@@ -33,7 +33,9 @@ class MemoryReport:
         for source in engine.stats.info_sources.get(b"memory", []):
             self.added_fields += source()
         self.keys: int = engine.keyspace.total_keys()
-        self.tables: int = self.keys * KEY_OVERHEAD + memory.tables
+        self.tables: int = self.keys * KEY_OVERHEAD
+        for database in engine.keyspace.databases:
+            self.tables += database.table.expiring() * EXPIRY_OVERHEAD + database.side_memory()
         self.startup: int = EMPTY_BYTES
         self.overhead: int = self.startup + self.tables + engine.clients.memory.total + memory.reported()
         self.dataset: int = self.used - self.overhead

@@ -9,13 +9,12 @@ from __future__ import annotations
 
 from typing import Final
 
-from miniredis.datatypes.buckets import value_records
 from miniredis.formats.crc64 import crc64
 from miniredis.formats.errors import FormatError
 from miniredis.formats.rdb_file import OPCODE_FUNCTION, OPCODE_FUNCTION_PRE_RELEASE
 from miniredis.formats.rdb_primitives import RdbSink, RdbSource
 from miniredis.formats.rdb_versions import RDB_VERSION, is_known_version, rdb_version_of
-from miniredis.formats.registry import WITHOUT_LIMIT, ValueCodec, ValueRegistry
+from miniredis.formats.registry import WITHOUT_LIMIT, ValueRegistry
 
 FOOTER_SIZE: Final = 10
 #: Redis 8 omits the checksum in payloads for other nodes, and accepts payloads without one from any client.
@@ -42,23 +41,6 @@ def payload_version(payload: bytes, registry: ValueRegistry) -> int:
     return version if int.from_bytes(payload[size - 8 :], "little") == crc64(payload[: size - 8]) else -1
 
 
-def _save(codec: ValueCodec, value: object, sink: RdbSink) -> None:
-    """Write a value as `codec.save` does: in C, unless that does not support the value."""
-    pieces: list[bytes] = []
-    part = 0  # the next part to encode; -1 after the last one
-    while value_records is not None and part >= 0:
-        records = value_records(value, part, sink.compress, PIECE)
-        if records is None:
-            break
-        pieces.append(records[0])
-        part = records[1]
-    if part < 0:
-        for piece in pieces:
-            sink.write_bytes(piece)
-    else:
-        codec.save(value, sink)
-
-
 def dump_value(registry: ValueRegistry, value: object, compress: bool = True, version: int = 0) -> bytes:
     """Encode a value for an RDB version; 0: the lowest that can hold it.  Raises FormatError if the version cannot."""
     codec = registry.codec(value)
@@ -66,7 +48,7 @@ def dump_value(registry: ValueRegistry, value: object, compress: bool = True, ve
     if version == 0:
         code = codec.code_for(value)
         sink.write_byte(code)
-        _save(codec, value, sink)
+        codec.save(value, sink)
         sink.write_bytes(codec.extension(value))
         return _seal(sink, rdb_version_of(code))
     sink.write_byte(registry.code_in(value, version))

@@ -11,7 +11,6 @@ from collections.abc import Iterator
 from typing import Final, cast
 
 from miniredis.datatypes.arrays import MAX_INDEX, SLICE_SIZE, ArrayValue, Slice
-from miniredis.datatypes.buckets import append_pairs
 from miniredis.datatypes.compression import Compressor
 from miniredis.datatypes.frozen import ABSENT, END, FrozenBlocks, FrozenExpiry, FrozenTable, HeldBytes
 from miniredis.datatypes.guards import GuardedBlock
@@ -36,7 +35,6 @@ from miniredis.resp.numbers import format_double
 
 #: A collection with more elements, or more than STEP_BYTES of memory, is large.
 STEP_ELEMENTS: Final = 256
-STEP_BUCKETS: Final = 8
 #: Copying a string up to this length takes about a millisecond; writers of a longer one have to wait.
 MAX_COPIED_BYTES: Final = 2 << 20
 #: Likewise for the pending entries and the message IDs of a stream.
@@ -94,14 +92,8 @@ class _String(LargeValue):
 
 def _read_texts(table: FrozenTable, has_values: bool) -> list[bytes]:
     """The next members, or fields and values alternating."""
-    changed: list[tuple[bytes, object]] = []
-    texts: list[bytes] = []
-    append_pairs(table.read(STEP_BUCKETS, changed), texts, has_values)
-    for member, old in changed:
-        texts.append(member)
-        if has_values:
-            texts.append(cast(bytes, old))
-    return texts
+    texts = table.read(STEP_ELEMENTS)
+    return cast("list[bytes]", texts if has_values else texts[::2])
 
 
 def _with_times(members: list[bytes], times: FrozenExpiry | None) -> list[tuple[bytes, int]]:
@@ -195,7 +187,8 @@ class _FrozenScores(FrozenTable):
 
     def read_pairs(self) -> list[tuple[bytes, object]]:
         if self._left == 0:
-            return self.read_changed(STEP_BUCKETS)
+            old = self.take_old(self.old.advance(self.position, STEP_ELEMENTS))
+            return [(cast(bytes, old[at]), old[at + 1]) for at in range(0, len(old), 2)]
         start = self._next_rank()
         stop = min(start + STEP_ELEMENTS, self._value.size())
         members, scores = self._value.members(start, stop), self._value.scores(start, stop)

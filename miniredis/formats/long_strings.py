@@ -9,13 +9,13 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
-from miniredis.datatypes.buckets import value_records
+from miniredis.datatypes.records import IS_FLAT
 from miniredis.formats import lzf
 from miniredis.formats.module_items import MODULE_END, write_module_item
 from miniredis.formats.rdb_primitives import RdbSink
 
 #: The bytes that one step encodes.  Python compresses about a hundred times slower than C.
-STEP_BYTES: Final = 2 << 10 if value_records is None else 32 << 10
+STEP_BYTES: Final = 32 << 10 if IS_FLAT else 2 << 10
 CACHE_BYTES: Final = 256 << 10
 #: If so many pieces at the start of a string do not become shorter, it is not compressed.
 TRIED_PIECES: Final = 4

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from typing import Final
 
+from miniredis.datatypes.records import StampRules
 from miniredis.datatypes.table import Table
 from miniredis.formats import compressed_stream
 from miniredis.formats.crc64 import crc64
@@ -123,13 +124,12 @@ class RdbReader:
         """The input after the end of the file: the commands of a log that begins with an RDB file."""
         return (self._compressed or self._source).rest()
 
-    def load_into(self, table: Table, most: int, least_ms: int, expiring: list[object]) -> int:
+    def load_into(self, table: Table, most: int, least_ms: int, rules: StampRules | None) -> int:
         """Load the next keys directly into a table, as far as `Table.load` supports them; return their number."""
         if not self._fresh or self._has_metadata:
             return 0
         source = self._source
-        limits = self._registry.limits
-        source.position, keys = table.load(source.buffer(), source.position, most, limits, least_ms, expiring)
+        source.position, keys = table.load(source.buffer(), source.position, most, least_ms, rules)
         return keys
 
     def next_event(self, budget: int = KEY_SLICE) -> int:

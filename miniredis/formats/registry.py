@@ -13,7 +13,7 @@ from typing import Final
 
 from mypy_extensions import mypyc_attr
 
-from miniredis.datatypes.flat_forms import FlatLoader, Opener
+from miniredis.datatypes.flat_forms import FlatForms, FlatLoader, Opener
 from miniredis.datatypes.limits import EncodingLimits
 from miniredis.formats.compact.packed import BATCH, PackedReader
 from miniredis.formats.digest import EXPIRY_MARK, digest_mix, digest_mix_number, digest_xor
@@ -274,6 +274,7 @@ class ValueRegistry:
     def __init__(self) -> None:
         #: Thresholds for the encoding of loaded values.
         self.limits: EncodingLimits = EncodingLimits()
+        self.forms: FlatForms = FlatForms()
         self._by_class: dict[type, ValueCodec] = {}
         self._by_code: dict[int, ValueCodec] = {}
         #: For the type codes that mean something else in Valkey than in Redis.
@@ -302,6 +303,7 @@ class ValueRegistry:
                 self._newer[each] = 0
         for code in codec.codes():
             self._by_code[code] = codec
+        self.forms.add(codec.flat_openers(), codec.flat_loaders())
 
     def register_of_valkey(self, codec: ValueCodec, value_class: type, code: int) -> None:
         """Register a type that only Valkey has; for other servers its codec saves a type of theirs."""
@@ -345,6 +347,7 @@ class ValueRegistry:
         """
         self._by_class[value_class] = codec
         self._modules[module_id] = codec
+        self.forms.add(codec.flat_openers(), {})
 
     def unregister_module(self, module_id: int, value_class: type) -> None:
         self._by_class.pop(value_class, None)

@@ -35,36 +35,17 @@ class Statistics:
 
 
 class MemoryCount:
-    """The estimated bytes that maxmemory limits."""
+    """The bytes beside the keys that maxmemory limits."""
 
     def __init__(self) -> None:
-        #: Whether `used` is kept up to date, which is only while maxmemory is set.
-        self.active = False
-        #: The size of all keys and values; 0 while they are not counted.
-        self.used: int = 0
-        #: The size of the tables beside the keys: expiry times, access records and others.
-        self.tables: int = 0
         #: The size of cached scripts and of function libraries.  Lua's own memory does not count, as in Redis: the
         #: garbage of one script could evict all keys.
         self.scripts: int = 0
         self.functions: int = 0
-        #: The first key whose value may have changed since it was counted, with its database; then (database, key) of
-        #: the others.  Most commands change one key.
-        self.resized_key: bytes | None = None
-        self.resized_index: int = 0
-        self.unsettled: dict[tuple[int, bytes], None] = {}
         #: Each returns the bytes that a part of the server holds outside of keys, such as search indexes.  While
         #: maxmemory is set, it is called before every command and after every eviction, so it must take constant time.
         #: If it depends on keys, it must fall as soon as their deletion is delivered, or more keys are evicted.
         self.reporters: list[Callable[[], int]] = []
-
-    def note_resized(self, db_index: int, key: bytes) -> None:
-        """Count the value of this key again after the running command."""
-        if self.resized_key is None:
-            self.resized_key = key
-            self.resized_index = db_index
-        elif db_index != self.resized_index or key != self.resized_key:
-            self.unsettled[(db_index, key)] = None
 
     def reported(self) -> int:
         """The bytes that scripts, functions and all reporters hold."""

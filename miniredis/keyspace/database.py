@@ -1,4 +1,4 @@
-"""One database: keys and values, and separate tables for what few keys have (expiry, access record).
+"""One database: a table with one record for each key, which holds its value, its expiry and the stamp of its use.
 
 The first lookup of an expired key deletes it and records the deletion as an effect.  A replica only hides expired keys
 until its primary sends DEL.  Values are `bytes`, `bytearray` or `Value`.
@@ -11,10 +11,11 @@ from typing import Final
 
 from mypy_extensions import i64
 
-from miniredis.datatypes.buckets import REPLACED_OBJECT, value_records
+from miniredis.datatypes.flat_forms import FlatForms
+from miniredis.datatypes.records import ADDED, DUE, IS_DUE, REPLACED_OBJECT
 from miniredis.datatypes.table import Table
 from miniredis.datatypes.value import Collection, Value
-from miniredis.keyspace.clock import KeyspaceClock, MemoryCount, Statistics
+from miniredis.keyspace.clock import KeyspaceClock, Statistics
 from miniredis.keyspace.effects import (
     NOTIFY_EVICTED,
     NOTIFY_EXPIRED,
@@ -35,18 +36,14 @@ EXPIRE_HIDE: Final = 1  # on a replica: report it as missing, keep it
 EXPIRE_IGNORE: Final = 2  # for commands from the primary or the log: treat it as alive
 EXPIRE_WAIT: Final = 3  # during an import, on a writable replica: hide it, and delete it when a command writes the key
 
-#: Rough cost of a key in bytes beside its name and value: the table entry, and in Python the header of an object.
-KEY_OVERHEAD: Final = 90 if value_records is None else 40
-EXPIRY_OVERHEAD: Final = 80
-STRING_OVERHEAD: Final = 33
-#: Cost of a key in each other table beside the keys: access records, keys by slot, and others.
-RECORD_OVERHEAD: Final = 70
+#: The bytes of a key in the index of slots.
+SLOT_KEY_BYTES: Final = 120
 
 
 def value_memory(value: object) -> int:
-    """The estimated size of `value` in bytes."""
+    """The size of `value` in bytes, as an object."""
     if isinstance(value, (bytes, bytearray)):
-        return len(value) + STRING_OVERHEAD
+        return len(value)
     assert isinstance(value, Value)
     return value.memory()
 
@@ -59,15 +56,14 @@ class Database:
     """Maps keys to values.  `index` is the number for SELECT; SWAPDB swaps the contents of two objects."""
 
     def __init__(
-        self, index: int, clock: KeyspaceClock, effects: Effects, statistics: Statistics, memory: MemoryCount
+        self, index: int, clock: KeyspaceClock, effects: Effects, statistics: Statistics, forms: FlatForms
     ) -> None:
         self.index = index
         self.clock = clock
         self.effects = effects
         self.statistics = statistics
-        self.memory = memory
-        self.table = Table()
-        self.expires = Table()  # key -> int, Unix time in milliseconds
+        self._forms = forms
+        self.table = Table(forms)
         #: Keys that have fields or members with an expiry, for active expiry.
         self.volatile_keys = VolatileKeys()
         #: Keys that are never evicted: key -> True.
@@ -81,29 +77,42 @@ class Database:
         self.notifies_overwriting = False
         self.expire_policy: int = EXPIRE_DELETE
         self.average_ttl_ms: int = 0
-        #: Keys whose values may be too large to be sampled, and the size from which they are; see memory_estimate.py.
-        self.outliers: dict[bytes, None] = {}
-        self.outlier_bytes: int = 0
         #: Counts how often all contents were replaced.
         self.generation: int = 0
-        self._table_bytes: i64 = 0  # this database's part of `memory.tables`
+        self._now_ms: int = -1
+        self._now_object: object = -1  # the same number; compiled code would allocate one for each call
+
+    def _now(self) -> object:
+        if self._now_ms != self.clock.now_ms:
+            self._now_ms = self.clock.now_ms
+            self._now_object = self._now_ms
+        return self._now_object
 
     # -- reading
 
     def size(self) -> int:
         return self.table.size()
 
+    def _use(self, key: bytes) -> object:
+        """The value, or None, or DUE if commands must treat the key as expired; records the use."""
+        access = self.access
+        stamps = access is not None and access.stamps_uses()
+        value = self.table.use(key, self._now(), stamps)
+        if value is DUE:
+            if self._expire_if_due(key):
+                return DUE
+            value = self.table.get(key)
+            stamps = False
+        if access is not None and not stamps and value is not None:
+            access.used(key)
+        return value
+
     def lookup(self, key: bytes) -> object:
         """The value for a command that reads it, or None; counts a hit or a miss."""
-        value = self.table.get(key)
-        if value is not None:
-            if self.expires.size() > 0 and self._expire_if_due(key):
-                value = None
-            else:
-                self.statistics.hits += 1
-                if self.access is not None:
-                    self.access.used(key)
-                return value
+        value = self._use(key)
+        if value is not None and value is not DUE:
+            self.statistics.hits += 1
+            return value
         self.statistics.misses += 1
         if self.effects.records_all:
             self.effects.notify(self.index, NOTIFY_KEY_MISS, b"keymiss", key)
@@ -111,9 +120,9 @@ class Database:
 
     def lookup_all(self, words: list[bytes], first: int) -> list[object]:
         """The values of the keys words[first:], as `lookup` returns them."""
-        if self.expires.size() > 0 and self._has_expired(words, first):
+        found = self.table.find_unexpired(words, first, self._now())
+        if found is None:
             return [self.lookup(word) for word in words[first:]]
-        found = self.table.find(words, first)
         misses = 0
         for index, value in enumerate(found):
             if value is None:
@@ -127,14 +136,10 @@ class Database:
 
     def lookup_write(self, key: bytes) -> object:
         """The value for a command that will change it, or None."""
-        value = self.table.get(key)
-        if value is None:
-            return None
-        if self.expires.size() > 0 and self._expire_if_due(key):
+        value = self._use(key)
+        if value is DUE:
             self._delete_hidden(key)
             return None
-        if self.access is not None:
-            self.access.used(key)
         return value
 
     def fetch(self, requests: list[list[bytes]]) -> None:
@@ -151,9 +156,6 @@ class Database:
                     value.fetch(requests)
                 return
         self.table.fetch(requests, 1)
-        self.expires.fetch(requests, 1)
-        if self.access is not None:
-            self.access.records.fetch(requests, 1)
 
     def examine(self, key: bytes) -> object:
         """The value for a command that inspects the key: counts a hit or a miss, records no access."""
@@ -167,33 +169,31 @@ class Database:
 
     def peek(self, key: bytes) -> object:
         """The value, without counting or recording anything; None for an expired key."""
-        value = self.table.get(key)
-        if value is not None and self.expires.size() > 0 and self._expire_if_due(key):
-            return None
+        value = self.table.use(key, self._now(), stamps=False)
+        if value is DUE:
+            return None if self._expire_if_due(key) else self.table.get(key)
         return value
 
     def exists(self, key: bytes) -> bool:
-        return self.peek(key) is not None
+        return self.table.contains(key) and not self._expire_if_due(key)
 
     def without_expired(self, keys: list[bytes]) -> list[bytes]:
         """Those of these stored keys that have not expired."""
-        if self.expires.size() == 0 or not self._has_expired(keys, 0):
+        if not 0 <= self.table.earliest() <= self.clock.now_ms:
             return keys
         return [key for key in keys if not self._expire_if_due(key)]
 
     def expiry(self, key: bytes) -> int:
         """Unix time in milliseconds at which `key` expires; -1 if it does not."""
-        when = self.expires.get(key)
-        return when if isinstance(when, int) else -1
+        return self.table.expiry(key)
 
     def is_expired(self, key: bytes) -> bool:
         """Whether the expiry of `key` has passed, even if the key is still stored."""
-        when = self.expires.get(key)
-        return isinstance(when, int) and when <= self.clock.now_ms
+        return 0 <= self.table.expiry(key) <= self.clock.now_ms
 
     def is_hidden(self, key: bytes) -> bool:
         """Whether an expired `key` is still stored because this server must not delete it yet."""
-        return self.expire_policy != EXPIRE_DELETE and self.table.get(key) is not None
+        return self.expire_policy != EXPIRE_DELETE and self.table.contains(key)
 
     def random_key(self, random: Random) -> bytes | None:
         """A random key that has not expired; None if 100 draws find none."""
@@ -209,48 +209,48 @@ class Database:
 
     def put(self, key: bytes, value: object) -> bool:
         """Store `value` after a lookup of the key, which keeps its expiry; return whether the key is new."""
-        if self.memory.active:
-            self._account(key, value)
+        return self._put(key, value, None, None) == ADDED
+
+    def _put(self, key: bytes, value: object, expiry_ms: object, now_ms: object) -> i64:
+        """Store a value as `Table.put` does; with an expiry, overwriting a key is a use of it."""
+        access = self.access
+        stamps = access is not None and expiry_ms is not None and access.stamps_uses()
+        outcome = self.table.put(key, value, expiry_ms, now_ms, self._now() if stamps else None)
+        if outcome == IS_DUE:
+            return outcome
         # Most values are bytes, and testing for that is faster than testing for a class with subclasses.
         if not isinstance(value, bytes) and isinstance(value, Value) and value.has_expiries():
             has_hidden = isinstance(value, Collection) and value.size() < value.stored_size()
-            self.volatile_keys.schedule(key, 0 if has_hidden else value.next_expiry_ms(), self.clock.now_ms)
+            self.volatile_keys.schedule(key, 0 if has_hidden else value.next_expiry_ms())
         if self.key_index is not None:
             self.key_index.stored(key, value)
-        outcome = self.table.store(key, value)
-        if outcome >= 0:
-            if self.access is not None:
-                self.access.created(key)
+        if outcome == ADDED:
+            if access is not None and not stamps:
+                access.created(key)
             if self.slots is not None:
                 self.slots.add(key)
             if self.effects.records_all:
                 self.effects.notify(self.index, NOTIFY_NEW, b"new", key)
-            return True
+            return outcome
+        if access is not None and not stamps and expiry_ms is not None:
+            access.used(key)
         if outcome == REPLACED_OBJECT and self.effects.followed is not None:
             self.effects.note_dropped(self.index, key)
-        return False
+        return outcome
 
     def takes_keys_unseen(self) -> bool:
         """Whether new keys may be put directly into the table, because none has to be recorded or reported."""
-        if self.memory.active or self.notifies_overwriting or self.effects.records_all:
-            return False
-        return self.access is None and self.slots is None
+        return self.slots is None and not (self.notifies_overwriting or self.effects.records_all)
 
     def set_key(self, key: bytes, value: object, when_ms: int = -1) -> None:
         """Store `value` and replace the key's expiry, as SET does; -1 for none.  Overwriting a key is a use of it."""
-        if self.expires.size() > 0:
-            before = self.expires.get(key)
-            if isinstance(before, int):
-                if before <= self.clock.now_ms and self._expire_if_due(key):  # it is reported before the new value
-                    self._delete_hidden(key)
-                if when_ms < 0:
-                    self.expires.pop(key)
+        if not self.notifies_overwriting and self._put(key, value, when_ms, self._now()) != IS_DUE:
+            return
+        if self._expire_if_due(key):  # it is reported before the new value
+            self._delete_hidden(key)
         if self.notifies_overwriting:
             self.notify_overwriting(key, value)
-        if not self.put(key, value) and self.access is not None:
-            self.access.used(key)
-        if when_ms >= 0:
-            self.expires.set(key, when_ms)
+        self._put(key, value, when_ms, None)
 
     def notify_overwriting(self, key: bytes, value: object) -> None:
         """Report that `value` will overwrite another one; call only while `notifies_overwriting`."""
@@ -264,37 +264,27 @@ class Database:
                 self.effects.notify(self.index, NOTIFY_TYPE_CHANGED, b"type_changed", key)
 
     def remove(self, key: bytes) -> bool:
-        """Delete the key and its side records; True if it was stored, even if expired."""
-        value = self.table.pop(key)
-        if value is None:
-            return False
-        if self.effects.followed is not None and _is_document(value):
+        """Delete the key; True if it was stored, even if expired."""
+        if self.effects.followed is not None and _is_document(self.table.peek(key)):
             self.effects.note_dropped(self.index, key)
-        if self.expires.size() > 0:
-            self.expires.pop(key)
+        if not self.table.discard(key):
+            return False
         if self.volatile_keys.size() > 0:
             self.volatile_keys.remove(key)
         if self.kept.size() > 0:
-            self.kept.pop(key)
-        if self.access is not None:
-            self.access.removed(key)
+            self.kept.discard(key)
         if self.slots is not None:
             self.slots.remove(key)
         if self.key_index is not None:
             self.key_index.removed(key)
-        if self.memory.active:
-            self.memory.used -= len(key) + KEY_OVERHEAD + self._accounted(value)
-            if isinstance(value, Value):
-                value.accounted = 0  # RENAME stores it again under another key
-            self.recount_tables()
         return True
 
     def expire_at(self, key: bytes, when_ms: int) -> None:
-        self.expires.set(key, when_ms)
+        self.table.set_expiry(key, max(when_ms, 0))
 
     def persist(self, key: bytes) -> bool:
         """Remove the expiry; True if there was one."""
-        return self.expires.size() > 0 and self.expires.pop(key) is not None
+        return self.table.set_expiry(key, -1)
 
     def report_expiry(self, key: bytes) -> None:
         """Tell the follower, if this is one of its documents, that a command has changed only the expiry."""
@@ -302,17 +292,16 @@ class Database:
             self.effects.note_retimed(self.index, key)
 
     def clear(self) -> None:
-        """Delete all keys.  Keyspace.flush corrects the memory count."""
+        """Delete all keys."""
         self.generation += 1
         guards = self.table.guards
-        self.table = Table()
+        self.table = Table(self._forms)
         self.table.guards = guards  # MOVE may bring a value that a snapshot has not written yet
-        self.expires = Table()
         self.volatile_keys = VolatileKeys()
         self.kept = Table()
         self.key_index = None
         if self.access is not None:
-            self.access.clear()
+            self.access = self.access.for_table(self.table)
         if self.slots is not None:
             self.slots.clear()
 
@@ -320,15 +309,11 @@ class Database:
         self.generation += 1
         other.generation += 1
         self.table, other.table = other.table, self.table
-        self.expires, other.expires = other.expires, self.expires
         self.volatile_keys, other.volatile_keys = other.volatile_keys, self.volatile_keys
         self.kept, other.kept = other.kept, self.kept
         self.access, other.access = other.access, self.access
         self.slots, other.slots = other.slots, self.slots
         self.key_index, other.key_index = other.key_index, self.key_index
-        self.outliers, other.outliers = other.outliers, self.outliers
-        self.recount_tables()
-        other.recount_tables()
 
     # -- expiry
 
@@ -350,16 +335,9 @@ class Database:
         if value is not None and isinstance(value, (bytes, bytearray)):
             effects.keep_removed([bytes(value)])
 
-    def _has_expired(self, words: list[bytes], first: int) -> bool:
-        """Whether the expiry of any of the keys words[first:] has passed."""
-        return any(isinstance(when, int) and when <= self.clock.now_ms for when in self.expires.find(words, first))
-
     def _expire_if_due(self, key: bytes) -> bool:
         """Whether commands must treat `key` as expired; deletes it if the expiry policy says so."""
-        when = self.expires.get(key)
-        if not isinstance(when, int) or when > self.clock.now_ms:
-            return False
-        if self.expire_policy == EXPIRE_IGNORE:
+        if not self.is_expired(key) or self.expire_policy == EXPIRE_IGNORE:
             return False
         if self.expire_policy == EXPIRE_DELETE:
             self.expire_now(key)
@@ -367,78 +345,21 @@ class Database:
 
     def _delete_hidden(self, key: bytes) -> None:
         """Delete a hidden key before a command writes it, so that the new value starts empty."""
-        if self.expire_policy == EXPIRE_WAIT and self.table.get(key) is not None:
+        if self.expire_policy == EXPIRE_WAIT and self.table.contains(key):
             self.expire_now(key)
 
     # -- memory
 
-    def _account(self, key: bytes, value: object) -> None:
-        """Count a value that is about to be stored, instead of the key's old one."""
-        old = self.table.get(key)
-        if old is None:
-            self.memory.used += len(key) + KEY_OVERHEAD
-        elif old is not value or not isinstance(value, Value):
-            self.memory.used -= self._accounted(old)
-        if not isinstance(value, bytes) and isinstance(value, Value):
-            self.recount(value)
-        else:
-            self.memory.used += value_memory(value)
+    def memory(self) -> int:
+        """The bytes of all keys and values: O(1), once the values that commands have used are measured."""
+        return 0 if self.table.size() == 0 else self.table.contents_memory() + self.side_memory()
 
-    def _accounted(self, value: object) -> int:
-        """The size with which `memory.used` contains this value."""
-        return value.accounted if isinstance(value, Value) else value_memory(value)
-
-    def grown(self, length: int) -> None:
-        """Count `length` bytes more: a string has grown in place."""
-        if self.memory.active:
-            self.memory.used += length
-
-    def recount(self, value: Value) -> None:
-        """Count the present size of a value that changed in place."""
-        value.keep_measuring()
-        now = value.memory()
-        self.memory.used += now - value.accounted
-        value.accounted = now
-
-    def recount_later(self, key: bytes) -> None:
-        """Count the value again before memory is next checked; for changes that record no event."""
-        self.memory.note_resized(self.index, key)
-
-    def recount_key(self, key: bytes) -> None:
-        """Count the present size of a key's value, if it has one."""
-        value = self.table.peek(key)
-        if value is not None and not isinstance(value, bytes) and isinstance(value, Value):
-            self.recount(value)
-
-    def recount_tables(self) -> None:
-        """Count the present size of the tables beside the keys."""
-        records: i64 = 2 * self.volatile_keys.size() + self.kept.size()
-        if self.access is not None:
-            records += self.access.size()
-        if self.slots is not None:
-            records += self.table.size()
-        expiries: i64 = self.expires.size()
-        now = expiries * EXPIRY_OVERHEAD + records * RECORD_OVERHEAD
-        if now != self._table_bytes:
-            self.memory.tables += now - self._table_bytes
-            self._table_bytes = now
-
-    def counted(self) -> int:
-        """The bytes that are counted for this database."""
-        total = 0
-        for key, value in self.table.items():
-            total += len(key) + KEY_OVERHEAD + self._accounted(value)
-        return total
-
-    def count_all(self) -> int:
-        """Measure every value and return the sum; needed when a memory limit is first set."""
-        total = 0
-        for key, value in self.table.items():
-            if isinstance(value, Value):
-                value.keep_measuring()
-                value.accounted = value.memory()
-            total += len(key) + KEY_OVERHEAD + self._accounted(value)
-        return total
+    def side_memory(self) -> int:
+        """The part of `memory` for the lists of certain keys."""
+        total = 0 if self.slots is None else self.table.size() * SLOT_KEY_BYTES
+        if self.volatile_keys.size() > 0:
+            total += self.volatile_keys.table.contents_memory()
+        return total + self.kept.contents_memory() if self.kept.size() > 0 else total
 
 
 def _type_name(value: object) -> bytes:

@@ -12,7 +12,6 @@ from typing import Final
 
 from mypy_extensions import mypyc_attr
 
-from miniredis.keyspace.clock import MemoryCount
 from miniredis.keyspace.key_prefixes import KeyPrefixes
 
 # Classes of keyspace events; the letters are those of notify-keyspace-events.
@@ -85,11 +84,6 @@ def _may_write_document(kind: int, name: bytes) -> bool:
     return kind & NOT_DOCUMENTS == 0
 
 
-def _may_resize(kind: int, name: bytes) -> bool:
-    """Whether a value may have changed in place with such an event.  Strings are counted as they change."""
-    return kind & (NOTIFY_STRING | NOTIFY_KEY_MISS | NOTIFY_NEW) == 0 and name != b"expire" and name != b"del"
-
-
 class Effects:
     """The effects of one command, transaction, script or module command."""
 
@@ -102,8 +96,6 @@ class Effects:
         self.records_all = False
         #: The keys of database 0 whose documents (hashes and JSON) the engine's follower needs; None without one.
         self.followed: KeyPrefixes | None = None
-        #: The count that needs the keys of changed values; None while memory is not counted.
-        self.memory: MemoryCount | None = None
         #: Of the classes of misses and new keys, which most commands would report, those that no listener wants.
         self.muted: int = 0
         #: Whether a change of a followed document, a flush or a swap was recorded since `clear`.
@@ -136,14 +128,12 @@ class Effects:
     def choose_records(self, records_all: bool, replaying: bool) -> None:
         """Set what is recorded from now on, beside the changes of `followed` documents."""
         self.records_all = records_all
-        self.listening = records_all or self.followed is not None or self.memory is not None
+        self.listening = records_all or self.followed is not None
         self.replaying = replaying
         self.active = records_all or replaying or self.concerns_follower
 
     def changed_event(self, db_index: int, kind: int, name: bytes, key: bytes) -> None:
         """Record an event for a modified key; call only while `listening`."""
-        if self.memory is not None and _may_resize(kind, name):
-            self.memory.note_resized(db_index, key)
         if self.followed is not None and _may_write_document(kind, name) and self._follows(db_index, key):
             self._alert_follower()
         elif not self.records_all:
@@ -182,8 +172,6 @@ class Effects:
 
     def notify(self, db_index: int, kind: int, name: bytes, key: bytes) -> None:
         """Record an event for a key that did not change."""
-        if self.memory is not None and _may_resize(kind, name):  # a new consumer group is no modification
-            self.memory.note_resized(db_index, key)
         if self.records_all and not kind & self.muted:
             self.events.append(Event(db_index, kind, name, key, modified=False))
 

@@ -11,7 +11,7 @@ from typing import Final, cast
 
 from mypy_extensions import i64, mypyc_attr
 
-from miniredis.datatypes.table import Table
+from miniredis.datatypes.records import BY_EXPIRY, BY_STAMP, EXPIRING_BY_STAMP
 from miniredis.keyspace.database import Database
 from miniredis.keyspace.keyspace import Keyspace
 
@@ -21,6 +21,7 @@ BATCHED_FROM: Final = 1000
 BATCH: Final = 4
 #: Draws before giving up, when most keys are exempt from eviction.
 DRAWS: Final = 32
+NEVER_MS: Final = (1 << 63) - 1
 
 
 @mypyc_attr(acyclic=True, free_list_len=1)
@@ -45,9 +46,8 @@ class Eviction:
     def __init__(self, keyspace: Keyspace) -> None:
         self.keyspace = keyspace
         self._policy = b"noeviction"
-        self._takes_all_keys = False
+        self._choice: int = EXPIRING_BY_STAMP
         self._is_random = False
-        self._is_by_expiry = False
         self.samples: int = 5
         self._pool: list[Candidate] = []
         self._served: int = 0  # evictions that the last sample still serves
@@ -63,12 +63,15 @@ class Eviction:
         if policy != self._policy:
             self._pool = []  # its scores have another meaning
         self._policy = policy
-        self._takes_all_keys = policy.startswith(b"allkeys-")
+        self._choice = BY_STAMP if policy.startswith(b"allkeys-") else EXPIRING_BY_STAMP
         self._is_random = policy.endswith(b"-random")
-        self._is_by_expiry = policy == b"volatile-ttl"
+        if policy == b"volatile-ttl":
+            self._choice = BY_EXPIRY
 
-    def _candidates(self, database: Database) -> Table:
-        return database.table if self._takes_all_keys else database.expires
+    def _candidates(self, database: Database) -> int:
+        """The number of keys that the policy covers."""
+        size = database.size()
+        return size if size == 0 or self._choice == BY_STAMP else database.table.expiring()
 
     def evict_one(self) -> bool:
         """Evict the best candidate; False if there is none or the policy is noeviction."""
@@ -92,11 +95,12 @@ class Eviction:
 
     def _draw(self, database: Database) -> bytes | None:
         """A random key that may be evicted; None if DRAWS tries find none."""
-        table = self._candidates(database)
-        for _ in range(DRAWS):
-            key = table.random_key(self.keyspace.random)
-            if key is None or not _is_kept(database, key):
-                return key
+        for _ in range(DRAWS if database.size() > 0 else 0):
+            drawn = database.table.candidates(self.keyspace.random, 1, self._choice, -1)
+            if not drawn:
+                break
+            if not _is_kept(database, cast(bytes, drawn[0])):
+                return cast(bytes, drawn[0])
         return None
 
     def _best_key(self) -> Candidate | None:
@@ -113,20 +117,20 @@ class Eviction:
             best = self._pool.pop()
             # A key sampled earlier may be deleted by now, no longer covered by the policy, or used again.
             database = self.keyspace.databases[best.db_index]
-            if not self._candidates(database).contains(best.key) or _is_kept(database, best.key):
-                continue
-            if self._score(database, self._scored(database).peek(best.key)) >= best.score:
+            table = database.table
+            is_covered = table.contains(best.key) if self._choice == BY_STAMP else table.expiry(best.key) >= 0
+            if is_covered and not _is_kept(database, best.key) and self._score_of(database, best.key) >= best.score:
                 return best
         return None
 
     def _fill_pool(self) -> None:
         largest = 0
         for database in self.keyspace.databases:
-            largest = max(largest, self._candidates(database).size())
+            largest = max(largest, self._candidates(database))
         self._served = BATCH if largest >= BATCHED_FROM else 1
         count = self.samples * self._served
         for database in self.keyspace.databases:
-            size = self._candidates(database).size()
+            size = self._candidates(database)
             if size > count:
                 self._sample(database, count)
             elif size > 0:
@@ -135,39 +139,35 @@ class Eviction:
             del self._pool[:-POOL]
 
     def _offer_all(self, database: Database) -> None:
-        scored = self._scored(database)
-        keys = self._candidates(database).keys()
-        for key in keys:
+        table = database.table
+        for key in table.keys() if self._choice == BY_STAMP else table.due(NEVER_MS, table.size()):
             if not _is_kept(database, key):
-                self._offer(self._score(database, scored.peek(key)), database.index, key)
+                self._offer(self._score_of(database, key), database.index, key)
 
     def _sample(self, database: Database, count: int) -> None:
         """Offer `count` random keys of a database to the pool."""
-        scored = self._scored(database)
         if database.kept.size() > 0:
             for _ in range(count):
                 drawn = self._draw(database)
                 if drawn is not None:
-                    self._offer(self._score(database, scored.peek(drawn)), database.index, drawn)
+                    self._offer(self._score_of(database, drawn), database.index, drawn)
             return
-        # If the table of scores has exactly the candidates, drawing from it saves looking up each key.
-        table = self._candidates(database)
-        has_scores = scored is table or (self._takes_all_keys and scored.size() == table.size())
-        found = (scored if has_scores else table).sample(self.keyspace.random, count, is_unique=False, has_values=True)
+        # If scores are negated times, the table can leave out the keys that a well filled pool has no use for.
+        is_timed = self._choice == BY_EXPIRY or (database.access is not None and not database.access.counts)
+        below = -self._pool[0].score if is_timed and len(self._pool) >= POOL - BATCH else -1
+        found = database.table.candidates(self.keyspace.random, count, self._choice, below)
         for at in range(0, len(found), 2):
-            key = cast(bytes, found[at])
-            self._offer(self._score(database, found[at + 1] if has_scores else scored.peek(key)), database.index, key)
+            self._offer(self._score(database, cast(int, found[at + 1])), database.index, cast(bytes, found[at]))
 
-    def _scored(self, database: Database) -> Table:
-        """The table whose values decide which key goes first."""
-        access = database.access
-        return database.expires if access is None or self._is_by_expiry else access.records
+    def _score_of(self, database: Database, key: bytes) -> int:
+        table = database.table
+        return self._score(database, table.expiry(key) if self._choice == BY_EXPIRY else table.stamp(key))
 
-    def _score(self, database: Database, record: object) -> int:
-        """The score of a key that has this value, or None, in the table of `_scored`."""
-        if self._is_by_expiry:
-            return -cast(int, record)
-        return 0 if database.access is None else database.access.coldness_of(record)
+    def _score(self, database: Database, number: int) -> int:
+        """The score of a key with this expiry or stamp."""
+        if self._choice == BY_EXPIRY:
+            return -number
+        return 0 if database.access is None else database.access.coldness_of(number)
 
     def _offer(self, score: int, db_index: int, key: bytes) -> None:
         """Insert into the pool, which is sorted with the best last, unless it has the key with this score.

@@ -1,21 +1,26 @@
 """Active expiry: deletes expired keys that no command looks up.
 
-Each call samples keys that have an expiry, database by database, and deletes the expired ones.  It goes on with a
-database while at least a quarter of a sample had expired and `time_is_left()`.  Fields and members are found by
-their time (volatile_keys.py).  The caller delivers the effects.
+Tables find the keys that are due by their time, so a call costs only what it deletes.  It goes on with a database while
+keys are due and `time_is_left()`.  Fields and members are found through volatile_keys.py.  The caller delivers the
+effects.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Final
+from random import Random
+from typing import Final, cast
 
+from miniredis.datatypes.records import BY_EXPIRY
 from miniredis.datatypes.value import Value
 from miniredis.keyspace.database import EXPIRE_DELETE, Database
 from miniredis.keyspace.field_expiry import delete_due_fields
 from miniredis.keyspace.keyspace import Keyspace
 
+#: Keys that are drawn for the statistics of INFO, and keys that are deleted between two checks of the time.
 SAMPLE: Final = 20
+#: Keys that are looked for at once.
+KEYS_AT_ONCE: Final = 10 * SAMPLE
 #: Weight of a new sample in the running average of expired keys.
 STALE_WEIGHT: Final = 0.05
 #: Keys with expiring fields or members that one call surveys.
@@ -25,14 +30,14 @@ FIELDS_AT_ONCE: Final = 80
 
 
 def _expire_fields(database: Database, key: bytes, time_is_left: Callable[[], bool]) -> bool:
-    """Delete the expired items of a key and move it to a later slot; False if the time ran out first."""
+    """Delete the expired items of a key and note when the next one is due; False if the time ran out first."""
     value = database.table.get(key)
     if isinstance(value, Value) and value.has_expiries():
         while delete_due_fields(database, key, value, FIELDS_AT_ONCE) == FIELDS_AT_ONCE:
             if not time_is_left():
                 return False
         if value.has_expiries():
-            database.volatile_keys.reschedule(key, value.next_expiry_ms(), database.clock.now_ms)
+            database.volatile_keys.reschedule(key, value.next_expiry_ms())
             return True
     database.volatile_keys.remove(key)
     return True
@@ -51,7 +56,7 @@ class ActiveExpiry:
         #: Estimated percentage of hashes with expiring fields that hold an expired one: a running average.
         self.stale_hash_percent: float = 0.0
         self._next_database: int = 0
-        self._cursors: list[int] = [0] * len(keyspace.databases)
+        self._random = Random(0)  # its own, so that periodic work does not change the replies of a seeded server
         self._field_cursors: list[int] = [0] * len(keyspace.databases)
 
     def run(self, time_is_left: Callable[[], bool]) -> int:
@@ -66,7 +71,7 @@ class ActiveExpiry:
             index = self._next_database
             self._next_database = (index + 1) % len(databases)
             if databases[index].expire_policy == EXPIRE_DELETE:
-                if databases[index].expires.size() > 0:
+                if databases[index].size() > 0 and databases[index].table.expiring() > 0:
                     removed += self._run_database(index, time_is_left)
                 if databases[index].volatile_keys.size() > 0:
                     self._run_fields(index, time_is_left)
@@ -79,48 +84,38 @@ class ActiveExpiry:
 
     def _run_database(self, index: int, time_is_left: Callable[[], bool]) -> int:
         database = self.keyspace.databases[index]
+        self._survey_keys(database)
         total = 0
-        start = self._cursors[index]
-        wrapped = False
         while True:
-            # A cursor instead of random draws: one round visits every key, however few have expired.
-            cursor, keys = database.expires.scan(self._cursors[index], SAMPLE)
-            self._cursors[index] = cursor
-            expired_now = 0
-            ttl_total = 0
+            keys = database.table.due(database.clock.now_ms, KEYS_AT_ONCE)
             for key in keys:
-                remaining = database.expiry(key) - database.clock.now_ms
-                if remaining <= 0:
-                    database.expire_now(key)
-                    expired_now += 1
-                else:
-                    ttl_total += remaining
-            if len(keys) > expired_now:
-                self._note_average(index, ttl_total // (len(keys) - expired_now))
-            total += expired_now
-            if keys:
-                self.stale_percent += (100.0 * expired_now / len(keys) - self.stale_percent) * STALE_WEIGHT
-            if cursor == 0:
-                if wrapped or start == 0:
+                database.expire_now(key)
+                total += 1
+                if total % SAMPLE == 0 and not time_is_left():
                     return total
-                wrapped = True
-            if expired_now * 4 < len(keys) or not time_is_left():
+            if len(keys) < KEYS_AT_ONCE:
                 return total
 
+    def _survey_keys(self, database: Database) -> None:
+        """Estimate the average time to live, and the share of expired keys."""
+        drawn = database.table.candidates(self._random, SAMPLE, BY_EXPIRY, -1)
+        now_ms = database.clock.now_ms
+        left = [cast(int, at_ms) - now_ms for at_ms in drawn[1::2] if cast(int, at_ms) > now_ms]
+        if left:
+            self._note_average(database.index, sum(left) // len(left))
+        self.stale_percent += (100.0 * (SAMPLE - len(left)) / SAMPLE - self.stale_percent) * STALE_WEIGHT
+
     def _run_fields(self, index: int, time_is_left: Callable[[], bool]) -> None:
-        """Delete the fields and members that are due, in the keys whose slot has come."""
+        """Delete the fields and members that are due."""
         database = self.keyspace.databases[index]
         self._survey_fields(database)
-        volatile = database.volatile_keys
-        for slot in volatile.due_slots(database.clock.now_ms):
-            keys = volatile.keys_in(slot, SAMPLE)
-            while keys:
-                for key in keys:
-                    if not _expire_fields(database, key, time_is_left):
-                        return
-                if not time_is_left():
+        while True:
+            keys = database.volatile_keys.table.due(database.clock.now_ms, KEYS_AT_ONCE)
+            for done, key in enumerate(keys, 1):
+                if not _expire_fields(database, key, time_is_left) or (done % SAMPLE == 0 and not time_is_left()):
                     return
-                keys = volatile.keys_in(slot, SAMPLE)
+            if len(keys) < KEYS_AT_ONCE:
+                return
 
     def _survey_fields(self, database: Database) -> None:
         """Forget keys that no longer have expiring items, and measure the share of those with expired ones."""

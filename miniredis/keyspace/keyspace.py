@@ -8,6 +8,7 @@ from miniredis.datatypes.discarded import DISCARDED
 from miniredis.datatypes.limits import EncodingLimits
 from miniredis.formats.lzf import LzfCompressor
 from miniredis.formats.rdb_values import build_registry
+from miniredis.formats.registry import ValueRegistry
 from miniredis.keyspace.clock import KeyspaceClock, MemoryCount, Statistics
 from miniredis.keyspace.database import EXPIRE_DELETE, EXPIRE_HIDE, EXPIRE_IGNORE, EXPIRE_WAIT, Database
 from miniredis.keyspace.effects import Effects
@@ -15,9 +16,10 @@ from miniredis.keyspace.usage import KeyUsage
 
 
 class Keyspace:
-    """All databases, with one clock, one record of effects and one memory count."""
+    """All databases, with one clock and one record of effects."""
 
-    def __init__(self, databases: int, random: Random) -> None:
+    def __init__(self, databases: int, random: Random, values: ValueRegistry | None = None) -> None:
+        """`values` is that of another keyspace, for data that will replace its data."""
         self.clock = KeyspaceClock()
         self.effects = Effects()
         self.statistics = Statistics()
@@ -25,7 +27,7 @@ class Keyspace:
         self.limits = EncodingLimits()
         self.limits.list_compressor = LzfCompressor()
         #: For each type of value, how it is saved, loaded and digested.
-        self.values = build_registry(self.limits)
+        self.values = values or build_registry(self.limits)
         self.random = random
         self.databases: list[Database] = [self._new_database(index) for index in range(databases)]
         #: Flushed databases and deleted large values, whose memory is freed in slices.
@@ -41,7 +43,7 @@ class Keyspace:
         self._unused_since_ms: int = 0
 
     def _new_database(self, index: int) -> Database:
-        return Database(index, self.clock, self.effects, self.statistics, self.memory)
+        return Database(index, self.clock, self.effects, self.statistics, self.values.forms)
 
     @property
     def now_ms(self) -> int:
@@ -54,14 +56,7 @@ class Keyspace:
         """Delete all keys of a database in constant time; return how many there were."""
         database = self.databases[index]
         keys = database.size()
-        if self.memory.active and keys > 0:
-            # Measure the smaller part: this database or all others.
-            if keys <= self.total_keys() - keys:
-                self.memory.used -= database.counted()
-            else:
-                self.memory.used = sum([each.counted() for each in self.databases if each is not database])
         database.clear()
-        database.recount_tables()
         return keys
 
     def swap(self, first: int, second: int) -> None:
@@ -108,7 +103,9 @@ class Keyspace:
         """Record when keys are used, or with `counts` how often; records of the other kind are dropped."""
         for database in self.databases:
             if database.access is None or database.access.counts != counts:
-                database.access = KeyUsage(self.clock, self.random, counts)
+                if database.access is not None:
+                    database.table.clear_stamps()
+                database.access = KeyUsage(self.clock, self.random, counts, database.table)
                 database.access.since_ms = self.unused_since_ms()
 
     def unused_since_ms(self) -> int:
@@ -119,34 +116,10 @@ class Keyspace:
             self._unused_since_ms = self.clock.now_ms
         return self._unused_since_ms
 
-    def settle_memory(self, used: Database) -> None:
-        """Count the values that may have changed in place, and the side tables of their databases and of `used`."""
-        used.recount_tables()
-        memory = self.memory
-        first = memory.resized_key
-        if first is None:
-            return
-        memory.resized_key = None
-        self._recount(memory.resized_index, first, used)
-        if len(memory.unsettled) > 0:
-            unsettled, memory.unsettled = memory.unsettled, {}
-            for index, key in unsettled:
-                self._recount(index, key, used)
-
-    def _recount(self, index: int, key: bytes, used: Database) -> None:
-        database = self.databases[index]
-        database.recount_key(key)
-        if database is not used:
-            database.recount_tables()
-
-    def count_memory(self, active: bool) -> None:
-        """Start or stop counting the bytes that maxmemory limits."""
-        if active and not self.memory.active:
-            self.memory.used = sum(database.count_all() for database in self.databases)
-        elif not active:
-            self.memory.used = 0
-            self.memory.resized_key = None
-            self.memory.unsettled = {}
-        self.memory.active = active
-        self.effects.memory = self.memory if active else None
-        self.effects.choose_records(self.effects.records_all, self.effects.replaying)
+    def keys_memory(self) -> int:
+        """The bytes of all keys and values."""
+        total = 0
+        for database in self.databases:
+            if database.size() > 0:
+                total += database.memory()
+        return total

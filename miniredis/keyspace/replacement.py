@@ -16,8 +16,7 @@ class ReplacementData:
 
     def __init__(self, keyspace: Keyspace) -> None:
         self._keyspace: Keyspace = keyspace
-        new = Keyspace(len(keyspace.databases), keyspace.random)
-        new.values = keyspace.values
+        new = Keyspace(len(keyspace.databases), keyspace.random, keyspace.values)
         new.clock = keyspace.clock
         for index, database in enumerate(new.databases):
             like = keyspace.databases[index]
@@ -28,18 +27,14 @@ class ReplacementData:
         access = keyspace.databases[0].access
         if access is not None:
             new.track_access(access.counts)
-        new.count_memory(keyspace.memory.active)
         self.new: Keyspace = new
 
     def exchange(self) -> None:
         """Swap the data in use with that of `new`; a second call swaps it back."""
         old, new = self._keyspace, self.new
-        if old.memory.active != new.memory.active:  # maxmemory was set or removed meanwhile
-            new.count_memory(old.memory.active)
         for index, database in enumerate(old.databases):
             _adopt_access_rules(database, new.databases[index], old)
             database.swap_contents(new.databases[index])
-        old.memory.used, new.memory.used = new.memory.used, old.memory.used
 
     def drop(self) -> None:
         """Delete the keys of `new`; large tables are freed in slices."""
@@ -51,13 +46,9 @@ class ReplacementData:
 def _adopt_access_rules(database: Database, new: Database, keyspace: Keyspace) -> None:
     """Record the use of the new keys by the rules of the present eviction policy."""
     present = database.access
-    if present is None:
+    if new.access is not None and (present is None or new.access.counts != present.counts):
+        new.table.clear_stamps()
         new.access = None
-        return
-    access = new.access
-    if access is None or access.counts != present.counts:
-        access = KeyUsage(keyspace.clock, keyspace.random, present.counts)
-        new.access = access
-    access.ignores_reads = present.ignores_reads
-    access.log_factor = present.log_factor
-    access.decay_minutes = present.decay_minutes
+    if present is not None:
+        new.access = new.access or KeyUsage(keyspace.clock, keyspace.random, present.counts, new.table)
+        new.access.adopt_rules(present)

@@ -7,14 +7,11 @@ other while the changes are too few to move an estimate.
 from __future__ import annotations
 
 from enum import Enum, auto
-from typing import Final, cast
+from typing import Final
 
-from miniredis.datatypes.buckets import bucket_lengths
 from miniredis.datatypes.value import Value
-from miniredis.keyspace.database import KEY_OVERHEAD, STRING_OVERHEAD, Database, value_memory
+from miniredis.keyspace.database import Database
 
-#: A key with at least this many bytes is *large*: a sample lists it.
-LARGE_BYTES: Final = 16 * 1024
 #: One for each bit length of a size.
 SIZE_CLASSES: Final = 64
 REUSED_MS: Final = 1000
@@ -27,15 +24,6 @@ class Purpose(Enum):
 
     ELEMENT_COUNTS = auto()
     MEMORY_SIZES = auto()
-    MEMORY_TOTAL = auto()
-
-
-def key_bytes(key: bytes, value: object) -> int:
-    """The estimated size of a key with its value."""
-    try:
-        return len(key) + KEY_OVERHEAD + value_memory(value)
-    except Exception:  # a module's defect: MEMORY USAGE reports it, and INFO must go on working
-        return len(key) + KEY_OVERHEAD
 
 
 def _changes(database: Database) -> int:
@@ -47,41 +35,16 @@ class Sample:
     """The sizes of at least `wanted` keys of a database, or of all."""
 
     def __init__(self, database: Database, wanted: int, purpose: Purpose) -> None:
-        self.keys: int = 0
-        #: Type -> the number of values for each bit length of their size.  For MEMORY_TOTAL it is incomplete.
+        found = database.table.between(0, database.table.advance(0, wanted), None, with_values=True)
+        self.keys: int = len(found) // 2
+        #: Type -> the number of values for each bit length of their size.
         self.counts: dict[bytes, list[int]] = {b"string": [0] * SIZE_CLASSES}
-        #: For MEMORY_TOTAL: the large keys; the bytes of all others, and of the largest collection among these.
-        self.large_keys: list[bytes] = []
-        self.small_bytes: int = 0
-        self.most_small_bytes: int = 0
         self._taken_ms: int = database.clock.now_ms
         self._changes: int = _changes(database)
         self._generation: int = database.generation
         self._database_keys: int = database.size()
-        table = database.table
-        others: list[object] = []
-        overhead = KEY_OVERHEAD + STRING_OVERHEAD
-        for place in range(table.bucket_count()):
-            if self.keys >= wanted:
-                break
-            if not table.is_repeated(place):
-                bucket = table.bucket(place)
-                self.keys += len(bucket)
-                self.small_bytes += bucket_lengths(bucket, LARGE_BYTES - overhead - 1, self.counts[b"string"], others)
-        self.small_bytes += (self.keys - len(others) // 2) * overhead
-        for at in range(0, len(others), 2):
-            if purpose is Purpose.MEMORY_TOTAL:
-                self._add_bytes(cast(bytes, others[at]), others[at + 1])
-            else:
-                self._count(others[at + 1], purpose)
-
-    def _add_bytes(self, key: bytes, value: object) -> None:
-        size = key_bytes(key, value)
-        if size >= LARGE_BYTES:
-            self.large_keys.append(key)
-        else:
-            self.small_bytes += size
-            self.most_small_bytes = max(self.most_small_bytes, size)
+        for at in range(1, len(found), 2):
+            self._count(found[at], purpose)
 
     def _count(self, value: object, purpose: Purpose) -> None:
         if isinstance(value, Value):

@@ -8,22 +8,21 @@ from __future__ import annotations
 
 from typing import Final, cast
 
-from miniredis.datatypes.buckets import value_records
 from miniredis.datatypes.expiring_sets import ExpiringSet
-from miniredis.datatypes.limits import EncodingLimits
+from miniredis.datatypes.records import END
 from miniredis.datatypes.sorted_sets.sorted_sets import SortedSet
-from miniredis.datatypes.streams.streams import StreamValue
 from miniredis.formats import rdb_file
 from miniredis.formats.codecs.set_codec import TYPE_EXPIRY
 from miniredis.formats.errors import FormatError
 from miniredis.formats.rdb_file import RdbReader, RdbWriter
 from miniredis.formats.rdb_versions import FIELD_EXPIRY_RDB_VERSION, RDB_VERSION, VALKEY_RDB_VERSION, rdb_version_of
-from miniredis.formats.registry import module_type_name
+from miniredis.formats.registry import WITHOUT_LIMIT, module_type_name
 from miniredis.keyspace.database import Database
 from miniredis.keyspace.keyspace import Keyspace
 
 CHUNK: Final = 1 << 16
 SLICE: Final = 4096
+STEP_KEYS: Final = 256
 #: Names the replication history that the data belongs to.
 REPLICATION_ID: Final = b"repl-id"
 #: Number of a database and name of a key in it that is never evicted.  Servers that do not know it load the key all the
@@ -59,10 +58,10 @@ def version_that_holds(keyspace: Keyspace, wanted: int) -> int:
     if values.has_newer_types():
         for database in keyspace.databases:
             table = database.table
-            place = 0
-            while place < table.bucket_count():
-                found, place = table.collections(place, SLICE)
-                for value in found:
+            position = 0
+            while position < END:
+                begin, position = position, table.advance(position, SLICE)
+                for value in table.unusual(begin, position):
                     version = values.version_for(value)
                     if version > needed:
                         needed = version
@@ -88,11 +87,8 @@ class SnapshotWriter:
         self._writer: RdbWriter = RdbWriter(keyspace.values, self.version, compress, checksum)
         self._compress: bool = compress
         self._database: int = 0
-        self._place: int = 0  # the next place in the table of this database
-        self._left_out: list[tuple[bytes, object]] = []  # keys that Table.records has left out, the next one last
-        self._value: object = None  # a large value that is written in parts
-        self._part: int = 0  # its next part; 0 or less: no value is written in part
-        self._stream_type: int = keyspace.values.code_in(StreamValue(EncodingLimits()), self.version)
+        self._position: int = 0  # the next one in the table of this database
+        self._left_out: list[object] = []  # keys that `Table.write` has left out, each with its value
         self._ended: bool = False
         self.keys: int = 0
 
@@ -121,11 +117,8 @@ class SnapshotWriter:
             return b""
         databases = self._keyspace.databases
         while self._writer.size() < CHUNK:
-            if self._part > 0:
-                self._write_part()
-            elif self._left_out:
-                while self._left_out and self._part <= 0:
-                    self._write_left_out(databases[self._database])
+            if self._left_out:
+                self._write_left_out(databases[self._database])
             elif self._database >= len(databases):
                 self._ended = True
                 self._write_module_data(is_before_keys=False)
@@ -138,24 +131,24 @@ class SnapshotWriter:
         """Write the next keys of a database; those that need their codec are put into `_left_out`."""
         table = database.table
         writer = self._writer
-        if self._place >= table.bucket_count() or table.size() == 0:
-            self._place = 0
+        if self._position >= END or table.size() == 0:
+            self._position = 0
             self._database += 1
             return
-        if self._place == 0:
-            writer.database(database.index, table.size(), database.expires.size())
-        others = self._left_out
-        used = None if database.access is None else database.access.for_records()
-        records, self._place, keys = table.records(
-            self._place, database.expires, self._compress, CHUNK, others, self._stream_type, used
+        if self._position == 0:
+            writer.database(database.index, table.size(), table.expiring())
+        begin, self._position = self._position, table.advance(self._position, STEP_KEYS)
+        rules = None if database.access is None else database.access.rules()
+        records, keys = table.write(
+            begin, self._position, None, self.version, self._compress, rules, WITHOUT_LIMIT, self._left_out
         )
         writer.records(records)
         self.keys += keys
-        others.reverse()
 
     def _write_left_out(self, database: Database) -> None:
-        """Write the next key of `_left_out`, or its first part."""
-        key, value = self._left_out.pop()
+        """Write the last key of `_left_out`."""
+        value = self._left_out.pop()
+        key = cast(bytes, self._left_out.pop())
         idle_s = -1
         frequency = -1
         access = database.access
@@ -164,26 +157,8 @@ class SnapshotWriter:
                 frequency = access.frequency(key)
             else:
                 idle_s = access.idle_ms(key) // 1000
-        expiry_ms = database.expiry(key) if database.expires.size() > 0 else -1
         self.keys += 1
-        if value_records is not None and not isinstance(value, (bytes, bytearray)):
-            part = value_records(value, 0, self._compress, CHUNK)
-            if part is not None:
-                self._writer.begin_entry(key, value, expiry_ms, idle_s, frequency)
-                self._writer.records(part[0])
-                self._value = value
-                self._part = part[1]
-                return
-        self._writer.entry(key, value, expiry_ms, idle_s, frequency)
-
-    def _write_part(self) -> None:
-        """Write the next part of a large value."""
-        assert value_records is not None
-        part = value_records(self._value, self._part, self._compress, CHUNK)
-        if part is None:
-            raise FormatError("a part of a value is too large")
-        self._writer.records(part[0])
-        self._part = part[1]
+        self._writer.entry(key, value, database.expiry(key), idle_s, frequency)
 
 
 class SnapshotLoader:
@@ -246,10 +221,8 @@ class SnapshotLoader:
         database = self._keyspace.databases[reader.db]
         if not self.keeps_keys or not database.takes_keys_unseen():
             return 0
-        expiring: list[object] = []
-        keys = reader.load_into(database.table, most, self._keyspace.now_ms if self._drop_expired else 0, expiring)
-        for at in range(0, len(expiring), 2):
-            database.expires.set(cast(bytes, expiring[at]), expiring[at + 1])
+        rules = None if database.access is None else database.access.rules()
+        keys = reader.load_into(database.table, most, self._keyspace.now_ms if self._drop_expired else 0, rules)
         self.keys += keys
         return keys
 
@@ -277,9 +250,7 @@ class SnapshotLoader:
         key = reader.key
         if self.refuse_existing and database.table.contains(key):
             raise FormatError(f"the data has a key twice: {key!r}")
-        database.set_key(key, reader.value)
-        if expiry_ms >= 0:
-            database.expire_at(key, expiry_ms)
+        database.set_key(key, reader.value, expiry_ms)
         if reader.is_kept:
             database.kept.set(key, value=True)
         access = database.access

@@ -8,11 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from miniredis.datatypes.buckets import Bucket, bucket_records, value_records
-from miniredis.datatypes.frozen import HeldBytes
-from miniredis.datatypes.limits import EncodingLimits
-from miniredis.datatypes.streams.streams import StreamValue
-from miniredis.datatypes.table import Table
+from miniredis.datatypes.frozen import FrozenTable, HeldBytes
 from miniredis.datatypes.value import Value
 from miniredis.formats.aof import checksum_record, encode_command, timestamp_line
 from miniredis.formats.crc64 import crc64
@@ -62,13 +58,14 @@ class Form:
         """Continue the file with a database; `keys` is 0 if it was selected before."""
         raise NotImplementedError
 
-    def write_buckets(
-        self, buckets: list[Bucket], expires: Table, access: KeyUsage | None, sink: RdbSink,
-        others: list[tuple[bytes, object]],
-    ) -> int:  # fmt: skip
-        """Write the keys that C can write, and return their number; append the rest to `others`."""
-        for bucket in buckets:
-            others.extend(bucket.pairs())
+    def write_keys(
+        self, keys: FrozenTable, end: int, access: KeyUsage | None, sink: RdbSink, others: list[object]
+    ) -> int:
+        """Of the unchanged keys up to `end`, write those that the table can encode, and return their number.
+
+        The rest is appended to `others`, each followed by its value.
+        """
+        others += keys.table.between(keys.position, end, keys.old, with_values=True)
         return 0
 
     def large_value(self, value: object, held: HeldBytes) -> LargeValue | None:
@@ -121,7 +118,6 @@ class RdbForm(Form):
             self.inspects = False
         self._checksum: bool = checksum
         self._writer: RdbWriter = RdbWriter(self.registry, self.version, compress, checksum)
-        self._stream_type: int = 0
         self._aux: list[tuple[bytes, bytes]] = aux
         self._kept: list[tuple[int, list[bytes]]] = [(each.index, each.kept.keys()) for each in keyspace.databases]
         self._functions: list[bytes] = functions[:]
@@ -142,7 +138,6 @@ class RdbForm(Form):
     def head(self, sink: RdbSink) -> Iterator[None]:
         self.inspects = False
         self._writer = writer = RdbWriter(self.registry, self.version, self.compress, self._checksum)
-        self._stream_type = self.registry.code_in(StreamValue(EncodingLimits()), self.version)
         for name, text in self._aux:
             writer.aux(name, text)
         for index, keys in self._kept:
@@ -171,23 +166,16 @@ class RdbForm(Form):
         else:
             self._writer.select(index)
 
-    def write_buckets(
-        self, buckets: list[Bucket], expires: Table, access: KeyUsage | None, sink: RdbSink,
-        others: list[tuple[bytes, object]],
-    ) -> int:  # fmt: skip
-        directory, shift = expires.layout()
-        used = None if access is None else access.for_records()
-        place = total = 0
-        while place < len(buckets):
-            left_out: list[tuple[bytes, object]] = []  # C does nothing once this list is long
-            room = max(4 * STEP_BYTES - sink.size, 1)
-            records, place, keys = bucket_records(
-                buckets, place, directory, shift, self.compress, STEP_BYTES, left_out, self._stream_type, used, room
-            )
-            sink.write_bytes(records)
-            others += left_out
-            total += keys
-        return total
+    def write_keys(
+        self, keys: FrozenTable, end: int, access: KeyUsage | None, sink: RdbSink, others: list[object]
+    ) -> int:
+        rules = None if access is None else access.rules()
+        room = max(4 * STEP_BYTES - sink.size, 1)
+        records, count = keys.table.write(
+            keys.position, end, keys.old, self.version, self.compress, rules, room, others
+        )
+        sink.write_bytes(records)
+        return count
 
     def large_value(self, value: object, held: HeldBytes) -> LargeValue | None:
         return large_value(self.registry, value, self.version, held)
@@ -202,11 +190,7 @@ class RdbForm(Form):
             sink.write_byte(OPCODE_AUX)
             sink.write_strings([EXTENSION, extension])
         _write_key(saved, self.registry.code_in(value, self.version), sink)
-        part = None if value_records is None else value_records(value, 0, self.compress, STEP_BYTES)
-        if part is not None and part[1] < 0:
-            sink.write_bytes(part[0])
-        else:
-            self.registry.codec(value).save_in(value, self.version, sink)
+        self.registry.codec(value).save_in(value, self.version, sink)
 
     def write_large(self, saved: SavedKey, value: object, large: LargeValue, sink: RdbSink) -> Iterator[None]:
         return _save_large(saved, self.registry.code_in(value, self.version), large, sink)

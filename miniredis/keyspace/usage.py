@@ -1,6 +1,6 @@
-"""Records of when or how often keys were used, for LRU and LFU eviction, OBJECT IDLETIME and OBJECT FREQ.
+"""Stamps that tell when or how often keys were used, for LRU and LFU eviction, OBJECT IDLETIME and OBJECT FREQ.
 
-Recording starts when such a policy is set or such a command first runs.  A key without a record counts as used
+Recording starts when such a policy is set or such a command first runs.  A key without a stamp counts as used
 when any key was last used before that, so its idle time is never too long.
 """
 
@@ -12,7 +12,7 @@ from typing import Final
 
 from mypy_extensions import i64
 
-from miniredis.datatypes.buckets import UseOfKeys
+from miniredis.datatypes.records import StampRules
 from miniredis.datatypes.table import Table
 from miniredis.keyspace.clock import KeyspaceClock
 
@@ -23,10 +23,11 @@ LFU_LIMIT: Final = 255
 class KeyUsage:
     """For each key the time of the last use (LRU) or modification (LRM), or a decaying logarithmic counter (LFU).
 
-    `counts` selects the counter.
+    `counts` selects the counter.  The stamp of a key in `table` is the time in ms, or minute * 256 + counter.
     """
 
-    def __init__(self, clock: KeyspaceClock, random: Random, counts: bool) -> None:
+    def __init__(self, clock: KeyspaceClock, random: Random, counts: bool, table: Table) -> None:
+        self.table = table
         self.clock = clock
         self.counts = counts
         self.log_factor: int = 10
@@ -34,14 +35,23 @@ class KeyUsage:
         #: Only modifications count as uses (LRM).
         self.ignores_reads = False
         self.since_ms = clock.now_ms
-        self.records = Table()  # key -> time in ms; with counters: minute * 256 + counter
+        self._random = random
         self._draw: Callable[[], float] = random.random
-        self._stamp_ms: int = -1
-        self._stamp: object = -1  # the same number; the records of one millisecond share this object
 
-    def size(self) -> int:
-        """The number of keys that have a record."""
-        return self.records.size()
+    def for_table(self, table: Table) -> KeyUsage:
+        """The same rules for a new table."""
+        other = KeyUsage(self.clock, self._random, self.counts, table)
+        other.adopt_rules(self)
+        return other
+
+    def adopt_rules(self, other: KeyUsage) -> None:
+        self.ignores_reads = other.ignores_reads
+        self.log_factor = other.log_factor
+        self.decay_minutes = other.decay_minutes
+
+    def stamps_uses(self) -> bool:
+        """Whether `used` would now just store the time, which a lookup can do itself."""
+        return not (self.counts or self.ignores_reads or self.clock.is_no_touch)
 
     def used(self, key: bytes) -> None:
         if self.clock.is_no_touch or self.ignores_reads:
@@ -49,14 +59,14 @@ class KeyUsage:
         if not self.counts:
             self.modified(key)
             return
-        before = self.records.get(key)
+        before = self.table.stamp(key)
         counter = self._counter_of(before)
         above = counter - LFU_START
         if counter < LFU_LIMIT and (above <= 0 or self._draw() * (above * self.log_factor + 1) < 1):
             counter += 1
-        record = self._minute() * 256 + counter
-        if not isinstance(before, int) or before != record:
-            self.records.set(key, record)
+        stamp = self._minute() * 256 + counter
+        if before != stamp:
+            self.table.set_stamp(key, stamp)
 
     def created(self, key: bytes) -> None:
         if self.counts:
@@ -66,41 +76,30 @@ class KeyUsage:
 
     def modified(self, key: bytes) -> None:
         """Record the present time for a key: after a use, or for LRM after a modification."""
-        if self._stamp_ms != self.clock.now_ms:
-            self._stamp_ms = self.clock.now_ms
-            self._stamp = self._stamp_ms
-        self.records.set(key, self._stamp)
-
-    def removed(self, key: bytes) -> None:
-        self.records.pop(key)
-
-    def clear(self) -> None:
-        self.records = Table()
-        self.since_ms = self.clock.now_ms
+        self.table.set_stamp(key, self.clock.now_ms)
 
     def idle_ms(self, key: bytes) -> int:
         """Milliseconds since the last use; with counters, whole minutes."""
-        record = self.records.get(key)
-        if not isinstance(record, int):
+        stamp = self.table.stamp(key)
+        if stamp < 0:
             return max(self.clock.now_ms - self.since_ms, 0)
-        return max(self.clock.now_ms - (record // 256 * 60000 if self.counts else record), 0)
+        return max(self.clock.now_ms - (stamp // 256 * 60000 if self.counts else stamp), 0)
 
     def frequency(self, key: bytes) -> int:
         """The counter, 0 to 255, after its decay since the last use."""
-        return self._counter_of(self.records.get(key))
+        return self._counter_of(self.table.stamp(key))
 
-    def coldness_of(self, record: object) -> int:
-        """The rank of a key with this record, or with None, for eviction: the highest goes first."""
+    def coldness_of(self, stamp: int) -> int:
+        """The rank of a key with this stamp for eviction: the highest goes first."""
         if self.counts:
-            return LFU_LIMIT - self._counter_of(record)
-        return -record if isinstance(record, int) else -self.since_ms
+            return LFU_LIMIT - self._counter_of(stamp)
+        return -stamp if stamp >= 0 else -self.since_ms
 
-    def _counter_of(self, record: object) -> int:
-        if not isinstance(record, int):
+    def _counter_of(self, stamp: int) -> int:
+        if stamp < 0:
             return LFU_START
-        both: int = record  # compiled code would convert the object at each use
-        counter = both & 255
-        idle_minutes = self._minute() - (both >> 8)
+        counter = stamp & 255
+        idle_minutes = self._minute() - (stamp >> 8)
         if idle_minutes != 0 and self.decay_minutes > 0:
             counter -= idle_minutes // self.decay_minutes
         return max(counter, 0)
@@ -109,14 +108,13 @@ class KeyUsage:
         now_ms: i64 = self.clock.now_ms  # only for this type does compiled code multiply instead of dividing
         return now_ms // 60000
 
-    def for_records(self) -> UseOfKeys:
-        """The arguments with which `Table.records` writes `idle_ms` and `frequency` of each key."""
-        directory, shift = self.records.layout()
-        return directory, shift, self.counts, self.clock.now_ms, self.since_ms, self.decay_minutes
+    def rules(self) -> StampRules:
+        """What a table needs to save and load stamps as idle times or counters."""
+        return self.counts, self.clock.now_ms, self.since_ms, self.decay_minutes
 
     def set_idle(self, key: bytes, idle_ms: int) -> None:
         """Set the idle time given by RESTORE or an RDB file."""
-        self.records.set(key, max(self.clock.now_ms - idle_ms, 0))
+        self.table.set_stamp(key, max(self.clock.now_ms - idle_ms, 0))
 
     def set_frequency(self, key: bytes, counter: int) -> None:
-        self.records.set(key, self._minute() * 256 + counter)
+        self.table.set_stamp(key, self._minute() * 256 + counter)

@@ -1,6 +1,6 @@
 """A view of all databases as they were at one moment, written in short steps while commands change them.
 
-The view walks through each table in the order of positions.  Guards on the tables of keys, expiry times and marks
+The view walks through each table in the order of positions.  Guards on the tables of keys and of marks
 (datatypes/guards.py) see every change, and every use of a value that can change in place.  If the walk has not reached
 that key, its record is encoded first and kept until it does.  A large value is frozen instead, and written next; see
 formats/large_values.py.  The view follows the tables, not the databases, so FLUSHDB and SWAPDB do not concern it.
@@ -16,9 +16,9 @@ from collections import deque
 from collections.abc import Callable, Iterator
 from typing import Final, cast
 
-from miniredis.datatypes.buckets import bucket_collections, value_records
-from miniredis.datatypes.frozen import ABSENT, END, FrozenTable, HeldBytes, add_guard, end_of_buckets, remove_guard
+from miniredis.datatypes.frozen import ABSENT, END, FrozenTable, HeldBytes, add_guard, remove_guard
 from miniredis.datatypes.guards import TableGuard
+from miniredis.datatypes.records import IS_FLAT
 from miniredis.datatypes.table import Table
 from miniredis.datatypes.value import Value
 from miniredis.formats.long_strings import STEP_BYTES
@@ -29,9 +29,10 @@ from miniredis.keyspace.keyspace import Keyspace
 from miniredis.keyspace.snapshot_forms import Form, SavedKey
 from miniredis.keyspace.usage import KeyUsage
 
-#: The buckets that one step reads, and that it inspects for values which need a newer format.
-MAX_STEP_BUCKETS: Final = 2 if value_records is None else 16
-INSPECTED_BUCKETS: Final = 8 * MAX_STEP_BUCKETS
+#: The keys that one step reads, and that it inspects for values which need a newer format.
+MIN_STEP_KEYS: Final = 32
+MAX_STEP_KEYS: Final = 512 if IS_FLAT else 64
+INSPECTED_KEYS: Final = 8 * MAX_STEP_KEYS
 
 
 class _Entry:
@@ -61,38 +62,34 @@ class _DatabaseView(TableGuard):
         self.index: int = database.index
         self.keys: FrozenTable = FrozenTable(database.table, view.held)
         remove_guard(database.table, self.keys)  # it keeps records, not values
-        self.expires: Table = database.expires
-        self.expiries: int = database.expires.size()
+        self.expiries: int = database.table.expiring()
         self.kept: Table = database.kept
-        self.volatile_keys: Table = database.volatile_keys.table
         self.access: KeyUsage | None = database.access
         self.was_selected: bool = False
-        for table in (database.table, self.expires, self.kept):
+        for table in (database.table, self.kept):
             add_guard(table, self)
 
     def before_change(self, table: object, key: bytes) -> None:
         keys = self.keys
-        if (table is keys.table or table is self.expires or table is self.kept) and keys.is_unread(key):
+        if (table is keys.table or table is self.kept) and keys.is_unread(key):
             self.view.keep(self, key, keys.table.peek(key))
 
     def before_use(self, table: object, key: bytes, value: object) -> None:
-        if table is not self.expires and table is not self.kept:
+        if table is not self.kept:
             self.view.before_use(self, table, key, value)
 
     def saved_key(self, key: bytes) -> SavedKey:
-        when = self.expires.peek(key) if self.expires.size() > 0 else None
         access = self.access
         idle_s = access.idle_ms(key) // 1000 if access is not None and not access.counts else -1
         frequency = access.frequency(key) if access is not None and access.counts else -1
         is_kept = self.kept.size() > 0 and self.kept.contains(key)
-        return SavedKey(key, when if isinstance(when, int) else -1, idle_s, frequency, is_kept)
+        return SavedKey(key, self.keys.table.expiry(key), idle_s, frequency, is_kept)
 
     def end_walk(self) -> None:
         """Drop the tables.  That of the keys keeps this guard, since MOVE may bring a value that is not written yet."""
-        remove_guard(self.expires, self)
         remove_guard(self.kept, self)
         self.keys.close()
-        self.expires = self.kept = self.volatile_keys = self.keys.table
+        self.kept = self.keys.table
         self.access = None
 
 
@@ -298,10 +295,10 @@ class KeyspaceView:
             self._is_inspecting = False
         yield from self._form.head(self._sink)
         for database in self._databases:
-            count = 1
+            count = MIN_STEP_KEYS
             while database.keys.position < END:
-                is_light = self._write_buckets(database, count)
-                count = min(2 * count, MAX_STEP_BUCKETS) if is_light else max(count // 2, 1)
+                is_light = self._write_keys(database, count)
+                count = min(2 * count, MAX_STEP_KEYS) if is_light else max(count // 2, MIN_STEP_KEYS)
                 yield
                 while self._queue:
                     yield from self._write_entry(self._queue.popleft())
@@ -313,21 +310,11 @@ class KeyspaceView:
         """Show the form all values that may need a newer format; `keep` shows those that change meanwhile."""
         position = database.keys.position
         while position < END:
-            end = end_of_buckets(database.keys.table, position, INSPECTED_BUCKETS)
-            directory, shift = database.keys.table.layout()
-            for value in bucket_collections(directory[position >> shift : end >> shift], 0, END)[0]:
+            end = database.keys.table.advance(position, INSPECTED_KEYS)
+            for value in database.keys.table.unusual(position, end):
                 self._form.inspect(value)
             position = end
             yield
-        # Hashes are not among these, although fields with an expiry need a newer format.
-        position = 0
-        while database.volatile_keys.size() > 0:
-            position, keys = database.volatile_keys.scan(position, 4 * INSPECTED_BUCKETS)
-            for key in keys:
-                self._form.inspect(database.keys.table.peek(key))
-            yield
-            if position == 0:
-                break
 
     def _select(self, database: _DatabaseView) -> None:
         if database is not self._selected:
@@ -336,19 +323,20 @@ class KeyspaceView:
             self._selected = database
             database.was_selected = True
 
-    def _write_buckets(self, database: _DatabaseView, count: int) -> bool:
-        """Write the keys of the next buckets, or queue them; return whether that was little work."""
+    def _write_keys(self, database: _DatabaseView, count: int) -> bool:
+        """Write about `count` more keys, or queue them; return whether that was little work."""
         self._select(database)
         sink = self._sink
         before = sink.size
-        changed: list[tuple[bytes, object]] = []
-        others: list[tuple[bytes, object]] = []
-        buckets = database.keys.read(count, changed)
-        self.keys += len(changed) + self._form.write_buckets(buckets, database.expires, database.access, sink, others)
-        for _, record in changed:
+        others: list[object] = []
+        end = database.keys.end_of(count)
+        self.keys += self._form.write_keys(database.keys, end, database.access, sink, others)
+        for record in database.keys.take_old(end)[1::2]:
             sink.write_bytes(cast(bytes, record))
+            self.keys += 1
         has_room = True
-        for key, value in others:
+        for at in range(0, len(others), 2):
+            key, value = cast(bytes, others[at]), others[at + 1]
             has_room = has_room and sink.size - before < STEP_BYTES
             entry = _Entry(database, database.saved_key(key), value, self._scratch)
             if has_room and not self._begin(entry):

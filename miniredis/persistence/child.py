@@ -21,12 +21,12 @@ from contextlib import suppress
 from typing import Final, NoReturn
 
 from miniredis import operating_system, real_time
-from miniredis.datatypes.buckets import value_records
+from miniredis.datatypes.records import IS_FLAT
 from miniredis.operating_system.free_memory import available_bytes
 
 #: The percentage of the process's memory that a child may copy.  Without the C code that is nearly everything; with it,
 #: pages that change meanwhile, and values that C cannot encode.
-COPIED_SHARE: Final = 90 if value_records is None else 25
+COPIED_SHARE: Final = 25 if IS_FLAT else 90
 REPORT_LIMIT: Final = 4096
 
 

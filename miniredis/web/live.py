@@ -160,7 +160,7 @@ class LiveFigures:
             "uptime": int(fields["uptime_in_seconds"]),
             "role": fields.get("role", ""),
             "keys": [
-                [each.index, each.size(), each.expires.size()] for each in engine.keyspace.databases if each.size()
+                [each.index, each.size(), each.table.expiring()] for each in engine.keyspace.databases if each.size()
             ],
             "replicas": self._replicas(fields),
             "primary": self._primary(fields),

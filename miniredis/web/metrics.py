@@ -146,7 +146,7 @@ class ServerCollector(Collector):
             # Empty databases are included: a series that appears and disappears leaves gaps in charts.
             name = f"db{database.index}"
             keys.add_metric([name], database.size())
-            expiring.add_metric([name], database.expires.size())
+            expiring.add_metric([name], database.table.expiring())
             ttl.add_metric([name], database.average_ttl_ms / 1000)
             parts.add_metric([name], database.volatile_keys.size())
         yield from (keys, expiring, ttl, parts)

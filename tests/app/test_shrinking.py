@@ -29,7 +29,7 @@ def test_keys_over_a_lowered_maxmemory_are_evicted_without_a_command() -> None:
     upkeep.run()
     server.advance(1)
     engine = server.engine
-    assert 0 < engine.keyspace.memory.used <= 100_000
+    assert 0 < engine.keyspace.keys_memory() <= 100_000
     assert 100 < engine.keyspace.total_keys() < 1000
     # Evicted keys are counted, replicated and logged.
     assert engine.keyspace.statistics.evicted == 2000 - engine.keyspace.total_keys()

@@ -64,7 +64,7 @@ def untracked(tmp_path_factory: pytest.TempPathFactory) -> Iterator[None]:
     """The compiled server has the C function that this needs; otherwise it is built here."""
     with pytest.MonkeyPatch.context() as patch:
         if str(hashes.__file__).endswith(".py"):
-            native = build_native("buckets", tmp_path_factory.mktemp("native"))
+            native = build_native("records", tmp_path_factory.mktemp("native"))
             for module in (field_expiry, list_row, packed_scores, sets, stream_blocks, streams):
                 patch.setattr(module, "untrack", native.untrack)
         yield

@@ -127,7 +127,7 @@ def test_eviction_keeps_memory_below_maxmemory_under_every_policy(policy: str) -
     for number in range(1000):
         assert client.call(b"SET", b"k%d" % number, b"x" * 100, b"EX", b"1000") == b"+OK\r\n"
         client.call(b"GET", b"k0")
-    assert server.engine.keyspace.memory.used < 51_300
+    assert server.engine.keyspace.keys_memory() < 51_300
     assert server.engine.keyspace.statistics.evicted > 500
     client.call(b"CONFIG", b"SET", b"maxmemory", b"0")
     assert not server.engine.admission.gates & gates.GATE_MEMORY
@@ -218,11 +218,11 @@ def test_the_memory_count_follows_values_changed_in_place() -> None:
     client = server.connect()
     client.call(b"CONFIG", b"SET", b"maxmemory", b"100mb")
     client.call(b"RPUSH", b"l", b"x")
-    before = server.engine.keyspace.memory.used
+    before = server.engine.keyspace.keys_memory()
     client.call(b"RPUSH", b"l", *[b"y" * 100] * 50)
-    assert server.engine.keyspace.memory.used > before + 5000
+    assert server.engine.keyspace.keys_memory() > before + 5000
     client.call(b"DEL", b"l")
-    assert server.engine.keyspace.memory.used == 0
+    assert server.engine.keyspace.keys_memory() == 0
 
 
 @pytest.mark.parametrize("command", [b"DEBUG SLEEP 0", b"MODULE LOAD x", b"MODULE LOADEX x", b"MODULE UNLOAD x"])

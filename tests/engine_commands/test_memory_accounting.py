@@ -106,7 +106,7 @@ def test_a_structure_counts_with_about_its_size_until_it_is_deleted(name: str) -
     for commands in (first, each, last):  # loads the module and fills caches
         run(client, commands)
     empty = engine.memory.counted()
-    assert engine.keyspace.memory.used == engine.keyspace.memory.tables == 0
+    assert engine.keyspace.keys_memory() == 0
     run(client, first)
     before = engine.memory.counted()
     tracemalloc.start()

@@ -77,6 +77,6 @@ def test_storing_the_same_string_again_counts_no_more_memory(command: bytes) -> 
     client = server.connect()
     client.call(b"CONFIG", b"SET", b"maxmemory", b"100mb")
     client.call(*command.split())
-    used = server.engine.keyspace.memory.used
+    used = server.engine.keyspace.keys_memory()
     client.call(*command.split())
-    assert server.engine.keyspace.memory.used == used > 0
+    assert server.engine.keyspace.keys_memory() == used > 0

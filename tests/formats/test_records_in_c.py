@@ -27,7 +27,7 @@ texts = (
 
 @pytest.fixture(scope="session")
 def native(tmp_path_factory: pytest.TempPathFactory) -> ModuleType:
-    return build_native("buckets", tmp_path_factory.mktemp("native"))
+    return build_native("records", tmp_path_factory.mktemp("native"))
 
 
 def by_python(pairs: dict[bytes, bytes], expiries: dict[bytes, int]) -> list[bytes]:

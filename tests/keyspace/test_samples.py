@@ -20,7 +20,7 @@ class Sampled:
         self._samples, self._wanted = Samples(), wanted
 
     def sample(self) -> Sample:
-        return self._samples.of(self.server.engine.keyspace.databases[0], self._wanted, Purpose.MEMORY_TOTAL)
+        return self._samples.of(self.server.engine.keyspace.databases[0], self._wanted, Purpose.MEMORY_SIZES)
 
 
 @pytest.mark.parametrize("change", [b"SET k1 longer", b"DEL k1", b"SWAPDB 0 1", b"FLUSHALL"])

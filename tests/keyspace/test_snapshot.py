@@ -179,22 +179,21 @@ def test_idle_times_and_frequencies_are_saved_and_loaded(counts: bool) -> None:
 
 def test_data_loaded_beside_replaces_the_old_data_with_its_slots_and_memory_count():
     keyspace = Keyspace(2, Random(1))
-    keyspace.count_memory(True)
     keyspace.databases[0].slots = KeysBySlot()
     keyspace.databases[0].put(b"old", b"1")
-    used = keyspace.memory.used
+    used = keyspace.keys_memory()
     beside = ReplacementData(keyspace)
     for number in range(10):
         beside.new.databases[0].put(b"new%d" % number, b"1")
-    assert keyspace.total_keys() == 1 and keyspace.memory.used == used
+    assert keyspace.total_keys() == 1 and keyspace.keys_memory() == used
     keyspace.track_access(True)  # the eviction policy changed during the load
     beside.exchange()
     database = keyspace.databases[0]
-    assert keyspace.total_keys() == 10 and keyspace.memory.used > 5 * used
+    assert keyspace.total_keys() == 10 and keyspace.keys_memory() > 5 * used
     assert database.slots is not None and database.slots.count(key_slot(b"new1")) == 1
     assert database.access is not None and database.access.counts
     beside.exchange()
-    assert keyspace.total_keys() == 1 and keyspace.memory.used == used
+    assert keyspace.total_keys() == 1 and keyspace.keys_memory() == used
     beside.drop()
     assert beside.new.total_keys() == 0
 

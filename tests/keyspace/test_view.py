@@ -97,7 +97,7 @@ def assert_no_trace(server: MemoryServer) -> None:
     assert not server.engine.admission.gates & GATE_SNAPSHOT
     assert server.engine.timer.on_call == []
     for database in server.engine.keyspace.databases:
-        assert database.table.guards is database.expires.guards is database.kept.guards is None
+        assert database.table.guards is database.kept.guards is None
     assert server.engine.stats.counters.unexpected_errors == 0
 
 

@@ -11,6 +11,7 @@ from random import Random
 
 import pytest
 
+from counting import counted_anew
 from miniredis.commands.declaration import Command
 from miniredis.commands.syntax import Argument, parse_syntax
 from miniredis.formats.crc64 import crc64
@@ -171,7 +172,7 @@ def walk_commands(seed: int, rounds: int) -> None:
                 call(client, "DEL X:new")
         if keyspace.effects.dirty != dirty:
             server.engine.memory.counted()
-            assert keyspace.memory.used == sum(database.count_all() for database in keyspace.databases), name
+            assert keyspace.keys_memory() == sum(counted_anew(database) for database in keyspace.databases), name
             for each in (key, b"X:string"):
                 assert_restorable(client, each, name)
             client.call(b"DEL", key, b"X:string")

@@ -99,9 +99,9 @@ def test_a_small_document_is_packed_after_each_command(creates: bytes) -> None:
 def test_a_document_that_becomes_small_is_packed_and_counted_so(command: str) -> None:
     server, client = serving(JSON, maxmemory=b"100mb")
     client.call(b"JSON.SET", b"k", b"$", json.dumps({"l": [1] * 1000}).encode())
-    before = server.engine.keyspace.memory.used
+    before = server.engine.keyspace.keys_memory()
     call(client, "JSON." + command)
-    assert stored(client).packed and server.engine.keyspace.memory.used < before - 30_000
+    assert stored(client).packed and server.engine.keyspace.keys_memory() < before - 30_000
 
 
 def test_a_change_does_not_convert_a_large_document(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -132,9 +132,9 @@ def test_a_document_with_many_values_is_not_packed() -> None:
 def test_unpacking_is_counted_even_if_the_command_changes_nothing() -> None:
     server, client = serving(JSON, maxmemory=b"100mb")
     client.call(b"JSON.SET", b"k", b"$", json.dumps([{"a": 1}] * 50 + ["x" * SMALL_BYTES]).encode())
-    before = server.engine.keyspace.memory.used
+    before = server.engine.keyspace.keys_memory()
     assert call(client, "JSON.DEL k $..none") == b":0\r\n"
-    assert server.engine.keyspace.memory.used > before + 5000
+    assert server.engine.keyspace.keys_memory() > before + 5000
 
 
 @pytest.mark.parametrize("letter", ["e", "\u00e9", "\u20ac", "\U0001f600"])

@@ -87,9 +87,9 @@ def test_key_commands_describe_module_values():
 def test_maxmemory_includes_module_values():
     server, client = serving(SAMPLE, maxmemory=b"100mb")
     call(client, "TALLY.ADD k 5")
-    with_it = server.engine.keyspace.memory.used
+    with_it = server.engine.keyspace.keys_memory()
     call(client, "DEL k")
-    assert server.engine.keyspace.memory.used < with_it
+    assert server.engine.keyspace.keys_memory() < with_it
 
 
 class Collected(CommandSink):

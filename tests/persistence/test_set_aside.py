@@ -21,13 +21,13 @@ def with_everything(start: Start, **options: str) -> DiskServer:
 def check(server: DiskServer, digest: bytes, used: int) -> None:
     assert server.digest() == digest
     assert server.client().run("FCALL f 0") == b":1\r\n"
-    assert server.engine.keyspace.memory.used == used
+    assert server.engine.keyspace.keys_memory() == used
 
 
 def test_debug_reload_of_a_damaged_snapshot_keeps_the_data(start: Start, tmp_path: Path):
     server = with_everything(start)
     client = server.client()
-    digest, used = server.digest(), server.engine.keyspace.memory.used
+    digest, used = server.digest(), server.engine.keyspace.keys_memory()
     assert client.run("SAVE") == b"+OK\r\n"
     path = tmp_path / "dump.rdb"
     whole = path.read_bytes()
@@ -43,7 +43,7 @@ def test_debug_reload_of_a_damaged_snapshot_keeps_the_data(start: Start, tmp_pat
 def test_debug_loadaof_of_a_damaged_log_keeps_the_data(start: Start, tmp_path: Path):
     server = with_everything(start, appendonly="yes")
     client = server.client()
-    digest, used = server.digest(), server.engine.keyspace.memory.used
+    digest, used = server.digest(), server.engine.keyspace.keys_memory()
     path = tmp_path / "appendonlydir" / "appendonly.aof.1.incr.aof"
     whole = path.read_bytes()
     path.write_bytes(whole + b"*1\r\n$6\r\nNOSUCH\r\n")

@@ -189,7 +189,7 @@ def test_a_full_sync_keeps_access_frequencies(world: World):
     options = {"maxmemory_policy": "allkeys-lfu", "repl_diskless_load": "swapdb", "maxmemory": "100mb"}
     primary, replica = pair(world, **options)
     assert replica.call("OBJECT", "FREQ", "before").startswith(b":")
-    assert replica.engine.keyspace.memory.used > 0
+    assert replica.engine.keyspace.keys_memory() > 0
 
 
 # -- partial syncs

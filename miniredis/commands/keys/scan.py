@@ -8,6 +8,7 @@ from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.commands.lookup import type_name
 from miniredis.commands.scanning import ScanOptions, parse_cursor, scan_reply
+from miniredis.datatypes.table import STEP_KEYS
 from miniredis.keyspace.effects import NOTIFY_GENERIC
 from miniredis.resp.errors import syntax_error
 from miniredis.resp.glob import Glob
@@ -110,10 +111,10 @@ def keys_(ctx: Context, argv: list[bytes]) -> object:
         names = [key for key in db.table.keys_with_prefix(prefix) if pattern.matches(key)]
     else:
         names = []
-        for bucket in db.table.buckets():
-            for key in bucket:
-                if pattern.matches(key):
-                    names.append(key)
+        cursor = -1
+        while cursor != 0:  # in steps, so that the names that do not match are never all in memory
+            cursor, keys = db.table.scan(max(cursor, 0), STEP_KEYS)
+            names += [key for key in keys if pattern.matches(key)]
     return db.without_expired(names)
 
 

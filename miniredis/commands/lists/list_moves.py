@@ -61,8 +61,6 @@ class ManyMove:
             target.extend_right(moved)
         if is_new:
             ctx.db.put(self.destination, target)
-        elif ctx.db.memory.active:
-            ctx.db.recount(target)
         ctx.changed(NOTIFY_LIST, b"lpush" if self.to_left else b"rpush", self.destination)
         popped(ctx, source, value, self.from_left, len(taken))
         # As a pop and a push, which older replicas and logs support, too.

@@ -50,8 +50,6 @@ def move_members(
         added.append(member)
     if is_new:
         ctx.db.put(destination, taking)
-    elif ctx.db.memory.active:
-        ctx.db.recount(taking)
     ctx.changed(NOTIFY_ZSET, b"zadd", destination)
     members_removed(ctx, source, giving, len(moved), b"zrem")
     ctx.replay_as(removed)

@@ -31,8 +31,6 @@ def write_stream(ctx: Context, key: bytes) -> StreamValue | None:
 def as_stream(ctx: Context, key: bytes, value: object) -> StreamValue | None:
     """Check the type of what a lookup of `key` has found."""
     if value is None or isinstance(value, StreamValue):
-        if ctx.db.memory.active and value is not None and value.groups:
-            ctx.db.recount_later(key)  # consumers and pending entries change without an event
         return value
     raise wrong_type()
 

@@ -87,7 +87,6 @@ def pfadd(ctx: Context, argv: list[bytes]) -> object:
         changes = 1
     else:
         blob = _editable(ctx, key, value)
-    length = len(blob)
     sparse_max_bytes = ctx.keyspace.limits.hll_sparse_max_bytes
     try:
         for index in range(2, len(argv)):
@@ -95,8 +94,6 @@ def pfadd(ctx: Context, argv: list[bytes]) -> object:
                 changes += 1
     except CorruptHyperLogLog:
         raise _corrupt() from None
-    finally:
-        ctx.db.grown(len(blob) - length)
     if not changes:
         return 0
     ctx.changed(NOTIFY_STRING, b"pfadd", key)
@@ -164,7 +161,6 @@ def pfmerge(ctx: Context, argv: list[bytes]) -> object:
         ctx.db.put(key, blob)
     else:
         blob = _editable(ctx, key, value)
-    length = len(blob)
     if all_registers:
         merge_into(blob, all_registers, dense > 0, ctx.keyspace.limits.hll_sparse_max_bytes)
     else:
@@ -174,7 +170,6 @@ def pfmerge(ctx: Context, argv: list[bytes]) -> object:
         for source in sources:
             if source is not value:
                 raise_registers(blob, source)
-    ctx.db.grown(len(blob) - length)
     ctx.changed(NOTIFY_STRING, b"pfadd", key)
     return OK
 
@@ -212,12 +207,10 @@ def pfdebug(ctx: Context, argv: list[bytes]) -> object:
 
 def _make_dense(ctx: Context, key: bytes, blob: bytearray) -> bool:
     """Convert to the dense encoding; False if the value was dense already."""
-    length = len(blob)
     try:
         changed = make_dense(blob)
     except CorruptHyperLogLog:
         raise _corrupt() from None
-    ctx.db.grown(len(blob) - length)
     if changed:
         ctx.touch(key)
         ctx.dirty(1)

@@ -69,7 +69,6 @@ def append(ctx: Context, argv: list[bytes]) -> object:
         check_length(ctx, length)
         edited = edit_string(ctx, key, old, 0)
         edited += tail
-        ctx.db.grown(len(tail))
     ctx.changed(NOTIFY_STRING, b"append", key)
     return length
 

@@ -283,16 +283,12 @@ class SortedSet(Collection):
     def large_table(self) -> Table | None:
         return self._table
 
-    def keep_measuring(self) -> None:
-        if self._table is not None:
-            self._table.keep_text_bytes()
-
     def memory(self) -> int:
         packed = self._packed
         if packed is not None:
             return PACKED_OVERHEAD + len(packed.names) + 8 * len(packed.scores)
         table = self._scores()
-        return PACKED_OVERHEAD + table.size() * PAIR_OVERHEAD + table.text_bytes()
+        return PACKED_OVERHEAD + table.size() * PAIR_OVERHEAD + table.memory()
 
     def _scores(self) -> Table:
         table = self._table

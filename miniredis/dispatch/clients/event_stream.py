@@ -95,7 +95,6 @@ class EventStream:
         argv = [b"XADD", self._key, b"MAXLEN", b"%d" % stream.size(), format_id(entry_id), *entry]
         commands.append(Replay(database.index, argv, None))
         if is_limited:
-            database.recount_key(self._key)
             self._room -= stream.memory() - before
             if self._room < 0:
                 self._trim_streams(stream, commands)
@@ -117,7 +116,6 @@ class EventStream:
             stream = streams[largest]
             stream.trim_to_length(stream.size() * 7 // 8, approximate=False, limit=0)
             total -= max(sizes) - stream.memory()
-            largest.recount_key(self._key)
             commands.append(Replay(largest.index, [b"XTRIM", self._key, b"MAXLEN", b"%d" % stream.size()], None))
         # Clients can make the streams grow too, so measure them again even if there is more room.
         self._room = min(self._max_bytes - total, self._max_bytes // TEXT_DIVISOR)

@@ -47,8 +47,6 @@ def draft_of(ctx: Context, document: JsonValue) -> JsonValue:
         if len(document.packed) <= SMALL_BYTES:
             return JsonValue(document.root)
         document.unpack()
-        if ctx.db.memory.active:  # even if the command then changes nothing
-            ctx.db.recount(document)
     return document
 
 

@@ -1,20 +1,17 @@
 """Expiry in a server in memory, which has no periodic work: its users delete the expired keys before each request.
 
-A real server samples keys ten times a second.  A test expects the exact result at once, so all keys are examined.
+A real server does that ten times a second, for a limited time.  A test expects the exact result at once.
 """
 
 from __future__ import annotations
 
-from typing import Final, NamedTuple
+from typing import NamedTuple
 
 from miniredis.datatypes.value import Value
 from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.dispatch.executor import Engine
 from miniredis.keyspace.database import EXPIRE_DELETE
 from miniredis.keyspace.field_expiry import ALL_DUE, delete_due_fields
-
-#: After examining n keys, `keep_up` rests for n / KEYS_PER_MS milliseconds, which limits its share of the time.
-KEYS_PER_MS: Final = 100
 
 
 class Deadline(NamedTuple):
@@ -32,7 +29,6 @@ class Expiry:
     def __init__(self, engine: Engine) -> None:
         self._engine = engine
         self._session = engine.own_session(ClientConnection())
-        self._resting = range(0)
 
     def deadlines(self, until_ms: int) -> list[Deadline]:
         """The deadlines up to this time, the earliest first."""
@@ -40,21 +36,16 @@ class Expiry:
         if not engine.active_expiry.enabled or engine.process.periodic_work_is_paused:
             return []
         found: list[Deadline] = []
-        examined = 0
         for database in engine.keyspace.databases:
-            size = database.expires.size() + database.volatile_keys.size()
-            if size == 0 or database.expire_policy != EXPIRE_DELETE:
+            table = database.table
+            if table.size() == 0 or database.expire_policy != EXPIRE_DELETE:
                 continue
-            examined += size
-            for key, at_ms in database.expires.items():
-                if isinstance(at_ms, int) and at_ms <= until_ms:
-                    found.append(Deadline(at_ms, database.index, key, is_field=False))
-            for key, _ in database.volatile_keys.table.items():
+            for key in table.due(until_ms, table.size()):
+                found.append(Deadline(table.expiry(key), database.index, key, is_field=False))
+            for key in database.volatile_keys.table.due(until_ms, table.size()):
                 value = database.table.get(key)
                 if isinstance(value, Value) and value.has_expiries() and value.next_expiry_ms() <= until_ms:
                     found.append(Deadline(value.next_expiry_ms(), database.index, key, is_field=True))
-        now_ms = engine.keyspace.clock.now_ms
-        self._resting = range(now_ms, now_ms + 1 + examined // KEYS_PER_MS)
         return sorted(found)
 
     def delete(self, deadline: Deadline, until_ms: int) -> None:
@@ -77,8 +68,3 @@ class Expiry:
         now_ms = self._engine.keyspace.clock.now_ms
         for deadline in self.deadlines(now_ms):
             self.delete(deadline, now_ms)
-
-    def keep_up(self) -> None:
-        """As `delete_expired`, unless the keys were examined a moment ago."""
-        if self._engine.keyspace.clock.now_ms not in self._resting:
-            self.delete_expired()

@@ -142,7 +142,7 @@ class MemoryStage(Stage):
         self.engine.begin_turn()
         while self._abandoned:
             self._abandoned.pop().disconnect()
-        self.expiry.keep_up()
+        self.expiry.delete_expired()
         if self.server.woken:
             self.server.run_woken()
             self.wake_waiting()

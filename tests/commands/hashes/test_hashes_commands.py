@@ -7,6 +7,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from budget import examples
+from counting import counted_anew
 from miniredis.datatypes.hashes import HashValue
 from miniredis.keyspace.database import EXPIRE_DELETE, EXPIRE_HIDE, EXPIRE_IGNORE
 from miniredis.keyspace.expiry import ActiveExpiry
@@ -464,7 +465,6 @@ def test_active_expiry_drops_hashes_without_an_expiry_from_its_table(
 
 def test_the_memory_count_follows_hashes_and_sets(server: CommandServer, client: CommandClient) -> None:
     keyspace = server.engine.keyspace
-    keyspace.count_memory(True)
     random = Random(1)
     for number in range(300):
         field = random.randrange(100)
@@ -474,9 +474,9 @@ def test_the_memory_count_follows_hashes_and_sets(server: CommandServer, client:
         client.run(f"SREM s m{random.randrange(100)}")
         client.run("SPOP s")
         if number % 100 == 99:
-            assert keyspace.memory.used == sum(database.count_all() for database in keyspace.databases)
+            assert keyspace.keys_memory() == sum(counted_anew(database) for database in keyspace.databases)
     client.run("DEL h s")
-    assert keyspace.memory.used == 0
+    assert keyspace.keys_memory() == 0
 
 
 # Replication.

@@ -329,15 +329,14 @@ def test_lcs_of_two_strings(client: CommandClient) -> None:
 
 def test_the_memory_count_follows_strings_that_grow_in_place(client: CommandClient, server: CommandServer) -> None:
     keyspace = server.engine.keyspace
-    keyspace.count_memory(True)
-    empty = keyspace.memory.used
+    empty = keyspace.keys_memory()
     for command in (
         "SET k v", "APPEND k 12345", "APPEND k 678", "SETRANGE k 100 x", "SETBIT k 9000 1", "BITFIELD k SET u8 20000 1",
         "PFADD h a b c", "PFDEBUG TODENSE h", "PFMERGE h2 h", "RENAME k l", "COPY l m", "GETSET m x", "RPUSH list a b",
         "RENAME list list2", "MOVE list2 1",
     ):  # fmt: skip
         client.run(command)
-        counted = keyspace.memory.used
-        assert counted == sum(database.count_all() for database in keyspace.databases), command
+        counted = keyspace.keys_memory()
+        assert counted == sum(counted_anew(database) for database in keyspace.databases), command
     client.run("FLUSHALL")
-    assert keyspace.memory.used == empty
+    assert keyspace.keys_memory() == empty

@@ -39,7 +39,7 @@ class Deadlines:
 
     def note(self, database: Database, key: bytes) -> None:
         """Read the next expiry of a key that has changed."""
-        if self._keys.size() == 0 and database.expires.size() == 0 and database.volatile_keys.size() == 0:
+        if self._keys.size() == 0 and database.table.expiring() == 0 and database.volatile_keys.size() == 0:
             return
         at_ms = self._next_ms(database, key)
         if at_ms < 0:

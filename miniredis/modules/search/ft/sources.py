@@ -318,7 +318,7 @@ def packed_vector(data_type: bytes, numbers: list[float]) -> bytes:
 def source_to_index(database: Database, definition: Definition, key: bytes) -> Source | None:
     """The document at a key, without side effects: a listener must not delete expired data."""
     value = database.table.peek(key)
-    if value is None or (database.expires.size() > 0 and database.is_expired(key)):
+    if value is None or (database.table.expiring() > 0 and database.is_expired(key)):
         return None
     if definition.on_json:
         return _json_source(value, 1)

@@ -1,0 +1,270 @@
+/* Copies records to and from RDB files, whose format miniredis/formats/rdb_file.py describes.
+ *
+ * Only strings and standard flat forms are handled here: their bytes are those of the file.  What a type's bytes mean is
+ * known to its codec alone, which checks them (`FlatLoader`) and gets every other value.  Writing touches no object of
+ * these records, so a forked child keeps sharing their memory with the server.
+ */
+
+#ifndef MINIREDIS_RECORD_FILES_H
+#define MINIREDIS_RECORD_FILES_H
+
+#include "../formats/listpack_reading.h"
+#include "record_table.h"
+
+enum {
+    RDB_STRING = 0, RDB_SET = 2, RDB_HASH = 4, RDB_HASH_LISTPACK = 16, RDB_QUICKLIST = 18, RDB_SET_LISTPACK = 20,
+    RDB_IDLE = 248, RDB_FREQUENCY = 249, RDB_EXPIRY_MS = 252,
+};
+
+#define FORM_CONVERTED 64
+#define SET_LISTPACK_VERSION 11
+#define QUICKLIST_PACKED 2
+#define MOST_STRINGS 1024 /* of a plain set or hash that may have a flat form */
+#define LFU_START 5       /* as in miniredis/keyspace/usage.py */
+
+/* The meaning of stamps: `StampRules` of records.py. */
+typedef struct {
+    int is_used, counts;
+    long long now_ms, since_ms, decay_minutes;
+} StampRules;
+
+static int
+parse_stamp_rules(PyObject *tuple, StampRules *rules)
+{
+    *rules = (StampRules){.is_used = tuple != Py_None};
+    if (!rules->is_used || PyArg_Parse(tuple, "(pLLL)", &rules->counts, &rules->now_ms, &rules->since_ms, &rules->decay_minutes))
+        return 0;
+    return -1;
+}
+
+/* -- writing */
+
+static unsigned char *
+put_stamp(unsigned char *at, const StampRules *rules, int64_t stamp)
+{
+    const long long idle_ms = rules->now_ms - (stamp < 0 ? rules->since_ms : stamp);
+    long long counter = stamp < 0 ? LFU_START : stamp % 256;
+    if (!rules->counts) {
+        *at++ = RDB_IDLE;
+        return put_length(at, idle_ms < 0 ? 0 : idle_ms / 1000);
+    }
+    if (stamp >= 0 && rules->decay_minutes > 0)
+        counter -= (rules->now_ms / 60000 - stamp / 256) / rules->decay_minutes;
+    *at++ = RDB_FREQUENCY;
+    *at++ = (unsigned char)(counter < 0 ? 0 : counter > 255 ? 255 : counter);
+    return at;
+}
+
+/* The type code with which a record is written, or -1 if it is left to Python. */
+static int
+type_code_of(const Record *record, int version)
+{
+    int form;
+    if (record->kind != KIND_FLAT)
+        return record->kind == KIND_BYTES ? RDB_STRING : -1;
+    form = (unsigned char)*record_value_at(record);
+    if (form == FORM_CONVERTED + RDB_HASH_LISTPACK)
+        return RDB_HASH;
+    if (form == FORM_CONVERTED + RDB_SET_LISTPACK || (form == RDB_SET_LISTPACK && version < SET_LISTPACK_VERSION))
+        return RDB_SET;
+    return form < FORM_CONVERTED ? form : -1;
+}
+
+/* Write the elements of a listpack as strings; each takes at most four times the bytes that it has there. */
+static unsigned char *
+put_elements(unsigned char *at, Text pack, int width, int compress)
+{
+    const unsigned char *start = (const unsigned char *)pack.text;
+    Elements elements = {.at = start + LISTPACK_HEADER, .last = start + pack.size - 1};
+    assert(pack.size > LISTPACK_HEADER);
+    at = put_length(at, (unsigned)(start[4] | start[5] << 8) / width);
+    while (next_element(&elements))
+        at = put_string(at, elements.text, elements.size, compress);
+    return at;
+}
+
+static int
+write_record(Records *out, const Record *record, int code, int compress, const StampRules *rules)
+{
+    const Text key = record_key(record);
+    const int has_form = code != RDB_STRING;
+    const Text value = {record_value_at(record) + has_form, record->value_size - has_form};
+    unsigned char *start, *at;
+    if (make_room(out, key.size + 4 * value.size + 3 * RDB_MOST_HEAD) < 0)
+        return -1;
+    start = (unsigned char *)PyBytes_AS_STRING(out->bytes);
+    at = start + out->size;
+    if (record->has_expiry) {
+        *at++ = RDB_EXPIRY_MS;
+        at = put_number(at, (unsigned long long)record_expiry(record), 8);
+    }
+    if (rules->is_used)
+        at = put_stamp(at, rules, record_stamp(record));
+    *at++ = (unsigned char)code;
+    at = put_string(at, key.text, key.size, compress);
+    if (code == RDB_QUICKLIST)
+        at = put_length(put_length(at, 1), QUICKLIST_PACKED);
+    if (code == RDB_SET || code == RDB_HASH)
+        at = put_elements(at, value, code == RDB_HASH ? 2 : 1, compress);
+    else
+        at = put_string(at, value.text, value.size, compress);
+    out->size = at - start;
+    return 0;
+}
+
+/* -- reading.  These functions return 0 at whatever is cut off, damaged or too long; Python then reads that key. */
+
+typedef struct {
+    const unsigned char *at, *end;
+} Input;
+
+static int
+read_number(Input *input, int bytes, uint64_t *number)
+{
+    int at;
+    if (input->end - input->at < bytes)
+        return 0;
+    for (*number = 0, at = bytes; at-- > 0;)
+        *number = *number << 8 | input->at[at];
+    input->at += bytes;
+    return 1;
+}
+
+static int
+read_length(Input *input, uint64_t *length)
+{
+    int more;
+    if (input->at == input->end || *input->at > 0x80)
+        return 0;
+    more = *input->at == 0x80 ? 4 : *input->at >> 6;
+    if (input->end - input->at <= more)
+        return 0;
+    for (*length = *input->at++ & 0x3F; more > 0; more--)
+        *length = *length << 8 | *input->at++;
+    return 1;
+}
+
+/* `buffer` has room for `most` bytes, at least INTEGER_TEXT, and gets a string that is not in the input as it is. */
+static int
+read_string(Input *input, Text *text, char *buffer, size_t most)
+{
+    uint64_t number, packed;
+    const int first = input->at < input->end ? *input->at : 0;
+    if (first >= 0xC0 && first <= 0xC2) {
+        const int unused_bits = 64 - (8 << (first - 0xC0));
+        input->at++;
+        if (!read_number(input, 1 << (first - 0xC0), &number))
+            return 0;
+        *text = (Text){buffer, (size_t)(put_signed(buffer, (long long)(number << unused_bits) >> unused_bits) - buffer)};
+        return 1;
+    }
+    input->at += first == 0xC3;
+    if (!read_length(input, &packed))
+        return 0;
+    number = packed;
+    if ((first == 0xC3 && !read_length(input, &number)) || number > most || packed > (uint64_t)(input->end - input->at))
+        return 0;
+    *text = (Text){first == 0xC3 ? buffer : (const char *)input->at, (size_t)number};
+    input->at += packed;
+    return first != 0xC3 || (number > 0 && lzf_unpack(input->at - packed, packed, (unsigned char *)buffer, number));
+}
+
+/* The argument for the `FlatLoader` of this type code; None where the others return 0. */
+static PyObject *
+read_small_value(Input *input, int code)
+{
+    char buffer[RECORD_VALUE_LIMIT];
+    uint64_t count, container, at;
+    size_t total = 0;
+    PyObject *strings;
+    Text text;
+    if (code == RDB_QUICKLIST && !(read_length(input, &count) && count == 1 && read_length(input, &container) && container == QUICKLIST_PACKED))
+        Py_RETURN_NONE;
+    if (code != RDB_SET && code != RDB_HASH)
+        return read_string(input, &text, buffer, sizeof buffer) ? PyBytes_FromStringAndSize(text.text, text.size) : Py_NewRef(Py_None);
+    if (!read_length(input, &count) || (count *= code == RDB_HASH ? 2 : 1) > MOST_STRINGS)
+        Py_RETURN_NONE;
+    if ((strings = PyList_New((Py_ssize_t)count)) == NULL)
+        return NULL;
+    for (at = 0; at < count; at++) {
+        PyObject *string;
+        if (!read_string(input, &text, buffer, sizeof buffer) || (total += text.size) > 2 * RECORD_VALUE_LIMIT) {
+            Py_DECREF(strings);
+            Py_RETURN_NONE;
+        }
+        if ((string = PyBytes_FromStringAndSize(text.text, text.size)) == NULL) {
+            Py_DECREF(strings);
+            return NULL;
+        }
+        PyList_SET_ITEM(strings, (Py_ssize_t)at, string);
+    }
+    return strings;
+}
+
+/* Read what precedes a key into `contents`, and return the type code, or -1. */
+static int
+read_prefixes(Input *input, const StampRules *rules, Contents *contents)
+{
+    const int64_t minute = rules->now_ms / 60000 * 256;
+    uint64_t code, number;
+    contents->expiry_ms = -1;
+    contents->stamp = !rules->is_used ? -1 : rules->counts ? minute + LFU_START : rules->now_ms;
+    while (read_number(input, 1, &code)) {
+        if (code == RDB_EXPIRY_MS && read_number(input, 8, &number) && number <= INT64_MAX)
+            contents->expiry_ms = (int64_t)number;
+        else if (code == RDB_IDLE && read_length(input, &number)) {
+            if (rules->is_used && !rules->counts)
+                contents->stamp = (long long)number * 1000 < rules->now_ms ? rules->now_ms - (long long)number * 1000 : 0;
+        }
+        else if (code == RDB_FREQUENCY && read_number(input, 1, &number)) {
+            if (rules->counts)
+                contents->stamp = minute + (int64_t)number;
+        }
+        else
+            return code < FORM_CONVERTED ? (int)code : -1;
+    }
+    return -1;
+}
+
+/* Load the next key: 1, or 0 if it is left to Python, or -1. */
+static int
+load_record(Table *table, Input *input, PyObject *loaders, int64_t least_ms, const StampRules *rules)
+{
+    char key_buffer[RECORD_KEY_LIMIT], value_buffer[RECORD_VALUE_LIMIT];
+    Contents contents = {KIND_BYTES};
+    const int code = read_prefixes(input, rules, &contents);
+    PyObject *flat = NULL;
+    uint32_t position;
+    Text key;
+    int outcome = 0;
+    if (code < 0 || (code != RDB_STRING && PyList_GET_ITEM(loaders, code) == Py_None)
+        || (contents.expiry_ms >= 0 && contents.expiry_ms < least_ms) || !read_string(input, &key, key_buffer, sizeof key_buffer))
+        return 0;
+    position = table_position(key);
+    if (code == RDB_STRING) {
+        if (!read_string(input, &contents.value, value_buffer, sizeof value_buffer))
+            return 0;
+    }
+    else {
+        flat = read_small_value(input, code);
+        if (flat != NULL && flat != Py_None) {
+            table->is_busy = 1;
+            Py_SETREF(flat, PyObject_CallOneArg(PyList_GET_ITEM(loaders, code), flat));
+            table->is_busy = 0;
+        }
+        if (flat == NULL)
+            return -1;
+        if (!PyBytes_CheckExact(flat) || Py_SIZE(flat) == 0 || Py_SIZE(flat) > RECORD_VALUE_LIMIT) {
+            Py_DECREF(flat);
+            return 0;
+        }
+        contents.kind = KIND_FLAT;
+        contents.value = text_of(flat);
+    }
+    if (table_find(table, position, key) == NULL)
+        outcome = table_add(table, position, key, NULL, &contents) < 0 ? -1 : 1;
+    Py_XDECREF(flat);
+    return outcome;
+}
+
+#endif
