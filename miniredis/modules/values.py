@@ -39,6 +39,8 @@ class ModuleValue(Value):
     OTHER_ENCODINGS: ClassVar[tuple[int, ...]] = ()
     #: Set it to False if read-only commands never change what `save` writes: snapshots then ignore these commands.
     CHANGES_ON_READ: ClassVar[bool] = True
+    #: No longer used; modules of earlier releases may read or set it.
+    accounted: int = 0
 
     def save(self, items: ItemWriter) -> None:
         """Write everything that `load` needs."""

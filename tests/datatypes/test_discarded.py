@@ -7,7 +7,8 @@ from collections.abc import Iterator
 import pytest
 
 from miniredis.datatypes.discarded import DISCARDED, LARGE
-from miniredis.datatypes.table import BUCKET_LIMIT, Table
+from miniredis.datatypes.records import BLOCK_KEYS
+from miniredis.datatypes.table import Table
 
 
 class Witness:
@@ -44,7 +45,7 @@ def test_a_large_deleted_table_is_freed_in_slices() -> None:
     slices = 0
     while DISCARDED.free(8):
         slices += 1
-        assert Witness.living >= 3 * LARGE - slices * 8 * (BUCKET_LIMIT + 1)
+        assert Witness.living >= 3 * LARGE - slices * 8 * BLOCK_KEYS
     assert slices > 5
     assert Witness.living == DISCARDED.pending == 0
     assert DISCARDED.freed - freed_before == 3 * LARGE

@@ -19,8 +19,8 @@ def test_a_frozen_table_has_its_first_entries_under_random_changes(seed: int) ->
     frozen = FrozenTable(table, held)
     found: list[tuple[bytes, object]] = []
     while frozen.position < END:
-        for bucket in frozen.read(random.choice((1, 2)), found):
-            found += bucket.pairs()
+        read = frozen.read(random.choice((20, 80)))
+        found += zip(read[::2], read[1::2], strict=True)
         keys = [b"%d" % random.randrange(3000) for _ in range(random.choice((3, 300)))]
         if random.random() < 0.4:
             table.set_all(keys, [b"new"] * len(keys))

@@ -8,9 +8,8 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from budget import examples
-from miniredis.datatypes import table as module
-from miniredis.datatypes.buckets import new_bucket
-from miniredis.datatypes.table import BUCKET_LIMIT, FETCHED_FROM, Table, position_of
+from miniredis.datatypes.records import END
+from miniredis.datatypes.table import Table, position_of
 
 
 def filled(count: int) -> Table:
@@ -28,17 +27,6 @@ def scan_all(table: Table, count: int) -> list[bytes]:
         cursor, keys = table.scan(cursor, count)
         found.extend(keys)
     return found
-
-
-class Scripted(Random):
-    """A random source that returns the given values and then repeats the last one."""
-
-    def __init__(self, draws: list[float]) -> None:
-        super().__init__(0)
-        self.draws = draws
-
-    def random(self) -> float:
-        return self.draws.pop(0) if len(self.draws) > 1 else self.draws[0]
 
 
 def test_get_set_pop_and_contains_work_as_in_a_dict() -> None:
@@ -81,7 +69,7 @@ def test_random_actions_on_a_table_agree_with_a_dict(seed: int) -> None:
         table.pop(key)
         if left % 40 == 0:
             table._check()
-    assert table.bucket_count() <= 2
+    assert table.memory() == Table().memory()
 
 
 @pytest.mark.parametrize("expected", [0, 5000])
@@ -97,25 +85,6 @@ def test_set_all_stores_as_set_does(expected: int) -> None:
     assert dict(table.items()) == dict(zip(keys, values, strict=True))
     table.set_all([], [])
     assert len(table) == 5000
-
-
-def test_an_emptied_table_has_one_bucket_again() -> None:
-    table = filled(5000)
-    assert table.bucket_count() > 100
-    for number in range(5000):
-        table.pop(b"key:%d" % number)
-    table._check()
-    assert table.bucket_count() == 1
-
-
-def test_the_buckets_contain_every_entry_once() -> None:
-    table = filled(1000)
-    seen: list[bytes] = []
-    for place in range(table.bucket_count()):
-        if not table.is_repeated(place):
-            seen.extend(table.bucket(place))
-    assert sorted(seen) == sorted(table.keys())
-    assert sum(len(bucket) for bucket in table.buckets()) == 1000
 
 
 def test_clear_deletes_every_entry() -> None:
@@ -164,15 +133,15 @@ def test_a_scan_call_returns_the_requested_number_of_keys() -> None:
 
 def test_a_scan_continues_from_any_cursor() -> None:
     table = filled(300)
-    for cursor in (-1, 1 << 48, 1 << 64):
+    for cursor in (-1, END, 1 << 64):
         assert table.scan(cursor, 10) == (0, [])
     random = Random(1)
     for _ in range(100):
-        cursor = random.getrandbits(48)
+        cursor = random.randrange(END)
         following, keys = table.scan(cursor, 10)
         assert all(position_of(key) >= cursor for key in keys)
         assert following == 0 or following > cursor
-    assert table.scan((1 << 48) - 1, 10)[0] == 0
+    assert table.scan(END - 1, 10)[0] == 0
 
 
 def test_a_scan_with_count_0_returns_at_least_one_key() -> None:
@@ -270,16 +239,6 @@ def test_random_key_of_an_empty_table_is_none() -> None:
     assert Table().random_key(Random(1)) is None
 
 
-def test_random_key_chooses_by_rank_after_many_failed_draws() -> None:
-    table = filled(200)
-    keys = table.keys()
-    nearly_one = 1 - 2**-53
-    # The last rank of the last bucket does not exist, so every one of these draws fails.
-    assert table.random_key(Scripted([nearly_one])) == keys[-1]
-    assert table.random_key(Scripted([nearly_one] * 512 + [0.0])) == keys[0]
-    assert table.random_key(Scripted([nearly_one] * 512 + [0.5])) == keys[100]
-
-
 @pytest.mark.parametrize("places_for", [100, 100_000])
 @pytest.mark.parametrize("is_unique", [False, True])
 def test_a_sample_has_random_keys_with_their_values(places_for: int, is_unique: bool) -> None:
@@ -299,19 +258,12 @@ def test_a_sample_has_random_keys_with_their_values(places_for: int, is_unique: 
     assert drawn == set(table.keys())
 
 
-def test_a_directory_stops_doubling_at_its_limit() -> None:
-    # Keys with equal hashes are hard to find, but keys whose hashes begin alike are not.
+def test_keys_with_close_positions_are_stored_and_scanned() -> None:
     table = Table()
-    table._shift = module.POSITION_BITS - 10
-    table._directory = [new_bucket() for _ in range(1 << 10)]
-    table._narrow = 1 << 10
-    keys = (b"%d" % number for number in range(1 << 62))
-    alike = (key for key in keys if position_of(key) >> table._shift == 0)
-    for _ in range(BUCKET_LIMIT + 20):
-        table.set(next(alike), 1)
+    keys = [key for key in (b"%d" % number for number in range(40_000)) if position_of(key) < END // 100]
+    table.set_all(keys, [1] * len(keys))
     table._check()
-    assert table.bucket_count() == 1 << 10
-    assert sorted(scan_all(table, 5)) == sorted(table.keys())
+    assert sorted(scan_all(table, 5)) == sorted(keys)
 
 
 @pytest.mark.parametrize("count", [0, 1, 40, 41, 1000, 5000])
@@ -332,29 +284,9 @@ def test_expect_does_not_change_the_behaviour_of_a_table(count: int) -> None:
 
 def test_fetch_changes_nothing() -> None:
     table = Table()
-    keys = [b"key:%d" % number for number in range(FETCHED_FROM)]
+    keys = [b"key:%d" % number for number in range(10_000)]
     for key in keys:
         table.fetch([[b"GET", key]], 1)
         table.set(key, True)
     table.fetch([[b"GET", keys[0]], [b"GET", b"another"], [b"PING"]], 1)
     assert table.size() == len(keys) and table.get(keys[0]) is True and table.get(b"another") is None
-
-
-@pytest.mark.interpreted
-def test_loading_goes_on_after_a_full_bucket_was_divided(monkeypatch: pytest.MonkeyPatch) -> None:
-    """The C function returns a key of the bucket that it found full, or None at the end."""
-    table = filled(3)
-    answers = [(10, 2, b"key:1"), (25, 1, None)]
-    asked: list[int] = []
-
-    def load_records(data: bytes, position: int, *rest: object) -> tuple[int, int, bytes | None]:
-        asked.append(position)
-        return answers.pop(0)
-
-    divided: list[object] = []
-    monkeypatch.setattr(module, "load_records", load_records)
-    monkeypatch.setattr(Table, "_split", lambda self, crowded: divided.append(crowded))
-    assert table.load(b"records", 0, 100, None, 0, []) == (25, 3)
-    assert asked == [0, 10]
-    assert divided == [b"key:1"]
-    assert table.size() == 6

@@ -6,7 +6,6 @@ from twisted.internet.defer import Deferred
 from twisted.internet.task import Clock
 
 from miniredis.config.config import Config
-from miniredis.datatypes.buckets import new_bucket
 from miniredis.datatypes.discarded import DISCARDED
 from miniredis.dispatch.environment import TimeSource
 from miniredis.dispatch.freeing import PAUSE_SECONDS, Freeing
@@ -100,7 +99,7 @@ class TestFreeing:
 
     def fill(self, tables: int) -> None:
         for _ in range(tables):
-            DISCARDED.add([new_bucket() for _ in range(100)], 100)
+            DISCARDED.add([object() for _ in range(100)], 100)
 
     def test_finish_returns_none_when_nothing_is_left_to_free(self) -> None:
         assert self.freeing.finish() is None

@@ -6,7 +6,7 @@ import pytest
 
 from miniredis.app.upkeep import Upkeep
 from miniredis.config.config import Config
-from miniredis.datatypes.buckets import POSITION_BITS
+from miniredis.datatypes.records import END
 from miniredis.datatypes.table import position_of
 from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.engine_commands import key_sizes
@@ -206,13 +206,11 @@ def test_keysizes_of_a_large_database_are_extrapolated_from_a_sample() -> None:
     assert key_sizes.count_sizes(sample, b"string", database.size()) == {2: 20_000}
 
 
-def test_keysizes_counts_the_keys_of_each_bucket_once() -> None:
-    """A bucket with few keys has several places in the directory when others were split."""
+def test_keysizes_counts_unevenly_spread_keys_once() -> None:
     database = MemoryServer().engine.keyspace.databases[0]
-    keys = [key for key in (b"%d" % number for number in range(2000)) if position_of(key) < 1 << POSITION_BITS - 2]
+    keys = [key for key in (b"%d" % number for number in range(2000)) if position_of(key) < END // 4]
     for key in [*keys, *(b"other %d" % number for number in range(10))]:
         database.put(key, b"xy")
-    assert any(map(database.table.is_repeated, range(database.table.bucket_count())))
     sample = Sample(database, key_sizes.MAX_KEYS, Purpose.ELEMENT_COUNTS)
     assert sample.keys == len(keys) + 10
     assert key_sizes.count_sizes(sample, b"string", database.size()) == {2: len(keys) + 10}

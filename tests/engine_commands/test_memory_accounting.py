@@ -5,15 +5,11 @@ from __future__ import annotations
 import gc
 import tracemalloc
 from collections.abc import Iterator
-from random import Random
 
 import pytest
 
-from miniredis.app.upkeep import Upkeep
 from miniredis.config.config import Config
-from miniredis.datatypes.table import Table
 from miniredis.datatypes.value import Value
-from miniredis.dispatch.clients.connection import ClientConnection
 from miniredis.testing.memory import MemoryClient, MemoryServer
 
 COUNT = 150
@@ -152,26 +148,24 @@ class Measured(Value):
         return 100 // min(Measured.times % 100, 1)
 
 
-def test_an_estimate_measures_only_a_sample() -> None:
+def test_only_values_that_were_used_are_measured_again() -> None:
     server, _ = limited(b"0")
-    for number in range(10_000):
+    for number in range(1000):
         server.engine.keyspace.databases[number % 2].put(b"%d" % number, Measured())
+    assert server.engine.memory.used() > 1000 * 110
     before = Measured.times
-    assert server.engine.memory.used() > 10_000 * 140
-    assert Measured.times - before < 1200
+    server.engine.keyspace.databases[1].lookup(b"1")
+    server.engine.memory.used()
+    assert Measured.times - before == 1
 
 
-def test_large_values_among_many_keys_are_found_in_the_background() -> None:
+def test_large_values_among_many_keys_count_at_once() -> None:
     server, client = limited(b"0")
     run(client, "SELECT 3|DEBUG POPULATE 12000")
     small = server.engine.memory.used()
     for number in range(20):
         run(client, "SETRANGE large{n} 1000000 x", number)
-    upkeep = Upkeep(server.engine, server.engine.own_session(ClientConnection()))
-    for _ in range(30):
-        upkeep.run()
     assert server.engine.memory.used() - small == pytest.approx(20_000_000, rel=0.02)
-    assert not server.engine.memory.estimate.walk()  # nothing has changed since
     run(client, "SWAPDB 3 4|SELECT 4|DEL large0 large1")
     assert server.engine.memory.used() - small == pytest.approx(18_000_000, rel=0.02)
 
@@ -216,26 +210,3 @@ def test_one_large_element_between_many_blocks_counts_once(add: bytes, trim: str
     assert server.engine.memory.counted() == pytest.approx(10_750_000, rel=0.01)
     run(client, trim)
     assert server.engine.memory.counted() < 400_000
-
-
-def test_a_table_keeps_the_length_of_its_texts_through_all_changes() -> None:
-    random, table = Random(1), Table()
-    table.keep_text_bytes()
-    for _ in range(2000):
-        key = b"%d" % random.randrange(300)
-        choice = random.randrange(3)
-        if choice == 0:
-            table.pop(key)
-        elif choice == 1:
-            table.set(key, bytes(random.randrange(50)))
-        else:
-            table.set_all([key, key + b"x"], [b"abc", b"abcd"])
-    exact = sum(len(key) + len(value) for key, value in table.items() if isinstance(value, bytes))
-    assert table.text_bytes() == table.copy().text_bytes() == exact
-
-
-def test_a_table_whose_first_bucket_is_empty_takes_its_sample_from_another() -> None:
-    table = Table()
-    table.expect(10_000)
-    table.set_all([b"%03d" % number for number in range(3)], [b"12345"] * 3)
-    assert table.text_bytes() == 24

@@ -106,3 +106,12 @@ def test_flushall_within_a_transaction_replies_at_once() -> None:
     assert client.received().endswith(b"*2\r\n+OK\r\n:0\r\n")
     server.advance(1)
     server.engine.freeing.stop()
+
+
+def test_one_run_finds_the_few_expired_keys_among_many() -> None:
+    server = with_volatile_keys(2000)
+    client = server.connect()
+    for number in range(0, 2000, 100):
+        client.call(b"PEXPIRE", b"k%d" % number, b"%d" % (1 + number))
+    server.advance(1)
+    assert server.engine.active_expiry.run(lambda: True) == 10

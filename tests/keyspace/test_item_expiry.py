@@ -57,14 +57,14 @@ def test_each_field_is_deleted_by_the_first_run_after_its_time():
         run_after(engine, at_ms - now_ms)
         now_ms = at_ms
         assert engine.keyspace.statistics.expired_fields == sum(each <= now_ms for each in times)
-        engine.keyspace.databases[0].volatile_keys._check()
+        engine.keyspace.databases[0].volatile_keys.table._check()
 
 
-def test_keys_with_different_times_share_few_slots():
+def test_a_key_is_scheduled_for_its_earliest_time():
     keys = VolatileKeys()
-    for number in range(2000):
-        keys.schedule(b"%d" % number, 3_600_000 + 1000 * number, 0)
-    assert len(keys.due_slots(1 << 62)) < 32
+    for at_ms in (500, 300, 400):
+        keys.schedule(b"k", at_ms)
+    assert (keys.table.due(299, 1), keys.table.due(300, 1)) == ([], [b"k"])
 
 
 @pytest.mark.parametrize(

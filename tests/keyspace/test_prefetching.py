@@ -4,12 +4,11 @@ from __future__ import annotations
 
 import pytest
 
-from miniredis.datatypes import table as module
-from miniredis.datatypes.table import FETCHED_FROM
+from miniredis.datatypes.table import Table
 from miniredis.keyspace.database import Database
 from miniredis.testing.memory import MemoryServer
 
-MEMBERS = [b"member:%d" % number for number in range(FETCHED_FROM)]
+MEMBERS = [b"member:%d" % number for number in range(10_000)]
 
 
 @pytest.fixture(scope="module")
@@ -55,7 +54,7 @@ def test_the_words_that_requests_look_up_are_prefetched(
     Calls of the same script or function have their first key later.
     """
     fetched: list[int] = []
-    monkeypatch.setattr(module, "bucket_fetch", lambda directory, shift, requests, word: fetched.append(word))
+    monkeypatch.setattr(Table, "fetch", lambda table, requests, word: fetched.append(word))
     database.fetch([first.split(), second.split()])
     assert fetched == words
 

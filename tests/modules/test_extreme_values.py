@@ -11,7 +11,7 @@ from random import Random
 
 import pytest
 
-from counting import counted_anew
+from keyspace.counting import counted_anew
 from miniredis.commands.declaration import Command
 from miniredis.commands.syntax import Argument, parse_syntax
 from miniredis.formats.crc64 import crc64

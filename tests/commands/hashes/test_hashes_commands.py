@@ -7,7 +7,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from budget import examples
-from counting import counted_anew
+from keyspace.counting import counted_anew
 from miniredis.datatypes.hashes import HashValue
 from miniredis.keyspace.database import EXPIRE_DELETE, EXPIRE_HIDE, EXPIRE_IGNORE
 from miniredis.keyspace.expiry import ActiveExpiry

@@ -1,0 +1,154 @@
+"""The records in C write what RdbWriter writes, and load what RdbReader loads."""
+
+from __future__ import annotations
+
+from random import Random
+
+import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
+
+from budget import examples
+from miniredis.datatypes.limits import EncodingLimits
+from miniredis.datatypes.records import END
+from miniredis.datatypes.table import Table, position_of
+from miniredis.formats import rdb_file
+from miniredis.formats.rdb_file import RdbReader, RdbWriter
+from miniredis.formats.rdb_values import build_registry
+from miniredis.keyspace.clock import KeyspaceClock
+from miniredis.keyspace.usage import KeyUsage
+from miniredis.testing.memory import MemoryServer
+from native_build import build_native
+
+numbers = st.integers(-(1 << 33), 1 << 33) | st.sampled_from([0, -1, 127, 128, -129, 32768, 2147483648, -2147483649])
+texts = st.binary(max_size=100) | numbers.map(b"%d".__mod__) | st.sampled_from([b"-0", b"007", b"-", b"", b"ab" * 400])
+REGISTRY = build_registry(EncodingLimits())
+FORMS = REGISTRY.forms
+ROOM = 1 << 30
+
+
+@pytest.fixture(scope="module")
+def new_records(tmp_path_factory):
+    native = build_native("records", tmp_path_factory.mktemp("native"))
+    return lambda: native.Records(FORMS.openers, FORMS.stored_form)
+
+
+def by_python(entries, *, compress=False):
+    writer = RdbWriter(REGISTRY, compress=compress)
+    writer.take()
+    for entry in sorted(entries, key=lambda entry: position_of(entry[0])):
+        writer.entry(*entry)
+    return writer.take()
+
+
+def load(records, data, least_ms=0, rules=None):
+    return records.load(data, 0, 1000, FORMS.loaders, least_ms, rules)
+
+
+@settings(max_examples=examples(100))
+@given(st.dictionaries(texts, st.tuples(texts, st.integers(-1, 1 << 60)), max_size=20), st.booleans())
+def test_strings_are_written_as_in_python_and_loaded_again(new_records, pairs, compress):
+    records, loaded, others = new_records(), new_records(), []
+    for key, (value, expiry_ms) in pairs.items():
+        records.put(key, value, expiry_ms, None, None)
+    written, count = records.write(0, END, None, 10, compress, None, ROOM, others)
+    assert (count, others) == (len(pairs), [])
+    assert compress or written == by_python([(key, *rest) for key, rest in pairs.items()])
+    assert load(loaded, written) == (len(written), count)
+    assert {key: (loaded.get(key), loaded.expiry(key)) for key in pairs} == pairs
+
+
+def small_values():
+    server = MemoryServer()
+    client = server.connect()
+    for command in (
+        "RPUSH list a 1 -5000", "HSET hash a 1 b c", f"HSET converted a 70000 b {'x' * 100}", "SADD integers 1 70000",
+        "SADD set a 1", f"SADD wide a {'x' * 100}", "ZADD sorted 1 a 2.5 7",
+    ):  # fmt: skip
+        client.call(*command.encode().split())
+    return {key: value.copy() for key, value in server.engine.keyspace.databases[0].table.items()}
+
+
+def read_by_python(data, version):
+    reader = RdbReader(REGISTRY, verify=False)
+    reader.feed(b"REDIS%04d%b\xff%b" % (version, data, bytes(8)))
+    reader.finish()
+    found = {}
+    while (event := reader.next_event()) != rdb_file.END:
+        if event == rdb_file.KEY:
+            found[reader.key] = reader.value
+    return found
+
+
+def described(values):
+    return {key: (REGISTRY.digest(value, -1), getattr(value, "encoding", str)()) for key, value in values.items()}
+
+
+def written_values(records, version):
+    for key, value in small_values().items():
+        records.put(key, value, None, None, None)
+    del value
+    records.memory()
+    others = []
+    written, count = records.write(0, END, None, version, True, None, ROOM, others)
+    assert (count, others) == (len(records), [])
+    return written
+
+
+@pytest.mark.parametrize("version", [10, 11])
+def test_flat_values_are_copied_to_a_file_and_back(new_records, version):
+    written, loaded, expected = written_values(new_records(), version), new_records(), small_values()
+    assert described(read_by_python(written, version)) == described(expected)
+    assert load(loaded, written) == (len(written), len(expected))
+    assert described({key: loaded.peek(key) for key in expected}) == described(expected)
+
+
+def test_of_damaged_records_only_those_are_loaded_that_python_loads_alike(new_records):
+    random, whole = Random(1), written_values(new_records(), 10) + by_python([(b"k", b"ab" * 50, 5)], compress=True)
+    for _ in range(examples(600)):
+        data = bytearray(whole)
+        data[random.randrange(len(data))] ^= 1 << random.randrange(8)
+        data = bytes(data[: random.randrange(3 * len(data))])
+        records = new_records()
+        end, count = load(records, data)
+        records.check()
+        expected = read_by_python(data[:end], 11)
+        assert count == len(expected)
+        assert described({key: records.peek(key) for key in expected}) == described(expected)
+
+
+@pytest.mark.parametrize(
+    "entry", [(b"a", b"again", -1), (b"b", b"", 99), (b"b", bytes(3000), -1), (bytes(2000), b"", -1)]
+)
+def test_loading_stops_at_a_key_that_exists_or_has_expired_or_is_long(new_records, entry):
+    first = by_python([(b"a", b"1", 100)])
+    assert load(new_records(), first + by_python([entry]), least_ms=100) == (len(first), 1)
+
+
+@pytest.mark.parametrize("counts", [False, True])
+def test_records_contain_idle_times_and_frequencies(new_records, counts):
+    clock, table, records, loaded = KeyspaceClock(), Table(), new_records(), new_records()
+    clock.now_ms = 10_000_000
+    usage = KeyUsage(clock, Random(1), counts, table)
+    keys = [b"key:%d" % number for number in range(9)]
+    for number, key in enumerate(keys):
+        table.set(key, b"text")
+        if number < 7:
+            clock.now_ms = 10_000_000 + number * 90_000
+            usage.set_frequency(key, number) if counts else usage.created(key)
+        records.put(key, b"text", None, None, table.stamp(key))
+    clock.now_ms = 10_000_000 + 3 * 90_000 + 1
+    labels = [(-1, usage.frequency(key)) if counts else (usage.idle_ms(key) // 1000, -1) for key in keys]
+    expected = by_python([(key, b"text", -1, *label) for key, label in zip(keys, labels, strict=True)])
+    assert records.write(0, END, None, 10, False, usage.rules(), ROOM, [])[0] == expected
+    assert load(loaded, expected, rules=usage.rules()) == (len(expected), 9)
+    assert loaded.write(0, END, None, 10, False, usage.rules(), ROOM, [])[0] == expected
+
+
+def test_skipped_keys_are_left_out_and_those_beyond_the_room_are_left_to_python(new_records):
+    records, skipped, others = new_records(), new_records(), []
+    records.put_all([b"a", b"b", b"long", b"skipped"], [b"x" * 60, b"y" * 60, bytes(3000), b""])
+    skipped.put(b"skipped", b"", None, None, None)
+    written, count = records.write(0, END, skipped, 10, False, None, 50, others)
+    (key,) = {b"a", b"b", b"long"} - set(others[::2])
+    assert (count, len(others), written) == (1, 4, by_python([(key, records.get(key), -1)]))
