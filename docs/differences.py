@@ -39,8 +39,8 @@ GENERAL = (
     "In a transaction or a script, a command may return at most 1,048,576 random members.  A larger count"
     " (``SRANDMEMBER key -1048577``) is refused; Redis builds the whole reply in memory.",
     "The memory of large values is freed in steps, whichever command removed them.",
-    "``used_memory`` is the server's estimate for data, indexes, scripts and clients, without the program itself and"
-    " the buffers of replication.  Without ``maxmemory`` it comes from a sample of the keys.",
+    "``used_memory`` is what the server counts for data, indexes, scripts and clients, without the program itself and"
+    " the buffers of replication.",
     "Log lines have Redis's form, but not always its words.",
 )
 

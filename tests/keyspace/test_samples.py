@@ -30,7 +30,7 @@ def test_a_complete_sample_ends_with_any_change(change: bytes) -> None:
     data.client.call(b"GET", b"k1")
     assert data.sample() is first
     data.client.call(*change.split())
-    assert data.sample().small_bytes != first.small_bytes
+    assert data.sample().counts != first.counts
 
 
 def test_an_incomplete_sample_outlasts_a_few_changes() -> None:

@@ -205,7 +205,7 @@ DIFFERENT_DIRECTIVES: Final[dict[str, str]] = {
     ),
     "``cluster-secret`` satisfies it, too.": "cluster-bus-port-protected-mode",
     "``legacy`` is another name for ``text``.  Only miniredis has ``json``.": "log-format",
-    "It limits the memory of data, indexes, scripts and clients as the server estimates it.": "maxmemory",
+    "It limits the memory of data, indexes, scripts and clients as the server counts it.": "maxmemory",
     "With ``yes`` the server loads the newer of RDB file and append-only file, and it never overwrites data that it"
     " has not loaded (``docs/persistence.rst``).  Redis loads the append-only file with ``yes`` and the RDB file with"
     " ``no``, and later overwrites the other one.": "appendonly",
