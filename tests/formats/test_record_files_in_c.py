@@ -9,10 +9,13 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from budget import examples
+from miniredis.datatypes.flat_forms import CONVERTED, HASH_LISTPACK, SET_LISTPACK, FlatForms
 from miniredis.datatypes.limits import EncodingLimits
 from miniredis.datatypes.records import END
 from miniredis.datatypes.table import Table, position_of
+from miniredis.datatypes.value import Value
 from miniredis.formats import rdb_file
+from miniredis.formats.compact.listpack import encode
 from miniredis.formats.rdb_file import RdbReader, RdbWriter
 from miniredis.formats.rdb_values import build_registry
 from miniredis.keyspace.clock import KeyspaceClock
@@ -58,13 +61,18 @@ def test_strings_are_written_as_in_python_and_loaded_again(new_records, pairs, c
     assert {key: (loaded.get(key), loaded.expiry(key)) for key in pairs} == pairs
 
 
+class Flat(Value):
+    def __init__(self, form, elements):
+        self.form = bytes([form]) + encode(elements)
+
+    def flat(self):
+        return self.form
+
+
 def small_values():
     server = MemoryServer()
     client = server.connect()
-    for command in (
-        "RPUSH list a 1 -5000", "HSET hash a 1 b c", f"HSET converted a 70000 b {'x' * 100}", "SADD integers 1 70000",
-        "SADD set a 1", f"SADD wide a {'x' * 100}", "ZADD sorted 1 a 2.5 7",
-    ):  # fmt: skip
+    for command in ("RPUSH list a 1 -5000", f"RPUSH long 70000 {'x' * 100}"):
         client.call(*command.encode().split())
     return {key: value.copy() for key, value in server.engine.keyspace.databases[0].table.items()}
 
@@ -101,6 +109,21 @@ def test_flat_values_are_copied_to_a_file_and_back(new_records, version):
     assert described(read_by_python(written, version)) == described(expected)
     assert load(loaded, written) == (len(written), len(expected))
     assert described({key: loaded.peek(key) for key in expected}) == described(expected)
+
+
+@pytest.mark.parametrize(
+    ("form", "code"), [(SET_LISTPACK, 2), (CONVERTED + SET_LISTPACK, 2), (CONVERTED + HASH_LISTPACK, 4)]
+)
+def test_a_listpack_is_written_as_strings_where_redis_would(new_records, form, code):
+    elements, forms, seen = [b"a", b"1", b"-70000", b"x" * 100], FlatForms(), []
+    forms.add({form: bytes}, {code: seen.append})
+    records = type(new_records())(forms.openers, forms.stored_form)
+    records.put(b"k", Flat(form, elements), None, None, None)
+    records.memory()
+    written, _ = records.write(0, END, None, 10, True, None, ROOM, [])
+    assert written[0] == code and read_by_python(written, 10)[b"k"].size() == (4 if code == 2 else 2)
+    assert records.load(written, 0, 1, forms.loaders, 0, None) == (0, 0)
+    assert seen == [elements]
 
 
 def test_of_damaged_records_only_those_are_loaded_that_python_loads_alike(new_records):

@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from keyspace.counting import counted_anew
+
 from commands.conftest import CommandClient, CommandServer, ServerClock
 from commands.recording import Record
 
