@@ -14,12 +14,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from random import Random
-from typing import Any, Final, cast
+from typing import Any, Final, Protocol, cast
 
 from mypy_extensions import i64
 
 from miniredis.datatypes.discarded import DISCARDED, LARGE
-from miniredis.datatypes.flat_forms import FlatForms
 from miniredis.datatypes.guards import TableGuard
 from miniredis.datatypes.records import (
     DUE,
@@ -52,13 +51,22 @@ def position_of(key: bytes) -> i64:
     return position & POSITION_MASK
 
 
+class Forms(Protocol):
+    """What a table needs of `FlatForms`, which knows the values and so cannot be imported here."""
+
+    openers: list[Any]
+    loaders: list[Any]
+
+    def stored_form(self, value: object, may_flatten: bool) -> object: ...
+
+
 class Table:
     """Maps byte strings to values other than None.  With `forms`, small values are stored flat and all are measured.
 
     Times are in milliseconds; an expiry or stamp of -1 stands for none.  The table never deletes an expired key.
     """
 
-    def __init__(self, forms: FlatForms | None = None) -> None:
+    def __init__(self, forms: Forms | None = None) -> None:
         self._forms = forms
         self._records: Any = self._new_records()
         self._size: i64 = 0

@@ -9,13 +9,10 @@ collector ignores them.  Nothing in a value refers back to it, so it cannot be p
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 from mypy_extensions import mypyc_attr
 
-if TYPE_CHECKING:  # tables hold values, and large values hold tables
-    from miniredis.datatypes.field_expiry import FieldExpiry
-    from miniredis.datatypes.table import Table
+from miniredis.datatypes.field_expiry import FieldExpiry
+from miniredis.datatypes.table import Table
 
 
 @mypyc_attr(allow_interpreted_subclasses=True, acyclic=True)
