@@ -40,22 +40,22 @@ def _pack_of(body: bytes, count: int) -> bytes:
     return b"\x12%b%b%b\xff" % ((len(body) + FIRST).to_bytes(4, "little"), count.to_bytes(2, "little"), body)
 
 
-def splice_in_python(pack: bytes, index: int, count: int, elements: list[bytes]) -> bytes:
+def pack_splice_in_python(pack: bytes, index: int, count: int, elements: list[bytes]) -> bytes:
     """Replace `count` elements from `index` on."""
     added = b"".join([encode_element(element) for element in elements])
     body = pack[FIRST : _offset_of(pack, index)] + added + pack[_offset_of(pack, index + count) : -1]
     return _pack_of(body, pack_count(pack) - count + len(elements))
 
 
-def insert_in_python(pack: bytes, index: int, element: bytes) -> bytes:
-    return splice_in_python(pack, index, 0, [element])
+def pack_insert_in_python(pack: bytes, index: int, element: bytes) -> bytes:
+    return pack_splice_in_python(pack, index, 0, [element])
 
 
-def delete_in_python(pack: bytes, index: int, count: int) -> bytes:
-    return splice_in_python(pack, index, count, [])
+def pack_delete_in_python(pack: bytes, index: int, count: int) -> bytes:
+    return pack_splice_in_python(pack, index, count, [])
 
 
-def read_in_python(pack: bytes, index: int, count: int) -> list[bytes]:
+def pack_read_in_python(pack: bytes, index: int, count: int) -> list[bytes]:
     found: list[bytes] = []
     offset = _offset_of(pack, index)
     for _ in range(count):
@@ -64,45 +64,45 @@ def read_in_python(pack: bytes, index: int, count: int) -> list[bytes]:
     return found
 
 
-def get_in_python(pack: bytes, index: int) -> bytes:
+def pack_get_in_python(pack: bytes, index: int) -> bytes:
     return decode_element(pack, _offset_of(pack, index))
 
 
-def reply_in_python(pack: bytes, index: int, count: int) -> bytes:
+def pack_reply_in_python(pack: bytes, index: int, count: int) -> bytes:
     """The elements as bulk strings of RESP."""
-    return b"".join([b"$%d\r\n%b\r\n" % (len(element), element) for element in read_in_python(pack, index, count)])
+    return b"".join([b"$%d\r\n%b\r\n" % (len(element), element) for element in pack_read_in_python(pack, index, count)])
 
 
-def find_in_python(pack: bytes, element: bytes, most: int) -> list[int]:
+def pack_find_in_python(pack: bytes, element: bytes, most: int) -> list[int]:
     """The indexes of the first `most` equal elements; if `most` is negative, of the last ones, in descending order."""
     if encode_element(element) not in pack:
         return []
-    found = [index for index, each in enumerate(read_in_python(pack, 0, pack_count(pack))) if each == element]
+    found = [index for index, each in enumerate(pack_read_in_python(pack, 0, pack_count(pack))) if each == element]
     return found[:most] if most >= 0 else found[::-1][:-most]
 
 
-def remove_in_python(pack: bytes, element: bytes, most: int) -> bytes:
+def pack_remove_in_python(pack: bytes, element: bytes, most: int) -> bytes:
     """Delete the elements that `pack_find` finds."""
-    gone = set(find_in_python(pack, element, most))
+    gone = set(pack_find_in_python(pack, element, most))
     if not gone:
         return pack
-    elements = read_in_python(pack, 0, pack_count(pack))
-    return splice_in_python(EMPTY, 0, 0, [each for index, each in enumerate(elements) if index not in gone])
+    elements = pack_read_in_python(pack, 0, pack_count(pack))
+    return pack_splice_in_python(EMPTY, 0, 0, [each for index, each in enumerate(elements) if index not in gone])
 
 
-def adopt_in_python(listpack: bytes) -> bytes | None:
+def pack_adopt_in_python(listpack: bytes) -> bytes | None:
     """The pack for a listpack from a file, or None if the codec has to decode it.  Only C verifies one faster."""
     return None
 
 
-pack_adopt: Final[Callable[[bytes], bytes | None]] = from_native("list_packs", "pack_adopt", adopt_in_python)
-pack_delete: Final[Callable[[bytes, int, int], bytes]] = from_native("list_packs", "pack_delete", delete_in_python)
-pack_find: Final[Callable[[bytes, bytes, int], list[int]]] = from_native("list_packs", "pack_find", find_in_python)
-pack_get: Final[Callable[[bytes, int], bytes]] = from_native("list_packs", "pack_get", get_in_python)
-pack_insert: Final[Callable[[bytes, int, bytes], bytes]] = from_native("list_packs", "pack_insert", insert_in_python)
-pack_read: Final[Callable[[bytes, int, int], list[bytes]]] = from_native("list_packs", "pack_read", read_in_python)
-pack_remove: Final[Callable[[bytes, bytes, int], bytes]] = from_native("list_packs", "pack_remove", remove_in_python)
-pack_reply: Final[Callable[[bytes, int, int], bytes]] = from_native("list_packs", "pack_reply", reply_in_python)
+pack_adopt: Final[Callable[[bytes], bytes | None]] = from_native("list_packs", "pack_adopt", pack_adopt_in_python)
+pack_delete: Final[Callable[[bytes, int, int], bytes]] = from_native("list_packs", "pack_delete", pack_delete_in_python)
+pack_find: Final[Callable[[bytes, bytes, int], list[int]]] = from_native("list_packs", "pack_find", pack_find_in_python)
+pack_get: Final[Callable[[bytes, int], bytes]] = from_native("list_packs", "pack_get", pack_get_in_python)
+pack_insert: Final[Callable[[bytes, int, bytes], bytes]] = from_native("list_packs", "pack_insert", pack_insert_in_python)
+pack_read: Final[Callable[[bytes, int, int], list[bytes]]] = from_native("list_packs", "pack_read", pack_read_in_python)
+pack_remove: Final[Callable[[bytes, bytes, int], bytes]] = from_native("list_packs", "pack_remove", pack_remove_in_python)
+pack_reply: Final[Callable[[bytes, int, int], bytes]] = from_native("list_packs", "pack_reply", pack_reply_in_python)
 pack_splice: Final[Callable[[bytes, int, int, list[bytes]], bytes]] = from_native(
-    "list_packs", "pack_splice", splice_in_python
+    "list_packs", "pack_splice", pack_splice_in_python
 )

@@ -54,7 +54,7 @@ def test_c_and_python_edit_a_pack_like_a_list(native: ModuleType) -> None:
         ]
         for name, arguments, expected in cases:
             assert getattr(native, f"pack_{name}")(pack, *arguments) == expected, name
-            assert getattr(list_packs, f"{name}_in_python")(pack, *arguments) == expected, name
+            assert getattr(list_packs, f"pack_{name}_in_python")(pack, *arguments) == expected, name
         assert native.pack_adopt(pack[1:]) == pack
 
 
