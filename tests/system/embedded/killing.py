@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import signal
 import subprocess
+import sys
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
@@ -39,8 +40,11 @@ def kill_server() -> None:
 
 @contextmanager
 def running(*command: str) -> Iterator[subprocess.Popen[bytes]]:
-    """A program with all its workers, which are killed afterwards."""
-    with subprocess.Popen(command, start_new_session=True) as process:
+    """A program with all its workers, which are killed afterwards.
+
+    It writes to stderr: a worker in a process group of its own may still log after our last line.
+    """
+    with subprocess.Popen(command, stdout=sys.stderr, start_new_session=True) as process:
         try:
             yield process
         finally:
