@@ -265,10 +265,13 @@ class Database:
 
     def remove(self, key: bytes) -> bool:
         """Delete the key; True if it was stored, even if expired."""
-        if self.effects.followed is not None and _is_document(self.table.peek(key)):
-            self.effects.note_dropped(self.index, key)
-        if not self.table.discard(key):
+        if self.effects.followed is None:
+            if not self.table.discard(key):
+                return False
+        elif (value := self.table.pop(key)) is None:
             return False
+        elif _is_document(value):
+            self.effects.note_dropped(self.index, key)
         if self.volatile_keys.size() > 0:
             self.volatile_keys.remove(key)
         if self.kept.size() > 0:

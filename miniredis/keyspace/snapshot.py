@@ -88,7 +88,7 @@ class SnapshotWriter:
         self._compress: bool = compress
         self._database: int = 0
         self._position: int = 0  # the next one in the table of this database
-        self._left_out: list[object] = []  # keys that `Table.write` has left out, each with its value
+        self._left_out: list[object] = []  # keys that `Table.write` has left out, with their values, reversed
         self._ended: bool = False
         self.keys: int = 0
 
@@ -144,11 +144,12 @@ class SnapshotWriter:
         )
         writer.records(records)
         self.keys += keys
+        self._left_out.reverse()
 
     def _write_left_out(self, database: Database) -> None:
-        """Write the last key of `_left_out`."""
-        value = self._left_out.pop()
+        """Write the next key of `_left_out`."""
         key = cast(bytes, self._left_out.pop())
+        value = self._left_out.pop()
         idle_s = -1
         frequency = -1
         access = database.access

@@ -2,7 +2,7 @@
 
 With a child no command waits for the snapshot (writers.py has the other way).  The server pays for the fork (the page
 tables) and for copies of memory pages that change meanwhile.  Python stores reference counts in the objects, so a child
-copies the pages of all objects it uses.  The C code for strings and common collections (native/formats/rdb_records.h)
+copies the pages of all objects it uses.  The C code for strings and flat values (native/store/record_files.h)
 does not change reference counts.  `may_fork` checks whether there is enough memory for the copies.
 
 The child has no reactor, no log, no signal handlers and none of the server's descriptors.  It reports errors through a

@@ -1,4 +1,4 @@
-/* LZF in C, for native/formats/lzf.c and native/formats/rdb_records.h; miniredis/formats/lzf.py documents the format.
+/* LZF in C, for native/formats/lzf.c and rdb_strings.h; miniredis/formats/lzf.py documents the format.
  *
  * Matches are chosen as in liblzf's fast mode, so that compressed strings are identical to those in Redis's files: a
  * table of 65,536 positions by a hash of three bytes, where the newest position replaces older ones.  The table is not

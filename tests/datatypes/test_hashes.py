@@ -10,6 +10,7 @@ from budget import examples
 from miniredis.datatypes.field_expiry import FieldExpiry
 from miniredis.datatypes.hashes import HashValue
 from miniredis.datatypes.limits import EncodingLimits
+from miniredis.datatypes.records import IS_FLAT
 
 
 def hash_of(count: int, limits: EncodingLimits | None = None) -> HashValue:
@@ -222,7 +223,7 @@ def test_memory_grows_with_the_content() -> None:
     long.set(b"f", b"v" * 1000)
     assert 1000 < long.memory() < 2000
     assert empty < small < hash_of(200).memory() < large.memory()
-    assert 100 * 10000 < large.memory() < 200 * 10000
+    assert (30 if IS_FLAT else 100) * 10000 < large.memory() < (50 if IS_FLAT else 200) * 10000
     before = large.memory()
     large.set_expiry(b"field:1", 1)
     assert large.memory() > before

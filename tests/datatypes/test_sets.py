@@ -9,6 +9,7 @@ from hypothesis import strategies as st
 from budget import examples
 from miniredis.datatypes.expiring_sets import ExpiringSet
 from miniredis.datatypes.limits import EncodingLimits
+from miniredis.datatypes.records import IS_FLAT
 from miniredis.datatypes.sets import SetValue, difference, intersection, union, width_code
 
 
@@ -245,7 +246,8 @@ def test_copies_are_independent(members: list[bytes]) -> None:
 def test_memory_grows_with_the_content() -> None:
     sizes = [set_of(numbers(1, b"m")).memory(), set_of(numbers(10, b"m")).memory(), set_of(numbers(300, b"m")).memory()]
     assert sizes == sorted(sizes)
-    assert 60 * 3000 < set_of(numbers(3000, b"m")).memory() < 150 * 3000
+    least, most = (15, 45) if IS_FLAT else (60, 150)
+    assert least * 3000 < set_of(numbers(3000, b"m")).memory() < most * 3000
     assert set_of(numbers(500)).memory() < 2000
     assert 1000 < set_of([b"m" * 1000]).memory() < 2000
 

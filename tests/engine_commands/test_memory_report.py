@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from miniredis.config.config import Config
+from miniredis.datatypes.records import IS_FLAT
 from miniredis.dispatch.stats.memory_usage import EMPTY_BYTES
 from miniredis.testing.memory import MemoryServer
 
@@ -33,7 +34,9 @@ def test_used_memory_is_the_sum_of_dataset_and_overhead(rss: int, keys: int) -> 
     assert fields["used_memory"] < MB < rss == fields["used_memory_rss"]
     assert fields["used_memory_overhead"] + fields["used_memory_dataset"] == fields["used_memory"]
     assert fields["used_memory_startup"] <= fields["used_memory_overhead"] <= fields["used_memory"]
-    assert (fields["used_memory_dataset"] >= keys * 35) and 0 <= fields["used_memory_dataset_perc"] <= 100
+    assert (fields["used_memory_dataset"] >= keys * (5 if IS_FLAT else 35)) and 0 <= fields[
+        "used_memory_dataset_perc"
+    ] <= 100
     assert fields["allocator_allocated"] + fields["allocator_frag_bytes"] == fields["allocator_active"]
     assert fields["used_memory_peak"] >= fields["used_memory"] and fields["used_memory_peak_time"] > 0
 

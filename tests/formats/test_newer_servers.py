@@ -5,7 +5,6 @@ from __future__ import annotations
 import pytest
 
 from miniredis.datatypes.limits import EncodingLimits
-from miniredis.datatypes.table import Table
 from miniredis.formats import rdb_file
 from miniredis.formats.compact.listpack import encode
 from miniredis.formats.crc64 import crc64
@@ -335,4 +334,4 @@ def test_keys_are_not_loaded_in_c_between_a_prefix_and_its_key() -> None:
     reader.feed(b"REDIS0011\xfc" + (1 << 40).to_bytes(8, "little"))
     assert reader.next_event(1) == rdb_file.HEADER
     assert reader.next_event(1) == rdb_file.UNDER_WAY
-    assert reader.load_into(Table(), 10, 0, []) == 0
+    assert reader.load_into(server.engine.keyspace.databases[0].table, 10, 0, None) == 0

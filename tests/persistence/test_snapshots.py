@@ -387,7 +387,7 @@ def test_rdb_save_incremental_fsync_syncs_large_files_in_parts(start: Start, mon
     for number in range(10):
         client.call(b"SET", b"%d" % number, os.urandom(70_000))
     client.run("SAVE")
-    assert disk.log.count("sync") == 2
+    assert disk.log.count("sync") == 6  # after every second value, and at the end
     client.run("CONFIG SET rdb-save-incremental-fsync no")
     disk.log.clear()
     client.run("SAVE")

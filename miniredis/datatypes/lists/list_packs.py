@@ -99,9 +99,13 @@ pack_adopt: Final[Callable[[bytes], bytes | None]] = from_native("list_packs", "
 pack_delete: Final[Callable[[bytes, int, int], bytes]] = from_native("list_packs", "pack_delete", pack_delete_in_python)
 pack_find: Final[Callable[[bytes, bytes, int], list[int]]] = from_native("list_packs", "pack_find", pack_find_in_python)
 pack_get: Final[Callable[[bytes, int], bytes]] = from_native("list_packs", "pack_get", pack_get_in_python)
-pack_insert: Final[Callable[[bytes, int, bytes], bytes]] = from_native("list_packs", "pack_insert", pack_insert_in_python)
+pack_insert: Final[Callable[[bytes, int, bytes], bytes]] = from_native(
+    "list_packs", "pack_insert", pack_insert_in_python
+)
 pack_read: Final[Callable[[bytes, int, int], list[bytes]]] = from_native("list_packs", "pack_read", pack_read_in_python)
-pack_remove: Final[Callable[[bytes, bytes, int], bytes]] = from_native("list_packs", "pack_remove", pack_remove_in_python)
+pack_remove: Final[Callable[[bytes, bytes, int], bytes]] = from_native(
+    "list_packs", "pack_remove", pack_remove_in_python
+)
 pack_reply: Final[Callable[[bytes, int, int], bytes]] = from_native("list_packs", "pack_reply", pack_reply_in_python)
 pack_splice: Final[Callable[[bytes, int, int, list[bytes]], bytes]] = from_native(
     "list_packs", "pack_splice", pack_splice_in_python
