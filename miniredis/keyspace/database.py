@@ -270,7 +270,7 @@ class Database:
                 return False
         elif (value := self.table.pop(key)) is None:
             return False
-        elif _is_document(value):
+        elif not isinstance(value, bytes) and isinstance(value, Value) and value.is_document():
             self.effects.note_dropped(self.index, key)
         if self.volatile_keys.size() > 0:
             self.volatile_keys.remove(key)
