@@ -15,6 +15,7 @@ from miniredis.datatypes.records import END
 from miniredis.datatypes.table import Table, position_of
 from miniredis.datatypes.value import Value
 from miniredis.formats import rdb_file
+from miniredis.formats.codecs import list_codec
 from miniredis.formats.compact.listpack import encode
 from miniredis.formats.rdb_file import RdbReader, RdbWriter
 from miniredis.formats.rdb_values import build_registry
@@ -34,6 +35,17 @@ ROOM = 1 << 30
 def new_records(tmp_path_factory):
     native = build_native("records", tmp_path_factory.mktemp("native"))
     return lambda: native.Records(FORMS.openers, FORMS.stored_form)
+
+
+@pytest.fixture(autouse=True)
+def _lists_are_checked_in_c(monkeypatch, list_packs):
+    """The twin in Python leaves every list to the codec's loader."""
+    monkeypatch.setattr(list_codec, "pack_adopt", list_packs.pack_adopt, raising=False)
+
+
+@pytest.fixture(scope="module")
+def list_packs(tmp_path_factory):
+    return build_native("list_packs", tmp_path_factory.mktemp("native"))
 
 
 def by_python(entries, *, compress=False):
