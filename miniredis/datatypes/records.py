@@ -348,7 +348,7 @@ class RecordsInPython:
         while self._open:
             key, value = self._open.popitem()
             assert self._stored_form is not None
-            size = cast(int, self._stored_form(value, False))  # noqa: FBT003
+            size = cast(int, self._stored_form(value, False))  # noqa: FBT003 - a Callable has no keywords
             self._bytes += size - self._counted.get(key, 0)
             self._counted[key] = size
         return self._bytes + len(self._expiries) * _EXPIRY_BYTES + len(self._stamps) * _STAMP_BYTES

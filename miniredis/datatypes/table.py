@@ -263,12 +263,12 @@ class Table:
 
     def keys_with_prefix(self, prefix: bytes) -> list[bytes]:
         found: list[bytes] = []
-        self._records.append_all(found, prefix, False)  # noqa: FBT003
+        self._records.append_all(found, prefix, False)  # noqa: FBT003 - no keywords in C
         return found
 
     def append_items(self, found: list[bytes]) -> None:
         """Append all keys and values, alternating, in the order of `keys`; the values must be byte strings."""
-        self._records.append_all(found, b"", True)  # noqa: FBT003
+        self._records.append_all(found, b"", True)  # noqa: FBT003 - no keywords in C
 
     def replies(self, with_keys: bool, with_values: bool) -> list[bytes] | None:
         """Keys, values or both (alternating), encoded for a reply, in pieces; None if a value is not `bytes`."""
@@ -331,7 +331,7 @@ class Table:
 
     def random_key(self, random: Random) -> bytes | None:
         """A random key, all equally likely; None if the table is empty."""
-        found: list[bytes] = self._records.sample(1, random.getrandbits(SEED_BITS), False)  # noqa: FBT003
+        found: list[bytes] = self._records.sample(1, random.getrandbits(SEED_BITS), False)  # noqa: FBT003 - no keywords in C
         return found[0] if found else None
 
     def sample(self, random: Random, count: int, is_unique: bool, has_values: bool) -> list[object]:

@@ -38,7 +38,7 @@ REST_FACTOR: Final = 10
 
 
 class _State:
-    """What is known about the file of one kind."""
+    """The state of one index file, such as that of the HNSW graphs."""
 
     def __init__(self) -> None:
         #: The identity of the file that was last read or written.
