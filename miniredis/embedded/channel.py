@@ -44,6 +44,8 @@ class Greeting:
     is_returning: bool = False
     #: The folder with the process's copy of miniredis, from which it would start a server.
     install: str = ""
+    #: How long the server shall stay after its last user; None leaves that as it is.
+    linger_s: float | None = None
 
 
 @dataclass(frozen=True)

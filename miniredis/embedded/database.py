@@ -8,7 +8,7 @@ from contextlib import suppress
 from importlib import import_module
 from threading import Lock
 from types import TracebackType
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final
 from urllib.parse import quote
 from weakref import WeakSet
 
@@ -23,8 +23,12 @@ if TYPE_CHECKING:
     import redis
     import redis.asyncio
 
+MAX_LINGER_S: Final = 365 * 24 * 3600
 
-def open(path: str | os.PathLike[str], /, *, readonly: bool = False, **directives: object) -> Database:
+
+def open(
+    path: str | os.PathLike[str], /, *, readonly: bool = False, linger: float | None = None, **directives: object
+) -> Database:
     """Open the database in the folder `path`, which is made if it is missing, and wait until its data is loaded.
 
     Any number of processes of one user may open the same path.  A write that was answered survives the kill of any
@@ -32,15 +36,21 @@ def open(path: str | os.PathLike[str], /, *, readonly: bool = False, **directive
     the words of a directive, a list of lists several lines.
 
     `":memory:"` is a new database that stores nothing.  With `readonly` the folder is only read: the database has the
-    data of this moment, and refuses writes.
+    data of this moment, and refuses writes.  With `linger` the server stays for so many seconds after the last close,
+    so that the next `open` is quick.
 
     Raises `OpenError` with the cause, also if another process has the database open with another value of a keyword.
     """
     if not isinstance(readonly, int):
         raise TypeError(f"readonly must be True or False, not {type(readonly).__name__}")
+    if linger is not None:
+        if isinstance(linger, bool) or not isinstance(linger, int | float):
+            raise TypeError(f"linger must be a number of seconds, not {type(linger).__name__}")
+        if not 0 <= linger <= MAX_LINGER_S:
+            raise ValueError(f"linger must be between 0 and {MAX_LINGER_S} seconds")
     name = places.name_of(path)
     # This import takes half as long as the start of a server, and the first client needs it.
-    membership = places.join(name, directives_of(directives), readonly, meanwhile=_import_redis)
+    membership = places.join(name, directives_of(directives), readonly, meanwhile=_import_redis, linger_s=linger)
     return Database(membership.share(), name)
 
 

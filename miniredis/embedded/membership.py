@@ -46,10 +46,11 @@ LOST: Final = "its server has ended, and the data with it"
 class Membership:
     """Call `join`, and later `leave`."""
 
-    def __init__(self, folder: Folder, directives: Directives) -> None:
+    def __init__(self, folder: Folder, directives: Directives, linger_s: float | None = None) -> None:
         self.folder = folder
         self.purpose = folder.purpose()
         self._directives = directives
+        self._linger_s = linger_s
         #: The answer of the latest server.
         self.welcome = Welcome()
         #: The path of the Unix socket for clients; empty if they use a loopback port.
@@ -106,6 +107,7 @@ class Membership:
             self._uses > 0
             and self.failure is None
             and (self.folder.path, self._directives) == (other.folder.path, other._directives)
+            and other._linger_s in (None, self._linger_s)
             and self.folder.is_users_lock(self._lock)
         )
 
@@ -215,7 +217,7 @@ class Membership:
         else:
             raise ConnectionRefusedError("the server does not listen yet")
         try:
-            channel.send(connection, Greeting(self._directives, secret, is_returning=self.is_open, install=ROOT))
+            channel.send(connection, Greeting(self._directives, secret, self.is_open, ROOT, self._linger_s))
             welcome = channel.receive(connection, Welcome)
             if welcome.refusal:
                 raise OpenError(self.folder.path, welcome.refusal)

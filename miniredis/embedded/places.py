@@ -39,11 +39,15 @@ def name_of(path: str | os.PathLike[str]) -> str:
 
 
 def join(
-    name: str, directives: Directives, readonly: bool, meanwhile: Callable[[], object] | None = None
+    name: str,
+    directives: Directives,
+    readonly: bool,
+    meanwhile: Callable[[], object] | None = None,
+    linger_s: float | None = None,
 ) -> Membership:
     """Open the database that `name_of` has named.  Raises `OpenError`."""
     if name != MEMORY and not readonly:
-        membership = Membership(Folder(name), directives)
+        membership = Membership(Folder(name), directives, linger_s)
         membership.join(meanwhile)
         return membership
     if name == MEMORY and readonly:

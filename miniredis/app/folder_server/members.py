@@ -17,6 +17,7 @@ from twisted.internet.threads import blockingCallFromThread
 
 from miniredis import real_time
 from miniredis.app.folder_server.install import has_package
+from miniredis.app.folder_server.linger import Linger
 from miniredis.app.folder_server.settings import Settings, Unusable
 from miniredis.embedded import channel
 from miniredis.embedded.channel import Greeting, Welcome, is_readable
@@ -28,10 +29,24 @@ PAUSE_WITHOUT_DESCRIPTORS_S: Final = 0.1
 
 
 class Members:
-    """`port` is the loopback port for clients, or 0.  `on_leave` is called in the reactor when a process has left."""
+    """`port` is the loopback port for clients, or 0.
 
-    def __init__(self, settings: Settings, port: int, reactor: Any, on_leave: Callable[[], None]) -> None:
+    In the reactor, `on_leave` is called when a process has left, and `retire` when another server has to start.
+    """
+
+    def __init__(
+        self,
+        settings: Settings,
+        linger: Linger,
+        port: int,
+        reactor: Any,
+        on_leave: Callable[[], None],
+        retire: Callable[[], None],
+    ) -> None:
         self._settings = settings
+        self._linger = linger
+        self._retire = retire
+        self._is_retired = False
         self._port = port
         self._reactor = reactor
         self._on_leave = on_leave
@@ -43,6 +58,10 @@ class Members:
     def can_start_server(self) -> bool:
         """Whether the copy of miniredis of any process is still there."""
         return any(has_package(root) for root in list(self._installs.values()))
+
+    def is_empty(self) -> bool:
+        """Whether the departure of all processes was noted."""
+        return not self._installs
 
     def start(self, listening: socket.socket) -> None:
         listening.settimeout(None)
@@ -64,8 +83,11 @@ class Members:
                 return
             connection.settimeout(None)
             refusal = ""
-            if greeting.directives:
+            if greeting.directives or greeting.linger_s is not None:
                 refusal = blockingCallFromThread(self._reactor, self._admit, connection, greeting)
+            if self._is_retired:
+                connection.recv(1)  # the end of this server tells the process to start the next
+                return
             if not refusal:
                 self._installs[connection] = greeting.install
             password = self._settings.config.string("requirepass")
@@ -75,12 +97,25 @@ class Members:
 
     def _admit(self, connection: socket.socket, greeting: Greeting) -> str:
         """Apply the keywords; return the reason if they are refused."""
+        if self._is_retired:
+            return ""
+        if self._is_lingering() and greeting.directives != self._settings.keywords:
+            # The last close would have ended the old keywords, and some cannot change while a server runs.
+            self._is_retired = True
+            self._retire()
+            return ""
         try:
             self._settings.add(greeting.directives, self._present_keywords())
         except Unusable as problem:
             return "" if greeting.is_returning else str(problem)
         self._keywords[connection] = greeting.directives
+        self._installs[connection] = greeting.install
+        if greeting.linger_s is not None:
+            self._linger.set(greeting.linger_s)
         return ""
+
+    def _is_lingering(self) -> bool:
+        return self._linger.is_on() and all(_has_ended(connection) for connection in list(self._installs))
 
     def _present_keywords(self) -> list[Directives]:
         """A process may close the database and open it again before the thread of its first connection has run."""
@@ -89,6 +124,8 @@ class Members:
     def _leave(self, connection: socket.socket) -> None:
         self._keywords.pop(connection, None)
         self._installs.pop(connection, None)
+        if not self._is_retired:
+            self._linger.note_use()
         self._on_leave()
 
 

@@ -12,6 +12,7 @@ from twisted.internet.error import CannotListenError
 from twisted.logger import ILogObserver, LogEvent, globalLogPublisher
 
 from miniredis.app.folder_server.install import InstallWatch
+from miniredis.app.folder_server.linger import Linger
 from miniredis.app.folder_server.members import Members
 from miniredis.app.folder_server.settings import Settings
 from miniredis.app.platform import build_warning
@@ -58,6 +59,7 @@ class EmbeddedProcess(ServerProcess):
         self._is_unused = False
         self._has_tried_shrinking = False
         self._members: Members | None = None
+        self._linger = Linger(self._folder, lambda: self.server.engine.time.monotonic_ns() / 1e9)
         self._install = InstallWatch(lambda: reactor.callFromThread(self._make_way))
         #: The file of the users' lock, to notice if the folder is replaced.
         self._users_file = os.stat(self._folder.file("users.lock"))
@@ -114,7 +116,9 @@ class EmbeddedProcess(ServerProcess):
         if self._folder.purpose() is Purpose.READING:
             refuse_writes(self.server.engine.admission, "reading", b"READONLY The database was opened read-only.")
         self.server.persistence.persistence.count_growth_from_base()
-        self._members = Members(self._settings, self._port, self.reactor, self._stop_if_unused)
+        self._members = Members(
+            self._settings, self._linger, self._port, self.reactor, self._stop_if_unused, self._retire
+        )
         self._members.start(control)
         told = [" ".join(text.splitlines()) for text in self._warnings[self._warnings_before_load :]]
         lines = [WARNING + text.encode("utf-8", "backslashreplace") for text in told]
@@ -182,7 +186,7 @@ class EmbeddedProcess(ServerProcess):
         if self._serve_others is not None:
             self._serve_others()
         if not self._is_unused:
-            self._is_unused = self._lock_out_users()
+            self._is_unused = self._lock_out_users(may_linger=False)
         runner = self.server.engine.parts.get(ScriptRunner)
         if not self._is_unused or runner.run is None:
             return
@@ -199,7 +203,7 @@ class EmbeddedProcess(ServerProcess):
         if self._stopping:
             return
         if not self._is_unused:
-            self._is_unused = self._lock_out_users()
+            self._is_unused = self._lock_out_users(may_linger=True)
         if self._is_unused and self._finish_rewrites():
             if self._folder.purpose() is not Purpose.STORAGE:
                 self._folder.delete()
@@ -207,6 +211,14 @@ class EmbeddedProcess(ServerProcess):
             self._stopping = True
             self.server.log("notice", "No process has the database open any more.")
             self.reactor.callLater(0, self.reactor.stop)
+
+    def _retire(self) -> None:
+        """Stop as after the last close, although the process that will start the next server has the users' lock."""
+        self._linger.set(0)
+        with suppress(OSError):
+            self._folder.forget_keywords()
+        self._is_unused = True
+        self._stop_if_unused()
 
     def _finish_rewrites(self) -> bool:
         """Begin a rewrite if much data was deleted; True when none is left.  Short programs need the wait."""
@@ -230,11 +242,19 @@ class EmbeddedProcess(ServerProcess):
             and size > SHRINK_FROM_FACTOR * self.server.engine.memory.used()
         )
 
-    def _lock_out_users(self) -> bool:
+    def _lingers(self) -> bool:
+        has_members = self._members is not None and not self._members.is_empty()
+        return self._linger.is_on() and (has_members or not self._linger.is_over())
+
+    def _lock_out_users(self, may_linger: bool) -> bool:
         try:
             if not os.path.samestat(self._users_file, os.stat(self._folder.file("users.lock"))):
                 raise FileNotFoundError
+            if may_linger and self._lingers():
+                return False
+            self._linger.release()
             if self._folder.lock_users(LockMode.EXCLUSIVE) is None:
+                self._linger.note_use()
                 return False
         except (FileNotFoundError, NotADirectoryError):
             # Its path may belong to another database by now, so nothing more is written.

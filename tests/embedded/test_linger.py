@@ -1,0 +1,41 @@
+"""`linger=` keeps the server after the last close."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+import miniredis
+from embedded.processes import eventually, is_served, output_of, server_pid
+
+WITHOUT_CLOSE = "import sys, miniredis; print(miniredis.open(sys.argv[1]).client().info()['process_id'])"
+
+
+def test_the_next_open_finds_the_server_unless_its_keywords_differ(tmp_path: Path) -> None:
+    with miniredis.open(tmp_path, linger=100, hz=20) as db:
+        db.client().set("key", 1)
+        pid = server_pid(db)
+    assert int(output_of(WITHOUT_CLOSE, tmp_path)) == pid
+    with miniredis.open(tmp_path, linger=100, hz=20) as db:
+        assert server_pid(db) == pid
+    with miniredis.open(tmp_path, linger=100, databases=20) as db:
+        assert db.client().config_get("hz", "databases") == {"hz": "10", "databases": "20"}
+        db.client().rename("key", "renamed")
+    assert is_served(tmp_path)
+    miniredis.open(tmp_path, linger=0, databases=20).close()
+    assert not is_served(tmp_path)
+    assert b"renamed" in (tmp_path / "dump.rdb").read_bytes()
+
+
+def test_the_server_saves_and_ends_when_the_time_is_over(tmp_path: Path) -> None:
+    with miniredis.open(tmp_path, linger=0.05) as db:
+        db.client().set("written", 1)
+    eventually(lambda: not is_served(tmp_path))
+    assert b"written" in (tmp_path / "dump.rdb").read_bytes()
+
+
+@pytest.mark.parametrize("linger", [True, "5", -1, float("nan"), float("inf")])
+def test_linger_is_a_number_of_seconds(tmp_path: Path, linger: float) -> None:
+    with pytest.raises((TypeError, ValueError), match="linger must be"):
+        miniredis.open(tmp_path, linger=linger)
