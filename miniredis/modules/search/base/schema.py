@@ -42,7 +42,7 @@ class VectorOptions:
         self.ef_construction: int = 200
         self.ef_runtime: int = 10
         self.epsilon: float = 0.01
-        #: Kept in files and shown by FT.INFO, but vectors are stored uncompressed.
+        #: Kept in files and shown by FT.INFO.  Only SQ8 has an effect, and it needs no training.
         self.compression: bytes = b""
         self.training_threshold: int = 0
         self.reduced_dimension: int = 0

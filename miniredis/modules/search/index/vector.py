@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+import struct
 from array import array
 from itertools import islice
 from typing import Final
 
 from miniredis.datatypes.vectors.vector_index import IS_NATIVE, FlatIndex, Graph, VectorIndex, Vectors
 from miniredis.modules.search.base.long_work import Steps
-from miniredis.modules.search.base.schema import VectorOptions
+from miniredis.modules.search.base.schema import SQ8, VectorOptions
 from miniredis.modules.search.base.sorted_runs import Merge
 from miniredis.modules.search.base.split_dict import SplitDict
 from miniredis.modules.search.index.doc_table import PAGE
@@ -21,7 +22,7 @@ STORAGE: Final = {
     b"INT8": b"f32",
     b"UINT8": b"f32",
 }
-#: Integer types, stored as 32-bit floats, and their type codes in `array`.
+#: Integer types, stored as 32-bit floats, and their type codes in `struct`.
 WHOLE: Final = {b"INT8": "b", b"UINT8": "B"}
 #: If a filter allows fewer documents than this, or a smaller share, compare all vectors: a graph search would miss
 #: some.
@@ -58,7 +59,11 @@ class VectorField:
 
     def __init__(self, options: VectorOptions, has_several: bool) -> None:
         self.options = options
-        self._whole: str = WHOLE.get(options.data_type, "")
+        self.storage: bytes = b"q8" if options.compression == SQ8 else STORAGE[options.data_type]
+        #: The format of a vector for `struct`, if the index needs it as 32-bit floats; else empty.
+        self._format: str = ""
+        if options.data_type in WHOLE or (self.storage == b"q8" and options.data_type == b"FLOAT16"):
+            self._format = f"{options.dimension}{WHOLE.get(options.data_type, 'e')}"
         #: None: the index is flat.
         self.graph: Graph | None = None
         self.index: Vectors = self._new_index()
@@ -86,7 +91,7 @@ class VectorField:
     def _new_index(self) -> Vectors:
         options = self.options
         if options.algorithm == b"FLAT":
-            return FlatIndex(options.dimension, options.metric, STORAGE[options.data_type])
+            return FlatIndex(options.dimension, options.metric, self.storage)
         graph = self.new_graph()
         self.graph = graph
         return graph
@@ -95,7 +100,7 @@ class VectorField:
         """An empty graph with the options of the field."""
         options = self.options
         links, effort = max(min(options.m, MAX_M), 2), min(options.ef_construction, MAX_EF)
-        return VectorIndex(options.dimension, options.metric, STORAGE[options.data_type], links, effort)
+        return VectorIndex(options.dimension, options.metric, self.storage, links, effort)
 
     def label_end(self) -> int:
         """All labels are lower than this."""
@@ -128,7 +133,7 @@ class VectorField:
 
     def _stored(self, vector: bytes) -> bytes:
         """Convert a vector to the type that the index stores."""
-        return array("f", array(self._whole, vector)).tobytes() if self._whole else vector
+        return array("f", struct.unpack(self._format, vector)).tobytes() if self._format else vector
 
     def add(self, number: int, vectors: list[bytes]) -> int:
         """Add the vectors of a new document; returns how many there are."""
@@ -252,6 +257,8 @@ def _bytes_per_vector(options: VectorOptions, has_several: bool) -> int:
     """The memory of a vector with its record, its links and the translation of its label."""
     size = 200 if has_several else 60
     links = 0 if options.algorithm == b"FLAT" else 2 * min(options.m, MAX_M) + 2
+    if options.compression == SQ8:
+        return size + options.dimension + (24 + 4 * links if IS_NATIVE else 500 + 8 * links)
     if not IS_NATIVE:
         return size + 500 + 6 * options.dimension + 8 * links
     return size + 24 + 4 * links + (4 * options.dimension if options.data_type in WHOLE else options.vector_bytes())

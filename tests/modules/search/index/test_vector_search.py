@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import struct
+from random import Random
 
 import pytest
 
@@ -110,3 +111,24 @@ def test_a_filter_of_documents_with_several_vectors_is_converted_in_steps() -> N
     search = field.search(struct.pack("f", 2100), 5, 0, allowed, 3)
     assert steps_of(search, 10_000) > 3
     assert [number for _, number in search.found] == [1024, 2999, 7]
+
+
+@pytest.mark.parametrize(("data_type", "code"), [(b"FLOAT32", "f"), (b"FLOAT16", "e")])
+@pytest.mark.parametrize("metric", [b"L2", b"COSINE", b"IP"])
+def test_sq8_finds_nearly_the_same_with_a_byte_for_each_number(data_type: bytes, code: str, metric: bytes) -> None:
+    chance = Random(1)
+    query, *vectors = [struct.pack(f"32{code}", *[chance.gauss(0, 1) for _ in range(32)]) for _ in range(40)]
+    distances, sizes = [], []
+    for compression in (b"", b"SQ8"):
+        options = VectorOptions(b"HNSW")
+        options.data_type, options.dimension, options.metric, options.compression = data_type, 32, metric, compression
+        field = VectorField(options, has_several=False)
+        for number, vector in enumerate(vectors, 1):
+            field.add(number, [vector])
+        search = field.search(query, 5, 0, None, 0)
+        steps_of(search, 100)
+        distances.append({number: distance for distance, number in search.found})
+        sizes.append((len(field.index.stored(1)[0]), field.memory()))
+    assert distances[1] == pytest.approx(distances[0], rel=0.02)
+    assert sizes[1][0] == 32
+    assert sizes[1][1] < sizes[0][1]

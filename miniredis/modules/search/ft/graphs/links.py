@@ -16,7 +16,7 @@ from typing import Final, TypeAlias
 
 from miniredis.datatypes.vectors.vector_index import FlatIndex, Graph
 from miniredis.modules.search.base.long_work import Steps
-from miniredis.modules.search.index.vector import STORAGE, VectorField
+from miniredis.modules.search.index.vector import VectorField
 
 DIGEST_BYTES: Final = 16
 #: If more than one in so many saved vectors is gone, a new graph is built: a repaired one would find less.
@@ -96,7 +96,7 @@ class Restoring:
     def _match(self) -> Steps:
         """Find a present vector for each saved node."""
         options = self._field.options
-        converter = FlatIndex(options.dimension, options.metric, STORAGE[options.data_type])
+        converter = FlatIndex(options.dimension, options.metric, self._field.storage)
         by_digest: dict[bytes, list[int]] = {}
         for label, vector in list(self._field.waiting.items()):
             converter.add(0, vector)
