@@ -63,6 +63,14 @@ read_vector(Graph *graph, const Py_buffer *given)
     }
     point->norm = 1;
     point->range = 0;
+    if (graph->shares) {
+        memcpy(point->vector, given->buf, graph->vector_bytes);
+        if (graph->metric == COSINE) {
+            double square = kernels->dot[graph->kind](point->vector, point->vector, count);
+            point->norm = square == 0 ? 1 : sqrt(square);
+        }
+        return 0;
+    }
     if (graph->kind == KIND_F64) {
         double *doubles = point->vector, sum = 0;
         memcpy(doubles, given->buf, count * 8);

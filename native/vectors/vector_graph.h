@@ -5,8 +5,16 @@
  * A node is one record, in which its links at level 0 and its vector are adjacent.  Records are in blocks, so growing
  * does not copy large amounts of data.  Links exist in both directions at all levels: a node can then be removed
  * without searching for the nodes that link to it, and the format of Redis requires it.
+ *
+ *     +------+-------+-----------------------+--------+
+ *     | Node | count | room for `room` links | vector |     no vector if the graph `shares`
+ *     +------+-------+-----------------------+--------+
+ *
+ * A graph that `shares` refers to the bytes objects of its callers instead.  It cannot divide those by their lengths, so
+ * for COSINE it divides each product.
  */
 
+#include <assert.h>
 #include <stdlib.h>
 
 #include "vector_kernels.h"
@@ -20,6 +28,7 @@ enum { COSINE, L2, IP };
 typedef struct {
     double norm;     /* COSINE: the original length; L2 and KIND_Q8: the length squared */
     uint32_t *upper; /* for each level above 0: the number of links, then room for `upper_room` */
+    PyObject *shared; /* the bytes of the vector, if the graph `shares` and the node is used; else NULL */
     float range;     /* KIND_Q8: the largest component */
     uint16_t level;
     uint16_t is_used;
@@ -44,7 +53,7 @@ typedef struct {
 
 typedef struct {
     size_t dimension, vector_bytes, vector_at, record_bytes;
-    int metric, kind, has_graph;
+    int metric, kind, has_graph, shares, is_loading;
     uint32_t m, effort;         /* links of a new node; number of candidates in its search */
     uint32_t room, upper_room;  /* maximum number of links of a node, at level 0 and above */
     char **blocks;              /* NULL for blocks whose labels were never used */
@@ -55,6 +64,7 @@ typedef struct {
     uint64_t draws;
     uint16_t *visited, epoch;
     size_t visited_room;
+    uint64_t *changed;          /* a bit for each label up to `visited_room`: its links changed since they were saved */
     Heap open, found, spare;
     Point query;
     float *numbers;             /* room for one vector */
@@ -158,7 +168,10 @@ find_node(const Graph *graph, size_t label)
 INLINE void *
 vector_of(const Graph *graph, const Node *node)
 {
-    return (char *)node + graph->vector_at;
+    if (!graph->shares)
+        return (char *)node + graph->vector_at;
+    /* A search in steps may still come to a removed node. */
+    return node->shared == NULL ? graph->query.vector : PyBytes_AS_STRING(node->shared);
 }
 
 /* The number of links at a level, followed by the links. */
@@ -168,12 +181,19 @@ links_at(const Graph *graph, Node *node, int level)
     return level == 0 ? node->links : node->upper + (size_t)(level - 1) * (graph->upper_room + 1);
 }
 
+INLINE void
+mark_changed(Graph *graph, uint32_t label)
+{
+    assert(label < graph->visited_room);
+    graph->changed[label / 64] |= (uint64_t)1 << (label & 63);
+}
+
 static void
 lay_out(Graph *graph)
 {
     size_t links = graph->has_graph ? sizeof(uint32_t) * (1 + (size_t)graph->room) : 0;
     graph->vector_at = (sizeof(Node) + links + 7) / 8 * 8;
-    graph->record_bytes = (graph->vector_at + graph->vector_bytes + 7) / 8 * 8;
+    graph->record_bytes = (graph->vector_at + (graph->shares ? 0 : graph->vector_bytes) + 7) / 8 * 8;
     graph->block_bits = 0;
     while (graph->block_bits < 12 && (graph->record_bytes << graph->block_bits) < BLOCK_BYTES)
         graph->block_bits++;
@@ -214,12 +234,17 @@ make_room(Graph *graph, size_t label)
     if (block > 0 && graph->first < full && make_room(graph, full - 1) < 0)
         return -1; /* every label below the end whose block exists has a record */
     if (graph->has_graph && label >= graph->visited_room) {
-        size_t wanted = label + 1 + label / 2;
-        uint16_t *visited = realloc(graph->visited, wanted * sizeof(uint16_t));
-        if (visited == NULL)
+        size_t wanted = (label + label / 2 + 64) / 64 * 64, more = wanted - graph->visited_room;
+        uint64_t *changed = realloc(graph->changed, wanted / 8);
+        uint16_t *visited;
+        if (changed == NULL)
             return -1;
-        memset(visited + graph->visited_room, 0, (wanted - graph->visited_room) * sizeof(uint16_t));
-        graph->bytes += (wanted - graph->visited_room) * sizeof(uint16_t);
+        graph->changed = changed;
+        if ((visited = realloc(graph->visited, wanted * sizeof(uint16_t))) == NULL)
+            return -1;
+        memset(changed + graph->visited_room / 64, 0, more / 8);
+        memset(visited + graph->visited_room, 0, more * sizeof(uint16_t));
+        graph->bytes += more * sizeof(uint16_t) + more / 8;
         graph->visited = visited;
         graph->visited_room = wanted;
     }
@@ -234,13 +259,16 @@ free_nodes(Graph *graph)
     size_t label;
     for (label = 0; label < graph->end; label++) {
         Node *node = find_node(graph, label);
-        if (node != NULL)
+        if (node != NULL) {
             free(node->upper);
+            Py_XDECREF(node->shared);
+        }
     }
     for (label = 0; label < graph->block_count; label++)
         free(graph->blocks[label]);
     free(graph->blocks);
     free(graph->visited);
+    free(graph->changed);
     free(graph->open.items);
     free(graph->found.items);
     free(graph->spare.items);
@@ -273,6 +301,8 @@ measure(const Graph *graph, const Point *point, const Node *node)
         distance = kernels->squares[graph->kind](point->vector, vector, graph->dimension);
     } else {
         distance = kernels->dot[graph->kind](point->vector, vector, graph->dimension);
+        if (graph->shares && graph->metric == COSINE)
+            distance /= point->norm * node->norm;
         distance = graph->kind == KIND_F64 ? 1 - distance : (double)(1.0f - (float)distance);
     }
     return distance == distance ? distance : INFINITY; /* NaN counts as infinitely far away */
@@ -420,9 +450,10 @@ continue_level(Graph *graph, const Point *point, size_t width, int level, Filter
                 if (graph->visited[links[at]] != graph->epoch) {
                     graph->visited[links[at]] = graph->epoch;
                     fresh[new_links++] = links[at];
-                    if (new_links <= 4)
-                        prefetch(graph, links[at]);
+                    __builtin_prefetch(node_at(graph, links[at]));
                 }
+            for (each = 0; each < new_links && each < 4; each++)
+                prefetch(graph, fresh[each]);
             for (each = 0; each < new_links; each++) {
                 Near next;
                 if (each + 4 < new_links)

@@ -19,10 +19,19 @@ is_linked(const uint32_t *links, uint32_t label)
     return 0;
 }
 
+/* Links are added and dropped at both ends, so these two functions mark both nodes as changed. */
 static void
-drop_link(uint32_t *links, uint32_t label)
+add_link(Graph *graph, uint32_t *links, uint32_t label)
+{
+    mark_changed(graph, label);
+    links[++links[0]] = label;
+}
+
+static void
+drop_link(Graph *graph, uint32_t *links, uint32_t label)
 {
     uint32_t at;
+    mark_changed(graph, label);
     for (at = 1; at <= links[0]; at++)
         if (links[at] == label) {
             links[at] = links[links[0]--];
@@ -96,8 +105,8 @@ make_place(Graph *graph, uint32_t owner, Near fresh, int level, int is_needed)
             if (far.label == fresh.label)
                 return 0;
             if (distance > 0 || is_linked(back, by)) {
-                drop_link(links, far.label);
-                drop_link(back, owner);
+                drop_link(graph, links, far.label);
+                drop_link(graph, back, owner);
                 return 1;
             }
         }
@@ -109,10 +118,10 @@ make_place(Graph *graph, uint32_t owner, Near fresh, int level, int is_needed)
         uint32_t *back = links_at(graph, node_at(graph, far), level);
         if (far == fresh.label || is_linked(own, far))
             continue;
-        drop_link(links, far);
-        drop_link(back, owner);
-        own[++own[0]] = far;
-        back[++back[0]] = fresh.label;
+        drop_link(graph, links, far);
+        drop_link(graph, back, owner);
+        add_link(graph, own, far);
+        add_link(graph, back, fresh.label);
         return 1;
     }
     return 0;
@@ -146,8 +155,8 @@ choose_links(Graph *graph, uint32_t label, int level)
                 continue;
             if (back[0] >= most && !make_place(graph, near.label, fresh, level, is_needed))
                 continue;
-            links[++links[0]] = near.label;
-            back[++back[0]] = label;
+            add_link(graph, links, near.label);
+            add_link(graph, back, label);
         }
     }
 }
@@ -168,25 +177,49 @@ draw_level(Graph *graph)
     return level;
 }
 
-/* Initialize the record of a new label, without links.  -1 if there is no memory; nothing has changed then. */
+/* Give a node other upper levels, without links.  -1 if there is no memory; nothing has changed then. */
 static int
-add_node(Graph *graph, uint32_t label, const Point *point, int level)
+set_level(Graph *graph, Node *node, int level)
 {
-    Node *node;
+    size_t level_bytes = (graph->upper_room + 1) * sizeof(uint32_t);
     uint32_t *upper = NULL;
-    size_t upper_bytes = (size_t)level * (graph->upper_room + 1) * sizeof(uint32_t);
-    if (make_room(graph, label) < 0 || (level > 0 && (upper = calloc(1, upper_bytes)) == NULL))
+    if (level > 0 && (upper = calloc((size_t)level, level_bytes)) == NULL)
         return -1;
-    node = node_at(graph, label);
-    node->norm = point->norm;
-    node->range = point->range;
+    graph->bytes = graph->bytes + (size_t)level * level_bytes - node->level * level_bytes;
+    free(node->upper);
     node->upper = upper;
     node->level = (uint16_t)level;
+    return 0;
+}
+
+/* `given` is the bytes object from which the point was read; only a graph that `shares` needs it. */
+static void
+set_vector(Graph *graph, Node *node, const Point *point, PyObject *given)
+{
+    node->norm = point->norm;
+    node->range = point->range;
+    if (graph->shares) {
+        assert(PyBytes_Check(given) && (size_t)PyBytes_GET_SIZE(given) == graph->vector_bytes);
+        Py_XSETREF(node->shared, Py_NewRef(given));
+    } else {
+        memcpy(vector_of(graph, node), point->vector, graph->vector_bytes);
+    }
+}
+
+/* Initialize the record of a new label, without links.  -1 if there is no memory; nothing has changed then. */
+static int
+add_node(Graph *graph, uint32_t label, const Point *point, PyObject *given, int level)
+{
+    Node *node;
+    if (make_room(graph, label) < 0 || set_level(graph, node = node_at(graph, label), level) < 0)
+        return -1;
+    assert(!node->is_used);
     node->is_used = 1;
-    if (graph->has_graph)
+    if (graph->has_graph) {
         node->links[0] = 0;
-    memcpy(vector_of(graph, node), point->vector, graph->vector_bytes);
-    graph->bytes += upper_bytes;
+        mark_changed(graph, label);
+    }
+    set_vector(graph, node, point, given);
     graph->count++;
     return 0;
 }
@@ -233,10 +266,10 @@ link_node(Graph *graph, uint32_t label, size_t effort)
 }
 
 static int
-insert(Graph *graph, uint32_t label, const Point *point, size_t effort)
+insert(Graph *graph, uint32_t label, const Point *point, PyObject *given, size_t effort)
 {
     int level = graph->has_graph ? draw_level(graph) : 0;
-    if (add_node(graph, label, point, level) < 0)
+    if (add_node(graph, label, point, given, level) < 0)
         return -1;
     if (!graph->has_graph)
         return 0;
@@ -297,8 +330,8 @@ join(Graph *graph, const uint32_t *labels, uint32_t count, int level)
             if (pass == 0 ? group == second_group
                           : graph->visited[first] == graph->epoch || graph->visited[second] == graph->epoch)
                 continue;
-            links[++links[0]] = second;
-            back[++back[0]] = first;
+            add_link(graph, links, second);
+            add_link(graph, back, first);
             graph->spare.items[group].label = second_group;
             graph->visited[first] = graph->visited[second] = graph->epoch;
         }
@@ -315,8 +348,10 @@ take_out(Graph *graph, uint32_t label)
     if (graph->has_graph) {
         for (level = node->level; level >= 0; level--) {
             uint32_t *links = links_at(graph, node, level), at;
-            for (at = 1; at <= links[0]; at++)
-                drop_link(links_at(graph, node_at(graph, links[at]), level), label);
+            for (at = 1; at <= links[0]; at++) {
+                drop_link(graph, links_at(graph, node_at(graph, links[at]), level), label);
+                mark_changed(graph, links[at]);
+            }
             join(graph, links + 1, links[0], level);
         }
         if (graph->entry == label) {
@@ -330,8 +365,6 @@ take_out(Graph *graph, uint32_t label)
                     link_node(graph, links[at], graph->effort); /* it has no links left */
         }
     }
-    graph->bytes -= (size_t)node->level * (graph->upper_room + 1) * sizeof(uint32_t);
-    free(node->upper);
-    node->upper = NULL;
-    node->level = 0;
+    set_level(graph, node, 0);
+    Py_CLEAR(node->shared);
 }

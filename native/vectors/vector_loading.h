@@ -1,6 +1,180 @@
-/* Creates indexes from the results of their methods `stored` and `links`; part of vectors.c. */
+/* Saves the links of a graph, and fills a new graph with saved vectors and links; part of vectors.c.
+ *
+ * Saved links are records of 32-bit numbers in the byte order of the machine:
+ *
+ *     +-------+--------+-------------------+-------------------+--
+ *     | label | levels | count | links ... | count | links ... |
+ *     +-------+--------+-------------------+-------------------+--
+ *                        level 0             level 1
+ *
+ * A later record replaces an earlier one with the same label, so a graph may change while it is saved.
+ *
+ * Links are followed without checks.  So from the first loaded node until `finish_loading` has found that all links go
+ * both ways, the graph `is_loading`, and refuses searches and changes.
+ */
 
 #include "vector_forms.h"
+
+static PyObject *
+refuse_links(void)
+{
+    PyErr_SetString(PyExc_ValueError, "the vectors or their links are corrupt");
+    return NULL;
+}
+
+/* -- saving */
+
+/* Write the record of a node unless `into` is NULL; returns how many numbers it has. */
+static size_t
+save_node(const Graph *graph, size_t label, uint32_t *into)
+{
+    Node *node = find_node(graph, label);
+    size_t size = 2;
+    int level;
+    if (node == NULL)
+        return 0;
+    if (into != NULL) {
+        into[0] = (uint32_t)label;
+        into[1] = node->level + 1u;
+    }
+    for (level = 0; level <= node->level; level++) {
+        const uint32_t *links = links_at(graph, node, level);
+        if (into != NULL)
+            memcpy(into + size, links, (links[0] + 1) * sizeof(uint32_t));
+        size += links[0] + 1;
+    }
+    return size;
+}
+
+/* The same for all nodes below `end` that are marked as changed.  Writing them removes the marks. */
+static size_t
+save_changed(Graph *graph, size_t end, uint32_t *into)
+{
+    size_t word, size = 0;
+    for (word = 0; word * 64 < end; word++) {
+        uint64_t bits = graph->changed[word];
+        if (end - word * 64 < 64)
+            bits &= ((uint64_t)1 << (end & 63)) - 1;
+        if (into != NULL)
+            graph->changed[word] &= ~bits;
+        for (; bits != 0; bits &= bits - 1)
+            size += save_node(graph, word * 64 + (size_t)__builtin_ctzll(bits), into == NULL ? NULL : into + size);
+    }
+    return size;
+}
+
+static PyObject *
+save_links(Graph *graph, size_t first, size_t end)
+{
+    PyObject *records;
+    if (end > graph->end)
+        end = graph->end;
+    for (; first < end; first++)
+        mark_changed(graph, (uint32_t)first);
+    records = PyBytes_FromStringAndSize(NULL, (Py_ssize_t)(save_changed(graph, end, NULL) * sizeof(uint32_t)));
+    if (records != NULL)
+        save_changed(graph, end, (uint32_t *)PyBytes_AS_STRING(records));
+    return records;
+}
+
+/* -- loading */
+
+/* The numbers in a buffer, which need not be aligned. */
+typedef struct {
+    const char *data;
+    size_t count;
+} Numbers;
+
+/* The number at an index; NOBODY beyond the end. */
+INLINE uint32_t
+number_at(Numbers numbers, size_t at)
+{
+    uint32_t number = NOBODY;
+    if (at < numbers.count)
+        memcpy(&number, numbers.data + at * sizeof(uint32_t), sizeof(uint32_t));
+    return number;
+}
+
+/* Give nodes the links of their records; `labels` translates each saved label.  The records of labels that become
+ * NOBODY are skipped.  Where links lead is checked by `finish_loading`, since a later record may replace them.
+ */
+static PyObject *
+load_links(Graph *graph, Numbers records, Numbers labels)
+{
+    size_t at = 0;
+    while (at < records.count) {
+        uint32_t label = number_at(labels, number_at(records, at)), levels = number_at(records, at + 1), level;
+        Node *node = label == NOBODY ? NULL : find_node(graph, label);
+        if (levels < 1 || levels > HIGHEST_LEVEL + 1 || (label != NOBODY && node == NULL))
+            return refuse_links();
+        if (node != NULL && set_level(graph, node, (int)levels - 1) < 0)
+            return PyErr_NoMemory();
+        for (level = 0, at += 2; level < levels; level++) {
+            uint32_t count = number_at(records, at++), each;
+            if (count > (level == 0 ? graph->room : graph->upper_room) || at + count > records.count)
+                return refuse_links();
+            if (node != NULL) {
+                uint32_t *links = links_at(graph, node, (int)level);
+                links[0] = count;
+                for (each = 0; each < count; each++)
+                    links[each + 1] = number_at(labels, number_at(records, at + each));
+            }
+            at += count;
+        }
+    }
+    Py_RETURN_NONE;
+}
+
+/* Whether the links of a node at a level are unique, lead to other nodes of that level, and, for higher labels, have a
+ * link back.  `balance` counts links to higher labels less those to lower ones: if it is 0 for the whole graph, the
+ * latter are all such links back.
+ */
+static int
+are_links_valid(Graph *graph, uint32_t label, int level, int64_t *balance)
+{
+    const uint32_t *links = links_at(graph, node_at(graph, label), level);
+    uint32_t at;
+    begin_visit(graph);
+    graph->visited[label] = graph->epoch;
+    for (at = 1; at <= links[0]; at++) {
+        if (links[at] >= graph->end || graph->visited[links[at]] == graph->epoch)
+            return 0;
+        graph->visited[links[at]] = graph->epoch;
+        if (links[at] > label && graph->blocks[links[at] >> graph->block_bits] != NULL)
+            __builtin_prefetch(node_at(graph, links[at])->links);
+        *balance += links[at] > label ? 1 : -1;
+    }
+    for (at = 1; at <= links[0]; at++)
+        if (links[at] > label) {
+            Node *other = find_node(graph, links[at]);
+            if (other == NULL || other->level < level || !is_linked(links_at(graph, other, level), label))
+                return 0;
+        }
+    return 1;
+}
+
+/* Check all links, and choose the entry. */
+static PyObject *
+finish_loading(Graph *graph)
+{
+    int64_t balance = 0;
+    uint32_t label;
+    for (label = 0; label < graph->end; label++) {
+        const Node *node = find_node(graph, label);
+        int level;
+        for (level = 0; node != NULL && level <= node->level; level++)
+            if (!are_links_valid(graph, label, level, &balance))
+                return refuse_links();
+    }
+    if (balance != 0)
+        return refuse_links();
+    graph->entry = highest_but(graph, NOBODY);
+    graph->draws = graph->count;
+    graph->is_loading = 0;
+    Py_RETURN_NONE;
+}
+
+/* -- loading from lists */
 
 static int
 by_number(const void *one, const void *other)
@@ -32,9 +206,8 @@ measure_links(PyObject *nodes, Py_ssize_t *longest)
     return 0;
 }
 
-/* Whether the links are sorted and unique, and lead to other nodes that exist at this level. */
-static int
-load_links(Graph *graph, uint32_t label, PyObject *levels)
+static void
+copy_links(Graph *graph, uint32_t label, PyObject *levels)
 {
     int level;
     Py_ssize_t at;
@@ -43,53 +216,27 @@ load_links(Graph *graph, uint32_t label, PyObject *levels)
         PyObject *list = PyList_GET_ITEM(levels, level);
         for (at = 0; at < PyList_GET_SIZE(list); at++) {
             Py_ssize_t other = PyNumber_AsSsize_t(PyList_GET_ITEM(list, at), NULL);
-            const Node *node = other < 0 ? NULL : find_node(graph, (size_t)other);
-            if (node == NULL || node->level < level || other == label)
-                return -1;
-            links[at + 1] = (uint32_t)other;
+            links[at + 1] = other < 0 || (size_t)other > NOBODY ? NOBODY : (uint32_t)other;
         }
         links[0] = (uint32_t)at;
         qsort(links + 1, links[0], sizeof(uint32_t), by_number);
-        for (at = 2; at <= links[0]; at++)
-            if (links[at] == links[at - 1])
-                return -1;
     }
-    return 0;
 }
 
-static int
-go_both_ways(Graph *graph)
-{
-    size_t label;
-    for (label = 0; label < graph->count; label++) {
-        Node *node = node_at(graph, label);
-        uint32_t at, number = (uint32_t)label;
-        int level;
-        for (level = 0; level <= node->level; level++) {
-            const uint32_t *links = links_at(graph, node, level);
-            for (at = 1; at <= links[0]; at++) {
-                const uint32_t *back = links_at(graph, node_at(graph, links[at]), level);
-                if (bsearch(&number, back + 1, back[0], sizeof(uint32_t), by_number) == NULL)
-                    return 0;
-            }
-        }
-    }
-    return 1;
-}
-
-/* Load a new index.  After a ValueError it is unusable. */
 static PyObject *
 load_nodes(Graph *graph, PyObject *nodes)
 {
     Py_ssize_t longest[2], at;
-    if (!PyList_Check(nodes) || graph->end > 0 || !graph->has_graph || measure_links(nodes, longest) < 0
-        || longest[0] > 3 * (Py_ssize_t)graph->m || longest[1] > 2 * (Py_ssize_t)graph->m)
-        goto refuse;
+    if (!PyList_Check(nodes) || graph->end > 0 || !graph->has_graph || graph->shares
+        || measure_links(nodes, longest) < 0 || longest[0] > 3 * (Py_ssize_t)graph->m
+        || longest[1] > 2 * (Py_ssize_t)graph->m)
+        return refuse_links();
     if (longest[0] > graph->room)
         graph->room = (uint32_t)longest[0];
     if (longest[1] > graph->upper_room)
         graph->upper_room = (uint32_t)longest[1];
     lay_out(graph);
+    graph->is_loading = 1;
     for (at = 0; at < PyList_GET_SIZE(nodes); at++) {
         PyObject *node = PyList_GET_ITEM(nodes, at);
         PyObject *vector = PyTuple_GET_ITEM(node, 0);
@@ -97,20 +244,10 @@ load_nodes(Graph *graph, PyObject *nodes)
         Point point = {PyBytes_AS_STRING(vector), PyFloat_AsDouble(PyTuple_GET_ITEM(node, 1)),
                        (float)PyFloat_AsDouble(PyTuple_GET_ITEM(node, 2))};
         if (PyErr_Occurred() || (size_t)PyBytes_GET_SIZE(vector) != graph->vector_bytes)
-            goto refuse;
-        if (add_node(graph, (uint32_t)at, &point, level) < 0)
+            return refuse_links();
+        if (add_node(graph, (uint32_t)at, &point, NULL, level) < 0)
             return PyErr_NoMemory();
-        if (graph->entry == NOBODY || level > node_at(graph, graph->entry)->level)
-            graph->entry = (uint32_t)at;
+        copy_links(graph, (uint32_t)at, PyTuple_GET_ITEM(node, 3));
     }
-    for (at = 0; at < PyList_GET_SIZE(nodes); at++)
-        if (load_links(graph, (uint32_t)at, PyTuple_GET_ITEM(PyList_GET_ITEM(nodes, at), 3)) < 0)
-            goto refuse;
-    if (!go_both_ways(graph))
-        goto refuse;
-    graph->draws = graph->count;
-    Py_RETURN_NONE;
-refuse:
-    PyErr_SetString(PyExc_ValueError, "the vectors or their links are corrupt");
-    return NULL;
+    return PyErr_Occurred() ? refuse_links() : finish_loading(graph);
 }

@@ -1,7 +1,7 @@
 /* Indexes of vectors in C.  miniredis/datatypes/vectors/vector_index.py documents them; flat_index.py and hnsw.py
  * beside it are the same classes in Python.  The tests compare both.
  *
- * All functions hold the interpreter's lock and keep no references to their arguments, so that no other thread can see
+ * All functions hold the interpreter's lock and keep no references to mutable arguments, so that no other thread can see
  * an index in the middle of a change.  One call adds one vector, runs one search, or runs one step of a long search;
  * callers with much to do pause between calls.
  */
@@ -9,6 +9,7 @@
 #define PY_SSIZE_T_CLEAN
 #include <Python.h>
 
+#include "../common/murmur.h"
 #include "vector_loading.h"
 
 #define MAX_DIMENSIONS 65536
@@ -34,7 +35,8 @@ find_name(const char *const *names, int count, const char *name)
 }
 
 static PyObject *
-new_index(PyTypeObject *type, Py_ssize_t dimension, const char *metric, const char *storage, long m, long effort)
+new_index(PyTypeObject *type, Py_ssize_t dimension, const char *metric, const char *storage, long m, long effort,
+          int shares)
 {
     Index *index;
     Graph *graph;
@@ -53,6 +55,7 @@ new_index(PyTypeObject *type, Py_ssize_t dimension, const char *metric, const ch
     graph->vector_bytes = kind == KIND_Q8    ? (size_t)dimension
                           : kind == KIND_BIN ? ((size_t)dimension + 63) / 64 * 8
                                              : (size_t)dimension * number_bytes(graph);
+    graph->shares = shares && kind != KIND_Q8 && kind != KIND_BIN;
     graph->has_graph = m > 0;
     graph->m = (uint32_t)m;
     graph->room = 2 * graph->m;
@@ -60,7 +63,7 @@ new_index(PyTypeObject *type, Py_ssize_t dimension, const char *metric, const ch
     graph->effort = (uint32_t)effort;
     graph->entry = graph->hidden = NOBODY;
     lay_out(graph);
-    graph->query.vector = malloc(graph->vector_bytes + 8);
+    graph->query.vector = calloc(1, graph->vector_bytes + 8);
     graph->numbers = malloc(graph->dimension * sizeof(float));
     if (graph->query.vector == NULL || graph->numbers == NULL) {
         Py_DECREF(index);
@@ -73,24 +76,26 @@ new_index(PyTypeObject *type, Py_ssize_t dimension, const char *metric, const ch
 static PyObject *
 new_vector_index(PyTypeObject *type, PyObject *args, PyObject *keywords)
 {
-    static char *names[] = {"dimension", "metric", "storage", "m", "ef_construction", NULL};
+    static char *names[] = {"dimension", "metric", "storage", "m", "ef_construction", "shares", NULL};
     Py_ssize_t dimension;
     const char *metric, *storage;
     long m = 16, effort = 200;
-    if (!PyArg_ParseTupleAndKeywords(args, keywords, "nyy|ll", names, &dimension, &metric, &storage, &m, &effort))
+    int shares = 0;
+    if (!PyArg_ParseTupleAndKeywords(args, keywords, "nyy|llp", names, &dimension, &metric, &storage, &m, &effort, &shares))
         return NULL;
-    return new_index(type, dimension, metric, storage, m < 2 ? -1 : m, effort < 1 ? -1 : effort);
+    return new_index(type, dimension, metric, storage, m < 2 ? -1 : m, effort < 1 ? -1 : effort, shares);
 }
 
 static PyObject *
 new_flat_index(PyTypeObject *type, PyObject *args, PyObject *keywords)
 {
-    static char *names[] = {"dimension", "metric", "storage", NULL};
+    static char *names[] = {"dimension", "metric", "storage", "shares", NULL};
     Py_ssize_t dimension;
     const char *metric, *storage;
-    if (!PyArg_ParseTupleAndKeywords(args, keywords, "nyy", names, &dimension, &metric, &storage))
+    int shares = 0;
+    if (!PyArg_ParseTupleAndKeywords(args, keywords, "nyy|p", names, &dimension, &metric, &storage, &shares))
         return NULL;
-    return new_index(type, dimension, metric, storage, 0, 0);
+    return new_index(type, dimension, metric, storage, 0, 0, shares);
 }
 
 static void
@@ -107,30 +112,37 @@ may_change(Index *index)
 {
     if (index->is_asking)
         PyErr_SetString(PyExc_RuntimeError, "an index cannot change while a filter runs");
-    return !index->is_asking;
+    else if (index->graph.is_loading)
+        PyErr_SetString(PyExc_RuntimeError, "the index is not loaded completely");
+    return !index->is_asking && !index->graph.is_loading;
+}
+
+/* Read the vector for a label into `graph->query`.  -1 with an exception. */
+static int
+read_new_vector(Graph *graph, Py_ssize_t label, PyObject *vector)
+{
+    Py_buffer given = {0};
+    if (label < 0 || label >= MAX_LABELS) {
+        PyErr_SetString(PyExc_ValueError, "a label must be from 0 to 2147483646");
+        return -1;
+    }
+    given.buf = PyBytes_AS_STRING(vector);
+    given.len = PyBytes_GET_SIZE(vector);
+    return read_vector(graph, &given);
 }
 
 static PyObject *
 index_add(Index *index, PyObject *args)
 {
     Graph *graph = &index->graph;
-    Py_buffer given;
+    PyObject *vector;
     Py_ssize_t label, effort = 0;
-    int status;
-    if (!may_change(index) || !PyArg_ParseTuple(args, "ny*|n", &label, &given, &effort))
-        return NULL;
-    if (label < 0 || label >= MAX_LABELS) {
-        PyErr_SetString(PyExc_ValueError, "a label must be from 0 to 2147483646");
-        status = -1;
-    } else {
-        status = read_vector(graph, &given);
-    }
-    PyBuffer_Release(&given);
-    if (status < 0)
+    if (!may_change(index) || !PyArg_ParseTuple(args, "nS|n", &label, &vector, &effort)
+        || read_new_vector(graph, label, vector) < 0)
         return NULL;
     if (find_node(graph, (size_t)label) != NULL)
         take_out(graph, (uint32_t)label);
-    if (insert(graph, (uint32_t)label, &graph->query, effort > 0 ? (size_t)effort : graph->effort) < 0)
+    if (insert(graph, (uint32_t)label, &graph->query, vector, effort > 0 ? (size_t)effort : graph->effort) < 0)
         return PyErr_NoMemory();
     Py_RETURN_NONE;
 }
@@ -337,6 +349,8 @@ index_vector(Index *index, PyObject *argument)
     Node *node = node_of(index, argument);
     if (node == NULL && !PyErr_Occurred())
         Py_RETURN_NONE;
+    if (node != NULL && node->shared != NULL)
+        return Py_NewRef(node->shared);
     return node == NULL ? NULL : write_vector(&index->graph, node);
 }
 
@@ -425,6 +439,81 @@ index_load(Index *index, PyObject *nodes)
     return may_change(index) ? load_nodes(&index->graph, nodes) : NULL;
 }
 
+/* save_links(first, end) -> bytes */
+static PyObject *
+index_save_links(Index *index, PyObject *args)
+{
+    Py_ssize_t first, end;
+    if (!may_change(index) || !PyArg_ParseTuple(args, "nn", &first, &end))
+        return NULL;
+    if (!index->graph.has_graph || first < 0 || end < first) {
+        PyErr_SetString(PyExc_ValueError, "no such part of a graph");
+        return NULL;
+    }
+    return save_links(&index->graph, (size_t)first, (size_t)end);
+}
+
+static int
+begin_loading(Graph *graph)
+{
+    if (!graph->has_graph || (graph->end > 0 && !graph->is_loading)) {
+        PyErr_SetString(PyExc_ValueError, "only a new graph can be loaded");
+        return 0;
+    }
+    return graph->is_loading = 1;
+}
+
+/* load_vector(label, vector) */
+static PyObject *
+index_load_vector(Index *index, PyObject *args)
+{
+    Graph *graph = &index->graph;
+    PyObject *vector;
+    Py_ssize_t label;
+    Node *node;
+    if (!PyArg_ParseTuple(args, "nS", &label, &vector) || !begin_loading(graph)
+        || read_new_vector(graph, label, vector) < 0)
+        return NULL;
+    if ((node = find_node(graph, (size_t)label)) != NULL)
+        set_vector(graph, node, &graph->query, vector);
+    else if (add_node(graph, (uint32_t)label, &graph->query, vector, 0) < 0)
+        return PyErr_NoMemory();
+    Py_RETURN_NONE;
+}
+
+/* load_links(records, labels) */
+static PyObject *
+index_load_links(Index *index, PyObject *args)
+{
+    Py_buffer records, labels;
+    PyObject *result = NULL;
+    if (!PyArg_ParseTuple(args, "y*y*", &records, &labels))
+        return NULL;
+    if (begin_loading(&index->graph)) {
+        Numbers saved = {records.buf, (size_t)records.len / 4}, present = {labels.buf, (size_t)labels.len / 4};
+        result = records.len % 4 ? refuse_links() : load_links(&index->graph, saved, present);
+    }
+    PyBuffer_Release(&records);
+    PyBuffer_Release(&labels);
+    return result;
+}
+
+static PyObject *
+index_finish_loading(Index *index, PyObject *unused)
+{
+    return begin_loading(&index->graph) ? finish_loading(&index->graph) : NULL;
+}
+
+/* vector_digest(vector) -> int */
+static PyObject *
+vector_digest(PyObject *module, PyObject *args)
+{
+    PyObject *vector;
+    if (!PyArg_ParseTuple(args, "S", &vector))
+        return NULL;
+    return PyLong_FromUnsignedLongLong(murmur64_of(vector, 0) >> 4 | 1);
+}
+
 /* project(matrix, vector) -> bytes: multiply each row of the matrix with the vector; all are 32-bit floats */
 static PyObject *
 project(PyObject *module, PyObject *args)
@@ -468,6 +557,10 @@ static PyMethodDef index_methods[] = {
     METHOD("links", index_links, METH_O),
     METHOD("distance", index_distance, METH_VARARGS),
     METHOD("load", index_load, METH_O),
+    METHOD("save_links", index_save_links, METH_VARARGS),
+    METHOD("load_vector", index_load_vector, METH_VARARGS),
+    METHOD("load_links", index_load_links, METH_VARARGS),
+    METHOD("finish_loading", index_finish_loading, METH_NOARGS),
     METHOD("memory", index_memory, METH_NOARGS),
     METHOD("highest_level", index_highest_level, METH_NOARGS),
     {NULL, NULL, 0, NULL},
@@ -499,6 +592,7 @@ static PyTypeObject FlatIndexType = {
 
 static PyMethodDef methods[] = {
     METHOD("project", project, METH_VARARGS),
+    METHOD("vector_digest", vector_digest, METH_VARARGS),
     {NULL, NULL, 0, NULL},
 };
 

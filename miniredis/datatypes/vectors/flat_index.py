@@ -58,7 +58,7 @@ def nearest_first(found: list[Neighbour]) -> list[Neighbour]:
 class FlatIndexInPython:
     """An index without a graph: a search measures the distance to every vector."""
 
-    def __init__(self, dimension: int, metric: bytes, storage: bytes) -> None:
+    def __init__(self, dimension: int, metric: bytes, storage: bytes, shares: bool = False) -> None:
         self._space: VectorSpace = VectorSpace(dimension, metric, storage)
         #: The links of each label at each level, starting with level 0; no level without a graph.
         self._nodes: dict[int, list[list[int]]] = {}

@@ -21,8 +21,9 @@ measure all their neighbours with one call of numpy.  vector_index.py documents 
 
 from __future__ import annotations
 
+from array import array
 from heapq import heappop, heappush, heapreplace
-from itertools import chain
+from itertools import chain, islice
 from typing import Final
 
 import numpy
@@ -34,6 +35,7 @@ from miniredis.datatypes.vectors.flat_index import (
     Neighbour,
     nearest_first,
 )
+from miniredis.datatypes.vectors.vector_index import NOBODY
 from miniredis.datatypes.vectors.vector_numbers import Array, Point, quietly
 
 HIGHEST_LEVEL: Final = 16
@@ -45,12 +47,21 @@ LARGE_GRAPH: Final = 1000
 #: In a large graph, a search visits up to this many nodes at once.
 MAX_BEAM: Final = 64
 WORD: Final = (1 << 64) - 1
+CORRUPT: Final = "the vectors or their links are corrupt"
 
 
 class VectorIndexInPython(FlatIndexInPython):
     """A graph with links in both directions (HNSW)."""
 
-    def __init__(self, dimension: int, metric: bytes, storage: bytes, m: int = 16, ef_construction: int = 200) -> None:
+    def __init__(
+        self,
+        dimension: int,
+        metric: bytes,
+        storage: bytes,
+        m: int = 16,
+        ef_construction: int = 200,
+        shares: bool = False,
+    ) -> None:
         super().__init__(dimension, metric, storage)
         if not 2 <= m <= 4096 or ef_construction < 1:
             raise ValueError("the dimension, metric, storage, m or ef_construction of the index is invalid")
@@ -59,6 +70,8 @@ class VectorIndexInPython(FlatIndexInPython):
         self._entry: int = -1
         self._hidden: int = -1
         self._draws: int = 0
+        #: The nodes whose links changed since they were saved.
+        self._changed: set[int] = set()
 
     # -- changing
 
@@ -70,6 +83,7 @@ class VectorIndexInPython(FlatIndexInPython):
         self.remove(label)
         level = self._draw_level()
         self._put(label, point, [[] for _ in range(level + 1)])
+        self._changed.add(label)
         if self._entry >= 0:
             self._link_node(label, effort or self._effort)
         if self._entry < 0 or level >= len(self._nodes[self._entry]):
@@ -91,6 +105,7 @@ class VectorIndexInPython(FlatIndexInPython):
         for level in range(len(gone) - 1, -1, -1):
             for other in gone[level]:
                 drop_link(self._nodes[other][level], label)
+                self._changed.add(other)
             self._join(gone[level], level)
         if self._entry == label:
             top = gone[-1]
@@ -100,26 +115,6 @@ class VectorIndexInPython(FlatIndexInPython):
                 if not self._nodes[other][level] and len(self._nodes) > 1:
                     self._link_node(other, self._effort)
         return True
-
-    def load(self, nodes: list[tuple[bytes, float, float, list[list[int]]]]) -> None:
-        most = 3 * self._m
-        for label, (raw, norm, range_, levels) in enumerate(nodes):
-            if len(raw) != self._space.stored_bytes or not 1 <= len(levels) <= HIGHEST_LEVEL + 1:
-                raise ValueError("the vectors or their links are corrupt")
-            self._put(label, self._space.from_raw(raw, norm, range_), [sorted(each) for each in levels])
-            if self._entry < 0 or len(levels) > len(self._nodes[self._entry]):
-                self._entry = label
-        both_ways = {
-            (one, other, at) for one, node in self._nodes.items() for at, links in enumerate(node) for other in links
-        }
-        for label, node in self._nodes.items():
-            for level, links in enumerate(node):
-                if len(links) > (most if level == 0 else 2 * self._m) or len(set(links)) < len(links) or label in links:
-                    raise ValueError("the vectors or their links are corrupt")
-                for other in links:
-                    if (other, label, level) not in both_ways:
-                        raise ValueError("the vectors or their links are corrupt")
-        self._draws = len(nodes)
 
     def _draw_level(self) -> int:
         self._draws += 1
@@ -179,6 +174,7 @@ class VectorIndexInPython(FlatIndexInPython):
                 return False
             links.append(other)
             back.append(label)
+            self._changed.update((label, other))
             return True
 
         for other in links:
@@ -234,6 +230,7 @@ class VectorIndexInPython(FlatIndexInPython):
                 if to_other > 0 or by in back:
                     drop_link(links, far)
                     drop_link(back, owner)
+                    self._changed.update((owner, far))
                     return True
         own = self._nodes[fresh[1]][level]
         if not is_needed or len(own) + 2 > (self._m if level else 2 * self._m):
@@ -245,6 +242,7 @@ class VectorIndexInPython(FlatIndexInPython):
         far = near[at][1]
         drop_link(links, far)
         drop_link(self._nodes[far][level], owner)
+        self._changed.update((owner, far, fresh[1]))
         own.append(far)
         self._nodes[far][level].append(fresh[1])
         return True
@@ -282,9 +280,71 @@ class VectorIndexInPython(FlatIndexInPython):
                     continue
                 links.append(second)
                 back.append(first)
+                self._changed.update((first, second))
                 groups[group] = second_group
                 joined.add(first)
                 joined.add(second)
+
+    # -- saving and loading
+
+    def save_links(self, first: int, end: int) -> bytes:
+        if first < 0 or end < first:
+            raise ValueError("no such part of a graph")
+        labels = {label for label in self._changed if label < first}.union(range(first, min(end, self._end)))
+        self._changed -= labels
+        records = array("I")
+        for label in sorted(label for label in labels if label in self._nodes):
+            records.extend((label, len(self._nodes[label])))
+            for links in self._nodes[label]:
+                records.extend((len(links), *links))
+        return records.tobytes()
+
+    @quietly
+    def load_vector(self, label: int, vector: bytes) -> None:
+        self._put(label, self._space.read(vector), self._nodes.get(label, [[]]))
+
+    def load_links(self, records: bytes | memoryview, labels: array[int]) -> None:
+        def present(saved: int) -> int:
+            return labels[saved] if saved < len(labels) else NOBODY
+
+        numbers = array("I")
+        if len(records) % numbers.itemsize:
+            raise ValueError(CORRUPT)
+        numbers.frombytes(records)
+        rest = iter(numbers)
+        for saved in rest:
+            label, height = present(saved), next(rest, 0)
+            if not 1 <= height <= HIGHEST_LEVEL + 1 or (label != NOBODY and label not in self._nodes):
+                raise ValueError(CORRUPT)
+            levels: list[list[int]] = []
+            for level in range(height):
+                count = next(rest, NOBODY)
+                levels.append([present(other) for other in islice(rest, count)])
+                if len(levels[-1]) < count or count > (self._m if level else 2 * self._m):
+                    raise ValueError(CORRUPT)
+            if label != NOBODY:
+                self._nodes[label] = levels
+
+    def finish_loading(self) -> None:
+        for label, node in self._nodes.items():
+            for level, links in enumerate(node):
+                if len(set(links)) < len(links) or label in links:
+                    raise ValueError(CORRUPT)
+                for other in links:
+                    back = self._nodes.get(other, ())
+                    if level >= len(back) or label not in back[level]:
+                        raise ValueError(CORRUPT)
+        self._entry = self._highest_but(-1)
+        self._draws = len(self._nodes)
+
+    def load(self, nodes: list[tuple[bytes, float, float, list[list[int]]]]) -> None:
+        for label, (raw, norm, range_, levels) in enumerate(nodes):
+            if len(raw) != self._space.stored_bytes or not 1 <= len(levels) <= HIGHEST_LEVEL + 1:
+                raise ValueError(CORRUPT)
+            if any(len(links) > (2 if level else 3) * self._m for level, links in enumerate(levels)):
+                raise ValueError(CORRUPT)
+            self._put(label, self._space.from_raw(raw, norm, range_), [sorted(each) for each in levels])
+        self.finish_loading()
 
     # -- searching
 

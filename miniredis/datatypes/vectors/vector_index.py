@@ -12,15 +12,19 @@ the same recall of 0.98.
 
 from __future__ import annotations
 
+from array import array
 from collections.abc import Callable
 from functools import partial
 from importlib import import_module
 from typing import Final, Protocol
 
+from miniredis.datatypes.murmur import hash64_in_python
 from miniredis.native import from_native, native_module
 
 #: The highest number of dimensions of a vector.
 MAX_DIMENSIONS: Final = 65536
+#: No label.
+NOBODY: Final = 0xFFFFFFFF
 
 
 class GraphSearch(Protocol):
@@ -43,6 +47,9 @@ class Vectors(Protocol):
     square of the distance) or b"IP" (1 - inner product).  `storage` is b"f32", b"f64", b"f16", b"bf16", b"q8" (8 bits
     per number) or b"bin" (one bit).  Vectors are passed and returned as bytes in that format, for the last two as
     32-bit floats.  NaN counts as infinitely far away.  Methods raise ValueError for a vector of the wrong length.
+
+    With `shares`, an index of floats in C keeps the bytes objects that are added instead of copies.  `stored` then
+    returns them as they are, and `load` is refused.  In Python the vectors are always copied, into one matrix.
     """
 
     def __len__(self) -> int: ...
@@ -118,20 +125,45 @@ class Graph(Vectors, Protocol):
     ) -> GraphSearch:
         """Begin a search of the graph with `width` candidates; 0: for all vectors within the radius."""
 
+    def save_links(self, first: int, end: int, /) -> bytes:
+        """The records of the labels from `first` to before `end`, and of lower ones that changed since they were saved.
+
+        So calls for one range after the other give the graph as it is at the last, even if it changes in between.  A
+        record has 32-bit numbers: the label, the number of levels, and for each level its count and its links.
+        """
+
+    def load_vector(self, label: int, vector: bytes, /) -> None:
+        """Begin or go on to load a new graph: add a node without links, or replace the vector of a node."""
+
+    def load_links(self, records: bytes | memoryview, labels: array[int], /) -> None:
+        """Load a result of `save_links`, after the vectors.  Raises ValueError.
+
+        `labels` has the present label for each saved one; NOBODY if it was not in use at the last call of `save_links`.
+        """
+
+    def finish_loading(self) -> None:
+        """Needed before any search or change.  Raises ValueError if a link has no target or no link back."""
+
 
 def _call_twin(module: str, name: str, *arguments: object) -> object:
     return getattr(import_module(f"miniredis.datatypes.vectors.{module}"), name)(*arguments)
 
 
+def vector_digest_in_python(vector: bytes) -> int:
+    return hash64_in_python(vector, 0) >> 4 | 1
+
+
 IS_NATIVE: Final = native_module("vectors") is not None
-#: (dimension, metric, storage, m=16, ef_construction=200): a node has up to 2 * m links.
+#: (dimension, metric, storage, m=16, ef_construction=200, shares=False): a node has up to 2 * m links.
 VectorIndex: Final[Callable[..., Graph]] = from_native(
     "vectors", "VectorIndex", partial(_call_twin, "hnsw", "VectorIndexInPython")
 )
-#: (dimension, metric, storage)
+#: (dimension, metric, storage, shares=False)
 FlatIndex: Final[Callable[..., Vectors]] = from_native(
     "vectors", "FlatIndex", partial(_call_twin, "flat_index", "FlatIndexInPython")
 )
+#: A hash of a vector's bytes, with 60 bits; never 0.
+vector_digest: Final[Callable[[bytes], int]] = from_native("vectors", "vector_digest", vector_digest_in_python)
 #: (matrix, vector): multiply each row of the matrix with the vector; all are bytes of 32-bit floats.
 project: Final[Callable[[bytes, bytes], bytes]] = from_native(
     "vectors", "project", partial(_call_twin, "flat_index", "project_in_python")

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import random
 import struct
+import sys
 from array import array
 from math import inf, nan, sqrt
 from typing import Any
@@ -13,6 +14,7 @@ import pytest
 from miniredis.datatypes.vectors import hnsw
 from miniredis.datatypes.vectors.flat_index import FlatIndexInPython, project_in_python
 from miniredis.datatypes.vectors.hnsw import VectorIndexInPython
+from miniredis.datatypes.vectors.vector_index import NOBODY, vector_digest_in_python
 from miniredis.datatypes.vectors.vector_numbers import VectorSpace
 from native_build import build_native
 
@@ -297,6 +299,112 @@ def test_an_index_is_saved_and_loaded_with_its_links(kinds: tuple[Any, Any]) -> 
     assert twin.search(query, 10, 50, None) == index.search(query, 10, 50, None)
     twin.add(150, query)
     check_graph(twin, list(range(151)), 4)
+
+
+@pytest.mark.parametrize("m", [2, 4])
+def test_links_saved_in_steps_give_the_graph_at_the_last_step(native: Any, m: int) -> None:
+    chance = random.Random(m)
+    pair = [kind(3, b"L2", b"f32", m, 10) for kind in (native.VectorIndex, VectorIndexInPython)]
+    vectors: dict[int, bytes] = {}
+
+    def change() -> None:
+        label = chance.randrange(150)
+        vectors[label] = f32(*[chance.randrange(-3, 4) for _ in range(3)])
+        if chance.random() < 0.3:
+            del vectors[label]
+        for index in pair:
+            index.add(label, vectors[label]) if label in vectors else index.remove(label)
+
+    for _ in range(200):
+        change()
+    parts = []
+    for first in range(150):
+        change()
+        parts.append(pair[0].save_links(first, first + 1))
+        assert parts[-1] == pair[1].save_links(first, first + 1)
+    assert pair[0].save_links(150, 151) == b""
+    for index in pair:
+        twin = type(index)(3, b"L2", b"f32", m, 10)
+        for label, vector in vectors.items():
+            twin.load_vector(label + 5, f32(0, 0, 0))
+            twin.load_vector(label + 5, vector)
+        for part in parts:
+            twin.load_links(part, array("I", [label + 5 if label in vectors else NOBODY for label in range(150)]))
+        twin.finish_loading()
+        assert twin.highest_level() == index.highest_level()
+        for label, vector in vectors.items():
+            assert twin.vector(label + 5) == vector
+            assert [[other - 5 for other in links] for links in twin.links(label + 5)] == index.links(label)
+
+
+def test_damaged_records_of_links_are_refused_alike_or_give_a_usable_graph(native: Any) -> None:
+    chance = random.Random(1)
+    saved = native.VectorIndex(1, b"L2", b"f32", 2, 10)
+    for label in range(6):
+        saved.add(label, f32(label))
+    refused = 0
+    for _ in range(500):
+        numbers = array("I", saved.save_links(0, 6))
+        numbers[chance.randrange(len(numbers))] = chance.choice([0, 1, 2, 3, 5, 6, 7, 18, NOBODY])
+        records = numbers.tobytes()[: chance.choice([None, None, None, -1, -4])]
+        results = []
+        for kind in (native.VectorIndex, VectorIndexInPython):
+            graph = kind(1, b"L2", b"f32", 2, 10)
+            for label in range(6):
+                graph.load_vector(label, f32(label))
+            try:
+                graph.load_links(records, array("I", range(7)))
+                graph.finish_loading()
+            except ValueError:
+                results.append(None)
+            else:
+                results.append([(graph.links(label), graph.remove(label)) for label in range(6)])
+        assert results[0] == results[1]
+        refused += results[0] is None
+    assert 300 < refused < 500
+
+
+def test_a_graph_in_c_is_either_loaded_or_used(native: Any) -> None:
+    graph = native.VectorIndex(1, b"L2", b"f32")
+    graph.load_vector(0, f32(1))
+    with pytest.raises(RuntimeError, match="not loaded"):
+        graph.search(f32(1), 1, 1, None)
+    graph.finish_loading()
+    with pytest.raises(ValueError, match="new graph"):
+        graph.load_vector(1, f32(1))
+    with pytest.raises(ValueError, match="no such part"):
+        graph.save_links(-1, 1)
+
+
+def test_digests_are_equal_in_c_and_python(native: Any) -> None:
+    for vector in map(random.Random(1).randbytes, range(40)):
+        assert native.vector_digest(vector) == vector_digest_in_python(vector) != 0
+
+
+@pytest.mark.parametrize("metric", [b"COSINE", b"L2", b"IP"])
+@pytest.mark.parametrize(("storage", "code"), [(b"f32", "f"), (b"f64", "d")])
+def test_an_index_that_shares_keeps_the_very_bytes_and_finds_the_same(native: Any, metric, storage, code) -> None:
+    chance = random.Random(7)
+    vectors = [struct.pack(f"40{code}", *[chance.gauss(0, 3) for _ in range(40)]) for _ in range(200)]
+    vectors.append(bytes(len(vectors[0])))
+    counts = list(map(sys.getrefcount, vectors))
+    copying, sharing = native.FlatIndex(40, metric, storage), native.VectorIndex(40, metric, storage, 8, 40, True)
+    for index in (copying, sharing):
+        for label in range(len(vectors)):
+            index.add(label, vectors[label])
+    assert sharing.vector(3) is vectors[3]
+    expected = {label: distance for distance, label in copying.search(vectors[0], 201, 0, None)}
+    found = {label: distance for distance, label in sharing.search(vectors[0], 201, -1, None)}
+    assert found == pytest.approx(expected, abs=1e-6)
+    search = sharing.begin(vectors[0], 20, 0.0, 0.0, None)
+    search.step(3)
+    for label in range(150):
+        sharing.remove(label)
+    while search.step(3):
+        pass
+    assert all(label >= 150 for _, label in search.found(0))
+    del search, sharing, index
+    assert list(map(sys.getrefcount, vectors)) == counts
 
 
 def test_corrupt_links_are_refused(kinds: tuple[Any, Any]) -> None:

@@ -7,7 +7,7 @@ from array import array
 from itertools import islice
 from typing import Final
 
-from miniredis.datatypes.vectors.vector_index import IS_NATIVE, FlatIndex, Graph, VectorIndex, Vectors
+from miniredis.datatypes.vectors.vector_index import IS_NATIVE, FlatIndex, Graph, VectorIndex, Vectors, vector_digest
 from miniredis.modules.search.base.long_work import Steps
 from miniredis.modules.search.base.schema import SQ8, VectorOptions
 from miniredis.modules.search.base.sorted_runs import Merge
@@ -72,6 +72,8 @@ class VectorField:
         #: The document of each label; 0: none.
         self._owners = array("I", [0])
         self._free_labels = array("I")
+        #: The digest of the vector of each label in the graph, by which saved links find it; 0: none.
+        self.digests = array("Q", [0])
         #: With `has_several`: the labels of each document.
         self._labels: dict[int, list[int]] = {}
         #: Otherwise: the labels that differ from the number of their document, by its page and its number.  One
@@ -106,18 +108,19 @@ class VectorField:
         """All labels are lower than this."""
         return len(self._owners)
 
-    def adopt(self, graph: Graph, labels: set[int]) -> None:
-        """Replace the empty graph by one that has the waiting vectors with these labels."""
+    def adopt(self, graph: Graph, digests: array[int], waiting: dict[int, bytes]) -> None:
+        """Replace the empty graph by one that has the waiting vectors, except those that go on `waiting`."""
         self.graph = graph
         self.index = graph
-        self.waiting = {label: vector for label, vector in self.waiting.items() if label not in labels}
+        self.digests = digests
+        self.waiting = waiting
 
     def insert_waiting(self) -> Steps:
         """Insert the waiting vectors, one in each step, and hold back no more."""
         self.holds_back = False
         for label in list(self.waiting):
             if label in self.waiting:
-                self.index.add(label, self.waiting.pop(label))
+                self._add_to_index(label, self.waiting.pop(label))
                 self.changes += 1
                 yield
         self.waiting = {}
@@ -150,16 +153,21 @@ class VectorField:
     def _insert(self, number: int, vector: bytes) -> int:
         """Store a vector under a free label and return that."""
         label = self._free_labels.pop() if len(self._free_labels) else len(self._owners)
+        if label == len(self._owners):
+            self._owners.append(0)
+            self.digests.append(0)
         if self.holds_back:
             self.waiting[label] = self._stored(vector)
         else:
-            self.index.add(label, self._stored(vector))
+            self._add_to_index(label, self._stored(vector))
         self.changes += 1
-        if label < len(self._owners):
-            self._owners[label] = number
-        else:
-            self._owners.append(number)
+        self._owners[label] = number
         return label
+
+    def _add_to_index(self, label: int, vector: bytes) -> None:
+        self.index.add(label, vector)
+        if self.graph is not None:
+            self.digests[label] = vector_digest(vector)
 
     def remove(self, number: int) -> int:
         """Remove the vectors of a document; returns how many there were."""
@@ -169,11 +177,13 @@ class VectorField:
                 self.waiting.pop(label, None)
             self.changes += 1
             self._owners[label] = 0
+            self.digests[label] = 0
             self._free_labels.append(label)
         if len(self._free_labels) == len(self._owners) - 1 >= MIN_FREED_LABELS:
             self.index = self._new_index()
             self._owners = array("I", [0])
             self._free_labels = array("I")
+            self.digests = array("Q", [0])
         return len(labels)
 
     def _pop_label(self, number: int) -> list[int]:
@@ -255,13 +265,13 @@ class VectorField:
 
 def _bytes_per_vector(options: VectorOptions, has_several: bool) -> int:
     """The memory of a vector with its record, its links and the translation of its label."""
-    size = 200 if has_several else 60
+    size = 208 if has_several else 68
     links = 0 if options.algorithm == b"FLAT" else 2 * min(options.m, MAX_M) + 2
     if options.compression == SQ8:
-        return size + options.dimension + (24 + 4 * links if IS_NATIVE else 500 + 8 * links)
+        return size + options.dimension + (32 + 4 * links if IS_NATIVE else 500 + 8 * links)
     if not IS_NATIVE:
         return size + 500 + 6 * options.dimension + 8 * links
-    return size + 24 + 4 * links + (4 * options.dimension if options.data_type in WHOLE else options.vector_bytes())
+    return size + 32 + 4 * links + (4 * options.dimension if options.data_type in WHOLE else options.vector_bytes())
 
 
 class VectorSearch:

@@ -10,7 +10,7 @@ from random import Random
 
 import pytest
 
-from miniredis.modules.search.ft.graphs import graph_file
+from miniredis.modules.search.ft.graphs import graph_file, links
 from miniredis.modules.search.ft.index_access import catalog_of
 from miniredis.modules.search.index.vector import VectorField
 from modules.servers import call
@@ -112,13 +112,31 @@ def test_an_old_file_serves_only_unchanged_vectors(tmp_path: Path, log: str, cha
     assert database.restart() == COUNT
 
 
+def test_a_graph_that_changes_while_it_is_saved_is_used_whole(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(links, "LINKS_AT_ONCE", 24)
+    database = Database(tmp_path)
+    (kind,) = [kind for kind in database.server.engine.storage.index_files if kind.suffix == ".graphs"]
+    content = kind.magic
+    for count, piece in enumerate(kind.pieces()):
+        content += piece
+        if count < 10:
+            database.delete(count)
+            database.put(COUNT + count, 100 + count)
+            database.put(20 + count, 200 + count)
+    assert count > 10
+    database.stop()
+    database.file.write_bytes(content + sha256(content).digest())
+    assert database.restart() == COUNT
+
+
 def with_links(change: Callable[[bytes], bytes]) -> Callable[[bytes], bytes]:
     """Changes the links in a file, and gives it a valid checksum."""
 
     def changed(data: bytes) -> bytes:
         start = data.index(b"\n") + 1
-        ((name, links),) = graph_file.split_file(memoryview(data)[start:-32]).items()
-        content = data[:start] + b"".join(struct.pack("<Q", len(part)) + part for part in (name, change(links)))
+        ((name, (links, digests)),) = graph_file.split_file(memoryview(data)[start:-32]).items()
+        parts = (name, change(bytes(links)), digests, b"")
+        content = data[:start] + b"".join(struct.pack("<Q", len(part)) + part for part in parts)
         return content + sha256(content).digest()
 
     return changed
@@ -131,8 +149,9 @@ DAMAGE: dict[str, Callable[[bytes], bytes | None]] = {
     "flipped bit": lambda data: data[:200] + bytes([data[200] ^ 1]) + data[201:],
     "short links": with_links(lambda links: links[:-4]),
     "link to nowhere": with_links(lambda links: links[:-4] + b"\xff" * 4),
-    "too many nodes": with_links(lambda links: b"\xff" * 4 + links[4:]),
-    "links that go one way": with_links(lambda links: links[: 12 + 16 * COUNT] + bytes(4) + links[16 + 16 * COUNT :]),
+    "too many levels": with_links(lambda links: links[:4] + b"\xff" * 4 + links[8:]),
+    "no links": with_links(lambda links: b""),
+    "links that go one way": with_links(lambda links: links + struct.pack("3I", 1, 1, 0)),
 }
 
 

@@ -1,6 +1,6 @@
 """The file with the graphs of all vector fields, beside the snapshot.  It only saves time, and may be deleted.
 
-    for each graph: length and bytes of its name, length and bytes of its links (links.py); lengths have 64 bits
+    for each graph: its name, its parts (links.py), an empty part; before each is its length, with 64 bits
 
 While the server starts, the vectors of a field with a saved graph wait outside the graph.  When all keys are indexed,
 they get their saved links, and the others are inserted.
@@ -14,7 +14,7 @@ from typing import Final
 
 from miniredis.modules.search.base.long_work import Steps
 from miniredis.modules.search.ft.catalog import Catalog
-from miniredis.modules.search.ft.graphs.links import Restoring, encode_links
+from miniredis.modules.search.ft.graphs.links import Restoring, save_parts
 from miniredis.modules.search.ft.indexer import Entry
 from miniredis.modules.search.index.vector import VectorField
 from miniredis.persistence.persistence import Persistence
@@ -25,15 +25,20 @@ MIN_NODES: Final = 256
 _LENGTH: Final = struct.Struct("<Q")
 
 
-def split_file(content: memoryview) -> dict[bytes, bytes]:
-    """The links of each graph by its name."""
-    parts: list[bytes] = []
+def split_file(content: memoryview) -> dict[bytes, list[memoryview]]:
+    """The parts of each graph by its name."""
+    graphs: dict[bytes, list[memoryview]] = {}
+    parts: list[memoryview] = []
     at = 0
     while at < len(content):
         start = at + _LENGTH.size
         at = start + int.from_bytes(content[at:start], "little")
-        parts.append(bytes(content[start:at]))
-    return dict(zip(parts[::2], parts[1::2], strict=False))
+        if at > start:
+            parts.append(content[start:at])
+        elif parts:
+            graphs[bytes(parts[0])] = parts[1:]
+            parts = []
+    return graphs
 
 
 def _graph_fields(entry: Entry) -> Iterator[tuple[bytes, VectorField]]:
@@ -51,11 +56,11 @@ class GraphFile:
 
     def __init__(self, catalog: Catalog) -> None:
         self.suffix: str = ".graphs"
-        self.magic: bytes = b"miniredis graphs 1\n"
+        self.magic: bytes = b"miniredis graphs 2\n"
         self._catalog = catalog
         self._engine = catalog.engine
         #: The graphs in the file, until the start ends; None: it was not read.
-        self._saved: dict[bytes, bytes] | None = None
+        self._saved: dict[bytes, list[memoryview]] | None = None
         self._steps: Steps | None = None
         self._written: list[tuple[VectorField, int]] = []
 
@@ -91,7 +96,7 @@ class GraphFile:
         self._steps = None
         return True
 
-    def _restore(self, saved: dict[bytes, bytes]) -> Steps:
+    def _restore(self, saved: dict[bytes, list[memoryview]]) -> Steps:
         for name, field in self._fields():
             if not field.holds_back:
                 continue
@@ -118,10 +123,11 @@ class GraphFile:
     def pieces(self) -> Iterator[bytes]:
         self._written = []
         for name, field in self._large_fields():
-            assert field.graph is not None
             self._written.append((field, field.changes))
-            links = encode_links(field.graph)
-            yield b"".join([_LENGTH.pack(len(name)), name, _LENGTH.pack(len(links)), links])
+            yield _LENGTH.pack(len(name)) + name
+            for part in save_parts(field):
+                yield _LENGTH.pack(len(part)) + part if part else b""
+            yield _LENGTH.pack(0)
 
     def note_saved(self) -> None:
         for field, changes in self._written:

@@ -1,67 +1,56 @@
-"""The links of one graph as bytes, and a graph from those and the present vectors.
+"""The links of one graph as parts of a file, and a graph from those and the present vectors.
 
-    number of nodes
-    for each node: a digest of its vector
-    for each node: number of levels; for each level from 0 on: number of links, the places of the neighbours
+    any number of parts with records of links (`Graph.save_links`)
+    one part with a digest of 64 bits for the vector of each label; 0: the label is not in use
 
-Numbers have 32 bits, little-endian.  Neither vectors nor keys are saved: a node stands for a present vector with the
-same digest.  So distances always come from the keys, however old the links are.
+Neither vectors nor keys are saved: a node stands for a present vector with the same digest.  So distances always come
+from the keys, however old the links are.  Numbers have the byte order of the machine; with another, no digest matches.
 """
 
 from __future__ import annotations
 
-import struct
-from hashlib import blake2b
-from typing import Final, TypeAlias
+from array import array
+from collections.abc import Iterator
+from typing import Final
 
-from miniredis.datatypes.vectors.vector_index import FlatIndex, Graph
+from miniredis.datatypes.vectors.vector_index import IS_NATIVE, NOBODY, Graph, vector_digest
 from miniredis.modules.search.base.long_work import Steps
 from miniredis.modules.search.index.vector import VectorField
 
-DIGEST_BYTES: Final = 16
 #: If more than one in so many saved vectors is gone, a new graph is built: a repaired one would find less.
 MANY_GONE: Final = 5
-
-#: See `Vectors.stored`.
-Stored: TypeAlias = tuple[bytes, float, float]
-Node: TypeAlias = tuple[bytes, float, float, list[list[int]]]
-_COUNT: Final = struct.Struct("<I")
-
-
-def _digest(stored: Stored) -> bytes:
-    return blake2b(stored[0], digest_size=DIGEST_BYTES).digest()
+#: The links that are saved in one step, at most.
+LINKS_AT_ONCE: Final = 65536 if IS_NATIVE else 4096
+#: The nodes that are loaded in one step.
+NODES_AT_ONCE: Final = 256 if IS_NATIVE else 8
 
 
-def encode_links(graph: Graph) -> bytes:
-    places: dict[int, int] = {}
-    digests = bytearray()
-    for label in range(graph.end()):
-        stored = graph.stored(label)
-        if stored is not None:
-            places[label] = len(places)
-            digests += _digest(stored)
-    nodes = bytearray()
-    for label in places:
-        levels = graph.links(label)
-        numbers = [len(levels)]
-        for links in levels:
-            numbers.append(len(links))
-            numbers += [places[other] for other in links]
-        nodes += struct.pack(f"<{len(numbers)}I", *numbers)
-    return b"".join([_COUNT.pack(len(places)), digests, nodes])
+def save_parts(field: VectorField) -> Iterator[bytes]:
+    """The field may change between the parts, and some may be empty.  Together they give its last state."""
+    graph, digests = field.graph, field.digests
+    assert graph is not None
+    at_once = max(LINKS_AT_ONCE // (2 * field.options.m), 1)
+    first = 0
+    while first + at_once < graph.end():
+        yield graph.save_links(first, first + at_once)
+        first += at_once
+    yield from [graph.save_links(first, first + at_once), digests.tobytes()]
 
 
 class Restoring:
     """Gives the waiting vectors of a field their saved links; those that have none keep waiting."""
 
-    def __init__(self, field: VectorField, data: bytes) -> None:
+    def __init__(self, field: VectorField, parts: list[memoryview]) -> None:
         self._field = field
-        self._data = data
-        self._vectors: dict[int, Stored] = {}
-        #: The label of each saved node; from `_end` on for those whose vector is gone.
-        self._labels: list[int] = []
+        self._parts = parts
+        self._vectors = field.waiting.copy()
+        #: The present label of each saved one.  Nodes whose vector is gone get those from `_end` on.
+        self._labels = array("I")
         self._end = field.label_end()
         self._gone = 0
+        #: By label, for the vectors that have a saved node; and the other vectors.
+        self._digests = array("Q", [0]) * self._end
+        self._unmatched: dict[int, bytes] = {}
         #: The number of vectors that got their links.
         self.kept = 0
 
@@ -69,67 +58,64 @@ class Restoring:
         """Raises ValueError if the links are invalid; the field is then unchanged."""
         field = self._field
         changes = field.changes
-        try:
-            yield from self._match()
-            if not self._labels or self._gone * MANY_GONE > len(self._labels):
-                return
-            # `load` needs a node for each label: the unused ones get one without links.
-            nodes: list[Node] = [(*next(iter(self._vectors.values())), [[]])] * (self._end + self._gone)
-            yield from self._read_nodes(nodes)
-        except (struct.error, IndexError) as problem:
-            raise ValueError("the links are incomplete") from problem
+        if not self._parts:
+            raise ValueError("the links are incomplete")
+        yield from self._match()
+        kept = len(self._vectors) - len(self._unmatched)
+        if not kept or self._gone * MANY_GONE > kept + self._gone:
+            return
         graph = field.new_graph()
-        graph.load(nodes)
-        del nodes
-        kept = {label for label in self._labels if label < self._end}
-        # Nodes without links first: the repair after a removal must not begin a search at one of them.
-        for label in [*range(self._end - 1, -1, -1), *range(self._end, self._end + self._gone)]:
-            if label not in kept:
-                graph.remove(label)
-                yield
+        yield from self._load(graph)
+        for label in range(self._end, self._end + self._gone):
+            graph.remove(label)
+            yield
         if field.changes == changes:
-            field.adopt(graph, kept)
-            self.kept = len(kept)
+            field.adopt(graph, self._digests, self._unmatched)
+            self.kept = kept
             if not self._gone and not field.waiting:
                 field.saved_changes = changes
 
     def _match(self) -> Steps:
         """Find a present vector for each saved node."""
-        options = self._field.options
-        converter = FlatIndex(options.dimension, options.metric, self._field.storage)
-        by_digest: dict[bytes, list[int]] = {}
-        for label, vector in list(self._field.waiting.items()):
-            converter.add(0, vector)
-            stored = converter.stored(0)
-            assert stored is not None
-            self._vectors[label] = stored
-            by_digest.setdefault(_digest(stored), []).append(label)
-            yield
-        (count,) = _COUNT.unpack_from(self._data)
-        end = _COUNT.size + count * DIGEST_BYTES
-        if end > len(self._data):
-            raise ValueError("the links are incomplete")
-        for at in range(_COUNT.size, end, DIGEST_BYTES):
-            equal = by_digest.get(self._data[at : at + DIGEST_BYTES])
-            if equal:
-                self._labels.append(equal.pop())
-            else:
-                self._labels.append(self._end + self._gone)
+        by_digest: dict[int, int] = {}
+        #: For a label, the previous one with an equal vector.
+        previous = array("I", [NOBODY]) * self._end
+        for count, (label, vector) in enumerate(self._vectors.items()):
+            digest = vector_digest(vector)
+            previous[label] = by_digest.get(digest, NOBODY)
+            by_digest[digest] = label
+            if count % NODES_AT_ONCE == 0:
+                yield
+        saved = array("Q")
+        saved.frombytes(self._parts[-1])
+        self._unmatched = self._vectors.copy()
+        for count, digest in enumerate(saved):
+            label = by_digest.get(digest, NOBODY)
+            if label != NOBODY:
+                by_digest[digest] = previous[label]
+                self._digests[label] = digest
+                del self._unmatched[label]
+            elif digest:
+                label = self._end + self._gone
                 self._gone += 1
-            yield
+            self._labels.append(label)
+            if count % NODES_AT_ONCE == 0:
+                yield
 
-    def _read_nodes(self, nodes: list[Node]) -> Steps:
-        data, labels, vectors = self._data, self._labels, self._vectors
-        at = _COUNT.size + len(labels) * DIGEST_BYTES
-        for label in labels:
-            (height,) = _COUNT.unpack_from(data, at)
-            at += _COUNT.size
-            levels: list[list[int]] = []
-            for _ in range(height):
-                (count,) = _COUNT.unpack_from(data, at)
-                levels.append([labels[place] for place in struct.unpack_from(f"<{count}I", data, at + _COUNT.size)])
-                at += (count + 1) * _COUNT.size
-            # Until it is removed, a node whose vector is gone has that of a neighbour.
-            stored = vectors.get(label) or next((vectors[near] for near in levels[0] if near in vectors), None)
-            nodes[label] = (*(stored or nodes[0][:3]), levels)
+    def _load(self, graph: Graph) -> Steps:
+        vectors = self._vectors
+        any_vector = next(iter(vectors.values()))
+        for label in range(self._end + self._gone):
+            if label >= self._end or self._digests[label]:
+                graph.load_vector(label, vectors.get(label, any_vector))
+            if label % NODES_AT_ONCE == 0:
+                yield
+        for records in self._parts[:-1]:
+            graph.load_links(records, self._labels)
             yield
+        # Until it is removed, a node whose vector is gone has that of a neighbour: repairs then link near nodes.
+        for label in range(self._end, self._end + self._gone):
+            near = (vectors[other] for other in graph.links(label)[0] if other in vectors)
+            graph.load_vector(label, next(near, any_vector))
+            yield
+        graph.finish_loading()
