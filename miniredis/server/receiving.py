@@ -1,15 +1,31 @@
-"""Receives data into an existing buffer, with a C function if it was built.
+"""Receives data from a socket's descriptor, with C functions if they were built.
 
-The C function is in native/resp/bytework.c; the tests compare both versions.
+They are in native/resp/bytework.c; the tests compare both versions.
 """
 
 from __future__ import annotations
 
+import os
+from collections.abc import Callable
 from typing import Final
 
 from miniredis import operating_system
 from miniredis.native import from_native
 from miniredis.resp.decoder import ReceiveInto
+
+RECEIVE_BYTES: Final = 64 * 1024
+
+
+def receive_in_python(fd: int) -> bytes | None:
+    """Up to RECEIVE_BYTES bytes: b"" at the end of the stream, None if no data is available.  Raises OSError.
+
+    The C function allocates only what has come.  `recv` allocates the most and shortens that; what the commands store
+    then lies right behind it, and it leaves a hole too small for the next call: up to half as much again as the data.
+    """
+    try:
+        return os.read(fd, RECEIVE_BYTES)
+    except BlockingIOError:
+        return None
 
 
 def receive_into_in_python(fd: int, target: bytes | bytearray, at: int, count: int, beyond: int) -> int:
@@ -26,4 +42,5 @@ def receive_into_in_python(fd: int, target: bytes | bytearray, at: int, count: i
         return -1
 
 
+receive: Final[Callable[[int], bytes | None]] = from_native("bytework", "receive", receive_in_python)
 receive_into: Final[ReceiveInto] = from_native("bytework", "receive_into", receive_into_in_python)

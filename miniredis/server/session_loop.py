@@ -15,10 +15,9 @@ from miniredis.dispatch.clients.session import Session
 from miniredis.dispatch.executor import Engine
 from miniredis.operating_system import GatheringSocket
 from miniredis.server.hub_loop import DORMANT, READABLE, WRITABLE, Hub, HubConnection
-from miniredis.server.receiving import receive_into
+from miniredis.server.receiving import RECEIVE_BYTES, receive, receive_into
 
 COMMANDS_AT_ONCE: Final = 128  # per connection, before other connections run
-RECEIVE_BYTES: Final = 64 * 1024
 #: Bytes to receive at once of an argument that is known to be large.
 RECEIVE_BIG_BYTES: Final = 256 * 1024
 #: Bytes to send at once to one connection.
@@ -108,11 +107,16 @@ class SessionConnection(HubConnection):
             self.receive_big(session)
             return
         try:
-            data = self.sock.recv(RECEIVE_BIG_BYTES if is_gathering else RECEIVE_BYTES)
+            if self.is_plain:
+                data = receive(self.fd)
+            else:
+                data = self.sock.recv(RECEIVE_BIG_BYTES if is_gathering else RECEIVE_BYTES)
         except BlockingIOError:
             return
         except OSError:
             self.end_input(session, is_broken=True)
+            return
+        if data is None:
             return
         if not data:
             self.end_input(session, is_broken=False)

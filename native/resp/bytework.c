@@ -1,5 +1,5 @@
 /* Parsing and encoding of RESP and other byte operations in C.  The same functions exist in Python, in
- * miniredis/resp/bytework.py (receive_into: miniredis/server/receiving.py), which document them and are used if this
+ * miniredis/resp/bytework.py (receive, receive_into: server/receiving.py), which document them and are used if this
  * file was not compiled.  The tests compare both.
  *
  * These functions have no state but caches of names and lists, do not call Python code, and know no commands.
@@ -11,6 +11,7 @@
 #include <math.h>
 #include <string.h>
 #ifndef _WIN32
+#include <sys/socket.h>
 #include <sys/uio.h>
 #endif
 
@@ -19,6 +20,7 @@
 #define MAX_DEPTH 32
 #define PREFETCHED_BYTES 1024
 #define LONG_ENTRY 255
+#define RECEIVE_BYTES 65536
 
 static char *
 put_bulk(char *to, const void *text, Py_ssize_t length)
@@ -324,6 +326,28 @@ fill(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
         return NULL;
     memcpy(to, PyBytes_AS_STRING(args[2]) + start, (size_t)count);
     Py_RETURN_NONE;
+}
+
+/* receive(fd: int) -> bytes | None */
+static PyObject *
+receive(PyObject *module, PyObject *descriptor)
+{
+#ifdef _WIN32
+    errno = ENOSYS; /* only the hub calls this, which does not run there */
+    return PyErr_SetFromErrno(PyExc_OSError);
+#else
+    static char buffer[RECEIVE_BYTES]; /* the GIL is held throughout */
+    const long fd = PyLong_AsLong(descriptor);
+    Py_ssize_t received;
+    if (fd == -1 && PyErr_Occurred())
+        return NULL;
+    received = recv((int)fd, buffer, sizeof buffer, MSG_DONTWAIT);
+    if (received >= 0)
+        return PyBytes_FromStringAndSize(buffer, received);
+    if (errno == EAGAIN || errno == EWOULDBLOCK || errno == EINTR)
+        Py_RETURN_NONE;
+    return PyErr_SetFromErrno(PyExc_OSError);
+#endif
 }
 
 /* receive_into(fd: int, target: bytes, at: int, count: int, beyond: int) -> int */
@@ -671,6 +695,7 @@ static PyMethodDef methods[] = {
     {"share_name", share_name, METH_O, NULL},
     {"make_room", make_room, METH_O, NULL},
     {"fill", (PyCFunction)(void (*)(void))fill, METH_FASTCALL, NULL},
+    {"receive", receive, METH_O, NULL},
     {"receive_into", (PyCFunction)(void (*)(void))receive_into, METH_FASTCALL, NULL},
     {"encode_plain", (PyCFunction)(void (*)(void))encode_plain, METH_FASTCALL, NULL},
     {"encode_bulk", encode_bulk, METH_O, NULL},

@@ -9,7 +9,7 @@ from types import ModuleType
 import pytest
 
 from miniredis.resp.decoder import ReceiveInto
-from miniredis.server.receiving import receive_into, receive_into_in_python
+from miniredis.server.receiving import RECEIVE_BYTES, receive_in_python, receive_into, receive_into_in_python
 from native_build import build_native
 
 
@@ -59,3 +59,19 @@ def test_arguments_of_a_wrong_type_raise_type_error(native: ModuleType) -> None:
     for wrong in ((0, b"room", 0, 4), ("0", b"room", 0, 4, 0), (0, bytearray(4), 0, 4, 0)):
         with pytest.raises(TypeError):
             native.receive_into(*wrong)
+
+
+@pytest.mark.parametrize("form", ["C", "Python"])
+def test_what_has_come_is_returned_up_to_a_limit(form: str, native: ModuleType) -> None:
+    take = native.receive if form == "C" else receive_in_python
+    ours, theirs = socket.socketpair()
+    ours.setblocking(False)
+    with ours, theirs:
+        assert take(ours.fileno()) is None
+        theirs.sendall(b"x" * RECEIVE_BYTES + b"PING")
+        theirs.close()
+        assert [take(ours.fileno()) for _ in range(3)] == [b"x" * RECEIVE_BYTES, b"PING", b""]
+        closed = ours.detach()
+        os.close(closed)
+        with pytest.raises(OSError, match="Bad file descriptor"):
+            take(closed)
