@@ -27,6 +27,8 @@
 #ifndef MINIREDIS_RECORD_CHUNKS_H
 #define MINIREDIS_RECORD_CHUNKS_H
 
+#include "../common/text.h"
+
 #define RECORD_VALUE_LIMIT 2048 /* FLAT_LIMIT of flat_forms.py */
 #define RECORD_KEY_LIMIT 1024
 #define RECORD_LONG_KEY 4095
@@ -48,11 +50,6 @@ typedef struct {
     PyObject *object;
     int64_t counted;
 } Held;
-
-typedef struct {
-    const char *text;
-    size_t size;
-} Text;
 
 typedef struct {
     char *records; /* NULL while the number is free; `previous` is then the next free one */
