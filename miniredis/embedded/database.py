@@ -96,7 +96,7 @@ class Database:
             from miniredis.embedded.celery_scheme import register_scheme
 
             register_scheme()
-        return f"unix://{login}{membership.socket_path}"
+        return f"unix://{login}{quote(membership.socket_path)}"
 
     def client(self, **options: Any) -> redis.Redis:
         """A client of redis-py; `options` are those of `redis.Redis` or its pool, except for the address.
@@ -135,7 +135,10 @@ class Database:
             back_up(client, target)
 
     def close(self) -> None:
-        """End this use of the database.  The last one returns when the data is saved and the server has ended."""
+        """End this use of the database.  The last one returns when the data is saved and the server has ended.
+
+        Raises `OSError` if the data could not be saved; the database is closed all the same.
+        """
         for pool in list(self._pools):
             pool.disconnect()
         if self._closed.acquire(blocking=False):

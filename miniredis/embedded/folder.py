@@ -5,8 +5,8 @@
     keywords.json   the directives in use, but no passwords, for the next server if this one is killed
     settings.json   the directives that the folder remembers after the last close
     purpose         only in a temporary folder: what it is for, and its path
-    redis.sock      the socket for clients
-    control.sock    the socket for `channel.py`
+    unsaved         why the last server could not save at its end, for the process that waits for that
+    *.sock          see `sockets.py`
 
 Without Unix sockets, `redis.port` and `control.port` have the numbers of two loopback ports, and `secret` their
 password.  The system ends a lock with its process, so files that a killed process left mean nothing.
@@ -14,9 +14,9 @@ password.  The system ends a lock with its process, so files that a killed proce
 
 from __future__ import annotations
 
+import errno
 import json
 import os
-import re
 from contextlib import suppress
 from enum import Enum
 from typing import Final
@@ -27,9 +27,8 @@ from miniredis.operating_system import LockMode, sharing
 
 PRIVATE_FOLDER: Final = ".miniredis"
 LOG_FILE: Final = "miniredis.log"
-#: Paths that every library takes from a URL unchanged, and that leave room for a name in the 104 bytes of a socket's
-#: address on macOS.
-PLAIN_PATH: Final = re.compile(r"[\w./-]{1,90}", re.ASCII)
+#: What a folder with data has, unless it has other names for them.
+DATA_FILES: Final = ("dump.rdb", "appendonlydir", "appendonly.aof")
 
 
 class Purpose(Enum):
@@ -54,7 +53,16 @@ class Folder:
         if not os.path.isdir(self.path):
             os.makedirs(os.path.dirname(self.path), exist_ok=True)
             sharing.make_private_folder(self.path)
+        elif not os.path.isdir(self.private):
+            self._refuse_data_of_others()
         sharing.make_private_folder(self.private)
+
+    def _refuse_data_of_others(self) -> None:
+        """The owner of a restored folder could not read the files that the server would put in place of theirs."""
+        owner = sharing.foreign_owner(self.path)
+        if owner is not None and any(os.path.exists(os.path.join(self.path, name)) for name in DATA_FILES):
+            advice = "open it as that user, or read-only"
+            raise PermissionError(errno.EACCES, f"The folder belongs to another user (ID {owner}); {advice}")
 
     def file(self, name: str) -> str:
         return os.path.join(self.private, name)
@@ -124,6 +132,15 @@ class Folder:
     def forget_keywords(self) -> None:
         self.remove("keywords.json")
 
+    def note_failed_save(self, text: str) -> None:
+        """On a full disk the file stays empty."""
+        with open(self.file("unsaved"), "w", encoding="ascii", errors="backslashreplace") as file:
+            file.write(text)
+
+    def failed_save(self) -> str:
+        """Why the last server could not save at its end; empty if it could."""
+        return (self.read("unsaved") or "the disk may be full") if os.path.exists(self.file("unsaved")) else ""
+
     # -- temporary folders
 
     def set_purpose(self, purpose: Purpose) -> None:
@@ -144,31 +161,7 @@ class Folder:
         """Delete as much of a temporary folder as possible.  Does not raise."""
         from shutil import rmtree  # seldom needed
 
-        with suppress(OSError):
-            self.remove_link()
         rmtree(self.path, ignore_errors=True)
-
-    # -- the path of sockets
-
-    def socket_path(self, name: str) -> str:
-        """A path for a Unix socket in the private folder; through a symbolic link if its own is long or unusual."""
-        if PLAIN_PATH.fullmatch(self.private):
-            return self.file(name)
-        link = self._link()
-        sharing.make_private_folder(os.path.dirname(link))
-        with suppress(FileExistsError):
-            os.symlink(self.private, link)
-        os.utime(link, follow_symlinks=False)  # systems delete temporary files that look unused
-        return os.path.join(link, name)
-
-    def remove_link(self) -> None:
-        if not PLAIN_PATH.fullmatch(self.private):
-            os.unlink(self._link())
-
-    def _link(self) -> str:
-        from hashlib import blake2b  # seldom needed
-
-        return os.path.join(sharing.folder_for_links(), blake2b(os.fsencode(self.path), digest_size=12).hexdigest())
 
 
 def _was_free(lock: int | None) -> bool:

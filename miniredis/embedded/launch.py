@@ -7,7 +7,6 @@ starts, or loads its data, is not refused: it waits in the socket's backlog.
 from __future__ import annotations
 
 import os
-import socket
 import sys
 import threading
 from contextlib import ExitStack
@@ -18,7 +17,8 @@ from miniredis.embedded import channel
 from miniredis.embedded.errors import OpenError
 from miniredis.embedded.folder import Folder
 from miniredis.embedded.keywords import WITHHELD, Directives
-from miniredis.operating_system import Feature, sharing
+from miniredis.embedded.sockets import Sockets
+from miniredis.operating_system import sharing
 
 SERVER_MODULE: Final = "miniredis.app.folder_server"
 #: Variables that are meant for the application's interpreter alone.
@@ -31,10 +31,13 @@ ROOT: Final = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__
 no_fork: Final = threading.RLock()
 
 
-def launch(folder: Folder, directives: Directives, knows_secrets: bool) -> BinaryIO | None:
+def launch(
+    folder: Folder, directives: Directives, knows_secrets: bool, sockets: Sockets | None = None
+) -> BinaryIO | None:
     """Start a server and return the pipe for `await_start`.  Raises `OSError`.
 
-    Returns None if there is a server, or if one of the processes that know its passwords has to start the next.
+    Without `sockets` it listens on loopback ports.  Returns None if there is a server, or if one of the processes that
+    know its passwords has to start the next.
     """
     with no_fork, ExitStack() as passed:
         lock = folder.lock_server()
@@ -44,13 +47,14 @@ def launch(folder: Folder, directives: Directives, knows_secrets: bool) -> Binar
         if not knows_secrets and WITHHELD in folder.kept_keywords():
             return None
         _reserve_standard_descriptors(passed)
-        sockets = []
-        if operating_system.has(Feature.UNIX_SOCKETS):
-            sockets = [passed.enter_context(_listen(folder, name)).fileno() for name in ("redis.sock", "control.sock")]
+        folder.remove("unsaved")
+        listening = []
+        if sockets is not None:
+            listening = [passed.enter_context(each).fileno() for each in sockets.listen(sockets.are_inside())]
         else:
             folder.remove("control.port")
         arguments = [_interpreter(folder), "-P", "-m", SERVER_MODULE, folder.path]
-        return sharing.start_orphan(arguments, _environment(channel.Launch(directives, sockets)), lock, sockets)
+        return sharing.start_orphan(arguments, _environment(channel.Launch(directives, listening)), lock, listening)
 
 
 def await_start(folder: Folder, report: BinaryIO) -> None:
@@ -82,18 +86,6 @@ def _reserve_standard_descriptors(stack: ExitStack) -> None:
     while descriptor <= 2:
         descriptor = operating_system.open_file(os.devnull, os.O_RDONLY)
         stack.callback(os.close, descriptor)
-
-
-def _listen(folder: Folder, name: str) -> socket.socket:
-    folder.remove(name)
-    listening = socket.socket(operating_system.unix_family())
-    try:
-        listening.bind(folder.socket_path(name))
-        listening.listen(socket.SOMAXCONN)
-    except OSError as problem:
-        listening.close()
-        raise OSError(problem.errno, problem.strerror, problem.filename or folder.file(name)) from None
-    return listening
 
 
 def _interpreter(folder: Folder) -> str:

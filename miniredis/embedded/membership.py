@@ -25,6 +25,7 @@ from miniredis.embedded.errors import OpenError, cause_of
 from miniredis.embedded.folder import LOG_FILE, Folder, Purpose
 from miniredis.embedded.keywords import Directives
 from miniredis.embedded.launch import ROOT, await_start, launch, no_fork
+from miniredis.embedded.sockets import CLIENTS, CONTROL, Sockets
 from miniredis.operating_system import Feature, LockMode, sharing
 
 #: The pause before a lock or a connection is tried again.
@@ -35,8 +36,8 @@ MAX_CONNECTS: Final = 6000
 MAX_SILENT_STARTS: Final = 5
 #: The pauses after restarts that failed; the last one repeats.
 BACKOFF_S: Final = (0.1, 0.5, 1.0, 2.0, 5.0)
-#: How often the link to the sockets is renewed.
-RENEW_LINK_S: Final = 3600
+#: How often the sockets are marked as used.
+RENEW_S: Final = 3600
 #: How long the end of a process waits for the server to stop; the server goes on without it.
 MAX_EXIT_WAIT_S: Final = 60
 #: Why `:memory:` gets no second server.
@@ -55,6 +56,7 @@ class Membership:
         self.welcome = Welcome()
         #: The path of the Unix socket for clients; empty if they use a loopback port.
         self.socket_path = ""
+        self._sockets: Sockets | None = None
         #: Why there is no server at present; None if there is one, or one starts.
         self.failure: OpenError | None = None
         self.is_open = False
@@ -72,7 +74,8 @@ class Membership:
             self.folder.create()
             self._lock_users()
             if operating_system.has(Feature.UNIX_SOCKETS):
-                self.socket_path = self.folder.socket_path("redis.sock")
+                self._sockets = Sockets(self.folder)
+                self.socket_path = self._sockets.path(CLIENTS)
             self._connect(meanwhile)
             with no_fork:
                 self.is_open = True
@@ -82,6 +85,7 @@ class Membership:
             self.is_open = False
             _memberships.discard(self)
             self._release()
+            self._remove_sockets()
             if isinstance(problem, OSError):
                 raise OpenError(self.folder.path, cause_of(problem)) from problem
             raise
@@ -112,7 +116,10 @@ class Membership:
         )
 
     def leave(self) -> None:
-        """If no other process has the database open, wait until its server has saved the data and ended."""
+        """If no other process has the database open, wait until its server has saved the data and ended.
+
+        Raises `OSError` if it could not save.
+        """
         with no_fork:
             self._uses -= 1
             if self._uses > 0 or not self.is_open:
@@ -126,11 +133,30 @@ class Membership:
         with suppress(OSError):  # the folder was deleted
             while self._is_stopping():
                 time.sleep(RETRY_S)
+        self._remove_sockets()
         if self.purpose is not Purpose.STORAGE:
             # The server does this too, but it may have been killed, and on Windows its files stay while it runs.
             with no_fork, suppress(OSError):
                 if not os.path.isdir(self.folder.private) or not self.folder.has_users():
                     self.folder.delete()
+        elif failure := self._failed_save():
+            raise OSError(failure)
+
+    def _failed_save(self) -> str:
+        with suppress(OSError):
+            if cause := self.folder.failed_save():
+                return f"the last save of {self.folder.path} failed: {cause}"
+        return ""
+
+    def _remove_sockets(self) -> None:
+        """The server does this too, but it may have failed, or have another /tmp."""
+        with no_fork, suppress(OSError):
+            if self._sockets is not None and (alone := self.folder.lock_users(LockMode.EXCLUSIVE)) is not None:
+                try:
+                    if not self.folder.has_server():
+                        self._sockets.remove()
+                finally:
+                    os.close(alone)
 
     def leave_at_exit(self) -> None:
         """As `leave`, when Python has frozen all other threads: they cannot be joined, and may hold `no_fork`."""
@@ -144,6 +170,8 @@ class Membership:
             deadline = time.monotonic() + MAX_EXIT_WAIT_S
             while self.folder.has_server() and not self.folder.has_users() and time.monotonic() < deadline:
                 time.sleep(RETRY_S)
+            if failure := self._failed_save():
+                os.write(2, os.fsencode(f"miniredis: {failure}\n"))
 
     def connect_client(self) -> socket.socket:
         """A new connection for commands.  Raises `OSError`."""
@@ -177,6 +205,9 @@ class Membership:
                 if alone is not None:
                     try:
                         self.folder.forget_keywords()  # those of processes that were killed with their server
+                        if not self.folder.has_server():
+                            self.folder.remove(CLIENTS)
+                            self.folder.remove(CONTROL)
                     finally:
                         os.close(alone)
                 lock = self.folder.lock_users(LockMode.SHARED)
@@ -192,7 +223,7 @@ class Membership:
         starts = 0
         for _ in range(MAX_CONNECTS):
             directives = {**self._directives, **self.welcome.secrets}
-            report = launch(self.folder, directives, knows_secrets=self.is_open or starts > 0)
+            report = launch(self.folder, directives, knows_secrets=self.is_open or starts > 0, sockets=self._sockets)
             if report is not None:
                 starts += 1
                 with report:
@@ -205,12 +236,14 @@ class Membership:
             except (ConnectionError, FileNotFoundError):
                 if starts == MAX_SILENT_STARTS:
                     raise OpenError(self.folder.path, f"its server ends at the start; see {LOG_FILE}") from None
+                if self._sockets is not None:
+                    self._sockets.knock()
                 time.sleep(RETRY_S)
         raise OpenError(self.folder.path, f"its server runs, but cannot be reached through {self.folder.private}")
 
     def _greet(self) -> None:
-        if self.socket_path:
-            connection, secret = _connected(self.folder.socket_path("control.sock")), ""
+        if self._sockets is not None:
+            connection, secret = _connected(self._sockets.path(CONTROL)), ""
         elif port := self.folder.read("control.port"):
             secret = self.folder.read("secret")
             connection = _connected((channel.LOOPBACK, int(port)))
@@ -248,7 +281,7 @@ class Membership:
         failures = 0
         while True:
             if self._connection is not None:
-                ended = is_readable([alarm, self._connection], RENEW_LINK_S)
+                ended = is_readable([alarm, self._connection], RENEW_S)
             else:
                 ended = is_readable([alarm], BACKOFF_S[min(failures, len(BACKOFF_S)) - 1] if failures else 0)
             if not self.is_open or alarm not in self._alarm:  # gevent's threads do survive a fork
@@ -264,8 +297,8 @@ class Membership:
                     self._disconnect()
                     self._connect()
                     self.failure, failures = None, 0
-                elif self.socket_path:
-                    self.folder.socket_path("redis.sock")
+                elif self._sockets is not None:
+                    self._sockets.renew()
             except OpenError as problem:
                 self.failure, failures = problem, failures + 1
             except OSError as problem:

@@ -66,12 +66,22 @@ def make_private_folder(path: str) -> None:
         os.chmod(path, 0o700)
 
 
-def folder_for_links() -> str:
-    """A short path for this user's links to Unix sockets.  TMPDIR can be long, and differ between processes."""
+def folders_for_sockets() -> list[str]:
+    """Paths for this user's Unix sockets, the best first.  TMPDIR can be long, and differ between processes."""
     if sys.platform == "win32":
         raise OSError(errno.EAFNOSUPPORT, "Python has no Unix sockets on Windows")
     else:
-        return f"/tmp/miniredis-{os.geteuid()}"
+        bases = ["/tmp", "/dev/shm", "/var/tmp", os.environ.get("TMPDIR", "")]
+        return [os.path.join(base, f"miniredis-{os.geteuid()}") for base in bases if base]
+
+
+def foreign_owner(path: str) -> int | None:
+    """The ID of a file's owner, unless that is this user or root.  Raises `OSError`."""
+    if sys.platform == "win32":
+        return None  # new files inherit the rights of their folder
+    else:
+        owner = os.stat(path).st_uid
+        return None if owner in (0, os.geteuid()) else owner
 
 
 def around_fork(before: Callable[[], object], in_parent: Callable[[], object], in_child: Callable[[], object]) -> None:

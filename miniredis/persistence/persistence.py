@@ -60,6 +60,8 @@ class Persistence(Rewriting):
         self.on_fatal: Callable[[str], None] = _ignore
         #: For `AofLog.answers_unwritten`.
         self.answers_unwritten: bool = True
+        #: What it means for the data that the latest `stop` could not write its snapshot; empty if it could.
+        self.stop_failure: str = ""
         self._loaded: Loading | None = None
         self._is_reloading: bool = False
         self._is_stopped: bool = False
@@ -495,6 +497,7 @@ class Persistence(Rewriting):
 
     def stop(self, save: bool | None) -> bool:
         """Write everything to disk; False if that failed.  If `save` is None, a snapshot depends on the save points."""
+        self.stop_failure = ""
         if self._is_log_lost():
             self.finish_first_base()
         if self.is_writing_first_base() and not self._end_first_base():
@@ -514,6 +517,9 @@ class Persistence(Rewriting):
         if wanted and not config.sentinel:
             self.engine.log("notice", "Saving the final RDB snapshot before exiting.")
             if not self.snapshots.save():
+                has_all = not needs_snapshot and self.log is not None
+                kept = "the append-only file has all data" if has_all else "the latest writes are lost"
+                self.stop_failure = f"the snapshot was not written, and {kept}"
                 return False
         elif is_logged and self.log is not None:
             self.snapshots.index_files.save()

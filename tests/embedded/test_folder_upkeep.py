@@ -1,14 +1,16 @@
-"""What a folder of `miniredis.open` does without being told: it remembers, shrinks, and keeps no password."""
+"""What a folder of `miniredis.open` does without being told: it remembers, shrinks, recovers, and keeps no password."""
 
 from __future__ import annotations
 
 import os
+import shutil
 from pathlib import Path
 
 import pytest
 
 import miniredis
 from embedded.processes import kill_server
+from miniredis.app.shell.main import main as shell
 from miniredis.embedded.folder import Folder
 from miniredis.embedded.launch import launch
 
@@ -70,3 +72,48 @@ def test_a_newcomer_leaves_the_restart_to_those_who_know_the_passwords(tmp_path:
     folder.keep_keywords({"withheld": [["requirepass"]]})
     assert launch(folder, {}, knows_secrets=False) is None
     assert not folder.has_server()
+
+
+@pytest.mark.parametrize(
+    "tail",
+    [bytes(5000), b"*3\r\n$3\r\nSET\r\n$4\r\nto" + bytes(5000), b"*3\r\n$3\r\nSE"],
+    ids=["zeros", "both", "torn"],
+)
+def test_a_copy_of_an_open_folder_opens_even_as_a_power_cut_leaves_it(
+    shared: miniredis.Database, tmp_path: Path, tail: bytes
+) -> None:
+    shared.client().set("key", len(tail))
+    copy = shutil.copytree(shared.path, tmp_path / "copy")
+    with next(copy.glob("appendonlydir/*.incr.aof")).open("ab") as log:
+        log.write(tail)
+    for name in ("appendonlydir/appendonly.aof.manifest.tmp", "appendonlydir/appendonly.aof.lock", "temp-1.rdb"):
+        (copy / name).write_bytes(b"file append" + bytes(50))
+    for name in ("keywords.json", "settings.json.tmp", "users.lock", "server.lock", "purpose", "unsaved"):
+        (copy / ".miniredis" / name).write_bytes(bytes(50))
+    with miniredis.open(copy) as db:
+        assert db.url != shared.url
+        assert db.client().getset("key", "later") == b"%d" % len(tail)
+
+
+def test_a_failed_last_save_is_reported_to_the_one_who_closes(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    db = miniredis.open(tmp_path / "a")
+    db.client().set("key", 1)
+    (tmp_path / "a" / f"temp-{db.client().info()['process_id']}.rdb").mkdir()
+    db.client().set("key", 2)
+    with pytest.raises(OSError, match=r"last save of .* failed: .* the append-only file has all data"):
+        db.close()
+    db.close()
+    assert shell([str(tmp_path / "a"), "get", "key"]) == 0
+    assert capsys.readouterr().out == "2\n"
+
+
+def test_a_restored_folder_of_another_user_is_left_alone(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    (tmp_path / "dump.rdb").touch()
+    if os.geteuid() == 0:
+        os.chown(tmp_path, 1234, -1)
+    monkeypatch.setattr(os, "geteuid", lambda: 0)
+    with pytest.raises(miniredis.OpenError, match="belongs to another user"):
+        miniredis.open(tmp_path)
+    assert os.listdir(tmp_path) == ["dump.rdb"]

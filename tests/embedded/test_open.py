@@ -250,9 +250,9 @@ def test_a_long_path_with_any_characters_has_a_short_plain_url(tmp_path: Path) -
     folder = tmp_path / ("long name, 100% ü?#" * 10) / os.fsdecode(b"\xff" if sys.platform == "linux" else b"x")
     with miniredis.open(folder) as db, redis.Redis.from_url(db.url) as client:
         assert client.set("key", 1)
-        link = Path(db.url.removeprefix("unix://")).parent
-        assert link.resolve() == folder.resolve() / ".miniredis"
-    assert not link.is_symlink()
+        outside = Path(db.url.removeprefix("unix://")).parent
+        assert outside.is_dir() and stat.S_IMODE(outside.stat().st_mode) == 0o700
+    assert not outside.exists()
 
 
 def test_a_path_that_cannot_be_a_folder_is_named(tmp_path: Path) -> None:

@@ -15,6 +15,7 @@ from miniredis.app.folder_server.install import InstallWatch
 from miniredis.app.folder_server.linger import Linger
 from miniredis.app.folder_server.members import Members
 from miniredis.app.folder_server.settings import Settings
+from miniredis.app.folder_server.socket_watch import SocketWatch
 from miniredis.app.platform import build_warning
 from miniredis.app.process import ServerProcess
 from miniredis.app.programs.options import Start
@@ -22,6 +23,7 @@ from miniredis.dispatch.write_refusals import refuse_writes
 from miniredis.embedded.channel import LOOPBACK, READY, WARNING, Launch
 from miniredis.embedded.errors import cause_of
 from miniredis.embedded.folder import LOG_FILE, Purpose
+from miniredis.embedded.sockets import Sockets
 from miniredis.operating_system import LockMode, replace_file
 from miniredis.persistence.stop_steps import StopStep
 from miniredis.scripting.runner import ScriptRunner
@@ -50,7 +52,10 @@ class EmbeddedProcess(ServerProcess):
         super().__init__(start, reactor)
         self._settings = settings
         self._folder = settings.folder
-        self._sockets = [socket.socket(fileno=descriptor) for descriptor in launch.sockets]
+        self._sockets = Sockets(self._folder) if launch.sockets else None
+        #: The Unix sockets that wait for the data, in pairs: for clients, and for the channel.
+        self._listening = [[socket.socket(fileno=each) for each in launch.sockets]] if launch.sockets else []
+        self._socket_watch = SocketWatch(self._sockets, self._add_sockets) if self._sockets else None
         self._report = report
         #: The warnings since the start, which tell why it failed.
         self._warnings: list[str] = []
@@ -70,7 +75,7 @@ class EmbeddedProcess(ServerProcess):
         # First, so that persistence does not write to a folder that was replaced.
         self.server.upkeep.rounds.insert(0, self._stop_if_unused)
         self.server.persistence.persistence.answers_unwritten = False
-        self.server.upkeep.rounds.append(self._make_way)
+        self.server.upkeep.rounds += [self._make_way, self._watch_sockets]
         self._serve_others = self.server.engine.process.while_busy
         self.server.engine.process.while_busy = self._while_busy
 
@@ -101,14 +106,15 @@ class EmbeddedProcess(ServerProcess):
 
     def _ready(self) -> None:
         """Clients are accepted only now: they wait for the data instead of getting LOADING errors."""
+        controls = []
         try:
-            if self._sockets:
-                self.server.add_port(self._adopt_unix)
-                control = self._sockets[1]
-            else:
+            for clients, control in self._listening:
+                self._accept_clients(clients)
+                controls.append(control)
+            if not controls:
                 self.server.add_port(self._listen_loopback)
-                control = socket.create_server((LOOPBACK, 0))
-                self._folder.write("control.port", str(control.getsockname()[1]))
+                controls.append(socket.create_server((LOOPBACK, 0)))
+                self._folder.write("control.port", str(controls[0].getsockname()[1]))
         except OSError as problem:
             self._die(cause_of(problem))
             return
@@ -119,13 +125,25 @@ class EmbeddedProcess(ServerProcess):
         self._members = Members(
             self._settings, self._linger, self._port, self.reactor, self._stop_if_unused, self._retire
         )
-        self._members.start(control)
+        for control in controls:
+            self._members.start(control)
         told = [" ".join(text.splitlines()) for text in self._warnings[self._warnings_before_load :]]
         lines = [WARNING + text.encode("utf-8", "backslashreplace") for text in told]
         self._end_report(b"\n".join([*lines, READY, b""]))
 
-    def _adopt_unix(self, sessions: SessionFactory) -> object:
-        return UnixSessionPort(self.reactor, sessions, self._sockets[0])
+    def _accept_clients(self, listening: socket.socket) -> None:
+        self.server.add_port(lambda sessions: UnixSessionPort(self.reactor, sessions, listening))
+
+    def _watch_sockets(self) -> None:
+        if self._socket_watch is not None and not self._is_unused and not self._stopping:
+            self._socket_watch.check()
+
+    def _add_sockets(self, pair: list[socket.socket]) -> None:
+        if self._members is None:
+            self._listening.append(pair)
+        else:
+            self._accept_clients(pair[0])
+            self._members.start(pair[1])
 
     def _listen_loopback(self, sessions: SessionFactory) -> object:
         """Listen on the same port as the servers before, if it is free: it is part of the URL."""
@@ -156,7 +174,16 @@ class EmbeddedProcess(ServerProcess):
         super()._die(reason, status)
 
     def stop_steps(self) -> list[StopStep]:
-        return [("leaving out a needless snapshot", self._stop_if_saved), *super().stop_steps()]
+        return [
+            ("leaving out a needless snapshot", self._stop_if_saved),
+            *super().stop_steps(),
+            ("reporting a failed save", self._report_failed_save),
+        ]
+
+    def _report_failed_save(self) -> None:
+        if self._is_unused and (cause := self.server.persistence.persistence.stop_failure):
+            with suppress(OSError):
+                self._folder.note_failed_save(f"{cause}; see {LOG_FILE}")
 
     def _stop_if_saved(self) -> None:
         """A program that only reads need not wait for a snapshot."""
@@ -258,12 +285,14 @@ class EmbeddedProcess(ServerProcess):
                 return False
         except (FileNotFoundError, NotADirectoryError):
             # Its path may belong to another database by now, so nothing more is written.
+            if self._sockets is not None:
+                self._sockets.remove(inside=False)
             self._die("", 0)
         except OSError:  # no descriptor is free
             return False
+        if self._sockets is not None:
+            self._sockets.remove()
         with suppress(OSError):
-            for name in ("redis.sock", "control.sock", "control.port"):
-                self._folder.remove(name)
+            self._folder.remove("control.port")
             self._folder.forget_keywords()
-            self._folder.remove_link()
         return True

@@ -60,7 +60,8 @@ class Settings:
         self.config.assign("dir", os.fsencode(folder.path))
 
     def _secret(self) -> str:
-        if len(self.folder.read("secret")) != 2 * SECRET_BYTES:
+        known = self.folder.read("secret")
+        if len(known) != 2 * SECRET_BYTES or not known.isalnum():  # a power cut can leave zero bytes
             self.folder.write("secret", os.urandom(SECRET_BYTES).hex())
         return self.folder.read("secret")
 

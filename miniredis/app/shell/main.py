@@ -16,6 +16,7 @@ from miniredis.app.shell.output import Style, formatted
 from miniredis.embedded import places
 from miniredis.embedded.errors import OpenError, cause_of
 from miniredis.embedded.keywords import directives_of
+from miniredis.embedded.membership import Membership
 from miniredis.resp.errors import ReplyError
 from miniredis.resp.quoting import split_arguments
 
@@ -97,8 +98,16 @@ def main(words: Sequence[str]) -> int:
         return 1
     finally:
         connection.close()
+        _leave(membership)
+
+
+def _leave(membership: Membership) -> None:
+    try:
         with suppress(KeyboardInterrupt):  # the server saves the data without us
             membership.leave()
+    except OSError as problem:
+        _complain(f"Error: {problem}")
+        raise SystemExit(1) from None
 
 
 class Unread(Exception):
