@@ -53,6 +53,8 @@ class FlatForms:
         #: By form, and by RDB type code.  Tables refer to these lists.
         self.openers: list[Opener | None] = [None] * FORMS
         self.loaders: list[FlatLoader | None] = [None] * FORMS
+        #: How to measure the types of users' modules.  These are never flat: their `flat` may mean something else.
+        self.measures: dict[type, Callable[[Value], int]] = {}
 
     def add(self, openers: dict[int, Opener], loaders: dict[int, FlatLoader]) -> None:
         for form, opener in openers.items():
@@ -65,6 +67,8 @@ class FlatForms:
         if not isinstance(value, Value):
             return getsizeof(value) + _ALLOCATION_BYTES
         try:
+            if self.measures and type(value) in self.measures:
+                return max(self.measures[type(value)](value), 0)
             flat = value.flat() if may_flatten else None
             if flat is not None and len(flat) <= FLAT_LIMIT and self.openers[flat[0]] is not None:
                 return flat

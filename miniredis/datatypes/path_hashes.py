@@ -18,9 +18,8 @@ from miniredis.datatypes.table import Table
 from miniredis.datatypes.value import Value
 from miniredis.resp.numbers import parse_int64
 
-#: The objects of a path, and of a field, without their texts.
-PATH_BYTES: Final = 300
-FIELD_BYTES: Final = 8
+#: A path hash without its table and its order.
+OBJECT_BYTES: Final = 400
 BATCH: Final = 1024
 
 
@@ -48,7 +47,7 @@ class PathHash(Value):
         self._limits = limits
         self._records = Table()
         self._order = SortedSet(limits)
-        self._bytes = 0
+        self._bytes = 0  # of all records
         self.field_count = 0
 
     def type_name(self) -> bytes:
@@ -61,13 +60,15 @@ class PathHash(Value):
         return self._records.size()
 
     def memory(self) -> int:
-        return 500 + self._bytes
+        return OBJECT_BYTES + self._records.memory() + self._order.memory() + self._bytes
 
     def copy(self) -> PathHash:
         other = PathHash(self._limits)
         for path, record in self.records():
-            other._records.set(path, record.copy())
-        other._order, other._bytes, other.field_count = self._order.copy(), self._bytes, self.field_count
+            twin = record.copy()
+            other._records.set(path, twin)
+            other._bytes += twin.memory()
+        other._order, other.field_count = self._order.copy(), self.field_count
         return other
 
     def record(self, path: bytes) -> HashValue | None:
@@ -81,26 +82,27 @@ class PathHash(Value):
             record = HashValue(self._limits)
             self._records.set(path, record)
             self._order.put(path, 0.0)
-            self._bytes += PATH_BYTES + len(path)
+        else:
+            self._bytes -= record.memory()
         old = record.get(field)
         record.set(field, value)
-        self._bytes += len(value) + (FIELD_BYTES + len(field) if old is None else -len(old))
+        self._bytes += record.memory()
         self.field_count += old is None
         return old is None
 
     def delete(self, path: bytes, field: bytes) -> bool:
         """Remove a field, and the path with its last one; True if it existed."""
         record = self.record(path)
-        old = None if record is None else record.get(field)
-        if record is None or old is None:
+        if record is None or not record.contains(field):
             return False
+        self._bytes -= record.memory()
         record.delete(field)
-        self._bytes -= FIELD_BYTES + len(field) + len(old)
         self.field_count -= 1
         if record.size() == 0:
             self._records.pop(path)
             self._order.remove(path)
-            self._bytes -= PATH_BYTES + len(path)
+        else:
+            self._bytes += record.memory()
         return True
 
     def ranks(self, prefix: bytes) -> tuple[int, int]:

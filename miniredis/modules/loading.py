@@ -13,6 +13,7 @@ from __future__ import annotations
 
 import importlib
 from collections.abc import Callable
+from functools import partial
 
 from miniredis.commands.declaration import Command, add_category
 from miniredis.config.config import SetFailed, may_be_of_module
@@ -23,6 +24,7 @@ from miniredis.modules.api import LoadRefused, Module, ModuleServer, ModuleServe
 from miniredis.modules.builtin import BUILT_IN, BuiltIn
 from miniredis.modules.by_release import ByRelease
 from miniredis.modules.files import import_file, is_file_name
+from miniredis.modules.measuring import counted_memory
 from miniredis.modules.stored_commands import stored_commands
 from miniredis.modules.user_commands import UserCode
 from miniredis.modules.value_codecs import register_types, unregister_types
@@ -269,6 +271,10 @@ class LoadedModules(ModuleServers):
         undoing = loaded.undoing
         register_types(values, module.types, module.name)
         undoing.append(lambda: unregister_types(values, module.types))
+        if loaded.built_in is None:
+            for value_class in module.types:
+                values.forms.measures[value_class] = partial(counted_memory, engine.time.monotonic_ns)
+                undoing.append(partial(values.forms.measures.pop, value_class))
         for directive in module.directives:
             if not directive.name.startswith(module.name + "."):
                 raise ValueError(f"the directive {directive.name} does not begin with the module's name")

@@ -23,6 +23,8 @@ from miniredis.resp.errors import wrong_type
 
 #: A value without its data.  In a compiled server it has a dictionary of its own for its attributes.
 OBJECT_BYTES: Final = 400
+#: What a number or string takes in Python beyond its size in a file.
+ITEM_BYTES: Final = 32
 
 
 @mypyc_attr(allow_interpreted_subclasses=True, acyclic=True)
@@ -39,8 +41,11 @@ class ModuleValue(Value):
     OTHER_ENCODINGS: ClassVar[tuple[int, ...]] = ()
     #: Set it to False if read-only commands never change what `save` writes: snapshots then ignore these commands.
     CHANGES_ON_READ: ClassVar[bool] = True
-    #: No longer used; modules of earlier releases may read or set it.
+    #: The server's notes on a type of a user's module (measuring.py): the last result of `memory`, the time that it
+    #: took, and how many uses pass before the next call.
     accounted: int = 0
+    measuring_shares: int = 0
+    unmeasured_uses: int = 0
 
     def save(self, items: ItemWriter) -> None:
         """Write everything that `load` needs."""
@@ -103,7 +108,8 @@ class ModuleValue(Value):
         return type(self).load(ItemReader(_items_of(self).items), self.ENCODING)
 
     def memory(self) -> int:
-        return OBJECT_BYTES + _items_of(self).size()
+        items = _items_of(self)
+        return OBJECT_BYTES + items.size() + ITEM_BYTES * len(items.items)
 
 
 def _items_of(value: ModuleValue) -> ItemWriter:

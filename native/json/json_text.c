@@ -1,5 +1,5 @@
-/* Parses, writes, packs, copies and measures JSON documents; the twins are in miniredis/modules/json/text.py and
- * packing.py.
+/* Parses, writes, packs, copies and measures JSON documents; the twins are in miniredis/modules/json/text.py,
+ * packing.py and sizes.py.
  */
 
 #define PY_SSIZE_T_CLEAN
@@ -226,6 +226,64 @@ measure(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
     return size < 0 ? NULL : PyLong_FromLongLong(size);
 }
 
+/* The twin of miniredis/modules/json/sizes.py, which explains the numbers. */
+enum {
+    NUMBER_BYTES = 32, STRING_BYTES = 56, ARRAY_BYTES = 80, SLOT_BYTES = 9,
+    SHARED_NAMES = 32, OWN_NAME_BYTES = 64, USUAL_NAME = 8,
+};
+
+static long long
+object_bytes(long long count)
+{
+    long long slots = 8;
+    if (count == 0)
+        return 64;
+    while (2 * slots / 3 < count)
+        slots *= 2;
+    return 104 + slots * (slots <= 1 << 7 ? 1 : slots <= 1 << 15 ? 2 : 4) + 16 * (2 * slots / 3)
+           + OWN_NAME_BYTES * Py_MAX(count - SHARED_NAMES, 0);
+}
+
+static inline long long
+name_bytes(PyObject *name)
+{
+    if (PyUnicode_Check(name) && PyUnicode_IS_ASCII(name) && PyUnicode_GET_LENGTH(name) <= LONGEST_NAME)
+        return Py_MAX(PyUnicode_GET_LENGTH(name) - USUAL_NAME, 0);
+    return STRING_BYTES + text_bytes(name);
+}
+
+static long long
+bytes_below(PyObject *node, int depth)
+{
+    PyObject *name, *child;
+    Py_ssize_t at = 0;
+    long long size;
+    if (PyLong_Check(node)) {
+        int overflow;
+        const long number = PyLong_AsLongAndOverflow(node, &overflow);
+        return !overflow && number >= -5 && number <= 256 ? 0 : NUMBER_BYTES;
+    }
+    if (!is_container(node))
+        return node == Py_None ? 0 : PyUnicode_Check(node) ? STRING_BYTES + text_bytes(node) : NUMBER_BYTES;
+    if (is_too_deep(depth))
+        return -1;
+    size = PyDict_Check(node) ? object_bytes(PyDict_GET_SIZE(node)) : ARRAY_BYTES;
+    while (next_child(node, &at, &name, &child)) {
+        const long long below = bytes_below(child, depth + 1);
+        if (below < 0)
+            return -1;
+        size += below + (name != NULL ? name_bytes(name) : SLOT_BYTES);
+    }
+    return size;
+}
+
+static PyObject *
+tree_bytes(PyObject *module, PyObject *node)
+{
+    const long long size = bytes_below(node, 0);
+    return size < 0 ? NULL : PyLong_FromLongLong(size);
+}
+
 static PyObject *
 copy_below(PyObject *node, int depth)
 {
@@ -261,7 +319,8 @@ static PyMethodDef methods[] = {
     {"pack", FAST(pack), "The packed form of a JSON text; empty if it has none."},
     {"locate", FAST(locate), "The start and end of a node in a packed document."},
     {"depth_of", depth_of, METH_O, "The nesting depth."},
-    {"measure", FAST(measure), "The approximate size in bytes."},
+    {"measure", FAST(measure), "The size by which work on a document is limited."},
+    {"tree_bytes", tree_bytes, METH_O, "The memory of a document's objects."},
     {"copy_of", copy_of, METH_O, "A deep copy."},
     {NULL, NULL, 0, NULL},
 };

@@ -72,6 +72,18 @@ def test_set_mset_and_merge_create_keys_from_a_path_of_names(client: MemoryClien
     assert b"key that doesn't exist" in call(client, "JSON.ARRAPPEND five $.a 1")
 
 
+def test_created_paths_are_counted_without_measuring_the_document(client: MemoryClient) -> None:
+    client.call(b"JSON.SET", b"d", b"$", json.dumps({"many": [1] * 1000}).encode())
+    value = client.session.context.db.peek(b"d")
+    value.memory()
+    value.tree["many"].append(1)  # only measuring everything would find this
+    for command in ("JSON.SET d $.a.b.c [1]", "JSON.ARRAPPEND d $.a.x.y 1.5"):
+        assert not client.call(*command.encode().split()).startswith(b"-")
+    size = value.memory()
+    value.tree["many"].pop()
+    assert size == value.copy().memory()
+
+
 def test_mset_changes_nothing_after_an_error(client: MemoryClient) -> None:
     call(client, "JSON.SET d $ {}")
     assert call(client, "JSON.MSET d $.a.b 1 e $..a 1").startswith(b"-ERR new objects")

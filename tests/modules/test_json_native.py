@@ -11,6 +11,7 @@ import pytest
 
 from fuzz.loop import mutate
 from miniredis.modules.json import packing, text
+from miniredis.modules.json.sizes import tree_bytes_in_python
 from modules import json_samples as samples
 from native_build import build_native
 
@@ -96,6 +97,15 @@ def test_a_copy_shares_no_container(json_text: ModuleType) -> None:
     assert node == {"a": [[1], {"b": []}]}
 
 
+def test_the_memory_of_a_tree_is_the_same_in_c_and_in_python(json_text: ModuleType) -> None:
+    random = Random(5)
+    leaves = [None, True, -6, -5, 256, 257, 1 << 63, 0.5, "", "text", "\u20ac", [], {}, [1, ["x"]]]
+    for count in [*range(90), 21_845, 21_846]:
+        names = [random.choice("n\u00e9") * random.randrange(70 if count < 90 else 1) + str(n) for n in range(count)]
+        node = {name: random.choice(leaves) for name in names}
+        assert json_text.tree_bytes(node) == tree_bytes_in_python(node)
+
+
 def test_documents_share_their_names_and_short_strings(json_text: ModuleType) -> None:
     one, other = [json_text.decode(b'{"status":"active"}', 9).popitem() for _ in range(2)]
     assert one[0] is other[0] and one[1] is other[1]
@@ -104,7 +114,13 @@ def test_documents_share_their_names_and_short_strings(json_text: ModuleType) ->
 def test_what_is_no_document_is_refused(json_text: ModuleType, json_paths: ModuleType) -> None:
     endless: list[object] = []
     endless.append(endless)
-    for function in (json_text.serialize, json_text.measure, json_text.depth_of, json_text.copy_of):
+    for function in (
+        json_text.serialize,
+        json_text.measure,
+        json_text.tree_bytes,
+        json_text.depth_of,
+        json_text.copy_of,
+    ):
         with pytest.raises(RecursionError):
             function(endless)
     for node, problem in ((b"x", TypeError), ({1: 2}, TypeError), (inf, ValueError), ("\ud800", UnicodeError)):

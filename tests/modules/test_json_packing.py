@@ -98,7 +98,7 @@ def test_a_small_document_is_packed_after_each_command(creates: bytes) -> None:
 @pytest.mark.parametrize("command", ["DEL k $.l", "CLEAR k $.l", "ARRTRIM k $.l 0 1", "SET k $.l 1"])
 def test_a_document_that_becomes_small_is_packed_and_counted_so(command: str) -> None:
     server, client = serving(JSON, maxmemory=b"100mb")
-    client.call(b"JSON.SET", b"k", b"$", json.dumps({"l": [1] * 1000}).encode())
+    client.call(b"JSON.SET", b"k", b"$", json.dumps({"l": [1000] * 1000}).encode())
     before = server.engine.keyspace.keys_memory()
     call(client, "JSON." + command)
     assert stored(client).packed and server.engine.keyspace.keys_memory() < before - 30_000

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import json
+import tracemalloc
 from pathlib import Path
 
 import pytest
@@ -14,6 +16,7 @@ from miniredis.formats.registry import TYPE_MODULE_2, CommandSink, SkippedValue
 from miniredis.keyspace.snapshot import LOADED, SnapshotLoader, SnapshotWriter
 from miniredis.modules.api import server_of
 from miniredis.modules.items import ItemReader, ItemWriter, read_item
+from miniredis.modules.measuring import SHARE_NS
 from miniredis.modules.value_codecs import ModuleCodec, module_type_id
 from miniredis.modules.values import ModuleValue
 from miniredis.persistence.check_rdb import check_rdb
@@ -90,6 +93,87 @@ def test_maxmemory_includes_module_values():
     with_it = server.engine.keyspace.keys_memory()
     call(client, "DEL k")
     assert server.engine.keyspace.keys_memory() < with_it
+
+
+def compact(node: object) -> str:
+    return json.dumps(node, separators=(",", ":"))
+
+
+def allocated() -> int:
+    return sum([-(-trace.size // 16) * 16 for trace in tracemalloc.take_snapshot().traces])
+
+
+NUMBERS = " ".join(map(str, range(1000, 1400)))
+#: Commands that create the key `#`, separated by `|`.
+MEASURED = {
+    "small integers": "JSON.SET # $ " + compact([1] * 900),
+    "points": "JSON.SET # $ " + compact([[0.5, 1.5]] * 200),
+    "texts with emoji": "JSON.SET # $ " + compact([{"text": "x" * 200 + "\U0001f600"}] * 70),
+    "Bloom filter": "BF.MADD # " + NUMBERS[:700],
+    "cuckoo filter": "CF.ADD # x",
+    "count-min sketch": "CMS.INITBYDIM # 200 3",
+    "empty top-k": "TOPK.RESERVE # 500",
+    "t-digest": "TDIGEST.CREATE #|TDIGEST.ADD # " + NUMBERS,
+    "compressed t-digest": f"TDIGEST.CREATE #|TDIGEST.ADD # {NUMBERS}|TDIGEST.QUANTILE # 0.5",
+}
+
+
+@pytest.mark.parametrize("kind", MEASURED)
+def test_a_value_of_a_built_in_module_counts_with_what_it_allocates(kind: str):
+    server, client = serving()
+    commands = [command.replace("#", f"k{n}") for n in range(21) for command in MEASURED[kind].split("|")]
+    first = len(commands) // 21
+    for command in commands[:first]:
+        assert not call(client, command).startswith(b"-")
+    before = server.engine.keyspace.keys_memory()
+    tracemalloc.start()
+    for command in commands[first:]:
+        call(client, command)
+    counted = server.engine.keyspace.keys_memory() - before
+    with_values = allocated()
+    for number in range(1, 21):
+        server.engine.keyspace.databases[0].table.discard(b"k%d" % number)
+    freed = with_values - allocated()
+    tracemalloc.stop()
+    assert counted == pytest.approx(freed, rel=0.2)
+
+
+def test_an_object_that_loses_most_of_its_names_gives_their_room_back():
+    _, client = serving()
+    call(client, "JSON.SET k $ " + compact(dict.fromkeys(map(str, range(3000)), 1)))
+    tree = client.session.context.db.peek(b"k").tree
+    before = tree.__sizeof__()
+    call(client, "JSON.MERGE k $ " + compact(dict.fromkeys(map(str, range(2600)))))
+    assert tree.__sizeof__() < before / 3 and list(tree) == list(map(str, range(2600, 3000)))
+
+
+@pytest.mark.parametrize(("shares", "calls"), [(0, 100), (48, 4)])
+def test_a_slow_memory_method_is_called_seldom(shares: int, calls: int, monkeypatch: pytest.MonkeyPatch):
+    server, client = serving(SAMPLE)
+    seen: list[int] = []
+
+    def memory(tally: Tally) -> int:
+        seen.append(tally.count)
+        server.clock.moved_s += shares * SHARE_NS / 1e9 + 1e-6
+        return 1000 * tally.count
+
+    monkeypatch.setattr(Tally, "memory", memory)
+    for _ in range(99):
+        call(client, "TALLY.ADD k 1")
+        counted = server.engine.keyspace.keys_memory()
+        assert 1000 * seen[-1] < counted < 1000 * seen[-1] + 1000
+    call(client, "TALLY.GET k")
+    server.engine.keyspace.keys_memory()
+    assert len(seen) == calls
+
+
+def test_a_method_flat_of_a_users_type_is_not_taken_for_the_servers(monkeypatch: pytest.MonkeyPatch):
+    server, client = serving(SAMPLE)
+    server.engine.keyspace.values.forms.add({255: lambda flat: None}, {})
+    monkeypatch.setattr(Tally, "flat", lambda tally: b"\xff")
+    call(client, "TALLY.ADD k 5")
+    server.engine.keyspace.keys_memory()
+    assert call(client, "TALLY.ADD k 1") == b":6\r\n"
 
 
 class Collected(CommandSink):

@@ -22,7 +22,7 @@ COMPILED = """
     replication.backlog replication.replica replication.stream
     modules.by_release modules.values
     modules.json.commands modules.json.documents modules.json.path modules.json.reading modules.json.updates
-    modules.json.value
+    modules.json.sizes modules.json.value
     modules.bloom.item_commands modules.sketches.counting_commands modules.sketches.keys
     modules.timeseries.blocks modules.timeseries.compaction modules.timeseries.label_index
     modules.timeseries.range_replies modules.timeseries.rules modules.timeseries.sample_commands

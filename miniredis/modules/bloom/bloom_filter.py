@@ -15,7 +15,7 @@ from typing import Final
 from miniredis.datatypes.murmur import MASK_32, MASK_64, MULTIPLIER_64, hash32, hash64
 from miniredis.formats.errors import FormatError
 from miniredis.modules.items import MAX_LOADED_COUNT, ItemReader, ItemWriter
-from miniredis.modules.values import OBJECT_BYTES, ModuleValue
+from miniredis.modules.values import ModuleValue
 
 #: RedisBloom's values of ln(2) squared and ln(2).
 LN2_SQUARED: Final = 0.480453013918201
@@ -27,6 +27,9 @@ MAX_LINKS: Final = 1000
 MAX_GROWTH: Final = MASK_32
 FILTER_BYTES: Final = 32
 LINK_BYTES: Final = 64
+#: The objects of a filter, and of a link, without the bits.
+FILTER_MEMORY: Final = 200
+LINK_MEMORY: Final = 260
 
 #: The bits of `options`.
 NOT_ROUNDED: Final = 1
@@ -176,14 +179,14 @@ class BloomFilter(ModuleValue):
         return sum([link.items for link in self.links])
 
     def memory(self) -> int:
-        total = OBJECT_BYTES + FILTER_BYTES
-        for link in self.links:  # under maxmemory this runs after each change, and a loop is the fastest
-            total += len(link.bits) + LINK_BYTES
+        total = FILTER_MEMORY
+        for link in self.links:  # this runs after each use, and a loop is the fastest
+            total += len(link.bits) + LINK_MEMORY
         return total
 
     def shown_memory(self) -> int:
         """The size that BF.INFO shows, as Redis computes it."""
-        return self.memory() - OBJECT_BYTES
+        return FILTER_BYTES + self.bit_bytes() + LINK_BYTES * len(self.links)
 
     def copy(self) -> BloomFilter:
         twin = type(self).from_head(self.head(), 1 << 62)

@@ -16,11 +16,14 @@ from miniredis.datatypes.murmur import MASK_64, MULTIPLIER_32, hash64
 from miniredis.formats.errors import FormatError
 from miniredis.modules.bloom_directives import MAX_BUCKET_SIZE, MAX_EXPANSION, MAX_ITERATIONS
 from miniredis.modules.items import MAX_LOADED_COUNT, ItemReader, ItemWriter
-from miniredis.modules.values import OBJECT_BYTES, ModuleValue
+from miniredis.modules.values import ModuleValue
 from miniredis.native import from_native
 
 FILTER_BYTES: Final = 40
 LAYER_BYTES: Final = 16
+#: The objects of a filter, and of a layer, without the slots.
+FILTER_MEMORY: Final = 270
+LAYER_MEMORY: Final = 80
 MAX_LAYERS: Final = 1000
 #: When deletions exceed this share of the items, the layers are compacted.
 COMPACTED_AT: Final = 0.10
@@ -195,7 +198,7 @@ class CuckooFilter(ModuleValue):
         return sum(map(len, self.layers))
 
     def memory(self) -> int:
-        return OBJECT_BYTES + self.shown_memory()
+        return FILTER_MEMORY + LAYER_MEMORY * len(self.layers) + self.slot_bytes()
 
     def shown_memory(self) -> int:
         """The size that CF.INFO shows, as Redis computes it."""

@@ -124,8 +124,7 @@ def _put(document: JsonValue, targets: list[_Target], node: Json, merges: bool =
                 place.put(value)
             changed = True
         elif isinstance(place.node, dict) and name not in place.node:
-            place.node[name] = value
-            document.name_added(name, value)
+            document.put_name(place.node, name, value)
             changed = True
     return changed
 
@@ -161,8 +160,7 @@ def _write(
         raise too_deep()
     demand_room(ctx, len(targets) + len(missing), size)
     for absent in missing:
-        absent.create(copy_of(node))
-        draft.forget_size()
+        absent.create(draft, copy_of(node))
     if not _put(draft, targets, node, merges) and not missing:
         return False
     document.take(draft)
@@ -209,12 +207,7 @@ def _merge(document: JsonValue, target: dict[str, Json], patch: dict[str, Json])
         elif isinstance(node, dict) and isinstance(old, dict):
             _merge(document, old, node)
         else:
-            new = _without_nulls(node)
-            if name in target:
-                document.resized(new, old)
-            else:
-                document.name_added(name, new)
-            target[name] = new
+            document.put_name(target, name, _without_nulls(node))
 
 
 def _without_nulls(patch: Json) -> Json:

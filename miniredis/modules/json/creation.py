@@ -8,6 +8,7 @@ from miniredis.modules.api import Context
 from miniredis.modules.json.path import Path
 from miniredis.modules.json.query import Match, Names, Walk
 from miniredis.modules.json.text import Json
+from miniredis.modules.json.value import JsonValue
 from miniredis.modules.json_directives import CREATES_PATHS
 
 
@@ -20,14 +21,16 @@ class Missing(NamedTuple):
     def depth(self) -> int:
         return len(self.owner.keys()) + len(self.names)
 
-    def create(self, value: Json) -> None:
+    def create(self, document: JsonValue, value: Json) -> None:
         node = self.owner.node
         for name in self.names[:-1]:
             if not isinstance(node, dict):
                 return  # the value of a place that this path also matches
-            node = node.setdefault(name, {})
+            if name not in node:
+                document.put_name(node, name, {})
+            node = node[name]
         if isinstance(node, dict):
-            node[self.names[-1]] = value
+            document.put_name(node, self.names[-1], value)
 
     def match(self, value: Json) -> Match:
         """The node that `create` will add."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from sys import getsizeof
 from typing import Final
 
 from miniredis.commands.context import Context
@@ -10,6 +11,7 @@ from miniredis.keyspace.effects import NOTIFY_MODULE
 from miniredis.modules.json.creation import Missing, creates_paths, find_or_plan
 from miniredis.modules.json.packing import MAX_PACKED_VALUES, Keys, locate
 from miniredis.modules.json.path import Path
+from miniredis.modules.json.sizes import dict_bytes
 from miniredis.modules.json.text import DEEPEST, DEEPEST_STORED, Json, copy_of, decode, depth_of, serialize, too_deep
 from miniredis.modules.json.value import SMALL_BYTES, JsonValue
 from miniredis.resp.errors import ReplyError, error
@@ -164,9 +166,13 @@ def definite_place(ctx: Context, document: JsonValue, keys: Keys) -> Place | Non
 
 
 def remove_name(document: JsonValue, node: dict[str, Json], name: str) -> None:
-    document.name_removed(name, node[name])
+    document.before_removal(node, name)
     if len(node) > SMALL_OBJECT:
         del node[name]
+        if getsizeof(node) > 3 * dict_bytes(len(node)):  # a dict does not shrink by itself
+            rest = node.copy()
+            node.clear()
+            node.update(rest)
         return
     # A dict only appends, so take out all names from this one on, and put them back with the last one first.
     taken = [node.popitem()]
@@ -269,8 +275,7 @@ class Change:
         """
         replies: list[object] = []
         for place_to_create, value in self._missing:
-            place_to_create.create(value)
-            self._draft.forget_size()
+            place_to_create.create(self._draft, value)
         has_changed = bool(self._missing)
         fits = self._kind.fits
         try:

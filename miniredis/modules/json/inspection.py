@@ -11,7 +11,8 @@ from miniredis.modules.json.documents import OBJECT, STRING, Kind, no_document, 
 from miniredis.modules.json.operators import size_of
 from miniredis.modules.json.path import Path, expression_of, path_of
 from miniredis.modules.json.replies import as_resp
-from miniredis.modules.json.text import Json, measure, serialize, type_of
+from miniredis.modules.json.sizes import tree_bytes
+from miniredis.modules.json.text import Json, serialize, type_of
 from miniredis.modules.json.value import JsonValue
 from miniredis.resp.errors import ReplyError, error, wrong_number_of_arguments
 
@@ -153,7 +154,7 @@ def json_resp(ctx: Context, argv: list[bytes]) -> object:
 def _size_of(node: Json, document: JsonValue, path: Path) -> int:
     if path.is_root():
         return document.memory()
-    return len(serialize(node)) if document.packed else measure(node)
+    return len(serialize(node)) if document.packed else tree_bytes(node)
 
 
 @inspection.command(

@@ -214,7 +214,7 @@ def text_bytes(text: str) -> int:
 
 
 def measure_in_python(document: Json, most_bytes: int = 1 << 62) -> int:
-    """The approximate size in bytes; it stops counting above `most_bytes`."""
+    """A size for limiting work, in which every node counts; it stops above `most_bytes`.  sizes.py has the memory."""
     size = 0
     waiting: list[Json] = [document]
     while waiting and size <= most_bytes:

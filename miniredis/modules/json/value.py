@@ -10,16 +10,15 @@ from miniredis.formats.errors import FormatError
 from miniredis.modules.items import ItemReader, ItemWriter
 from miniredis.modules.json.old_format import OLD_ENCODING, old_document_text
 from miniredis.modules.json.packing import MAX_PACKED_BYTES, pack
+from miniredis.modules.json.sizes import name_bytes, object_bytes, tree_bytes
 from miniredis.modules.json.text import (
     DEEPEST_STORED,
-    NAME_BYTES,
     Json,
     copy_of,
     decode,
     measure,
     parse,
     serialize,
-    text_bytes,
 )
 from miniredis.modules.values import ModuleValue
 from miniredis.resp.errors import ReplyError
@@ -33,6 +32,8 @@ MAX_GROWN_BYTES: Final = 2048
 SMALL_BYTES: Final = 4096
 #: A tree that measures more is not converted to find out whether it is small.
 SMALL_TREE_BYTES: Final = 6 * SMALL_BYTES
+#: The usual size of an object in a tree.
+ALLOCATION_BYTES: Final = 64
 
 
 @mypyc_attr(acyclic=True)
@@ -69,7 +70,7 @@ class JsonValue(ModuleValue):
         if self.packed:
             return DOCUMENT_BYTES + len(self.packed)
         if self._bytes < 0:
-            self._bytes = measure(self.tree)
+            self._bytes = tree_bytes(self.tree)
         return DOCUMENT_BYTES + self._bytes
 
     def replace(self, tree: Json, packed: bytes = b"") -> None:
@@ -87,8 +88,7 @@ class JsonValue(ModuleValue):
         if self.packed or not self.may_be_small:
             return
         self.may_be_small = False
-        size = self._bytes if self._bytes >= 0 else measure(self.tree, SMALL_TREE_BYTES)
-        if size > SMALL_TREE_BYTES:
+        if self._bytes > 4 * SMALL_TREE_BYTES or measure(self.tree, SMALL_TREE_BYTES) > SMALL_TREE_BYTES:
             return
         text = serialize(self.tree)
         if len(text) <= SMALL_BYTES and pack(text, DEEPEST_STORED):
@@ -119,16 +119,21 @@ class JsonValue(ModuleValue):
         elif isinstance(removed, (dict, list)) and removed:
             self.may_be_small = True
         if self._bytes >= 0:
-            self._bytes += measure(added) - measure(removed)
+            self._bytes += tree_bytes(added) - tree_bytes(removed)
 
-    def name_added(self, name: str, node: Json) -> None:
-        if self._bytes >= 0:
-            self._bytes += NAME_BYTES + text_bytes(name) + measure(node)
+    def put_name(self, owner: dict[str, Json], name: str, node: Json) -> None:
+        """Add a name to an object of the tree, or replace its value."""
+        if name in owner:
+            self.resized(node, owner[name])
+        elif self._bytes >= 0:
+            self._bytes += _member_bytes(len(owner), name, node)
+        owner[name] = node
 
-    def name_removed(self, name: str, node: Json) -> None:
+    def before_removal(self, owner: dict[str, Json], name: str) -> None:
+        """Note that an object of the tree is about to lose a name."""
         self.may_be_small = True
         if self._bytes >= 0:
-            self._bytes -= NAME_BYTES + text_bytes(name) + measure(node)
+            self._bytes -= _member_bytes(len(owner) - 1, name, owner[name])
 
     def copy(self) -> JsonValue:
         return JsonValue(copy_of(self.tree), self.packed)
@@ -154,4 +159,9 @@ class JsonValue(ModuleValue):
 
     def free_effort(self) -> int:
         tree = self.tree
-        return max(self._bytes // NAME_BYTES, len(tree)) if isinstance(tree, (dict, list)) else 1
+        return max(self._bytes // ALLOCATION_BYTES, len(tree)) if isinstance(tree, (dict, list)) else 1
+
+
+def _member_bytes(others: int, name: str, node: Json) -> int:
+    """What a name with its value adds to an object with so many other names."""
+    return object_bytes(others + 1) - object_bytes(others) + name_bytes(name) + tree_bytes(node)

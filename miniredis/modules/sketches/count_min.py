@@ -7,16 +7,19 @@ from __future__ import annotations
 
 from array import array
 from collections.abc import Callable
+from sys import getsizeof
 from typing import Final
 
 from miniredis.datatypes.murmur import hash32
 from miniredis.formats.errors import FormatError
 from miniredis.modules.items import ItemReader, ItemWriter
-from miniredis.modules.values import OBJECT_BYTES, ModuleValue
+from miniredis.modules.values import ModuleValue
 from miniredis.native import from_native
 
 #: The usual size of a counter.
 COUNTER_BYTES: Final = 4
+#: The object of a sketch, without its counters.
+SKETCH_MEMORY: Final = 160
 INT64: Final = 1 << 63
 #: The limit for the size of a table, so that a short request cannot allocate all memory.
 MAX_BYTES: Final = 1 << 30
@@ -92,7 +95,7 @@ class CountMinSketch(ModuleValue):
         return True
 
     def memory(self) -> int:
-        return len(self.counters) * self.counters.itemsize + OBJECT_BYTES
+        return SKETCH_MEMORY + getsizeof(self.counters)
 
     def copy(self) -> CountMinSketch:
         twin = type(self)(1, 1)

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from math import ceil, floor, inf, isclose, log, nan, pi
+from sys import getsizeof
 from typing import Final
 
 from miniredis.formats.errors import FormatError
@@ -21,8 +22,9 @@ LARGEST: Final = float.fromhex("0x1.fffffffffffffp+1023")
 MAX_COMPRESSION: Final = 1 << 32
 FIXED_BYTES: Final = 8
 NODE_BYTES: Final = 16
-#: The memory of up to this many nodes counts from the start, as in Redis; that of more counts when they exist.
-MAX_RESERVED: Final = 1 << 20
+#: The objects of a digest without its lists, and of a number.
+DIGEST_MEMORY: Final = 300
+NUMBER_MEMORY: Final = 32
 #: The quicksort of Redis takes quadratic time for equal means; it is used only for so many times the same mean.
 MAX_EQUAL: Final = 1000
 
@@ -217,9 +219,9 @@ class Digest(ModuleValue):
     # -- copying and saving
 
     def memory(self) -> int:
-        if self.capacity <= MAX_RESERVED:
-            return self.shown_memory()
-        return FIXED_BYTES + NODE_BYTES * max(MAX_RESERVED, 3 * len(self.means))
+        lists = getsizeof(self.means) + getsizeof(self.weights)
+        large_weights = self.merged // 2 if self.merged_weight > 256 * self.merged else 0  # Python shares small ones
+        return DIGEST_MEMORY + lists + NUMBER_MEMORY * (len(self.means) + large_weights)
 
     def shown_memory(self) -> int:
         """The size that TDIGEST.INFO shows: Redis allocates all nodes at once."""

@@ -23,9 +23,10 @@ DECAYS: Final = 256
 CELL_BYTES: Final = 8
 ENTRY: Final = Struct("<IIQI4x")
 ENTRY_BYTES: Final = ENTRY.size
-FIXED_BYTES: Final = 2096
-#: Memory of an entry of the heap and its item, without the item's text.
-ENTRY_MEMORY: Final = 100
+#: The memory of a sketch without its cells and its heap; of an entry of the heap; of an item without its text.
+SKETCH_MEMORY: Final = 2750
+ENTRY_MEMORY: Final = 16
+ITEM_MEMORY: Final = 40
 #: A counter that is less likely to decay never does: the random numbers have 53 bits.
 MIN_LIKELIHOOD: Final = 2.0**-53
 GAMMA: Final = 0x9E3779B97F4A7C15
@@ -162,7 +163,9 @@ class TopK(ModuleValue):
         return sorted([(item, count) for item, count in pairs if count and item is not None], key=COUNT, reverse=True)
 
     def memory(self) -> int:
-        return FIXED_BYTES + self.width * self.depth * CELL_BYTES + self.most * ENTRY_MEMORY + self.text_bytes
+        # Free entries are not counted anywhere; an item has at least one byte, and usually over eight.
+        items = ITEM_MEMORY * min(self.most, self.text_bytes // 8) + self.text_bytes
+        return SKETCH_MEMORY + self.width * self.depth * CELL_BYTES + self.most * ENTRY_MEMORY + items
 
     def save(self, items: ItemWriter) -> None:
         items.unsigned(self.most)

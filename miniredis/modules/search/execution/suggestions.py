@@ -35,6 +35,7 @@ class Suggestions:
         self._sorted: list[tuple[str, bytes]] = []
         #: The bytes of all entries.
         self.size: int = 0
+        self._most: int = 0  # the entries that `entries` has room for
 
     def add(self, text: bytes, score: float, increments: bool, payload: bytes | None) -> None:
         """Add a text, or change its score; without `payload` the old one stays."""
@@ -43,6 +44,7 @@ class Suggestions:
             self.entries[text] = Suggestion(score, payload or b"")
             insort(self._sorted, (_folded(text), text))
             self.size += _size(text, payload or b"")
+            self._most = max(self._most, len(self.entries))
             return
         entry.score = entry.score + score if increments else score
         if payload is not None:
@@ -56,6 +58,11 @@ class Suggestions:
             return False
         self.size -= _size(text, entry.payload)
         del self._sorted[bisect_left(self._sorted, (_folded(text), text))]
+        if 4 * len(self.entries) < self._most:  # a dict does not shrink by itself; running queries refer to this one
+            rest = self.entries.copy()
+            self.entries.clear()
+            self.entries.update(rest)
+            self._most = len(rest)
         return True
 
     def following(self, beginning: str, last: tuple[str, bytes] | None, most: int) -> list[tuple[str, bytes]]:

@@ -11,7 +11,6 @@ from miniredis.commands.declaration import CommandGroup
 from miniredis.commands.key_specs import CHANGE_KEY
 from miniredis.modules.api import NOTIFY_MODULE, ItemReader, ItemWriter, ModuleValue, read_value, write_value
 from miniredis.modules.search.base.errors import Code, search_error
-from miniredis.modules.search.base.object_sizes import SUGGESTION_BYTES
 from miniredis.modules.search.execution.suggestions import Suggestions, best_suggestions
 from miniredis.modules.search.ft.formatting import format_score
 from miniredis.modules.search.ft.index_access import catalog_of
@@ -27,6 +26,8 @@ TOO_MANY_BYTES: Final = 200
 TOO_MANY_CHARACTERS: Final = 100
 #: TRIM leaves out suggestions whose score is so many times lower than the best.
 TRIM_FACTOR: Final = 10
+#: The objects of a value without its suggestions.
+LIST_BYTES: Final = 680
 
 
 class SuggestionValue(ModuleValue):
@@ -66,7 +67,7 @@ class SuggestionValue(ModuleValue):
         return max(len(self.suggestions.entries), 1)
 
     def memory(self) -> int:
-        return SUGGESTION_BYTES + self.suggestions.size
+        return LIST_BYTES + self.suggestions.size
 
     def free_effort(self) -> int:
         return len(self.suggestions.entries)
