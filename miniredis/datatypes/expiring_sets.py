@@ -12,7 +12,8 @@ from mypy_extensions import mypyc_attr
 
 from miniredis.datatypes.field_expiry import FieldExpiry
 from miniredis.datatypes.limits import EncodingLimits
-from miniredis.datatypes.sets import HASHTABLE, SetValue
+from miniredis.datatypes.sets import SET_CONVERTED, SetValue
+from miniredis.datatypes.table import Table
 
 
 @mypyc_attr(acyclic=True)
@@ -24,21 +25,28 @@ class ExpiringSet(SetValue):
         self._expiry: FieldExpiry = FieldExpiry()
 
     def encoding(self) -> bytes:
-        return b"hashtable" if self._encoding == HASHTABLE else b"listpackex"
+        return b"hashtable" if self._pack[0] == SET_CONVERTED else b"listpackex"
 
     def take_from(self, other: SetValue) -> None:
         """Move the members of `other` here; `other` must not be used any more."""
-        self._encoding = other._encoding
-        self._integers = other._integers
-        self._blob = other._blob
-        self._count = other._count
+        self._pack = other._pack
         self._table = other._table
+        if other._table is not None:
+            self._expiry.share(other._table)
+
+    def _move_to_table(self, members: list[bytes]) -> Table:
+        table = super()._move_to_table(members)
+        self._expiry.share(table)
+        return table
 
     def copy(self) -> ExpiringSet:
         other = ExpiringSet(self._limits)
         other.take_from(super().copy())
-        other._expiry = self._expiry.copy()
+        other._expiry = self._expiry.copy(other._table)
         return other
+
+    def flat(self) -> bytes | None:
+        return None
 
     def memory(self) -> int:
         return super().memory() + self._expiry.memory()

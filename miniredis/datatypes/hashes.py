@@ -1,9 +1,8 @@
 """Hashes: fields with values, and an optional expiry for each field.
 
-A small hash is one packed blob, or two if other hashes have the same field names: the shared names (shared_names.py)
-and its own values.  A larger hash, or one with a long field or value, is a `Table`.  OBJECT ENCODING follows the
-thresholds of the configuration and never changes back; it does not depend on which of these forms is used.  Expiry
-times are in a separate `FieldExpiry`, which exists only if a field has one.
+A small hash is one pack (item_packs.py) with the expiries inline, which is also its flat form.  A larger one, or one
+with a long field or value, is a `Table`.  OBJECT ENCODING follows the thresholds of the configuration and never changes
+back; the form of the pack records it, even after the fields have moved to a table.
 
 Functions that read ignore fields hidden by `hide_due`, and `size` does not count them.  get, set, delete: O(1); fields,
 values, items: O(n); scan: O(count); random_field: O(1), uniform.
@@ -16,51 +15,49 @@ from typing import Final, cast
 
 from mypy_extensions import i64, mypyc_attr
 
-from miniredis.datatypes.field_expiry import NO_EXPIRY, FieldExpiry
-from miniredis.datatypes.limits import EncodingLimits
-from miniredis.datatypes.packed import (
-    BLOB_LIMIT,
-    ENTRY_LIMIT,
+from miniredis.datatypes.field_expiry import NO_EXPIRY, FieldExpiry, earliest_first
+from miniredis.datatypes.flat_forms import CONVERTED, FLAT_LIMIT, HASH_LISTPACK
+from miniredis.datatypes.item_packs import (
+    EXPIRING,
+    EXPIRING_CONVERTED,
     ITEM_LIMIT,
-    packed_append,
-    packed_append_pair,
-    packed_delete,
-    packed_fields,
-    packed_find,
-    packed_item_at,
-    packed_items,
-    packed_join,
-    packed_names,
-    packed_pairs,
-    packed_rank,
-    packed_replace_at,
-    packed_replace_value,
-    packed_reply,
-    packed_value,
-    packed_values,
+    elements_of,
+    entry_count,
+    entry_width,
+    is_overfull,
+    items_delete,
+    items_earliest,
+    items_expiry,
+    items_get,
+    items_has,
+    items_put,
+    items_set_expiry,
+    pack_of,
+    with_form,
 )
-from miniredis.datatypes.shared_names import LONGEST_NAMES, SHARED_FROM, SHARED_NAMES
+from miniredis.datatypes.limits import EncodingLimits
+from miniredis.datatypes.lists.list_packs import pack_count, pack_get, pack_reply
 from miniredis.datatypes.table import Table
 from miniredis.datatypes.value import Collection
-from miniredis.resp.bytework import IS_NATIVE
 
-_OBJECT_BYTES: Final = 96  # the object itself and the header of the garbage collector
-_BYTES_HEADER: Final = 48  # of a bytes object without its text, rounded up
+HASH_CONVERTED: Final = HASH_LISTPACK + CONVERTED
+_EMPTY: Final = pack_of(HASH_LISTPACK, [])
+_EMPTY_EXPIRING: Final = pack_of(EXPIRING, [])
+_OBJECT_BYTES: Final = 120  # the object, and the header and rounding of its `bytes`
+_UNKNOWN: Final = -2
 
 
-@mypyc_attr(acyclic=True)
+@mypyc_attr(acyclic=True, free_list_len=1)
 class HashValue(Collection):
-    """Maps fields to values, both byte strings."""
+    """Maps fields to values, both byte strings.  They are in `_table`, or in `_pack` if that is None."""
 
-    def __init__(self, limits: EncodingLimits) -> None:
+    def __init__(self, limits: EncodingLimits, pack: bytes = _EMPTY) -> None:
         self._limits = limits
-        self._names: bytes = b""  # shared with other hashes, immutable; `_blob` then has only values
-        self._blob: bytes = b""
-        self._count: i64 = 0  # number of entries in the blob
+        self._pack: bytes = pack
         self._table: Table | None = None
-        self._converted: bool = False
-        self._had_expiry: bool = False
+        #: Has the expiries of a table, and those of a pack while some of its fields are hidden.
         self._expiry: FieldExpiry | None = None
+        self._earliest_ms: int = _UNKNOWN  # caches the first expiry in the pack
 
     # The value as a whole.
 
@@ -71,9 +68,8 @@ class HashValue(Collection):
         return True
 
     def encoding(self) -> bytes:
-        if self._converted:
-            return b"hashtable"
-        return b"listpackex" if self._had_expiry else b"listpack"
+        form = self._pack[0]
+        return b"listpack" if form == HASH_LISTPACK else b"listpackex" if form == EXPIRING else b"hashtable"
 
     def size(self) -> int:
         """The number of fields, without hidden ones."""
@@ -85,30 +81,33 @@ class HashValue(Collection):
     def stored_size(self) -> int:
         """The number of fields, with hidden ones; the key is deleted when it reaches 0."""
         table = self._table
-        return self._count if table is None else table.size()
+        return entry_count(self._pack) if table is None else table.size()
 
     def fetch(self, requests: list[list[bytes]]) -> None:
         if self._table is not None:
             self._table.fetch(requests, 2)
 
     def copy(self) -> HashValue:
-        other = HashValue(self._limits)
-        other._names = self._names
-        other._blob = self._blob
-        other._count = self._count
+        other = HashValue(self._limits, self._pack)
         if self._table is not None:
             other._table = self._table.copy()
-        other._converted = self._converted
-        other._had_expiry = self._had_expiry
         if self._expiry is not None:
-            other._expiry = self._expiry.copy()
+            other._expiry = self._expiry.copy(other._table)
         return other
+
+    def flat(self) -> bytes | None:
+        pack = self._pack
+        return pack if len(_EMPTY) < len(pack) <= FLAT_LIMIT and self._expiry is None else None
+
+    def listpack(self) -> bytes | None:
+        """The fields and values as Redis stores them, if they are at hand in that form."""
+        return self._pack[1:] if self._table is None and self._pack[0] == HASH_LISTPACK else None
 
     def large_table(self) -> Table | None:
         return self._table
 
     def memory(self) -> int:
-        total = _OBJECT_BYTES + _BYTES_HEADER + len(self._blob)
+        total = _OBJECT_BYTES + len(self._pack)
         table = self._table
         if table is not None:
             total += table.memory()
@@ -124,29 +123,19 @@ class HashValue(Collection):
         if expiry is not None and field in expiry.hidden:
             return None
         table = self._table
-        if table is not None:
-            return cast("bytes | None", table.get(field))
-        if self._names:
-            rank = packed_rank(self._names, field)
-            return None if rank < 0 else packed_item_at(self._blob, rank, 1)
-        at = packed_find(self._blob, field, 2)
-        return None if at < 0 else packed_value(self._blob, at)
+        return items_get(self._pack, field) if table is None else cast("bytes | None", table.get(field))
 
     def contains(self, field: bytes) -> bool:
         expiry = self._expiry
         if expiry is not None and field in expiry.hidden:
             return False
         table = self._table
-        if table is not None:
-            return table.contains(field)
-        if self._names:
-            return packed_rank(self._names, field) >= 0
-        return packed_find(self._blob, field, 2) >= 0
+        return items_has(self._pack, field) if table is None else table.contains(field)
 
     def expect(self, count: int) -> None:
         """Prepare for `count` more fields: Redis converts at once if these alone exceed the threshold."""
         if count > self._limits.hash_max_listpack_entries:
-            self._converted = True
+            self._convert()
 
     def set(self, field: bytes, value: bytes) -> bool:
         """Store a value and remove the field's expiry; True if the field is new."""
@@ -154,6 +143,8 @@ class HashValue(Collection):
         if expiry is not None:
             if field in expiry.hidden:
                 self.delete(field)
+            expiry.drop(field)
+        elif self._pack[0] >= EXPIRING:
             self.persist(field)
         return self._store(field, value)
 
@@ -165,66 +156,37 @@ class HashValue(Collection):
         return self._store(field, value)
 
     def _store(self, field: bytes, value: bytes) -> bool:
-        field_length: i64 = len(field)
-        value_length: i64 = len(value)
-        if not self._converted:
-            longest: i64 = self._limits.hash_max_listpack_value
-            if field_length > longest or value_length > longest:
-                self._converted = True
+        limits = self._limits
+        longest: i64 = max(len(field), len(value))
+        if longest > limits.hash_max_listpack_value:
+            self._convert()
         table = self._table
-        if table is None:
-            if field_length <= ITEM_LIMIT and value_length <= ITEM_LIMIT:
-                if self._names:
-                    rank = packed_rank(self._names, field)
-                    if rank >= 0:
-                        self._blob = packed_replace_at(self._blob, rank, value)
-                        if len(self._names) + len(self._blob) > BLOB_LIMIT:
-                            self._move_to_table()
-                        return False
-                    if self._add_shared(field, value):
-                        return True
-                    self._unshare_names()
-                blob = self._blob
-                at = packed_find(blob, field, 2)
-                if at >= 0:
-                    self._blob = packed_replace_value(blob, at, value)
-                    if len(self._blob) > BLOB_LIMIT:
-                        self._move_to_table()
-                    return False
-                if self._count < ENTRY_LIMIT and len(blob) + field_length + value_length + 2 <= BLOB_LIMIT:
-                    self._blob = packed_append_pair(blob, field, value)
-                    self._count += 1
-                    if not self._converted and self._count > self._limits.hash_max_listpack_entries:
-                        self._converted = True
-                    if self._count == SHARED_FROM:
-                        self.share_names()
-                    return True
-            table = self._move_to_table()
-        new = table.set(field, value)
-        if new and not self._converted and table.size() > self._limits.hash_max_listpack_entries:
-            self._converted = True
-        return new
+        if table is None and longest <= ITEM_LIMIT:
+            before = self._pack
+            pack = self._pack = items_put(before, field, value)
+            is_new = pack_count(pack) > pack_count(before)
+        else:
+            is_new = (self._move_to_table() if table is None else table).set(field, value)
+        if is_new and self.stored_size() > limits.hash_max_listpack_entries:
+            self._convert()
+        if table is None and is_overfull(self._pack):
+            self._move_to_table()
+        return is_new
 
     def delete(self, field: bytes) -> bool:
         """Remove a field; True if it existed and was not hidden."""
-        found = True
+        is_shown = True
         expiry = self._expiry
         if expiry is not None:
-            found = field not in expiry.hidden
-            self.persist(field)
+            is_shown = field not in expiry.hidden
+            expiry.drop(field)
         table = self._table
         if table is not None:
-            return table.pop(field) is not None and found
-        if self._names:
-            if packed_rank(self._names, field) < 0:
-                return False
-            self._unshare_names()
-        at = packed_find(self._blob, field, 2)
-        if at < 0:
-            return False
-        self._blob = packed_delete(self._blob, at, 2)
-        self._count -= 1
-        return found
+            return table.discard(field) and is_shown
+        before = self._pack
+        self._pack = items_delete(before, field)
+        self._earliest_ms = _UNKNOWN
+        return len(self._pack) < len(before) and is_shown
 
     def remove(self, field: bytes) -> bool:
         return self.delete(field)
@@ -233,10 +195,7 @@ class HashValue(Collection):
 
     def fields(self) -> list[bytes]:
         table = self._table
-        if table is not None:
-            found = table.keys()
-        else:
-            found = packed_items(self._names) if self._names else packed_fields(self._blob)
+        found = elements_of(self._pack)[:: entry_width(self._pack)] if table is None else table.keys()
         expiry = self._expiry
         if expiry is not None and expiry.hidden:
             hidden = expiry.hidden
@@ -253,7 +212,7 @@ class HashValue(Collection):
         found: list[bytes] = []
         table = self._table
         if table is None:
-            found = packed_pairs(self._names, self._blob) if self._names else packed_items(self._blob)
+            found = self._packed_items()
         else:
             table.append_items(found)
         expiry = self._expiry
@@ -272,7 +231,9 @@ class HashValue(Collection):
         if self._expiry is not None and self._expiry.hidden:
             return None
         if table is None:
-            return [packed_reply(self._names, self._blob)] if IS_NATIVE and with_fields and with_values else None
+            pack = self._pack
+            is_all = with_fields and with_values and pack[0] < EXPIRING
+            return [pack_reply(pack, 0, pack_count(pack))] if is_all else None
         return table.replies(with_fields, with_values)
 
     def scan(self, cursor: int, count: int) -> tuple[int, list[bytes]]:
@@ -298,8 +259,8 @@ class HashValue(Collection):
             if table is not None:
                 field = cast(bytes, table.random_key(random))
             else:
-                rank = int(random.random() * int(self._count))
-                field = packed_item_at(self._names or self._blob, rank, 1 if self._names else 2)
+                rank = int(random.random() * self.stored_size())
+                field = pack_get(self._pack, rank * entry_width(self._pack))
             if expiry is None or field not in expiry.hidden:
                 return field
 
@@ -335,123 +296,147 @@ class HashValue(Collection):
 
     def has_expiries(self) -> bool:
         """Whether any field has an expiry, even one that has passed."""
-        return self._expiry is not None
+        expiry = self._expiry
+        return self._packed_earliest() >= 0 if expiry is None else expiry.size() > 0
+
+    def _packed_earliest(self) -> int:
+        if self._pack[0] < EXPIRING:
+            return NO_EXPIRY
+        if self._earliest_ms == _UNKNOWN:
+            self._earliest_ms = items_earliest(self._pack)
+        return self._earliest_ms
 
     def expiry_of(self, field: bytes) -> int:
         """The expiry in Unix milliseconds, or -1 if the field has none or does not exist."""
         expiry = self._expiry
-        return NO_EXPIRY if expiry is None else expiry.get(field)
+        if expiry is not None:
+            return expiry.get(field)
+        return NO_EXPIRY if self._pack[0] < EXPIRING else items_expiry(self._pack, field)
 
     def make_room_for_expiries(self) -> None:
         """Convert the encoding as Redis does before it sets expiries, even if none of the fields exists."""
-        self._had_expiry = True
+        pack = self._pack
+        if pack is _EMPTY:
+            self._pack = _EMPTY_EXPIRING
+        elif pack[0] < EXPIRING:
+            self._repack(EXPIRING if pack[0] == HASH_LISTPACK else EXPIRING_CONVERTED, {})
 
     def set_expiry(self, field: bytes, at_ms: int) -> None:
         """Set the expiry of an existing field.  The encoding of a small hash becomes listpackex."""
-        if self._expiry is None:
-            self._expiry = FieldExpiry()
-        self._had_expiry = True
-        self._expiry.set(field, at_ms)
+        self.make_room_for_expiries()
+        if self._expiry is None and self._table is not None:
+            self._expiry = FieldExpiry(self._table)
+        if self._expiry is not None:
+            self._expiry.set(field, at_ms)
+        else:
+            self._pack = items_set_expiry(self._pack, field, at_ms)
+            self._earliest_ms = _UNKNOWN
 
     def persist(self, field: bytes) -> bool:
         """Remove the expiry of a field; True if it had one."""
-        expiry = self._expiry
-        if expiry is None or not expiry.drop(field):
-            return False
-        if expiry.size() == 0:
-            self._expiry = None
-        return True
+        if self._expiry is not None:
+            return self._expiry.drop(field)
+        before = self._pack
+        if before[0] >= EXPIRING:
+            self._pack = items_set_expiry(before, field, NO_EXPIRY)
+            self._earliest_ms = _UNKNOWN
+        return self._pack is not before
 
     def next_expiry_ms(self) -> int:
         """The time at which the next field that is not hidden is due, or -1."""
-        return NO_EXPIRY if self._expiry is None else self._expiry.next_ms()
+        return self._packed_earliest() if self._expiry is None else self._expiry.next_ms()
 
     def delete_due(self, now_ms: int, limit: int) -> list[bytes]:
         """Delete at most `limit` fields that are due and return them, earliest first."""
-        expiry = self._expiry
-        if expiry is None:
+        if not 0 <= self.next_expiry_ms() <= now_ms:
             return []
-        due = expiry.take_due(now_ms, limit)
+        if self._expiry is not None:
+            due = self._expiry.take_due(now_ms, limit)
+        else:
+            due = earliest_first([(at_ms, field) for field, at_ms in self.expiries().items() if at_ms <= now_ms])[
+                :limit
+            ]
         for field in due:
             self.delete(field)
-        if expiry.size() == 0:
-            self._expiry = None
         return due
 
     def hide_due(self, now_ms: int) -> None:
         """Hide the fields that are due: keep them, but reply as if they were deleted (a replica waits for the HDEL)."""
-        if self._expiry is not None:
-            self._expiry.hide_due(now_ms)
+        if 0 <= self.next_expiry_ms() <= now_ms:
+            self._separate_expiries().hide_due(now_ms)
 
     def show_hidden(self) -> None:
         """Undo `hide_due`: the primary sent a write, or the replica was promoted."""
-        if self._expiry is not None and self._expiry.hidden:
-            self._expiry.show_hidden()
+        expiry = self._expiry
+        if expiry is not None and self._table is None:
+            self._repack(self._pack[0], expiry.times())
+            self._expiry = None
+        elif expiry is not None and expiry.hidden:
+            expiry.show_hidden()
 
     def field_expiry(self) -> FieldExpiry | None:
         return self._expiry
 
     def expiries(self) -> dict[bytes, int]:
-        """All fields that have an expiry, with their times; must not be changed."""
-        return {} if self._expiry is None else self._expiry.times()
+        """All fields that have an expiry, with their times."""
+        if self._expiry is not None:
+            return self._expiry.times()
+        found = elements_of(self._pack) if self._pack[0] >= EXPIRING else []
+        return {found[at]: int(found[at + 2]) for at in range(0, len(found), 3) if found[at + 2] != b"-1"}
 
-    # Shared names.
+    # Changes of form.
 
-    def share_names(self) -> None:
-        """Store the field names of a small hash separately if other hashes have the same ones."""
-        if self._table is None and not self._names and len(self._blob) <= 4 * LONGEST_NAMES:
-            names = packed_names(self._blob)
-            known = SHARED_NAMES.find(names) if len(names) <= LONGEST_NAMES else None
-            if known is not None:
-                self._blob = packed_values(self._blob)
-                self._names = known
+    def _convert(self) -> None:
+        form = self._pack[0]
+        if form in (HASH_LISTPACK, EXPIRING):
+            self._pack = with_form(self._pack, HASH_CONVERTED if form == HASH_LISTPACK else EXPIRING_CONVERTED)
 
-    def _add_shared(self, field: bytes, value: bytes) -> bool:
-        """Add a new field if other hashes share the resulting field names; True if it was added."""
-        names = packed_append(self._names, field)
-        blob = packed_append(self._blob, value)
-        if self._count >= ENTRY_LIMIT or len(names) > LONGEST_NAMES or len(names) + len(blob) > BLOB_LIMIT:
-            return False
-        known = SHARED_NAMES.find(names)
-        if known is None:
-            return False
-        self._names = known
-        self._blob = blob
-        self._count += 1
-        if not self._converted and self._count > self._limits.hash_max_listpack_entries:
-            self._converted = True
-        return True
+    def _packed_items(self) -> list[bytes]:
+        found = elements_of(self._pack)
+        if self._pack[0] >= EXPIRING:
+            del found[2::3]
+        return found
 
-    def _pairs(self) -> bytes:
-        """Fields and values in one blob."""
-        return packed_join(self._names, self._blob) if self._names else self._blob
+    def _repack(self, form: int, times: dict[bytes, int]) -> None:
+        """Pack the fields with these expiries."""
+        items = self._packed_items()
+        elements: list[bytes] = []
+        for at in range(0, len(items), 2):
+            elements += [items[at], items[at + 1], b"%d" % times[items[at]] if items[at] in times else b"-1"]
+        self._pack = pack_of(form, elements)
+        self._earliest_ms = _UNKNOWN
 
-    def _unshare_names(self) -> None:
-        self._blob = self._pairs()
-        self._names = b""
+    def _separate_expiries(self) -> FieldExpiry:
+        """Copy the expiries of the pack to `_expiry`, unless that exists; those in the pack then do not count."""
+        expiry = self._expiry
+        if expiry is None:
+            expiry = FieldExpiry()
+            for field, at_ms in self.expiries().items():
+                expiry.set(field, at_ms)
+            self._expiry = expiry
+        return expiry
 
     def _move_to_table(self) -> Table:
         table = Table()
-        items = packed_items(self._pairs())
-        for at in range(0, len(items), 2):
-            table.set(items[at], items[at + 1])
-        self._names = b""
-        self._blob = b""
-        self._count = 0
+        items = self._packed_items()
+        table.set_all(items[::2], cast("list[object]", items[1::2]))
+        if self._expiry is not None or self.has_expiries():
+            self._separate_expiries().share(table)
+        self._pack = pack_of(self._pack[0], [])
+        self._earliest_ms = _UNKNOWN
         self._table = table
         return table
 
     def _check(self) -> None:
-        """Check the blob and its limits, that fields are unique, and that only existing fields have an expiry."""
-        items = packed_items(self._pairs())
-        assert len(items) == 2 * self._count
-        assert self._count <= ENTRY_LIMIT
-        assert len(self._pairs()) <= BLOB_LIMIT
-        assert len(set(items[::2])) == self._count
+        """Check that fields are unique and in one place, and that only existing fields have an expiry."""
+        fields = self._packed_items()[::2]
+        assert len(fields) * entry_width(self._pack) == pack_count(self._pack)
+        assert len(set(fields)) == len(fields)
         if self._table is not None:
-            assert self._count == 0
+            assert not fields
             self._table._check()
         if self._expiry is not None:
-            assert self._had_expiry
-            stored = frozenset(items[::2] if self._table is None else self._table.keys())
-            self._expiry._check(stored)
+            assert self._pack[0] >= EXPIRING
+            self._expiry._check(frozenset(fields if self._table is None else self._table.keys()))
+        else:
+            assert self.next_expiry_ms() == min(self.expiries().values(), default=NO_EXPIRY)

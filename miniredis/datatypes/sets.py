@@ -1,80 +1,68 @@
 """Sets of byte strings.
 
-A set of integers is a sorted array with the smallest width that fits, like Redis's intset.  Another small set is one
-packed blob, and a larger one (or one with a long member) a `Table`.  OBJECT ENCODING follows the thresholds of the
-configuration and never changes back; "listpack" and "hashtable" do not depend on which of the last two is used.
+A small set is one `bytes`, which is also its flat form: an intset (intsets.py) if all members are integers, else a pack
+(item_packs.py).  A larger set, or one with a long member, is a `Table`.  OBJECT ENCODING follows the thresholds of the
+configuration and never changes back; the form of the pack records it, even after the members have moved to a table.
 
-add, remove, contains: O(1) (intset: O(log n) to find, O(n) bytes moved by a change); members: O(n); scan: O(count);
-random_member: O(1), uniform.
+add, remove, contains, random_member (uniform): O(1), or O(n) in a small set; members: O(n); scan: O(count).
 """
 
 from __future__ import annotations
 
-from array import array
 from random import Random
 from typing import Final, cast
 
 from mypy_extensions import i64, mypyc_attr
 
-from miniredis.datatypes.collector import untrack
-from miniredis.datatypes.limits import EncodingLimits
-from miniredis.datatypes.packed import (
-    BLOB_LIMIT,
+from miniredis.datatypes.flat_forms import CONVERTED, FLAT_LIMIT, INTSET, SET_LISTPACK
+from miniredis.datatypes.intsets import (
+    EMPTY_INTSET,
+    intset_add,
+    intset_compare,
+    intset_count,
+    intset_get,
+    intset_has,
+    intset_remove,
+    intset_reply,
+)
+from miniredis.datatypes.item_packs import (
     ENTRY_LIMIT,
     ITEM_LIMIT,
-    packed_append,
-    packed_delete,
-    packed_find,
-    packed_item_at,
-    packed_items,
-    packed_reply,
+    elements_of,
+    is_overfull,
+    items_choose,
+    items_delete,
+    items_has,
+    items_put,
+    pack_of,
+    with_form,
 )
-from miniredis.datatypes.sorted_sets.sorting import count_below
+from miniredis.datatypes.limits import EncodingLimits
+from miniredis.datatypes.lists.list_packs import pack_count, pack_get, pack_reply
 from miniredis.datatypes.table import Table
 from miniredis.datatypes.value import Collection
-from miniredis.resp.bytework import IS_NATIVE
 from miniredis.resp.numbers import parse_int64
 
-INTSET: Final = 0
-LISTPACK: Final = 1
-HASHTABLE: Final = 2
-
-_ENCODINGS: Final[list[bytes]] = [b"intset", b"listpack", b"hashtable"]
-_OBJECT_BYTES: Final = 96
-_BYTES_HEADER: Final = 48
+SET_CONVERTED: Final = SET_LISTPACK + CONVERTED
+_EMPTY: Final = pack_of(SET_LISTPACK, [])
+_EMPTY_CONVERTED: Final = pack_of(SET_CONVERTED, [])
+_OBJECT_BYTES: Final = 104  # the object, and the header and rounding of its `bytes`
 
 
-def _place_in(integers: array[int], number: int) -> int:
-    """The index that a number has, or would have, in a sorted array."""
-    return count_below(integers, number, False)  # noqa: FBT003
-
-
-def width_code(value: int) -> str:
-    """The array type code of the narrowest integers that can hold `value`: 2, 4 or 8 bytes."""
-    if -0x8000 <= value <= 0x7FFF:
-        return "h"
-    return "i" if -0x80000000 <= value <= 0x7FFFFFFF else "q"
-
-
-@mypyc_attr(acyclic=True)
+@mypyc_attr(acyclic=True, free_list_len=1)
 class SetValue(Collection):
-    """A set of unique members."""
+    """A set of unique members.  They are in `_table`, or in `_pack` if that is None."""
 
-    def __init__(self, limits: EncodingLimits, first: bytes = b"0", expected: int = 1) -> None:
-        """An empty set; its encoding is chosen for `first` and `expected` members in all, as in Redis."""
+    def __init__(self, limits: EncodingLimits, first: bytes = b"0", expected: int = 1, pack: bytes = b"") -> None:
+        """The set with this flat form, or an empty one, encoded as in Redis for `first` and `expected` members."""
         self._limits = limits
-        self._encoding: i64 = INTSET
-        self._integers: array[int] | None = None
-        self._blob: bytes = b""
-        self._count: i64 = 0  # number of entries in the blob
         self._table: Table | None = None
-        if expected <= limits.set_max_intset_entries and parse_int64(first) is not None:
-            self._integers = array("h")
-            untrack(self._integers)
-        elif expected <= limits.set_max_listpack_entries:
-            self._encoding = LISTPACK
+        if len(pack) > 0:
+            self._pack: bytes = pack
+        elif expected <= limits.set_max_intset_entries and parse_int64(first) is not None:
+            self._pack = EMPTY_INTSET
         else:
-            self._encoding = HASHTABLE
+            self._pack = _EMPTY if expected <= limits.set_max_listpack_entries else _EMPTY_CONVERTED
 
     # The value as a whole.
 
@@ -82,25 +70,25 @@ class SetValue(Collection):
         return b"set"
 
     def encoding(self) -> bytes:
-        return _ENCODINGS[self._encoding]
+        form = self._pack[0]
+        return b"intset" if form == INTSET else b"listpack" if form == SET_LISTPACK else b"hashtable"
 
     def size(self) -> int:
+        return self._count()
+
+    def _count(self) -> int:
         if self._table is not None:
             return self._table.size()
-        if self._integers is not None:
-            return len(self._integers)
-        return self._count
+        if self._pack[0] == INTSET:
+            return intset_count(self._pack)
+        return pack_count(self._pack)
 
     def fetch(self, requests: list[list[bytes]]) -> None:
         if self._table is not None:
             self._table.fetch(requests, 2)
 
     def copy(self) -> SetValue:
-        other = SetValue(self._limits)
-        other._encoding = self._encoding
-        other._integers = None if self._integers is None else self._integers[:]
-        other._blob = self._blob
-        other._count = self._count
+        other = SetValue(self._limits, pack=self._pack)
         other._table = None if self._table is None else self._table.copy()
         return other
 
@@ -108,17 +96,15 @@ class SetValue(Collection):
         return self._table
 
     def memory(self) -> int:
-        total = _OBJECT_BYTES + _BYTES_HEADER + len(self._blob)
-        if self._integers is not None:
-            total += 64 + len(self._integers) * self._integers.itemsize
         table = self._table
-        if table is not None:
-            total += table.memory()
-        return total
+        return _OBJECT_BYTES + (len(self._pack) if table is None else table.memory())
 
-    def integers(self) -> array[int] | None:
-        """The sorted array of an intset, which must not be changed; None for other encodings."""
-        return self._integers
+    def flat(self) -> bytes | None:
+        return self._pack if self._table is None and len(self._pack) <= FLAT_LIMIT and self._count() > 0 else None
+
+    def intset(self) -> bytes | None:
+        """The members as Redis stores an intset; None for other encodings."""
+        return self._pack[1:] if self._pack[0] == INTSET else None
 
     # Members.
 
@@ -126,54 +112,46 @@ class SetValue(Collection):
         table = self._table
         if table is not None:
             return table.contains(member)
-        integers = self._integers
-        if integers is not None:
-            number = parse_int64(member)
-            if number is None:
-                return False
-            at = _place_in(integers, number)
-            return at < len(integers) and integers[at] == number
-        return packed_find(self._blob, member, 1) >= 0
+        pack = self._pack
+        return intset_has(pack, member) if pack[0] == INTSET else items_has(pack, member)
 
     def add(self, member: bytes) -> bool:
         """Add a member; True if it is new."""
-        table = self._table
-        if table is not None:
-            if not table.set(member, value=True):
+        if self._pack[0] == INTSET:
+            before = self._pack
+            intset = intset_add(before, member)
+            if intset is before:
                 return False
-            if self._encoding == LISTPACK:
-                self._update_encoding(len(member), table.size())
-            return True
-        integers = self._integers
-        if integers is not None:
-            number = parse_int64(member)
-            if number is not None:
-                return self._add_integer(integers, number)
-            self._leave_intset(integers, len(member))
-            return self.add(member)
-        blob = self._blob
-        if packed_find(blob, member, 1) >= 0:
-            return False
+            if intset is not None:
+                self._pack = intset
+                if intset_count(intset) > self._limits.set_max_intset_entries:
+                    self._unpack_integers(SET_CONVERTED)
+                return True
+            self._leave_intset(len(member))
+        table = self._table
         length: i64 = len(member)
-        if length <= ITEM_LIMIT and self._count < ENTRY_LIMIT and len(blob) + length + 1 <= BLOB_LIMIT:
-            self._blob = packed_append(blob, member)
-            self._count += 1
-            if self._encoding == LISTPACK:
-                self._update_encoding(length, self._count)
-            return True
-        self._move_to_table(packed_items(blob))
-        return self.add(member)
+        if table is None and length <= ITEM_LIMIT:
+            pack = items_put(self._pack, member, b"")
+            if pack is self._pack:
+                return False
+            self._pack = pack
+        elif not (self._move_to_table(self._stored_members()) if table is None else table).set(member, b""):
+            return False
+        limits = self._limits
+        if self._pack[0] == SET_LISTPACK and (
+            self._count() > limits.set_max_listpack_entries or length > limits.set_max_listpack_value
+        ):
+            self._pack = with_form(self._pack, SET_CONVERTED)
+        if table is None and is_overfull(self._pack):
+            self._move_to_table(self._stored_members())
+        return True
 
     def fill(self, members: list[bytes]) -> None:
         """Add unique members to an empty set."""
         limits = self._limits
         if len(members) > max(limits.set_max_intset_entries, limits.set_max_listpack_entries):
-            self._encoding = HASHTABLE  # the same encoding as after adding them one by one
-            self._integers = None
-            table = self._table = Table()
-            table.expect(len(members))
-            for member in members:
-                table.set(member, value=True)
+            self._pack = _EMPTY_CONVERTED  # the same encoding as after adding them one by one
+            self._move_to_table(members)
             return
         for member in members:
             self.add(member)
@@ -182,46 +160,37 @@ class SetValue(Collection):
         """Remove a member; True if it existed."""
         table = self._table
         if table is not None:
-            return table.pop(member) is not None
-        integers = self._integers
-        if integers is not None:
-            number = parse_int64(member)
-            if number is None:
-                return False
-            at = _place_in(integers, number)
-            if at == len(integers) or integers[at] != number:
-                return False
-            del integers[at]
-            return True
-        found = packed_find(self._blob, member, 1)
-        if found < 0:
-            return False
-        self._blob = packed_delete(self._blob, found, 1)
-        self._count -= 1
-        return True
+            return table.discard(member)
+        before = self._pack
+        self._pack = intset_remove(before, member) if before[0] == INTSET else items_delete(before, member)
+        return self._pack is not before
 
     def choose(self, members: list[bytes], wanted: bool) -> list[bytes]:
         """Those of `members` that are in the set, or if `wanted` is false, those that are not."""
         table = self._table
         if table is not None:
             return table.choose(members, wanted)
-        return [member for member in members if self.contains(member) == wanted]
+        pack = self._pack
+        if pack[0] == INTSET:
+            return [member for member in members if intset_has(pack, member) == wanted]
+        return items_choose(pack, members, wanted)
 
     def compare(self, other: SetValue, wanted: bool) -> list[bytes]:
         """The members that `other` has too, or if `wanted` is false, those that it does not have."""
-        here = self._table
-        there = other._table
-        if here is None or there is None or self.size() < self.stored_size() or other.size() < other.stored_size():
-            return other.choose(self.members(), wanted)
-        return here.compare(there, wanted)
+        if self.size() == self.stored_size() and other.size() == other.stored_size():
+            if self._table is not None and other._table is not None:
+                return self._table.compare(other._table, wanted)
+            if self._pack[0] == INTSET and other._pack[0] == INTSET:
+                return intset_compare(self._pack, other._pack, wanted)
+        return other.choose(self.members(), wanted)
 
     def expect(self, count: int) -> None:
         """Prepare for `count` more members: Redis converts at once if these alone exceed a threshold."""
-        if self._encoding == LISTPACK:
-            if count > self._limits.set_max_listpack_entries:
-                self._encoding = HASHTABLE
-        elif self._integers is not None and count > self._limits.set_max_intset_entries:
-            self._convert_integers(self._integers, HASHTABLE)
+        form = self._pack[0]
+        if form == SET_LISTPACK and count > self._limits.set_max_listpack_entries:
+            self._pack = with_form(self._pack, SET_CONVERTED)
+        elif form == INTSET and count > self._limits.set_max_intset_entries:
+            self._unpack_integers(SET_CONVERTED)
 
     # Operations on many members.
 
@@ -232,14 +201,15 @@ class SetValue(Collection):
         """All members, encoded for a reply, in pieces; None if the caller must encode them."""
         if self._table is not None:
             return self._table.replies(with_keys=True, with_values=False)
-        return [packed_reply(self._blob, b"")] if IS_NATIVE and self._integers is None else None
+        pack = self._pack
+        return [intset_reply(pack) if pack[0] == INTSET else pack_reply(pack, 0, pack_count(pack))]
 
     def _stored_members(self) -> list[bytes]:
         if self._table is not None:
             return self._table.keys()
-        if self._integers is not None:
-            return [b"%d" % number for number in self._integers]
-        return packed_items(self._blob)
+        if self._pack[0] == INTSET:
+            return intset_compare(self._pack, EMPTY_INTSET, False)  # noqa: FBT003 - no keywords in C
+        return elements_of(self._pack)
 
     def scan(self, cursor: int, count: int) -> tuple[int, list[bytes]]:
         """About `count` members from `cursor` on, and the next cursor; 0 at the end."""
@@ -251,9 +221,8 @@ class SetValue(Collection):
         """A random member, all equally likely; the set must not be empty."""
         if self._table is not None:
             return cast(bytes, self._table.random_key(random))
-        if self._integers is not None:
-            return str(self._integers[int(random.random() * len(self._integers))]).encode()
-        return packed_item_at(self._blob, int(random.random() * int(self._count)), 1)
+        rank = int(random.random() * self._count())
+        return intset_get(self._pack, rank) if self._pack[0] == INTSET else pack_get(self._pack, rank)
 
     def random_members(self, random: Random, count: int, is_unique: bool = True) -> list[bytes]:
         """`count` random members, all equally likely; if `is_unique`, different ones, or all if there are fewer."""
@@ -267,70 +236,45 @@ class SetValue(Collection):
 
     # Changes of encoding.
 
-    def _add_integer(self, integers: array[int], number: int) -> bool:
-        at = _place_in(integers, number)
-        if at < len(integers) and integers[at] == number:
-            return False
-        if width_code(number) > integers.typecode:  # compares the type codes: "h" < "i" < "q"
-            integers = array(width_code(number), integers)
-            untrack(integers)
-            self._integers = integers
-        integers.insert(at, number)
-        if len(integers) > self._limits.set_max_intset_entries:
-            self._convert_integers(integers, HASHTABLE)
-        return True
-
-    def _leave_intset(self, integers: array[int], member_length: int) -> None:
+    def _leave_intset(self, member_length: int) -> None:
         """Convert an intset before a member of `member_length` bytes that is not an integer is added."""
         limits = self._limits
+        count = self._count()
         longest = member_length
-        if len(integers):
-            longest = max(longest, len(str(integers[0])), len(str(integers[-1])))
-        fits = len(integers) < limits.set_max_listpack_entries and longest <= limits.set_max_listpack_value
-        self._convert_integers(integers, LISTPACK if fits else HASHTABLE)
+        if count > 0:
+            longest = max(longest, len(intset_get(self._pack, 0)), len(intset_get(self._pack, count - 1)))
+        fits = count < limits.set_max_listpack_entries and longest <= limits.set_max_listpack_value
+        self._unpack_integers(SET_LISTPACK if fits else SET_CONVERTED)
 
-    def _convert_integers(self, integers: array[int], encoding: i64) -> None:
+    def _unpack_integers(self, form: int) -> None:
         members = self._stored_members()
-        self._integers = None
-        self._encoding = encoding
-        if len(integers) > ENTRY_LIMIT:
+        self._pack = pack_of(form, members if len(members) <= ENTRY_LIMIT else [])
+        if len(members) > ENTRY_LIMIT or is_overfull(self._pack):
             self._move_to_table(members)
-            return
-        for member in members:
-            self._blob = packed_append(self._blob, member)
-            self._count += 1
 
-    def _update_encoding(self, length: i64, size: int) -> None:
-        limits = self._limits
-        if size > limits.set_max_listpack_entries or length > limits.set_max_listpack_value:
-            self._encoding = HASHTABLE
-
-    def _move_to_table(self, members: list[bytes]) -> None:
-        table = Table()
-        for member in members:
-            table.set(member, value=True)
-        self._blob = b""
-        self._count = 0
-        self._table = table
+    def _move_to_table(self, members: list[bytes]) -> Table:
+        table = self._table = Table()
+        table.expect(len(members))
+        values: list[object] = [b""]
+        table.set_all(members, values * len(members))
+        self._pack = _EMPTY if self._pack[0] == SET_LISTPACK else _EMPTY_CONVERTED
+        return table
 
     def _check(self) -> None:
-        """Check that one form is in use, members are unique, the array is sorted, the blob within its limits."""
-        assert (self._integers is not None) == (self._encoding == INTSET)
-        items = packed_items(self._blob)
-        assert len(items) == self._count == len(set(items))
-        assert self._count <= ENTRY_LIMIT
-        assert len(self._blob) <= BLOB_LIMIT
+        """Check that members are unique and in one place, and that an intset is sorted."""
+        members = self._stored_members()
+        assert len(members) == self._count() == len(set(members))
         if self._table is not None:
-            assert self._count == 0
+            assert self._pack in (_EMPTY, _EMPTY_CONVERTED)
             self._table._check()
-        if self._integers is not None:
-            assert self._count == 0 and self._table is None
-            assert list(self._integers) == sorted(set(self._integers))
-            assert all(width_code(number) <= self._integers.typecode for number in self._integers)
+        elif self._pack[0] == INTSET:
+            assert members == sorted(members, key=int)
 
 
 def smallest_first(sets: list[SetValue]) -> list[SetValue]:
     """Sort sets by size; sets of equal size keep their order."""
+    if len(sets) == 2:
+        return [sets[0], sets[1]] if sets[0].size() <= sets[1].size() else [sets[1], sets[0]]
     return sorted(sets, key=SetValue.size)
 
 
@@ -339,13 +283,11 @@ def intersection(sets: list[SetValue], limit: int = 0) -> list[bytes]:
     ordered = smallest_first(sets)
     others = ordered[1:]
     found: list[bytes] = []
-    if limit == 0:
-        if not others:
-            return ordered[0].members()
-        found = ordered[0].compare(others[0], wanted=True)
+    if limit == 0 or ordered[0].size() <= ENTRY_LIMIT:
+        found = ordered[0].compare(others[0], wanted=True) if others else ordered[0].members()
         for other in others[1:]:
             found = other.choose(found, wanted=True)
-        return found
+        return found[:limit] if limit > 0 else found
     for member in ordered[0].members():
         for other in others:
             if not other.contains(member):

@@ -147,11 +147,14 @@ class PackedLoader(ValueLoader):
             position = source.position
             try:
                 self._read_head(source)
-                reader = self._open(source.read_string())
+                blob = source.read_string()
             except IncompleteError:
                 source.position = position
                 raise
-            self._reader = reader
+            if self._take_whole(blob):
+                self._taken = self._width
+                return True
+            reader = self._reader = self._open(blob)
         while budget > 0:
             batch = reader.next_batch(BATCH * self._width)
             if not batch:
@@ -169,6 +172,10 @@ class PackedLoader(ValueLoader):
 
     def _read_head(self, source: RdbSource) -> None:
         """Read what precedes the string; most types have nothing there."""
+
+    def _take_whole(self, blob: bytes) -> bool:
+        """Make `value` of the string without decoding it, if that is valid and not empty; True if this was done."""
+        return False
 
     def _open(self, blob: bytes) -> PackedReader:
         raise AssertionError("a subclass must define PackedLoader._open")

@@ -12,9 +12,9 @@ from typing import Any, Final
 
 #: NAME.c is built as the module _NAME of this package.
 MODULES: Final = (
-    "bits", "bytework", "counting", "decimals", "digests", "doc_sets", "entries", "filters", "growth",
-    "info_lines", "json_paths", "json_text", "list_packs", "lua_bridge", "lzf", "membership", "packed", "positions",
-    "postings", "ranges", "rdb_items", "records", "samples", "sorting", "terms", "tls", "vectors",
+    "bits", "bytework", "counting", "decimals", "digests", "doc_sets", "entries", "filters", "growth", "info_lines",
+    "intsets", "item_packs", "json_paths", "json_text", "list_packs", "lua_bridge", "lzf", "membership", "packed",
+    "positions", "postings", "ranges", "rdb_items", "records", "samples", "sorting", "terms", "tls", "vectors",
 )  # fmt: skip
 
 

@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator
 
 import pytest
 
-from miniredis.datatypes import field_expiry, hashes, sets
+from miniredis.datatypes import hashes
 from miniredis.datatypes.hashes import HashValue
 from miniredis.datatypes.limits import EncodingLimits
 from miniredis.datatypes.lists import list_row
@@ -65,7 +65,7 @@ def untracked(tmp_path_factory: pytest.TempPathFactory) -> Iterator[None]:
     with pytest.MonkeyPatch.context() as patch:
         if str(hashes.__file__).endswith(".py"):
             native = build_native("records", tmp_path_factory.mktemp("native"))
-            for module in (field_expiry, list_row, packed_scores, sets, stream_blocks, streams):
+            for module in (list_row, packed_scores, stream_blocks, streams):
                 patch.setattr(module, "untrack", native.untrack)
         yield
 

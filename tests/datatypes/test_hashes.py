@@ -7,7 +7,6 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from budget import examples
-from miniredis.datatypes.field_expiry import FieldExpiry
 from miniredis.datatypes.hashes import HashValue
 from miniredis.datatypes.limits import EncodingLimits
 from miniredis.datatypes.records import IS_FLAT
@@ -331,14 +330,45 @@ def test_random_field_never_returns_a_hidden_field() -> None:
     assert {value.random_field(random) for _ in range(500)} == {b"field:%d" % n for n in range(10) if n != 3}
 
 
-def test_setting_an_expiry_repeatedly_keeps_the_heap_short() -> None:
-    expiry = FieldExpiry()
-    expiry.set(b"hidden", 1)
-    expiry.hide_due(1)
-    for number in range(1000):
-        expiry.set(b"a", number + 2)
-        expiry._check(frozenset([b"a", b"hidden"]))
-        assert len(expiry._heap) <= 2 * 2 + 17
-    assert expiry.next_ms() == 1001
-    assert expiry.take_due(5000, 10) == [b"a"]
-    assert expiry.size() == 1
+@pytest.mark.parametrize("count", [5, 1000])
+def test_renewing_expiries_takes_no_more_memory(count: int) -> None:
+    value = hash_of(count)
+    sizes = []
+    for turn in range(6):
+        for field in value.fields():
+            value.set_expiry(field, (1 << 41) + turn)
+        sizes.append(value.memory())
+    assert max(sizes) <= 2 * sizes[0]
+    assert value.next_expiry_ms() == (1 << 41) + 5
+    assert len(value.delete_due(1 << 42, count)) == count
+
+
+def test_the_flat_form_has_the_encoding_and_the_expiries() -> None:
+    value = hash_of(3)
+    changes = [lambda: value.set_expiry(b"field:1", 7), lambda: value.set(b"long", b"x" * 99), value.show_hidden]
+    for change in changes:
+        change()
+        flat = value.flat()
+        assert flat is not None
+        opened = HashValue(EncodingLimits(), flat)
+        assert (opened.items(), opened.encoding()) == (value.items(), value.encoding())
+        assert opened.expiries() == {b"field:1": 7}
+        assert opened.flat() is flat
+        if value.encoding() == b"hashtable":
+            value.hide_due(7)
+            assert value.flat() is None
+
+
+@pytest.mark.parametrize("now_ms", [0, 7])
+def test_expiries_and_hidden_fields_move_to_the_table(now_ms: int) -> None:
+    value = hash_of(3)
+    value.set_expiry(b"field:1", 7)
+    value.set_expiry(b"field:2", 8)
+    value.hide_due(now_ms)
+    value.set(b"long", b"x" * 5000)
+    value._check()
+    assert value.large_table() is not None
+    assert value.contains(b"field:1") == (now_ms < 7)
+    value.show_hidden()
+    assert value.copy().delete_due(8, 9) == [b"field:1", b"field:2"]
+    assert value.expiries() == {b"field:1": 7, b"field:2": 8}

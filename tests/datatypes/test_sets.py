@@ -10,7 +10,7 @@ from budget import examples
 from miniredis.datatypes.expiring_sets import ExpiringSet
 from miniredis.datatypes.limits import EncodingLimits
 from miniredis.datatypes.records import IS_FLAT
-from miniredis.datatypes.sets import SetValue, difference, intersection, union, width_code
+from miniredis.datatypes.sets import SetValue, difference, intersection, union
 
 
 def set_of(members: list[bytes], limits: EncodingLimits | None = None) -> SetValue:
@@ -71,16 +71,15 @@ def test_an_intset_uses_the_width_of_its_widest_member() -> None:
     for number in (32767, -32768, 32768, -2147483648, 2147483648, -(1 << 63), (1 << 63) - 1):
         value.add(b"%d" % number)
         value._check()
-        integers = value.integers()
+        integers = value.intset()
         assert integers is not None
-        widths.append(integers.itemsize)
+        widths.append(integers[0])
     assert widths == [2, 2, 4, 4, 8, 8, 8]
     assert value.members()[0] == b"-9223372036854775808"
     assert value.members()[-1] == b"9223372036854775807"
     assert value.add(b"9223372036854775808")
     assert value.encoding() == b"listpack"
-    assert value.integers() is None
-    assert [width_code(each) for each in (0, -40000, 1 << 40)] == ["h", "i", "q"]
+    assert value.intset() is None
 
 
 def test_the_encoding_depends_on_the_added_members() -> None:

@@ -15,7 +15,7 @@ from miniredis.datatypes.records import END
 from miniredis.datatypes.table import Table, position_of
 from miniredis.datatypes.value import Value
 from miniredis.formats import rdb_file
-from miniredis.formats.codecs import list_codec
+from miniredis.formats.codecs import hash_codec, list_codec, set_codec
 from miniredis.formats.compact.listpack import encode
 from miniredis.formats.rdb_file import RdbReader, RdbWriter
 from miniredis.formats.rdb_values import build_registry
@@ -38,14 +38,22 @@ def new_records(tmp_path_factory):
 
 
 @pytest.fixture(autouse=True)
-def _lists_are_checked_in_c(monkeypatch, list_packs):
-    """The twin in Python leaves every list to the codec's loader."""
-    monkeypatch.setattr(list_codec, "pack_adopt", list_packs.pack_adopt, raising=False)
+def _values_are_checked_in_c(monkeypatch, checkers):
+    """The twins in Python leave every value to the codec's loader."""
+    for codec, name, native in checkers:
+        monkeypatch.setattr(codec, name, getattr(native, name), raising=False)
 
 
 @pytest.fixture(scope="module")
-def list_packs(tmp_path_factory):
-    return build_native("list_packs", tmp_path_factory.mktemp("native"))
+def checkers(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("native")
+    item_packs = build_native("item_packs", folder)
+    return [
+        (list_codec, "pack_adopt", build_native("list_packs", folder)),
+        (hash_codec, "items_adopt", item_packs),
+        (set_codec, "items_adopt", item_packs),
+        (set_codec, "intset_adopt", build_native("intsets", folder)),
+    ]
 
 
 def by_python(entries, *, compress=False):
@@ -84,7 +92,15 @@ class Flat(Value):
 def small_values():
     server = MemoryServer()
     client = server.connect()
-    for command in ("RPUSH list a 1 -5000", f"RPUSH long 70000 {'x' * 100}"):
+    for command in (
+        "RPUSH list a 1 -5000",
+        f"RPUSH long 70000 {'x' * 100}",
+        "HSET hash a 1 -5000 b",
+        f"HSET hashtable a 1 long {'x' * 100}",
+        "SADD integers 1 -70000",
+        "SADD set a 1",
+        f"SADD long_member 1 {'x' * 100}",
+    ):
         client.call(*command.encode().split())
     return {key: value.copy() for key, value in server.engine.keyspace.databases[0].table.items()}
 

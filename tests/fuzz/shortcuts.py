@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-import contextlib
-
 from fuzz.loop import Target
-from miniredis.datatypes.packed import packed_items, packed_reply, packed_splice
+from miniredis.datatypes.flat_forms import HASH_LISTPACK, SET_LISTPACK
+from miniredis.datatypes.intsets import EMPTY_INTSET, intset_adopt, intset_compare, intset_has
+from miniredis.datatypes.item_packs import elements_of, items_adopt, items_delete, items_get, items_put, pack_of
 from miniredis.datatypes.streams.stream_ids import format_id, parse_id
 from miniredis.datatypes.strings.hyperloglog import (
     HEADER_SIZE,
@@ -18,6 +18,7 @@ from miniredis.datatypes.strings.hyperloglog import (
     unpack_runs_in_python,
 )
 from miniredis.engine_commands.info_lines import info_line, info_lines
+from miniredis.formats.compact import intset, listpack
 from miniredis.resp.encoder import encode_command, encode_reply
 from miniredis.resp.numbers import add_long_double, add_plain_decimals, format_double, parse_double, round_double
 
@@ -43,15 +44,29 @@ DECIMALS = Target(
 
 
 def run_packed(data: bytes) -> None:
-    with contextlib.suppress(IndexError):  # any bytes must be refused or encoded
-        packed_reply(data, data[1:])
-    items = [item[:255] for item in data.split(b" ")]
-    blob = packed_splice(packed_splice(b"", 0, 0, *items[1:]), 0, 0, items[0])
-    assert packed_items(blob) == items
-    assert b"*%d\r\n" % len(items) + packed_reply(blob, b"") == encode_command(items)
+    for stored in (data, data.split(b" ")):  # any bytes must be refused or be a valid value
+        pack = items_adopt(HASH_LISTPACK, stored, len(data), len(data) + 20)
+        if pack is not None:
+            items = listpack.ListpackReader(data).read_all() if stored is data else stored
+            assert pack == pack_of(HASH_LISTPACK, items)
+            assert [items_get(pack, field) for field in items[::2]] == items[1::2]
+    flat = intset_adopt(data)
+    if flat is not None:
+        members = intset_compare(flat, EMPTY_INTSET, False)
+        assert members == [b"%d" % number for number in intset.decode(data)]
+        assert all(intset_has(flat, member) for member in members)
+    words, pack = data.split(b" "), pack_of(SET_LISTPACK, [])
+    for word in words:
+        pack = items_put(pack, word, b"")
+    assert elements_of(items_delete(pack, words[0])) == list(dict.fromkeys(words))[1:]
 
 
-PACKED = Target("packed", run_packed, [b"name Ada age 36", b"\x01a\x02bc\x00"], [b" ", b"\xff", b"x" * 250])
+PACKED = Target(
+    "packed",
+    run_packed,
+    [b"name Ada age 36", listpack.encode([b"a", b"-5000", b"7", b"x" * 70]), intset.encode([-3, 5, 70000])],
+    [b" ", b"\xff", b"x" * 250],
+)
 
 
 def run_sparse(data: bytes) -> None:

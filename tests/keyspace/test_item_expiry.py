@@ -2,13 +2,10 @@
 
 from __future__ import annotations
 
-import sys
 from random import Random
 
 import pytest
 
-from miniredis.datatypes.hashes import HashValue
-from miniredis.datatypes.limits import EncodingLimits
 from miniredis.keyspace.field_expiry import DELETED_IN_PASSING
 from miniredis.keyspace.volatile_keys import VolatileKeys
 from miniredis.testing.memory import MemoryServer
@@ -105,13 +102,3 @@ def test_a_command_about_one_item_leaves_most_expired_ones_to_active_expiry(comm
     assert client.call(count, key) == (
         b":1\r\n" if command.startswith(("HSET", "HINCR", "SADD", "ZADD", "ZINCR")) else b":0\r\n"
     )
-
-
-def test_outdated_times_of_renewed_fields_count_as_memory():
-    value = HashValue(EncodingLimits())
-    value.set(b"a", b"1")
-    value.set_expiry(b"a", 1)
-    before = value.memory()
-    for at_ms in range(2, 12):
-        value.set_expiry(b"a", at_ms)
-    assert value.memory() - before >= 10 * sys.getsizeof((1, b"a"))

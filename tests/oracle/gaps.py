@@ -176,7 +176,7 @@ WITHOUT_EFFECT: Final[dict[str, str]] = {
     "Eviction has its own time limit.": "maxmemory-eviction-tenacity",
     "A full synchronisation uses one connection.": "dual-channel-replication-enabled repl-rdb-channel",
     "The replication stream is not compressed.": "repl-compression repl-compression-max-latency",
-    "Small hashes with the same fields share their names by themselves.": (
+    "Each hash stores the names of its fields.": (
         "hash-min-template-entries hash-max-template-entries hash-rdb-load-min-template-entries"
         " hash-rdb-load-max-template-entries hash-rdb-load-template-disassembly-threshold"
     ),

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from typing import Final
 
-from miniredis.datatypes.hashes import HashValue
+from miniredis.datatypes.flat_forms import HASH_LISTPACK, FlatLoader, Opener
+from miniredis.datatypes.hashes import HASH_CONVERTED, HashValue
+from miniredis.datatypes.item_packs import EXPIRING, EXPIRING_CONVERTED, PACK_LIMIT, is_overfull, items_adopt
 from miniredis.datatypes.limits import EncodingLimits
 from miniredis.formats.codecs import path_hash_codec
 from miniredis.formats.compact.listpack import ListpackReader, encode
@@ -79,6 +81,10 @@ class HashCodec(ValueCodec):
 
     def save(self, value: object, sink: RdbSink) -> None:
         assert isinstance(value, HashValue)
+        listpack = value.listpack()
+        if listpack is not None:
+            sink.write_string(listpack)
+            return
         items = value.items()
         if value.has_expiries():
             _save_with_expiry(items, value.expiries(), sink)
@@ -110,6 +116,18 @@ class HashCodec(ValueCodec):
         if extension != path_hash_codec.EXTENSION:
             return super().extended(value, extension)
         return path_hash_codec.from_flat(value, self._limits)
+
+    def flat_openers(self) -> dict[int, Opener]:
+        return dict.fromkeys([HASH_LISTPACK, HASH_CONVERTED, EXPIRING, EXPIRING_CONVERTED], self._open_flat)
+
+    def _open_flat(self, pack: bytes) -> object:
+        return HashValue(self._limits, pack)
+
+    def flat_loaders(self) -> dict[int, FlatLoader]:
+        return {TYPE_LISTPACK: self._load_flat, TYPE_HASH: self._load_flat}
+
+    def _load_flat(self, stored: bytes | list[bytes]) -> bytes | None:
+        return _adopt(self._limits, stored)
 
     def load(self, code: int, version: int) -> ValueLoader:
         if code == TYPE_VALKEY_EXPIRY and version >= VALKEY_RDB_VERSION:
@@ -158,6 +176,12 @@ def _save_with_expiry(items: list[bytes], expiries: dict[bytes, int], sink: RdbS
         sink.write_length(0 if expiry_ms < 0 else expiry_ms - earliest + 1)
         sink.write_string(items[index])
         sink.write_string(items[index + 1])
+
+
+def _adopt(limits: EncodingLimits, stored: bytes | list[bytes]) -> bytes | None:
+    """The pack for a listpack or for fields and values; None if they must be loaded one by one."""
+    pack = items_adopt(HASH_LISTPACK, stored, limits.hash_max_listpack_entries, limits.hash_max_listpack_value)
+    return None if pack is None or is_overfull(pack) else pack
 
 
 def _put(value: HashValue, field: bytes, text: bytes, expiry_ms: int) -> None:
@@ -226,7 +250,14 @@ class _PackedHashLoader(PackedLoader):
         super().__init__(2)
         self._hash: HashValue = HashValue(limits)
         self.value = self._hash
+        self._limits: EncodingLimits = limits
         self._code: int = code
+
+    def _take_whole(self, blob: bytes) -> bool:
+        pack = _adopt(self._limits, blob) if self._code == TYPE_LISTPACK and len(blob) < PACK_LIMIT else None
+        if pack is not None:
+            self.value = HashValue(self._limits, pack)
+        return pack is not None
 
     def _open(self, blob: bytes) -> PackedReader:
         if self._code == TYPE_LISTPACK:

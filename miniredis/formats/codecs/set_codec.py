@@ -5,8 +5,11 @@ from __future__ import annotations
 from typing import Final
 
 from miniredis.datatypes.expiring_sets import ExpiringSet
+from miniredis.datatypes.flat_forms import INTSET, SET_LISTPACK, FlatLoader, Opener
+from miniredis.datatypes.intsets import intset_adopt, intset_count
+from miniredis.datatypes.item_packs import PACK_LIMIT, is_overfull, items_adopt
 from miniredis.datatypes.limits import EncodingLimits
-from miniredis.datatypes.sets import SetValue
+from miniredis.datatypes.sets import SET_CONVERTED, SetValue
 from miniredis.formats.compact import intset
 from miniredis.formats.compact.listpack import ListpackReader
 from miniredis.formats.compact.packed import PackedReader
@@ -49,20 +52,40 @@ class SetCodec(ValueCodec):
         assert isinstance(value, SetValue)
         if value.has_expiries():
             return TYPE_EXPIRY
-        return TYPE_SET if value.integers() is None else TYPE_INTSET
+        return TYPE_SET if value.intset() is None else TYPE_INTSET
 
     def save(self, value: object, sink: RdbSink) -> None:
         assert isinstance(value, SetValue)
         if value.has_expiries():
             _save_with_expiry(value.members(), value.expiries(), sink)
             return
-        integers = value.integers()
+        integers = value.intset()
         if integers is not None:
-            sink.write_string(intset.encode(list(integers)))
+            sink.write_string(integers)
             return
         members = value.members()
         sink.write_length(len(members))
         sink.write_strings(members)
+
+    def flat_openers(self) -> dict[int, Opener]:
+        return dict.fromkeys([INTSET, SET_LISTPACK, SET_CONVERTED], self._open_flat)
+
+    def _open_flat(self, pack: bytes) -> object:
+        return SetValue(self._limits, pack=pack)
+
+    def flat_loaders(self) -> dict[int, FlatLoader]:
+        return {TYPE_INTSET: self._load_intset, TYPE_LISTPACK: self._load_listpack, TYPE_SET: self._load_members}
+
+    def _load_intset(self, stored: bytes) -> bytes | None:
+        return _adopt_intset(self._limits, stored)
+
+    def _load_listpack(self, stored: bytes) -> bytes | None:
+        return _adopt(self._limits, stored)
+
+    def _load_members(self, members: list[bytes]) -> bytes | None:
+        if all(parse_int64(member) is not None for member in members):
+            return None  # they may become an intset
+        return _adopt(self._limits, members)
 
     def load(self, code: int, version: int) -> ValueLoader:
         if code == TYPE_EXPIRY:
@@ -99,6 +122,17 @@ def _save_with_expiry(members: list[bytes], expiries: dict[bytes, int], sink: Rd
         expiry_ms = expiries.get(member, -1)
         sink.write_length(0 if expiry_ms < 0 else expiry_ms - earliest + 1)
         sink.write_string(member)
+
+
+def _adopt(limits: EncodingLimits, stored: bytes | list[bytes]) -> bytes | None:
+    """The pack for a listpack or for members; None if they must be loaded one by one."""
+    pack = items_adopt(SET_LISTPACK, stored, limits.set_max_listpack_entries, limits.set_max_listpack_value)
+    return None if pack is None or is_overfull(pack) else pack
+
+
+def _adopt_intset(limits: EncodingLimits, stored: bytes) -> bytes | None:
+    flat = intset_adopt(stored)
+    return None if flat is None or intset_count(flat) > limits.set_max_intset_entries else flat
 
 
 def _put(value: ExpiringSet, member: bytes, expiry_ms: int) -> None:
@@ -175,7 +209,17 @@ class _PackedSetLoader(PackedLoader):
         # A listpack of integers is not converted to an intset, as in Redis 7.2.
         self._set: SetValue = SetValue(limits, b"0" if code == TYPE_INTSET else b"")
         self.value = self._set
+        self._limits: EncodingLimits = limits
         self._code: int = code
+
+    def _take_whole(self, blob: bytes) -> bool:
+        if self._code == TYPE_INTSET:
+            pack = _adopt_intset(self._limits, blob)
+        else:
+            pack = _adopt(self._limits, blob) if len(blob) < PACK_LIMIT else None
+        if pack is not None:
+            self.value = SetValue(self._limits, pack=pack)
+        return pack is not None
 
     def _open(self, blob: bytes) -> PackedReader:
         return intset.IntsetReader(blob) if self._code == TYPE_INTSET else ListpackReader(blob)
