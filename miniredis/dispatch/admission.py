@@ -39,6 +39,7 @@ from miniredis.dispatch.gates import (
     GATE_MULTI,
     GATE_NO_AUTH,
     GATE_NO_TOUCH,
+    GATE_ON_DEMAND,
     GATE_PAUSED,
     GATE_PRIMARY_LINK,
     GATE_REPLICA,
@@ -129,6 +130,10 @@ class Admission:
             raise ReplyError(b"ERR Command not allowed inside a transaction")
         if gates & GATE_ACL:
             self.acl_rule.apply(session, command, argv)
+        if gates & GATE_ON_DEMAND:
+            waiting = self.rules[GATE_ON_DEMAND].apply(session, command, argv)
+            if waiting is not None:
+                return waiting
         if gates & GATE_PRIMARY_LINK:
             return None
         if gates & GATE_CLUSTER:

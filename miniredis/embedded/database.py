@@ -16,7 +16,7 @@ from miniredis.embedded import places
 from miniredis.embedded.channel import LOOPBACK
 from miniredis.embedded.errors import OpenError
 from miniredis.embedded.folder import Purpose
-from miniredis.embedded.keywords import directives_of
+from miniredis.embedded.keywords import NO_SNAPSHOT, directives_of
 from miniredis.embedded.membership import Membership
 
 if TYPE_CHECKING:
@@ -27,9 +27,15 @@ MAX_LINGER_S: Final = 365 * 24 * 3600
 
 
 def open(
-    path: str | os.PathLike[str], /, *, readonly: bool = False, linger: float | None = None, **directives: object
+    path: str | os.PathLike[str],
+    /,
+    *,
+    readonly: bool = False,
+    linger: float | None = None,
+    snapshot: bool = True,
+    **directives: object,
 ) -> Database:
-    """Open the database in the folder `path`, which is made if it is missing, and wait until its data is loaded.
+    """Open the database in the folder `path`, which is made if it is missing, and wait until its server is ready.
 
     Any number of processes of one user may open the same path.  A write that was answered survives the kill of any
     process.  `directives` are those of redis.conf, with underscores: `appendfsync="always"`, `port=6379`.  A list has
@@ -37,12 +43,16 @@ def open(
 
     `":memory:"` is a new database that stores nothing.  With `readonly` the folder is only read: the database has the
     data of this moment, and refuses writes.  With `linger` the server stays for so many seconds after the last close,
-    so that the next `open` is quick.
+    so that the next `open` is quick.  With `snapshot=False` the last close writes no dump.rdb if the log has all data.
 
     Raises `OpenError` with the cause, also if another process has the database open with another value of a keyword.
     """
     if not isinstance(readonly, int):
         raise TypeError(f"readonly must be True or False, not {type(readonly).__name__}")
+    if not isinstance(snapshot, int):
+        raise TypeError(f"snapshot must be True or False, not {type(snapshot).__name__}")
+    if not snapshot:
+        directives[NO_SNAPSHOT] = True
     if linger is not None:
         if isinstance(linger, bool) or not isinstance(linger, int | float):
             raise TypeError(f"linger must be a number of seconds, not {type(linger).__name__}")

@@ -19,6 +19,8 @@ REFUSED: Final = {
 #: Among the keywords that are kept for the next server: the names of those with passwords, whose values are not stored.
 #: It is no directive, so a server of an older version refuses to start instead of running without the passwords.
 WITHHELD: Final = "withheld"
+#: `snapshot=False` is passed on and kept like a directive, but is none.
+NO_SNAPSHOT: Final = "no-snapshot"
 
 
 def directives_of(keywords: Mapping[str, object]) -> Directives:

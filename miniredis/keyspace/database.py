@@ -79,6 +79,8 @@ class Database:
         self.average_ttl_ms: int = 0
         #: Counts how often all contents were replaced.
         self.generation: int = 0
+        #: Keys that a server which loads on demand has not read yet.
+        self.unloaded_keys: int = 0
         self._now_ms: int = -1
         self._now_object: object = -1  # the same number; compiled code would allocate one for each call
 

@@ -6,6 +6,7 @@ runs in a forked child, or takes all steps at once; view.py writes the same whil
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import Final, cast
 
 from miniredis.datatypes.expiring_sets import ExpiringSet
@@ -91,6 +92,9 @@ class SnapshotWriter:
         self._left_out: list[object] = []  # keys that `Table.write` has left out, with their values, reversed
         self._ended: bool = False
         self.keys: int = 0
+        #: Keys that are not in memory, already encoded in this version, each piece with its database.
+        self.unloaded: Iterator[tuple[int, bytes]] | None = None
+        self._selected: int = -1
 
     def begin(self, aux: list[tuple[bytes, bytes]], functions: list[bytes]) -> None:
         """Write the header: aux fields, functions and data of modules."""
@@ -119,13 +123,26 @@ class SnapshotWriter:
         while self._writer.size() < CHUNK:
             if self._left_out:
                 self._write_left_out(databases[self._database])
-            elif self._database >= len(databases):
+            elif self._database < len(databases):
+                self._write_keys(databases[self._database])
+            elif self.unloaded is not None:
+                self._write_unloaded(next(self.unloaded, None))
+            else:
                 self._ended = True
                 self._write_module_data(is_before_keys=False)
                 return self._writer.finish()
-            else:
-                self._write_keys(databases[self._database])
         return self._writer.take()
+
+    def _write_unloaded(self, piece: tuple[int, bytes] | None) -> None:
+        if piece is None:
+            self.unloaded = None
+            return
+        index, records = piece
+        if index != self._selected:
+            self._selected = index
+            database = self._keyspace.databases[index]
+            self._writer.database(index, database.size() + database.unloaded_keys, database.table.expiring())
+        self._writer.records(records)
 
     def _write_keys(self, database: Database) -> None:
         """Write the next keys of a database; those that need their codec are put into `_left_out`."""

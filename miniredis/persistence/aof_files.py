@@ -5,6 +5,7 @@ appendonlydir/
   appendonly.aof.1.base.rdb      all keys at one moment (.aof: as commands)
   appendonly.aof.1.incr.aof      later writes; the last such file is the one being written
   appendonly.aof.snapshot        identifies the RDB file whose data the log has; see start_files.py
+  appendonly.aof.keymap          where the keys of the base are; see on_demand/loader.py
   appendonly.aof.lock            names the server that writes these files; see log_lock.py
 """
 
@@ -26,6 +27,7 @@ from miniredis.persistence.log_lock import LOCK_SUFFIX, LogInUse, LogLock, is_lo
 from miniredis.persistence.log_state import LogOnDisk, fingerprint
 
 SNAPSHOT_SUFFIX: Final = ".snapshot"
+KEY_MAP_SUFFIX: Final = ".keymap"
 
 
 class FilesInUse(LoadError):
@@ -83,7 +85,7 @@ class AofFiles:
         return [os.path.join(self.folder(), name) for name in self._names() if name.endswith(suffix) and name != own]
 
     def has_files(self) -> bool:
-        return any(not name.endswith((LOCK_SUFFIX, SNAPSHOT_SUFFIX)) for name in self._names())
+        return any(not name.endswith((LOCK_SUFFIX, SNAPSHOT_SUFFIX, KEY_MAP_SUFFIX)) for name in self._names())
 
     def set_aside(self) -> str:
         """Move the files of this log to a new directory, and return its name.  Raises OSError."""
@@ -223,6 +225,9 @@ class AofFiles:
 
     def manifest_path(self) -> str:
         return self.path(self.prefix() + b".manifest")
+
+    def key_map_path(self) -> str:
+        return self.path(self.prefix()) + KEY_MAP_SUFFIX
 
     def next_base(self, is_rdb: bool) -> ManifestEntry:
         """A new entry for a base; names are never used twice."""

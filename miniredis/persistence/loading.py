@@ -110,6 +110,17 @@ class Loading:
         """The number of keys and commands read so far."""
         return self.keys + self._replay.commands
 
+    def skip_base(self, head: SnapshotLoader, size: int) -> None:
+        """Begin after the base, whose keys are loaded on demand; `head` has read what precedes them.
+
+        Raises FormatError.
+        """
+        self.files[0].size = self.loaded_bytes = size
+        self.aux.update(head.aux)
+        self.functions.load(head.functions)
+        self.is_unmarked_first_release = is_first_release_base(head.aux, head.reader.version)
+        self._place = 1
+
     def step(self) -> bool:
         """Load for a few milliseconds; True when everything is loaded."""
         if self._place >= len(self.files):

@@ -28,6 +28,7 @@ from miniredis.persistence.aof_log import DISPLACED, AofLog
 from miniredis.persistence.backups.backup import Backup
 from miniredis.persistence.disk import Disk, InThread
 from miniredis.persistence.loading import LoadedFile, LoadError, Loading, crc_of_tail, inaccessible
+from miniredis.persistence.on_demand.loader import OnDemand
 from miniredis.persistence.rewriting import Rewriting
 from miniredis.persistence.set_aside import SetAside
 from miniredis.persistence.start_files import StartFiles
@@ -51,6 +52,7 @@ class Persistence(Rewriting):
 
     def __init__(self, engine: Engine, disk: Disk, in_thread: InThread) -> None:
         super().__init__(engine, disk, in_thread)
+        self.on_demand: OnDemand = self.snapshots.on_demand
         self.backup: Backup = Backup(self, self.has_child)
         self.snapshots.is_other_child_active = self._has_further_child
         self.snapshots.on_outcome = self._snapshot_ended
@@ -96,6 +98,7 @@ class Persistence(Rewriting):
         except OSError as problem:
             raise inaccessible(problem, self.files.folder()) from None
         loading.functions = self.snapshots.functions
+        self.on_demand.begin(loading, self.files.key_map_path())
         for name in self.snapshots.delete_strays():
             self.engine.log("notice", f"Removed {name}, which an interrupted snapshot left")
         if self.engine.config.flag("appendonly") or any(file.is_log for file in files):
@@ -136,6 +139,7 @@ class Persistence(Rewriting):
                     self.log.append(0, END_OF_FIRST_RELEASE, None)
             except OSError as problem:
                 raise inaccessible(problem, self.files.folder()) from None
+        self.on_demand.load_later()
 
     def _open_log(self, loaded: list[LoadedFile]) -> None:
         files = self.files
@@ -214,12 +218,28 @@ class Persistence(Rewriting):
         """Count the loaded commands as growth: a log to which each of many starts adds a little is rewritten, too."""
         self.size_after_rewrite = self._base_size()
 
+    def is_log_current(self) -> bool:
+        """Whether the log is on, and has everything that was written to it on disk."""
+        with suppress(OSError):
+            return self.log is not None and self.check_files() and self.log.flush()
+        return False
+
     def is_snapshot_current(self) -> bool:
         """Whether the RDB file is known to have all data."""
         with suppress(OSError):
-            is_logged = self.log is not None and self.check_files() and self.log.flush()
-            return is_logged and self._start_files.is_snapshot_current()
+            return self.is_log_current() and self._start_files.is_snapshot_current()
         return False
+
+    def has_long_tail(self) -> bool:
+        """Whether a rewrite would let the next start load much less."""
+        return self.log is not None and self.on_demand.wants_rewrite(self._base_size(), self.current_size())
+
+    def write_key_map(self) -> None:
+        """Let the next start load the base on demand.  This blocks, so it is for a server without clients."""
+        self.settle_files()
+        base = self.files.manifest.base
+        if self.log is not None and base is not None and self.check_files():
+            self.on_demand.write_map(self.files.path(base.name), self.files.key_map_path())
 
     def _base_size(self) -> int:
         base = self.files.manifest.base
@@ -319,7 +339,8 @@ class Persistence(Rewriting):
         self.snapshots.poll()
         self.snapshots.index_files.poll(is_logged=self.log is not None)
         self.backup.poll()
-        if not self.has_child() and (self.is_rewrite_scheduled or self._is_rewrite_due()):
+        may_begin = not self.has_child() and not self.on_demand.is_partial()
+        if may_begin and (self.is_rewrite_scheduled or self._is_rewrite_due()):
             self.begin_rewrite()
         self._release_unused_files()
         self._resume_writes()
@@ -556,6 +577,7 @@ class Persistence(Rewriting):
     def close(self) -> None:
         """Write nothing from now on."""
         self._is_stopped = True
+        self.on_demand.close()
         self.snapshots.index_files.cancel()
         if self.log is not None:
             self.log.close()

@@ -23,6 +23,7 @@ from miniredis.persistence.disk import Disk, InThread
 from miniredis.persistence.functions import StoredFunctions
 from miniredis.persistence.indexes.index_files import IndexFiles
 from miniredis.persistence.log_lock import is_locked
+from miniredis.persistence.on_demand.loader import OnDemand
 from miniredis.persistence.writers import Content, Writer, Writers, method_of
 
 #: Number of bytes after which a growing file is synced, so that the last sync is short.
@@ -40,6 +41,8 @@ class Snapshots:
         self.engine: Engine = engine
         self.disk: Disk = disk
         self.writers: Writers = Writers(engine, disk, in_thread)
+        self.on_demand: OnDemand = OnDemand(engine, disk)
+        self.writers.load_rest = self.on_demand.load_rest
         self.index_files: IndexFiles = IndexFiles(engine, self.writers, self.path, self.temporary_path)
         #: The writer of a BGSAVE; as in Redis's messages, one without a fork is called a child too.
         self.child: Writer | None = None
@@ -122,7 +125,9 @@ class Snapshots:
         delay_us = config.int("rdb-key-save-delay")
         sync_every = self.sync_every(is_log_base)
         wanted = FORMS[config.text("rdb-format")]
+        unloaded = self.on_demand.unloaded(wanted)
         writer = SnapshotWriter(self.engine.keyspace, config.flag("rdbcompression"), config.flag("rdbchecksum"), wanted)
+        writer.unloaded = unloaded
         writer.begin(self.aux(is_log_base), self.functions.sources())
         disk = self.disk
         try:
@@ -335,7 +340,7 @@ class Snapshots:
                 self._remove_temporary(child)
                 self._note_failure()
             return
-        if self.is_other_child_active():
+        if self.is_other_child_active() or self.on_demand.is_partial():
             return
         if self.is_scheduled or self._is_due():
             self.begin()

@@ -58,6 +58,8 @@ class Writers:
         self.in_thread: InThread = in_thread
         #: Whether the process has threads of an application: a child would inherit the locks that they hold.
         self.has_other_threads: Callable[[], bool] = lambda: False
+        #: Loads the keys that are still on disk.  Raises OSError.
+        self.load_rest: Callable[[], None] = lambda: None
 
     def why_forkless(self) -> str:
         """The reason for a snapshot of this moment not to fork; empty if it should."""
@@ -83,6 +85,7 @@ class Writers:
 
         `what` is for the log.  Raises OSError.
         """
+        self.load_rest()
         reason = self.why_forkless()
         if not reason:
             try:

@@ -47,7 +47,10 @@ def test_damaged_settings_are_named(tmp_path: Path, text: str) -> None:
 def test_deleted_data_leaves_the_disk_at_the_last_close(tmp_path: Path) -> None:
     with miniredis.open(tmp_path) as db:
         db.client().mset({"kept": "value", "large": os.urandom(2_000_000)})
-    assert not list(tmp_path.glob("appendonlydir/*.2.base.*")), "there was nothing to gain"
+    bases = list(tmp_path.glob("appendonlydir/*.base.*"))
+    with miniredis.open(tmp_path) as db:
+        db.client().set("kept", "changed")
+    assert list(tmp_path.glob("appendonlydir/*.base.*")) == bases, "there was nothing to gain"
     with miniredis.open(tmp_path) as db:
         db.client().delete("large")
     assert len(stored(tmp_path)) < 100_000

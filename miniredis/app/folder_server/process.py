@@ -23,6 +23,7 @@ from miniredis.dispatch.write_refusals import refuse_writes
 from miniredis.embedded.channel import LOOPBACK, READY, WARNING, Launch
 from miniredis.embedded.errors import cause_of
 from miniredis.embedded.folder import LOG_FILE, Purpose
+from miniredis.embedded.keywords import NO_SNAPSHOT
 from miniredis.embedded.sockets import Sockets
 from miniredis.operating_system import LockMode, replace_file
 from miniredis.persistence.stop_steps import StopStep
@@ -75,6 +76,7 @@ class EmbeddedProcess(ServerProcess):
         # First, so that persistence does not write to a folder that was replaced.
         self.server.upkeep.rounds.insert(0, self._stop_if_unused)
         self.server.persistence.persistence.answers_unwritten = False
+        self.server.persistence.persistence.on_demand.is_wanted = True
         self.server.upkeep.rounds += [self._make_way, self._watch_sockets]
         self._serve_others = self.server.engine.process.while_busy
         self.server.engine.process.while_busy = self._while_busy
@@ -175,6 +177,7 @@ class EmbeddedProcess(ServerProcess):
 
     def stop_steps(self) -> list[StopStep]:
         return [
+            ("writing the key map", self._write_key_map),
             ("leaving out a needless snapshot", self._stop_if_saved),
             *super().stop_steps(),
             ("reporting a failed save", self._report_failed_save),
@@ -185,10 +188,16 @@ class EmbeddedProcess(ServerProcess):
             with suppress(OSError):
                 self._folder.note_failed_save(f"{cause}; see {LOG_FILE}")
 
+    def _write_key_map(self) -> None:
+        if self._is_unused:
+            self.server.persistence.persistence.write_key_map()
+
     def _stop_if_saved(self) -> None:
         """A program that only reads need not wait for a snapshot."""
         self.server.answer_rest()
-        if self._is_unused and self.server.persistence.persistence.is_snapshot_current():
+        persistence = self.server.persistence.persistence
+        is_unwanted = NO_SNAPSHOT in self._settings.keywords and persistence.is_log_current()
+        if self._is_unused and (is_unwanted or persistence.is_snapshot_current()):
             self.server.prepare_stop(save=False)
 
     def _restart(self, save: bool, delay_ms: int) -> bool:
@@ -248,7 +257,7 @@ class EmbeddedProcess(ServerProcess):
         self._stop_if_unused()
 
     def _finish_rewrites(self) -> bool:
-        """Begin a rewrite if much data was deleted; True when none is left.  Short programs need the wait."""
+        """Begin a rewrite if much was deleted or written; True when none is left.  Short programs need the wait."""
         persistence = self.server.persistence.persistence
         if persistence.is_rewriting():
             return False
@@ -262,12 +271,12 @@ class EmbeddedProcess(ServerProcess):
     def _is_log_oversized(self) -> bool:
         persistence = self.server.persistence.persistence
         size = persistence.current_size()
-        return (
-            persistence.log is not None
-            and self.config.int("auto-aof-rewrite-percentage") > 0
-            and size > max(SHRINK_FROM_BYTES, persistence.size_after_rewrite)
-            and size > SHRINK_FROM_FACTOR * self.server.engine.memory.used()
-        )
+        if persistence.log is None or self.config.int("auto-aof-rewrite-percentage") == 0:
+            return False
+        if persistence.has_long_tail() and self._folder.purpose() is Purpose.STORAGE:
+            return True
+        data_size = self.server.engine.memory.used() + persistence.on_demand.unloaded_bytes()
+        return size > max(SHRINK_FROM_BYTES, persistence.size_after_rewrite, SHRINK_FROM_FACTOR * data_size)
 
     def _lingers(self) -> bool:
         has_members = self._members is not None and not self._members.is_empty()

@@ -18,7 +18,7 @@ from miniredis.config.config import NAMED, Config, SetFailed
 from miniredis.config.reader import ConfigError, Line, printable
 from miniredis.embedded.channel import LOOPBACK, Launch
 from miniredis.embedded.folder import LOG_FILE, Folder
-from miniredis.embedded.keywords import WITHHELD, Directives
+from miniredis.embedded.keywords import NO_SNAPSHOT, WITHHELD, Directives
 
 #: Where these differ from a server's defaults.
 DEFAULTS: Final[Directives] = {
@@ -83,6 +83,8 @@ class Settings:
         self.keep()
 
     def _is_in_effect(self, name: str, wanted: Directives) -> bool:
+        if name == NO_SNAPSHOT:
+            return True  # it only has to be among the keywords
         if self.secret and (name, wanted[name]) == ("requirepass", [[""]]):
             return True  # a loopback port always has a password
         value, directive = _value(name, wanted), self.config.find(name)
@@ -133,7 +135,7 @@ def remembered(folder: Folder) -> Directives:
 def _configuration(directives: Directives) -> Config:
     lines = []
     for name, given in directives.items():
-        for words in given:
+        for words in given if name != NO_SNAPSHOT else []:
             encoded = [word.encode("utf-8", "surrogateescape") for word in words]
             lines.append(Line("", 0, b" ".join([name.encode(), *encoded]), name, encoded))
     config = Config()
