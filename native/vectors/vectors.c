@@ -10,7 +10,7 @@
 #include <Python.h>
 
 #include "../common/murmur.h"
-#include "vector_loading.h"
+#include "vector_set_nodes.h"
 
 #define MAX_DIMENSIONS 65536
 #define MAX_LABELS 0x7fffffff
@@ -432,11 +432,18 @@ index_length(Index *index)
 
 #include "vector_steps.h"
 
-/* load(nodes): (vector, norm, range, links) for the labels 0, 1, 2, ... */
+/* load(vectors, nodes) */
 static PyObject *
-index_load(Index *index, PyObject *nodes)
+index_load(Index *index, PyObject *args)
 {
-    return may_change(index) ? load_nodes(&index->graph, nodes) : NULL;
+    Py_buffer vectors, nodes;
+    PyObject *result;
+    if (!may_change(index) || !PyArg_ParseTuple(args, "y*y*", &vectors, &nodes))
+        return NULL;
+    result = load_nodes(&index->graph, &vectors, &nodes);
+    PyBuffer_Release(&vectors);
+    PyBuffer_Release(&nodes);
+    return result;
 }
 
 /* save_links(first, end) -> bytes */
@@ -556,7 +563,7 @@ static PyMethodDef index_methods[] = {
     METHOD("stored", index_stored, METH_O),
     METHOD("links", index_links, METH_O),
     METHOD("distance", index_distance, METH_VARARGS),
-    METHOD("load", index_load, METH_O),
+    METHOD("load", index_load, METH_VARARGS),
     METHOD("save_links", index_save_links, METH_VARARGS),
     METHOD("load_vector", index_load_vector, METH_VARARGS),
     METHOD("load_links", index_load_links, METH_VARARGS),
@@ -592,6 +599,7 @@ static PyTypeObject FlatIndexType = {
 
 static PyMethodDef methods[] = {
     METHOD("project", project, METH_VARARGS),
+    METHOD("read_node", read_node, METH_VARARGS),
     METHOD("vector_digest", vector_digest, METH_VARARGS),
     {NULL, NULL, 0, NULL},
 };

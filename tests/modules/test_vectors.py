@@ -401,3 +401,11 @@ def test_module_list_type_and_config_name_the_vector_set_module(client: MemoryCl
     assert b"vectorset" in call(client, "MODULE LIST")
     assert call(client, "TYPE k") == b"+vectorset\r\n"
     assert call(client, "CONFIG GET vset*").endswith(b"$2\r\nno\r\n")
+
+
+def test_the_memory_of_a_set_includes_its_projection_and_its_sorted_elements(client: MemoryClient) -> None:
+    call(client, f"VADD p REDUCE 50 VALUES 100 {'1 ' * 100}e")
+    assert int(call(client, "MEMORY USAGE p")[1:]) > 4 * 50 * 100
+    before = int(call(client, "MEMORY USAGE k")[1:])
+    call(client, "VRANGE k - +")
+    assert int(call(client, "MEMORY USAGE k")[1:]) > before

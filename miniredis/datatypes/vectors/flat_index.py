@@ -187,7 +187,7 @@ class FlatIndexInPython:
                 raise KeyError(label)
         return float(self._space.distances(self._space.point(one), [other], is_exact=True)[0])
 
-    def load(self, nodes: list[tuple[bytes, float, float, list[list[int]]]]) -> None:
+    def load(self, vectors: bytes | bytearray, nodes: bytes | bytearray) -> None:
         raise ValueError("the vectors or their links are corrupt")
 
     def highest_level(self) -> int:

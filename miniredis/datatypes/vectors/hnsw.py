@@ -21,7 +21,9 @@ measure all their neighbours with one call of numpy.  vector_index.py documents 
 
 from __future__ import annotations
 
+import struct
 from array import array
+from collections.abc import Iterator
 from heapq import heappop, heappush, heapreplace
 from itertools import chain, islice
 from typing import Final
@@ -316,14 +318,9 @@ class VectorIndexInPython(FlatIndexInPython):
             label, height = present(saved), next(rest, 0)
             if not 1 <= height <= HIGHEST_LEVEL + 1 or (label != NOBODY and label not in self._nodes):
                 raise ValueError(CORRUPT)
-            levels: list[list[int]] = []
-            for level in range(height):
-                count = next(rest, NOBODY)
-                levels.append([present(other) for other in islice(rest, count)])
-                if len(levels[-1]) < count or count > (self._m if level else 2 * self._m):
-                    raise ValueError(CORRUPT)
+            levels = [_take_links(rest, (1 if level else 2) * self._m) for level in range(height)]
             if label != NOBODY:
-                self._nodes[label] = levels
+                self._nodes[label] = [[present(other) for other in links] for links in levels]
 
     def finish_loading(self) -> None:
         for label, node in self._nodes.items():
@@ -337,13 +334,24 @@ class VectorIndexInPython(FlatIndexInPython):
         self._entry = self._highest_but(-1)
         self._draws = len(self._nodes)
 
-    def load(self, nodes: list[tuple[bytes, float, float, list[list[int]]]]) -> None:
-        for label, (raw, norm, range_, levels) in enumerate(nodes):
-            if len(raw) != self._space.stored_bytes or not 1 <= len(levels) <= HIGHEST_LEVEL + 1:
+    def load(self, vectors: bytes | bytearray, nodes: bytes | bytearray) -> None:
+        size = self._space.stored_bytes
+        if len(vectors) % size or len(nodes) % 8:
+            raise ValueError(CORRUPT)
+        words = iter(array("Q", nodes))
+        labels: dict[int, int] = {}
+        for label in range(len(vectors) // size):
+            node_id, floats, height = next(words, 0), next(words, 0), next(words, 0)
+            if labels.setdefault(node_id, label) != label or not 1 <= height <= HIGHEST_LEVEL + 1:
                 raise ValueError(CORRUPT)
-            if any(len(links) > (2 if level else 3) * self._m for level, links in enumerate(levels)):
-                raise ValueError(CORRUPT)
-            self._put(label, self._space.from_raw(raw, norm, range_), [sorted(each) for each in levels])
+            levels = [_take_links(words, (2 if level else 3) * self._m) for level in range(height)]
+            norm, largest = struct.unpack("<ff", floats.to_bytes(8, "little"))
+            raw = bytes(vectors[label * size : (label + 1) * size])
+            self._put(label, self._space.from_raw(raw, norm, largest), levels)
+        if next(words, None) is not None:
+            raise ValueError(CORRUPT)
+        for node in self._nodes.values():
+            node[:] = [[labels.get(other, NOBODY) for other in links] for links in node]
         self.finish_loading()
 
     # -- searching
@@ -505,6 +513,15 @@ class BeamSearch(GraphSearchInPython):
 
     def nearest(self) -> list[Neighbour]:
         return list(zip(self._distances.tolist(), self._labels.tolist(), strict=True))
+
+
+def _take_links(numbers: Iterator[int], most: int) -> list[int]:
+    """Read a count and that many links."""
+    count = next(numbers, NOBODY)
+    links = list(islice(numbers, min(count, most)))
+    if len(links) < count:
+        raise ValueError(CORRUPT)
+    return links
 
 
 def group_of(groups: list[int], place: int) -> int:

@@ -12,6 +12,7 @@ the same recall of 0.98.
 
 from __future__ import annotations
 
+import struct
 from array import array
 from collections.abc import Callable
 from functools import partial
@@ -110,8 +111,8 @@ class Vectors(Protocol):
     def distance(self, one: int, other: int, /) -> float:
         """The distance of two vectors.  Raises KeyError."""
 
-    def load(self, nodes: list[tuple[bytes, float, float, list[list[int]]]], /) -> None:
-        """Load the results of `stored` and `links` for the labels 0, 1, 2, ... into a new index.
+    def load(self, vectors: bytes | bytearray, nodes: bytes | bytearray, /) -> None:
+        """Fill a new graph with joined vectors in storage format and their `packed_node`; their labels are 0, 1, 2, ...
 
         Raises ValueError if a length is wrong, or if a link has no target or no link back; the index is then unusable.
         """
@@ -143,6 +144,15 @@ class Graph(Vectors, Protocol):
 
     def finish_loading(self) -> None:
         """Needed before any search or change.  Raises ValueError if a link has no target or no link back."""
+
+
+def packed_node(node_id: int, norm: float, largest: float, levels: list[list[int]]) -> bytes:
+    """A node for `load`, whose links are IDs of nodes; native/vectors/vector_set_nodes.h has a drawing."""
+    words = array("Q", [node_id, int.from_bytes(struct.pack("<ff", norm, largest), "little"), len(levels)])
+    for links in levels:
+        words.append(len(links))
+        words.extend(links)
+    return words.tobytes()
 
 
 def _call_twin(module: str, name: str, *arguments: object) -> object:

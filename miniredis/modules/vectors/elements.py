@@ -9,6 +9,7 @@ from array import array
 from bisect import bisect_left, insort
 from collections.abc import Iterator
 from itertools import count
+from sys import getsizeof
 from typing import Final
 
 from miniredis.datatypes.table import Table
@@ -26,6 +27,10 @@ BIN: Final = 2
 EF_CONSTRUCTION: Final = 200
 #: The number of filters whose results a set caches.
 MAX_FILTERS: Final = 8
+#: An empty set without its index and table.
+SET_BYTES: Final = 600
+#: The object of a label.
+LABEL_BYTES: Final = 32
 
 _uids: Final = count()
 
@@ -70,6 +75,13 @@ class VectorElements(ModuleValue):
         self._sorted: list[bytes] | None = None
         self._text_bytes = 0
         self._decisions: dict[bytes, Decisions] = {}
+
+    def memory(self) -> int:
+        """Takes constant time.  The room of removed elements stays, for the next ones, and counts."""
+        containers = getsizeof(self._elements) + getsizeof(self._free) + getsizeof(self.attributes)
+        caches = getsizeof(self._sorted) + len(self._decisions) * len(self._elements) // 4
+        objects = self._text_bytes + LABEL_BYTES * len(self._elements) + len(self.projection)
+        return SET_BYTES + self.index.memory() + self._labels.memory() + containers + caches + objects
 
     # -- elements
 
@@ -121,7 +133,7 @@ class VectorElements(ModuleValue):
             label = len(self._elements)
             self._elements.append(element)
         self._labels.set(element, label)
-        self._text_bytes += len(element) + 33
+        self._text_bytes += _object_bytes(element)
         if self._sorted is not None:
             insort(self._sorted, element)
         return label
@@ -135,7 +147,7 @@ class VectorElements(ModuleValue):
         self.index.remove(label)
         self._elements[label] = None
         self._free.append(label)
-        self._text_bytes -= len(element) + 33
+        self._text_bytes -= _object_bytes(element)
         if self._sorted is not None:
             del self._sorted[bisect_left(self._sorted, element)]
         return True
@@ -143,17 +155,17 @@ class VectorElements(ModuleValue):
     def set_attributes(self, label: int, attributes: bytes | None) -> None:
         before = self.attributes.pop(label, None)
         if before is not None:
-            self._text_bytes -= len(before) + 100
+            self._text_bytes -= _object_bytes(before)
         if attributes is not None:
             self.attributes[label] = attributes
-            self._text_bytes += len(attributes) + 100
+            self._text_bytes += _object_bytes(attributes)
         for decisions in self._decisions.values():
             decisions.forget(label)
 
     def in_order(self) -> list[bytes]:
         """All elements in lexicographic order.  The first call sorts them; later changes keep the order."""
         if self._sorted is None:
-            self._sorted = sorted(self._labels.keys())
+            self._sorted = sorted([element for element in self._elements if element is not None])
         return self._sorted
 
     def in_use(self) -> list[int]:
@@ -181,6 +193,11 @@ class VectorElements(ModuleValue):
         self._decisions[text] = decisions
         decisions.cover(len(self._elements))
         return decisions
+
+
+def _object_bytes(text: bytes) -> int:
+    """With the header, and rounded as the allocator does."""
+    return (len(text) + 48) & -16
 
 
 def projection_matrix(input_dimension: int, dimension: int) -> bytes:

@@ -16,9 +16,10 @@ upper 32 bits).
 from __future__ import annotations
 
 import struct
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Final
 
+from miniredis.datatypes.vectors.vector_index import packed_node
 from miniredis.formats.errors import FormatError, IncompleteError
 from miniredis.formats.long_strings import STEP_BYTES
 from miniredis.formats.module_items import (
@@ -31,6 +32,7 @@ from miniredis.formats.module_items import (
 from miniredis.formats.rdb_primitives import RdbSink, RdbSource
 from miniredis.formats.registry import ValueLoader
 from miniredis.modules.vectors.elements import STORAGES, VectorElements
+from miniredis.native import from_native
 
 HAS_PROJECTION: Final = 1
 HAS_ATTRIBUTES: Final = 2
@@ -39,7 +41,7 @@ MAX_DIMENSIONS: Final = 65536
 #: The limit of numbers for one element; its links never need that many.
 MAX_NUMBERS: Final = 1 << 20
 #: The share of the loading budget that one element uses.
-ITEMS_OF_ELEMENT: Final = 10
+ITEMS_OF_ELEMENT: Final = 4
 
 _FLOATS: Final = struct.Struct("<ff")
 _PAIR: Final = struct.Struct("<Q")
@@ -97,30 +99,30 @@ class SetLoader(ValueLoader):
         self._set: VectorElements | None = None
         self._left = 0
         self._has_attributes = False
-        self._nodes: list[tuple[bytes, float, float, list[list[int]]]] = []
-        #: The label of each id in the data.
-        self._labels: dict[int, int] = {}
+        self._vector_bytes = 0
+        #: For `Vectors.load`.  Many small objects instead would leave holes in the heap.
+        self._vectors = bytearray()
+        self._nodes = bytearray()
 
     def advance(self, source: RdbSource, budget: int) -> bool:
-        while budget > 0:
+        position = source.position
+        try:
+            if self._set is None:
+                self._set = self._read_settings(source)
+            for _ in range(min(self._left, budget // ITEMS_OF_ELEMENT + 1)):
+                position = source.position
+                self._read_element(self._set, source)
+            if self._left:
+                return False
             position = source.position
-            try:
-                if self._set is None:
-                    self._set = self._read_settings(source)
-                elif self._left > 0:
-                    self._read_element(self._set, source)
-                    self._left -= 1
-                elif source.read_length() != MODULE_END:
-                    raise FormatError("a vector set has more than its elements")
-                else:
-                    self._connect(self._set)
-                    self.value = self._set
-                    return True
-            except IncompleteError:
-                source.position = position
-                raise
-            budget -= ITEMS_OF_ELEMENT
-        return False
+            if source.read_length() != MODULE_END:
+                raise FormatError("a vector set has more than its elements")
+        except IncompleteError:
+            source.position = position
+            raise
+        self._connect(self._set)
+        self.value = self._set
+        return True
 
     def _read_settings(self, source: RdbSource) -> VectorElements:
         dimension, self._left, settings, flags = read_module_numbers(source, 4)
@@ -129,6 +131,7 @@ class SetLoader(ValueLoader):
         m = settings >> 8 & 0xFFFF or 16
         if not 1 <= dimension <= MAX_DIMENSIONS or storage >= len(STORAGES) or not 2 <= m <= 4096:
             raise FormatError("a vector set of an unknown kind")
+        self._vector_bytes = (4 * dimension, dimension, (dimension + 63) // 64 * 8)[storage]
         if not flags & HAS_PROJECTION:
             return self._make(dimension, storage, m)
         input_dimension = read_module_numbers(source, 1)[0]
@@ -141,31 +144,33 @@ class SetLoader(ValueLoader):
         element = read_module_string(source)
         attributes = read_module_string(source) if self._has_attributes else b""
         vector = read_module_string(source)
-        count = read_module_numbers(source, 1)[0]
-        if count > MAX_NUMBERS:
-            raise FormatError("an element of a vector set has too many links")
-        numbers = read_module_numbers(source, count)
-        node = _read_node(numbers)
-        if value.label_of(element) is not None or numbers[0] in self._labels:
-            raise FormatError("a vector set has an element twice")
+        source.position, node_id, node = read_node(source.buffer(), source.position) or _read_node(source)
+        if len(vector) != self._vector_bytes:
+            raise FormatError("a vector set has a vector of another size")
         label = value.claim(element)
-        value.set_attributes(label, attributes or None)
-        self._labels[numbers[0]] = label
-        self._nodes.append((vector, *node))
+        if value.size() <= label:
+            raise FormatError("a vector set has an element twice")
+        if attributes:
+            value.set_attributes(label, attributes)
+        if node_id > value.additions:
+            value.additions = node_id
+        self._vectors += vector
+        self._nodes += node
+        self._left -= 1
 
     def _connect(self, value: VectorElements) -> None:
-        labels = self._labels
         try:
-            for node in self._nodes:
-                node[3][:] = [[labels[other] for other in links] for links in node[3]]
-            value.index.load(self._nodes)
-        except (KeyError, ValueError) as problem:
+            value.index.load(self._vectors, self._nodes)
+        except ValueError as problem:
             raise FormatError("the links of a vector set are corrupt") from problem
-        value.additions = max(labels, default=0)
 
 
-def _read_node(numbers: list[int]) -> tuple[float, float, list[list[int]]]:
-    """The norm of the vector, its largest number, and the ids of the neighbours at each level."""
+def _read_node(source: RdbSource) -> tuple[int, int, bytes]:
+    """Read the numbers of an element; returns the position after them, its id, and its `packed_node`."""
+    count = read_module_numbers(source, 1)[0]
+    if count > MAX_NUMBERS:
+        raise FormatError("an element of a vector set has too many links")
+    numbers = read_module_numbers(source, count)
     try:
         version = numbers[1] >> 24
         if version > VERSION:
@@ -179,4 +184,19 @@ def _read_node(numbers: list[int]) -> tuple[float, float, list[list[int]]]:
         length, largest = _FLOATS.unpack(_PAIR.pack(numbers[at]))
     except IndexError as problem:
         raise FormatError("an element of a vector set ends early") from problem
-    return length, largest, levels
+    return source.position, numbers[0], packed_node(numbers[0], length, largest, levels)
+
+
+def read_node_in_python(data: bytes, position: int) -> tuple[int, int, bytes] | None:
+    """As `_read_node`, but None instead of an error."""
+    source = RdbSource(data)
+    source.position = position
+    try:
+        return _read_node(source)
+    except (FormatError, IncompleteError):
+        return None
+
+
+read_node: Final[Callable[[bytes, int], tuple[int, int, bytes] | None]] = from_native(
+    "vectors", "read_node", read_node_in_python
+)

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from typing import ClassVar
 
 from miniredis.datatypes.value import Value
+from miniredis.datatypes.vectors.vector_index import packed_node
 from miniredis.formats.digest import digest_mix, digest_xor
 from miniredis.formats.rdb_primitives import RdbSink
 from miniredis.formats.registry import ValueLoader
@@ -24,20 +25,16 @@ class VectorSet(VectorElements):
 
     def copy(self) -> Value:
         twin = VectorSet(self.dimension, self.storage, self.m, self.projection, self.input_dimension)
-        nodes = []
-        places = {label: place for place, label in enumerate(self.in_use())}
-        for label in places:
+        vectors, nodes = bytearray(), bytearray()
+        for label in self.each_in_use():
             stored = self.index.stored(label)
             assert stored is not None
-            levels = [[places[other] for other in links] for links in self.index.links(label)]
-            nodes.append((*stored, levels))
+            vectors += stored[0]
+            nodes += packed_node(label, stored[1], stored[2], self.index.links(label))
             twin.set_attributes(twin.claim(self.element_of(label)), self.attributes.get(label))
-        twin.index.load(nodes)
+        twin.index.load(vectors, nodes)
         twin.additions = self.additions
         return twin
-
-    def memory(self) -> int:
-        return 400 + self.index.memory() + self._labels.memory() + self._text_bytes + 40 * len(self._elements)
 
     def free_effort(self) -> int:
         return self.size()

@@ -14,8 +14,11 @@ import pytest
 from miniredis.datatypes.vectors import hnsw
 from miniredis.datatypes.vectors.flat_index import FlatIndexInPython, project_in_python
 from miniredis.datatypes.vectors.hnsw import VectorIndexInPython
-from miniredis.datatypes.vectors.vector_index import NOBODY, vector_digest_in_python
+from miniredis.datatypes.vectors.vector_index import NOBODY, packed_node, vector_digest_in_python
 from miniredis.datatypes.vectors.vector_numbers import VectorSpace
+from miniredis.formats.module_items import write_module_numbers
+from miniredis.formats.rdb_primitives import RdbSink
+from miniredis.modules.vectors.serialization import read_node_in_python
 from native_build import build_native
 
 
@@ -290,11 +293,12 @@ def test_an_index_is_saved_and_loaded_with_its_links(kinds: tuple[Any, Any]) -> 
         index.add(label, f32(*[chance.gauss(0, 1) for _ in range(8)]))
     nodes = [(*index.stored(label), index.links(label)) for label in range(150)]
     twin = kinds[0](8, b"COSINE", b"q8", 4, 20)
-    twin.load(nodes)
+    packed = [packed_node(label, *node[1:]) for label, node in enumerate(nodes)]
+    twin.load(b"".join(node[0] for node in nodes), b"".join(packed))
     for label in range(150):
         assert twin.stored(label) == index.stored(label)
         assert twin.vector(label) == index.vector(label)
-        assert [sorted(links) for links in twin.links(label)] == [sorted(links) for links in index.links(label)]
+        assert twin.links(label) == index.links(label)
     query = f32(*range(8))
     assert twin.search(query, 10, 50, None) == index.search(query, 10, 50, None)
     twin.add(150, query)
@@ -419,11 +423,47 @@ def test_corrupt_links_are_refused(kinds: tuple[Any, Any]) -> None:
         [[], []],  # no level
     ):
         with pytest.raises(ValueError, match="corrupt"):
-            kinds[0](2, b"COSINE", b"f32").load([(vector, 1.0, 0.0, levels) for levels in links])
-    with pytest.raises(ValueError, match="corrupt"):
-        kinds[0](3, b"COSINE", b"f32").load([(vector, 1.0, 0.0, [[]])])
+            nodes = [packed_node(label, 1.0, 0.0, levels) for label, levels in enumerate(links)]
+            kinds[0](2, b"COSINE", b"f32").load(2 * vector, b"".join(nodes))
+    node = packed_node(7, 1.0, 0.0, [[]])
+    for vectors, data in (
+        (vector[1:], node),
+        (vector, node[:-8]),
+        (vector, node + b"x"),
+        (vector, 2 * node),
+        (2 * vector, 2 * node),  # an ID twice
+    ):
+        with pytest.raises(ValueError, match="corrupt"):
+            kinds[0](2, b"COSINE", b"f32").load(vectors, data)
     with pytest.raises(ValueError, match="corrupt"):  # a flat index has no links
-        kinds[1](2, b"COSINE", b"f32").load([(vector, 1.0, 0.0, [[]])])
+        kinds[1](2, b"COSINE", b"f32").load(vector, node)
+
+
+def test_a_loaded_node_may_have_more_links_than_a_new_one_gets(kinds: tuple[Any, Any]) -> None:
+    others = [(1 << 63) + number for number in range(6)]
+    nodes = [packed_node(5, 1.0, 0.0, [others])] + [packed_node(other, 1.0, 0.0, [[5]]) for other in others]
+    index = kinds[0](1, b"L2", b"f32", 2, 10)
+    index.load(f32(*range(7)), b"".join(nodes))
+    assert index.links(0) == [[1, 2, 3, 4, 5, 6]]
+    assert [index.vector(label) for label in range(7)] == [f32(label) for label in range(7)]
+
+
+def test_the_nodes_of_vector_sets_are_read_alike_in_c_and_python(native: Any) -> None:
+    chance = random.Random(2)
+    read = 0
+    for _ in range(2000):
+        numbers = [chance.getrandbits(64), 1 | 1 << 24, 3, 4, 7, 300, 70000, 0, 1, 2, 9, 0, 0x3F800000]
+        numbers = [len(numbers), *numbers]
+        numbers[chance.randrange(len(numbers))] = chance.choice([0, 1, 2, 5, 12, 1 << 24, 1 << 25, (1 << 64) - 1])
+        sink = RdbSink()
+        write_module_numbers(sink, numbers)
+        data = bytearray(b"x" + sink.take())
+        if chance.random() < 0.3:
+            data[chance.randrange(len(data))] = chance.choice([0, 2, 0x40, 0x80, 0x81, 0x82, 0xC0])
+        whole = bytes(data[: chance.choice([None, None, chance.randrange(len(data))])])
+        assert native.read_node(whole, 1) == read_node_in_python(whole, 1)
+        read += native.read_node(whole, 1) is not None
+    assert 300 < read < 1700
 
 
 def test_an_index_refuses_invalid_numbers_of_links(kinds: tuple[Any, Any]) -> None:
