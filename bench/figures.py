@@ -75,11 +75,12 @@ def headline(page: str) -> str:
             lines.append([f"{figure}, {pipeline}", mean[column], "1"])
     lines += [["CPU time under application loads", *mean, "1"] for mean in rows(page, "applications", "geometric mean")]
     plain = rows(page, "sweep", "plain")[0]
+    mean_cost, worst_cost = (rows(page, "large data", name)[0] for name in ("geometric mean", "worst"))
     lines += [
         [f"CPU time of a small call, {plain[0]} kinds", plain[1], "1"],
-        ["bytes for a key with a value of 100 bytes", *rows(page, "memory", "keys of 100 bytes")[0][:2]],
-        ["bytes for a member of a large sorted set", *rows(page, "memory", "members of a sorted set")[0][:2]],
-        ["bytes for a sample of a time series", *rows(page, "memory", "samples of 20 series")[0][:2]],
+        ["memory for large data, mean", mean_cost[0], "1"],
+        ["memory for large data, worst kind", worst_cost[0], "1"],
+        ["loading large data, mean", mean_cost[2], "1"],
         ["memory of an empty server, MB", *rows(page, "usual commands", "memory while idle, MB")[0]],
         ["start, seconds", *rows(page, "usual commands", "start to first PONG, s")[0]],
     ]

@@ -1,6 +1,6 @@
-"""Measures what paired.py leaves out: connections, values, TLS, large values, files, replicas, memory and peers.
+"""Measures what paired.py leaves out: connections, values, TLS, large values, files, replicas and peers.
 
-`survey.py --server '... --port {port} --dir {dir}' [--parts tls,memory] --write docs` writes these parts of
+`survey.py --server '... --port {port} --dir {dir}' [--parts tls,log] --write docs` writes these parts of
 docs/benchmark.rst.  The servers are loaded in turn, round by round, with the same requests; ratios are medians over the
 rounds, beside the better of Redis 8 and Valkey.
 """
@@ -10,7 +10,6 @@ from __future__ import annotations
 import argparse
 import csv
 import io
-import json
 import resource
 import shlex
 import socket
@@ -85,32 +84,6 @@ class Load:
             "p99": float(row["p99_latency_ms"]),
             "cpu": cpu_us,
         }
-
-
-def _document(number: int) -> str:
-    return json.dumps({"id": number, "name": f"user {number}", "tags": ["a", "b"], "place": {"x": 1.5, "y": 2.25}})
-
-
-@dataclass(frozen=True)
-class Fill:
-    """The request that adds an element; `share` reduces the number of elements."""
-
-    request: Callable[[int], bytes]
-    references: tuple[str, ...] = CORE_REFERENCES
-    share: float = 1.0
-
-
-FILLS = {
-    "keys of 100 bytes": Fill(lambda n: frame("SET", b"key:%012d" % n, b"x" * 100)),
-    "elements of a list": Fill(lambda n: frame("RPUSH", "list", f"element:{n}")),
-    "entries of a stream": Fill(lambda n: frame("XADD", "stream", "*", "field", f"value:{n}")),
-    "fields of a hash": Fill(lambda n: frame("HSET", "hash", f"field:{n}", f"value:{n}")),
-    "members of a set": Fill(lambda n: frame("SADD", "set", f"member:{n}")),
-    "members of a sorted set": Fill(lambda n: frame("ZADD", "zset", n * 7919 % 1_000_000, f"member:{n}")),
-    "fields of small hashes": Fill(lambda n: frame("HSET", f"hash:{n // 10}", f"field:{n % 10}", f"value:{n}")),
-    "small JSON documents": Fill(lambda n: frame("JSON.SET", f"user:{n}", "$", _document(n)), ("search",), 0.1),
-    "samples of 20 series": Fill(lambda n: frame("TS.ADD", f"cpu:{n % 20}", n * 50, n * 79 % 999 / 10), ("series",)),
-}
 
 
 def logged_request(number: int) -> bytes:
@@ -319,26 +292,6 @@ class Survey:
             connection.close()
         return size, percent
 
-    def memory(self) -> tuple[str, str]:
-        """The growth of the resident memory for each element."""
-        elements, lines = self._options.elements, []
-        for name, fill in FILLS.items():
-            count = int(elements * fill.share)
-            batches, costs, totals = batches_of(fill.request, count), [], []
-            with running_all(self._commands(fill.references)) as servers:
-                for server in servers:
-                    connection = Connection(server)
-                    connection.send(fill.request(0) + frame("FLUSHALL"))  # the first use of a module imports it
-                    before = server.resident_bytes()
-                    for batch in batches:
-                        connection.send(batch)
-                    totals.append(server.resident_bytes())
-                    costs.append((totals[-1] - before) / count)
-            lines.append([*beside_best(name, costs, 0), f"{totals[0] / min(totals[1:]):.2f}"])
-            print(*lines[-1], sep="  ", file=sys.stderr)
-        head = ["bytes for each of the", "ours", "reference", "ratio", "ratio of the processes"]
-        return f"{elements:,} elements, a tenth as many documents", grid(head, lines)
-
     def peers(self) -> tuple[str, str]:
         """GET and SET of simpler servers."""
         fake = "import fakeredis, sys; fakeredis.TcpFakeServer(('127.0.0.1', int(sys.argv[1]))).serve_forever()"
@@ -371,11 +324,10 @@ def main() -> int:
     parser.add_argument("--python", default=sys.executable, help="an interpreter that has the package, for fairness")
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--scale", type=float, default=1.0, help="0.1 for a tenth of the requests and elements")
-    parser.add_argument("--elements", type=int, default=1_000_000, help="for the part memory")
     parser.add_argument("--logged", type=int, default=1_000_000, help="commands, for the part log")
     parser.add_argument("--parts", default=",".join(PARTS), help="default: %(default)s")
     parser.add_argument("--write", type=Path, help="folder with benchmark.rst")
-    options = figures.parse_options(parser, rounds=2, scale=0.15, elements=300_000)
+    options = figures.parse_options(parser, rounds=2, scale=0.15)
     parts = options.parts.split(",")
     if unknown := set(parts) - set(PARTS):
         parser.error(f"no such part: {', '.join(unknown)}")
