@@ -13,7 +13,7 @@
 #include "record_table.h"
 
 enum {
-    RDB_STRING = 0, RDB_SET = 2, RDB_HASH = 4, RDB_HASH_LISTPACK = 16, RDB_QUICKLIST = 18, RDB_SET_LISTPACK = 20,
+    RDB_STRING = 0, RDB_SET = 2, RDB_HASH = 4, RDB_MODULE = 7, RDB_HASH_LISTPACK = 16, RDB_QUICKLIST = 18, RDB_SET_LISTPACK = 20,
     RDB_IDLE = 248, RDB_FREQUENCY = 249, RDB_EXPIRY_MS = 252,
 };
 
@@ -115,6 +115,21 @@ write_record(Records *out, const Record *record, int code, int compress, const S
 
 /* -- reading.  These functions return 0 at whatever is cut off, damaged or too long; Python then reads that key. */
 
+/* The ID of a module's type and the only item of its value, if that is a string; else None. */
+static PyObject *
+read_module_string(Input *input)
+{
+    enum { LENGTH_OF_64_BITS = 0x81, ITEM_END = 0, ITEM_STRING = 5 };
+    char buffer[RECORD_VALUE_LIMIT];
+    uint64_t mark, id, kind;
+    Text text;
+    if (!read_number(input, 1, &mark) || mark != LENGTH_OF_64_BITS || !read_number(input, 8, &id)
+        || !read_length(input, &kind) || kind != ITEM_STRING || !read_string(input, &text, buffer, sizeof buffer)
+        || !read_length(input, &kind) || kind != ITEM_END)
+        Py_RETURN_NONE;
+    return Py_BuildValue("Ky#", (unsigned long long)__builtin_bswap64(id), text.text, (Py_ssize_t)text.size);
+}
+
 /* The argument for the `FlatLoader` of this type code; None where the others return 0. */
 static PyObject *
 read_small_value(Input *input, int code)
@@ -124,6 +139,8 @@ read_small_value(Input *input, int code)
     size_t total = 0;
     PyObject *strings;
     Text text;
+    if (code == RDB_MODULE)
+        return read_module_string(input);
     if (code == RDB_QUICKLIST && !(read_length(input, &count) && count == 1 && read_length(input, &container) && container == QUICKLIST_PACKED))
         Py_RETURN_NONE;
     if (code != RDB_SET && code != RDB_HASH)

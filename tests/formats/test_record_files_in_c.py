@@ -18,9 +18,12 @@ from miniredis.formats import rdb_file
 from miniredis.formats.codecs import hash_codec, list_codec, set_codec
 from miniredis.formats.compact.listpack import encode
 from miniredis.formats.rdb_file import RdbReader, RdbWriter
+from miniredis.formats.rdb_primitives import RdbSource
 from miniredis.formats.rdb_values import build_registry
 from miniredis.keyspace.clock import KeyspaceClock
 from miniredis.keyspace.usage import KeyUsage
+from miniredis.modules.json.text import serialize
+from miniredis.modules.json.value import JsonValue
 from miniredis.testing.memory import MemoryServer
 from native_build import build_native
 
@@ -203,3 +206,34 @@ def test_skipped_keys_are_left_out_and_those_beyond_the_room_are_left_to_python(
     written, count = records.write(0, END, skipped, 10, False, None, 50, others)
     (key,) = {b"a", b"b", b"long"} - set(others[::2])
     assert (count, len(others), written) == (1, 4, by_python([(key, records.get(key), -1)]))
+
+
+def test_short_documents_are_loaded_flat_and_damaged_ones_as_in_python(new_records):
+    server = MemoryServer()
+    client, registry, random = server.connect(), server.engine.keyspace.values, Random(2)
+    client.call(b"JSON.SET", b"k", b"$", b"1")
+    client.call(b"BF.ADD", b"filter", b"1")
+
+    def saved(value):
+        writer = RdbWriter(registry)
+        writer.take()
+        writer.entry(b"k", value, -1)
+        return writer.take()
+
+    def loaded(data):
+        records = type(new_records())(registry.forms.openers, registry.forms.stored_form)
+        end, count = records.load(data, 0, 1, registry.forms.loaders, 0, None)
+        return end, records.peek(b"k").text() if count else None
+
+    for tree in (5, "ab" * 300, {"a": [1.5, None]}):
+        whole = saved(JsonValue(tree))
+        assert loaded(whole) == (len(whole), serialize(tree))
+        for _ in range(examples(200)):
+            data = bytearray(whole)
+            data[random.randrange(3, len(data))] ^= 1 << random.randrange(8)
+            end, text = loaded(bytes(data[: random.randrange(3 * len(data))]))
+            if text is not None:
+                loader = registry.loader(data[0], 10)
+                assert loader.advance(RdbSource(bytes(data[3:end])), 9) and loader.value.text() == text
+    for value in (JsonValue([1] * 200), JsonValue("x" * 2046), client.session.context.db.peek(b"filter")):
+        assert loaded(saved(value)) == (0, None)

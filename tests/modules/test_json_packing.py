@@ -104,6 +104,16 @@ def test_a_document_that_becomes_small_is_packed_and_counted_so(command: str) ->
     assert stored(client).packed and server.engine.keyspace.keys_memory() < before - 30_000
 
 
+def test_a_short_document_has_a_flat_form_after_a_change() -> None:
+    server, client = serving(JSON)
+    call(client, 'JSON.SET k $ {"a":1}')
+    server.engine.keyspace.keys_memory()
+    call(client, 'JSON.MERGE k $ {"b":2}')
+    forms = server.engine.keyspace.values.forms
+    flat = forms.stored_form(stored(client), may_flatten=True)
+    assert forms.openers[flat[0]](flat).text() == b'{"a":1,"b":2}'
+
+
 def test_a_change_does_not_convert_a_large_document(monkeypatch: pytest.MonkeyPatch) -> None:
     _, client = serving(JSON)
     client.call(b"JSON.SET", b"k", b"$", json.dumps({"l": [1] * 1000}).encode())

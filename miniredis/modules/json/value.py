@@ -6,6 +6,7 @@ from typing import ClassVar, Final
 
 from mypy_extensions import mypyc_attr
 
+from miniredis.datatypes.flat_forms import FLAT_LIMIT, PRIVATE_MODULES
 from miniredis.formats.errors import FormatError
 from miniredis.modules.items import ItemReader, ItemWriter
 from miniredis.modules.json.old_format import OLD_ENCODING, old_document_text
@@ -20,9 +21,13 @@ from miniredis.modules.json.text import (
     parse,
     serialize,
 )
+from miniredis.modules.value_codecs import module_type_id
 from miniredis.modules.values import ModuleValue
 from miniredis.resp.errors import ReplyError
 
+#: The flat form of a short packed document is this byte and its text.
+FLAT_FORM: Final = PRIVATE_MODULES
+FLAT_HEAD: Final = bytes([FLAT_FORM])
 #: This object, and the header of its text.
 DOCUMENT_BYTES: Final = 104
 #: A longer packed document is unpacked when it gets more values.
@@ -72,6 +77,9 @@ class JsonValue(ModuleValue):
         if self._bytes < 0:
             self._bytes = tree_bytes(self.tree)
         return DOCUMENT_BYTES + self._bytes
+
+    def flat(self) -> bytes | None:
+        return FLAT_HEAD + self.packed if 0 < len(self.packed) < FLAT_LIMIT else None
 
     def replace(self, tree: Json, packed: bytes = b"") -> None:
         self.packed = packed
@@ -160,6 +168,18 @@ class JsonValue(ModuleValue):
     def free_effort(self) -> int:
         tree = self.tree
         return max(self._bytes // ALLOCATION_BYTES, len(tree)) if isinstance(tree, (dict, list)) else 1
+
+
+TYPE_ID: Final = module_type_id(JsonValue.TYPE, JsonValue.ENCODING)
+
+
+def open_flat(flat: bytes) -> JsonValue:
+    return JsonValue(None, flat[1:])
+
+
+def load_flat(saved: tuple[int, bytes]) -> bytes | None:
+    packed = pack(saved[1], DEEPEST_STORED) if saved[0] == TYPE_ID else b""
+    return FLAT_HEAD + packed if packed else None
 
 
 def _member_bytes(others: int, name: str, node: Json) -> int:
