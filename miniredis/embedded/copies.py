@@ -26,7 +26,12 @@ def copy_data(source: str, target: str, directives: Directives) -> None:
     """Copy what a start would load; the copy is like the folder after a kill.  Raises `OSError`."""
     directives = {**_copy_settings(source, target), **directives}
     snapshot = _name(directives, "dbfilename", SNAPSHOT)
-    single = [snapshot, f"{snapshot}.graphs", _name(directives, "appendfilename", "appendonly.aof")]
+    single = [
+        snapshot,
+        f"{snapshot}.graphs",
+        f"{snapshot}.terms",
+        _name(directives, "appendfilename", "appendonly.aof"),
+    ]
     log = _name(directives, "appenddirname", "appendonlydir")
     os.stat(source)
     signs = [*single, log, os.path.join(PRIVATE_FOLDER, "users.lock")]

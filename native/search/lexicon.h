@@ -113,28 +113,44 @@ split_bucket(Lexicon *lexicon)
     return 0;
 }
 
-/* Adds a term that is not in the lexicon, and calls `on_new` with it; NULL with an error. */
+/* Adds a term that is not in the lexicon, with an unused ID for which `by_id` has room; NULL with an error. */
 static Postings *
-new_term(Lexicon *lexicon, int32_t field, PyObject *term, uint32_t hash, PyObject *on_new)
+link_term(Lexicon *lexicon, int32_t field, PyObject *term, uint32_t hash, uint32_t id)
 {
     const uint32_t count = lexicon->id_count - lexicon->free_count;
     Postings *added, **bucket;
-    PyObject *result = PyObject_CallOneArg(on_new, term);
-    if (result == NULL)
-        return NULL;
-    Py_DECREF(result);
     if (open_buckets(lexicon) < 0 || (count >= lexicon->round + lexicon->split && split_bucket(lexicon) < 0) ||
-        make_room(&lexicon->by_id, &lexicon->id_room, (size_t)lexicon->id_count + 1, sizeof(Postings *)) < 0 ||
         (added = (Postings *)PyType_GenericAlloc(&PostingsType, PyBytes_GET_SIZE(term))) == NULL)
         return NULL;
     memcpy(added->term, PyBytes_AS_STRING(term), (size_t)PyBytes_GET_SIZE(term));
     added->hash = hash;
     added->field = field;
-    added->id = lexicon->free_count ? lexicon->free_ids[--lexicon->free_count] : lexicon->id_count++;
+    added->id = id;
     lexicon->by_id[added->id] = added;
     bucket = bucket_of(lexicon, hash);
     added->next = *bucket;
     *bucket = added;
+    return added;
+}
+
+/* Adds a term that is not in the lexicon, and calls `on_new` with it; NULL with an error. */
+static Postings *
+new_term(Lexicon *lexicon, int32_t field, PyObject *term, uint32_t hash, PyObject *on_new)
+{
+    Postings *added;
+    uint32_t id;
+    PyObject *result = PyObject_CallOneArg(on_new, term);
+    if (result == NULL)
+        return NULL;
+    Py_DECREF(result);
+    id = lexicon->free_count ? lexicon->free_ids[lexicon->free_count - 1] : lexicon->id_count;
+    if (make_room(&lexicon->by_id, &lexicon->id_room, (size_t)id + 1, sizeof(Postings *)) < 0 ||
+        (added = link_term(lexicon, field, term, hash, id)) == NULL)
+        return NULL;
+    if (lexicon->free_count)
+        lexicon->free_count--;
+    else
+        lexicon->id_count++;
     return added;
 }
 
@@ -154,15 +170,21 @@ open_term(Lexicon *lexicon, int32_t field, PyObject *term, PyObject *on_new)
     return found != NULL ? found : new_term(lexicon, field, term, hash, on_new);
 }
 
+static inline void
+count_document(Lexicon *lexicon, Postings *postings)
+{
+    if (postings->living++ == 0) {
+        lexicon->living++;
+        lexicon->living_bytes += Py_SIZE(postings);
+    }
+}
+
 static int
 add_posting(Lexicon *lexicon, Postings *postings, uint32_t number, const uint8_t *detail, size_t size)
 {
     if (append_posting(&postings->list, number, detail, size) < 0)
         return -1;
-    if (postings->living++ == 0) {
-        lexicon->living++;
-        lexicon->living_bytes += Py_SIZE(postings);
-    }
+    count_document(lexicon, postings);
     return 0;
 }
 

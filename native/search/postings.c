@@ -1,5 +1,5 @@
 /* The inverted index of search, in C: terms (lexicon.h), their compressed postings (posting_lists.h), the way of a text
- * into them (inversion.h), and the evaluation of queries (matching.h, matcher.h).
+ * into them (inversion.h), the evaluation of queries (matching.h, matcher.h), and postings in files (saved_lists.h).
  *
  * miniredis/modules/search/index/postings.py and lexicon.py document `Postings` and `Lexicon`, and have twins in Python
  * that are used if this file was not compiled.  The tests compare both.
@@ -27,6 +27,7 @@ append_new(PyObject *list, PyObject *item)
 
 #include "inversion.h"
 #include "matcher.h"
+#include "saved_lists.h"
 
 static PyObject *
 wrong_arguments(const char *usage)
@@ -109,6 +110,16 @@ postings_clean(Postings *self, PyObject *const *args, Py_ssize_t nargs)
     return next < 0 ? NULL : PyLong_FromLongLong(next);
 }
 
+static PyObject *
+postings_dump(Postings *self, PyObject *const *args, Py_ssize_t nargs)
+{
+    uint32_t target;
+    size_t most;
+    if (nargs != 2 || (target = document_number(args[0])) == 0 || ((most = PyLong_AsSize_t(args[1])), PyErr_Occurred()))
+        return wrong_arguments("dump(target, most_bytes)");
+    return saved_dump(&self->list, target, most);
+}
+
 static void
 postings_dealloc(Postings *self)
 {
@@ -120,10 +131,15 @@ postings_dealloc(Postings *self)
 static PyMethodDef postings_methods[] = {
     FAST("read", postings_read),
     FAST("clean", postings_clean),
+    FAST("dump", postings_dump),
     {NULL, NULL, 0, NULL},
 };
 
-static PyMemberDef postings_members[] = {{"living", T_UINT, offsetof(Postings, living), READONLY, NULL}, {NULL}};
+static PyMemberDef postings_members[] = {
+    {"living", T_UINT, offsetof(Postings, living), READONLY, NULL},
+    {"id", T_UINT, offsetof(Postings, id), READONLY, NULL},
+    {NULL},
+};
 
 static PyTypeObject PostingsType = {
     PyVarObject_HEAD_INIT(NULL, 0)
@@ -235,6 +251,43 @@ lexicon_release(Lexicon *self, PyObject *const *args, Py_ssize_t nargs)
 }
 
 static PyObject *
+lexicon_load(Lexicon *self, PyObject *const *args, Py_ssize_t nargs)
+{
+    const uint8_t *data;
+    Postings *postings;
+    size_t id;
+    int32_t field;
+    if (nargs != 4 || !PyBytes_Check(args[1]) || !PyBytes_Check(args[3]) || self->free_count ||
+        ((field = (int32_t)PyLong_AsSsize_t(args[0])) == -1 && PyErr_Occurred()) ||
+        (id = PyLong_AsSize_t(args[2])) >= UINT32_MAX)
+        return wrong_arguments("load(field, term, id, data), before any other change");
+    if (saved_open_term(self, field, args[1], (uint32_t)id, &postings) < 0)
+        return NULL;
+    if (postings == NULL)
+        return PyLong_FromLong(-1);
+    data = (const uint8_t *)PyBytes_AS_STRING(args[3]);
+    if (saved_append(&postings->list, data, data + PyBytes_GET_SIZE(args[3])) < 0)
+        return NULL;
+    return PyLong_FromUnsignedLong(last_number(&postings->list));
+}
+
+static PyObject *
+lexicon_retain(Lexicon *self, PyObject *ids)
+{
+    const uint8_t *start;
+    if (!PyBytes_Check(ids))
+        return wrong_arguments("retain(ids)");
+    start = (const uint8_t *)PyBytes_AS_STRING(ids);
+    return saved_retain(self, start, start + PyBytes_GET_SIZE(ids)) < 0 ? NULL : Py_NewRef(Py_None);
+}
+
+static PyObject *
+lexicon_end_loading(Lexicon *self, PyObject *unused)
+{
+    return saved_finish(self);
+}
+
+static PyObject *
 lexicon_free_some(Lexicon *self, PyObject *given)
 {
     const Py_ssize_t most = PyLong_AsSsize_t(given);
@@ -253,6 +306,9 @@ static PyMethodDef lexicon_methods[] = {
     FAST("add", lexicon_add),
     FAST("release", lexicon_release),
     FAST("drop_if_empty", lexicon_drop_if_empty),
+    FAST("load", lexicon_load),
+    {"retain", (PyCFunction)lexicon_retain, METH_O, NULL},
+    {"end_loading", (PyCFunction)lexicon_end_loading, METH_NOARGS, NULL},
     {"free_some", (PyCFunction)lexicon_free_some, METH_O, NULL},
     {NULL, NULL, 0, NULL},
 };

@@ -14,6 +14,6 @@ TARGETS: Final[dict[str, Target]] = {
         texts.ACL, texts.FRAMES, texts.BINARY_FRAMES, texts.NODES, texts.SENTINEL, texts.GLOB, texts.LUA, calls.CALLS,
         shortcuts.DECIMALS, shortcuts.PACKED, shortcuts.SPARSE_RUNS, shortcuts.INFO_LINES,
         documents.JSON, documents.LIBRARIES, sketches.SKETCHES, searches.INDEXED_TEXTS,
-        vectors.VECTOR_SETS, vectors.GRAPH_LINKS,
+        searches.SAVED_POSTINGS, vectors.VECTOR_SETS, vectors.GRAPH_LINKS,
     )
 }  # fmt: skip

@@ -1,4 +1,4 @@
-"""A fuzz target for the inverted index: any text is found by its own words, with the same scores as in Python."""
+"""Fuzz targets for the inverted index: any text is found by its own words, and saved postings are checked."""
 
 from __future__ import annotations
 
@@ -8,6 +8,8 @@ from miniredis.modules.search.base.ast import Intersection, Not, Union, Word
 from miniredis.modules.search.execution.matches import Matches
 from miniredis.modules.search.execution.options import Options
 from miniredis.modules.search.index.definition import parse_definition
+from miniredis.modules.search.index.lexicon import native
+from miniredis.modules.search.index.postings import make_detail
 from miniredis.modules.search.index.search_index import SearchIndex
 from modules.inverted_index import content, index_in
 
@@ -41,3 +43,25 @@ INDEXED_TEXTS = Target(
     [b"the running trees|Run, run\\-away|trees running", "Häuser am See|a\nb|see häuser".encode()],
     [b"|", b" ", b"\\", b"+", b",", b"ing", b"\0", b"x " * 70],
 )
+
+
+def saved_postings() -> bytes:
+    lexicon = native.new_lexicon()
+    for number in range(1, 90):
+        lexicon.add(0, number * number, [b"a"], [make_detail(1, 1, list(range(number % 5)))], len)
+    return lexicon.get(0, b"a").dump(1, 1000)[0]
+
+
+def run_saved_postings(data: bytes) -> None:
+    """Postings are refused, or give the same ones when they are saved again."""
+    lexicon, again = native.new_lexicon(), native.new_lexicon()
+    try:
+        lexicon.load(0, b"a", 3, data)
+    except ValueError:
+        return
+    postings = lexicon.get(0, b"a")
+    assert lexicon.load(0, b"a", 3, data) == again.load(0, b"a", 0, postings.dump(1, 1 << 30)[0])
+    assert again.get(0, b"a").read(1, 1 << 30) == postings.read(1, 1 << 30)
+
+
+SAVED_POSTINGS = Target("saved_postings", run_saved_postings, [saved_postings()], [b"\0", b"\x80", b"\xff" * 5, b"\7"])

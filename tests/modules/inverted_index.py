@@ -8,6 +8,7 @@ from types import ModuleType
 
 from miniredis.modules.search.execution import matcher
 from miniredis.modules.search.index import lexicon
+from miniredis.modules.search.index.doc_table import Document
 from miniredis.modules.search.index.search_index import SearchIndex
 from miniredis.modules.search.index.terms import Terms
 
@@ -33,8 +34,12 @@ def postings_of(terms: Terms) -> list[object]:
 
 def content(index: SearchIndex) -> list[object]:
     """All that queries use of a small index, except vectors and shapes."""
+
+    def sort_values(document: Document) -> list[object]:
+        return [document.sort_value(field.sort_number) for field in index.definition.sort_fields]
+
     documents = [
-        (each.key, each.number, each.score, each.length, each.max_frequency, each.payload, each.sort_values)
+        (each.key, each.number, each.score, each.length, each.max_frequency, each.payload, sort_values(each))
         for each in map(index.documents.find, index.documents.keys())
     ]
     return [

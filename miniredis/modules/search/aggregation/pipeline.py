@@ -117,8 +117,7 @@ class MatchedRows(RowSource):
         numbers = [number for _, number in self.columns.sortable]
         found: list[Row] = []
         for document in documents:
-            values = document.sort_values
-            row: Row = [values[number] if number < len(values) else None for number in numbers]
+            row: Row = [document.sort_value(number) for number in numbers]
             found.append(row)
         return found
 

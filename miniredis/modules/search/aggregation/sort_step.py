@@ -65,8 +65,7 @@ class Sort(Step):
             limit = -bound[1] if descends else bound[1]
         found: list[Document] = []
         for document in documents:
-            values = document.sort_values
-            value = values[number] if number < len(values) else None
+            value = document.sort_value(number)
             if is_number and isinstance(value, float):
                 if value < limit if descends else value > limit:
                     continue

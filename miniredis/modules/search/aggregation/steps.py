@@ -373,9 +373,7 @@ def _has_list(values: list[object]) -> bool:
 
 
 def _sort_values(documents: list[Document], number: int) -> list[object]:
-    # In two short loops the waits for memory overlap.
-    all_values = [document.sort_values for document in documents]
-    return [values[number] if number < len(values) else None for values in all_values]
+    return [document.sort_value(number) for document in documents]
 
 
 def _spread(rows: list[Row], keys: list[list[object]], values: list[object]) -> tuple[list[Row], list[list[object]]]:

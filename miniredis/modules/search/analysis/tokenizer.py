@@ -155,6 +155,15 @@ def has_stemmers() -> bool:
     return _snowball() is not None
 
 
+def stemmer_version() -> str:
+    """Changes with the library of stemmers, whose stems may then differ."""
+    library = _snowball()
+    if library is None:
+        return ""
+    version = library.version() if library.__name__ == "Stemmer" else ""
+    return f"{library.__name__} {version} {sorted(library.algorithms())}"
+
+
 def _library_for(language: bytes) -> Any:
     """The stemmer of a language, or None."""
     library = _snowball()

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from enum import Enum
 from typing import Final
+from zlib import crc32
 
 from miniredis.modules.search.base.ast import Node
 from miniredis.modules.search.base.object_sizes import WORD_BYTES
@@ -149,6 +150,8 @@ class Definition:
         #: For each word with synonyms, its synonym groups.
         self.synonyms: dict[bytes, list[bytes]] = {}
         self.synonym_bytes: int = 0
+        #: Changes with the synonyms, but not with the order in which they were added.
+        self.synonym_digest: int = 0
         self.fields: list[Field] = []
         self.by_name: dict[bytes, Field] = {}
         self.text_fields: list[Field] = []
@@ -197,6 +200,7 @@ class Definition:
             if group not in groups:
                 groups.append(group)
                 self.synonym_bytes += 2 * WORD_BYTES + len(word) + len(group)
+                self.synonym_digest += 1 + crc32(b"%d %b%b" % (len(word), word, group))
 
     def field(self, name: bytes) -> Field | None:
         """The field that queries call `name`, or None."""

@@ -137,8 +137,7 @@ class TopK:
         if not self._wanted:
             return
         for document in documents:
-            values = document.sort_values
-            key = values[number] if number < len(values) else None
+            key = document.sort_value(number)
             if self._last_key is None or not self._is_behind(key):
                 self.add(Hit(document, key, 0.0))
 

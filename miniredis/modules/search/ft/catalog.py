@@ -33,6 +33,8 @@ class Catalog(IndexedKeys):
         self.aliases: dict[bytes, Entry] = {}
         #: Called with each new TEMPORARY index.
         self.watch: Callable[[Entry], None] | None = None
+        #: Called with each new index, before any key is indexed.
+        self.on_new_index: Callable[[Entry], None] | None = None
         #: Called with an index that may have new, empty fields.
         self.on_new_fields: Callable[[Entry], None] | None = None
         #: Called when the module is unloaded.
@@ -91,6 +93,8 @@ class Catalog(IndexedKeys):
         self.had_any = True
         entry = Entry(definition, self.indexer)
         self.entries[definition.name] = entry
+        if self.on_new_index is not None:
+            self.on_new_index(entry)
         self._note_new_fields(entry)
         self.memory.recount(entry.current_index)
         self.indexer.add_prefixes(entry)
@@ -118,6 +122,7 @@ class Catalog(IndexedKeys):
             del self.aliases[alias]
         entry.awaits_scan = entry.awaits_scan and entry.is_scanning()
         entry.scan = None
+        entry.restoring = None
         entry.forget_changes()
         self.cursors.drop_index(entry.definition)
         self.memory.forget(entry.current_index)

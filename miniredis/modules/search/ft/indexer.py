@@ -6,14 +6,16 @@ commands: indexing a long document, scanning the existing keys for a new index, 
 
 from __future__ import annotations
 
+import marshal
 from collections import OrderedDict
 from typing import Final
 
 from miniredis.dispatch.executor import Engine
+from miniredis.formats.crc64 import crc64
 from miniredis.keyspace.key_prefixes import KeyPrefixes
 from miniredis.modules.search.base.errors import index_not_found
 from miniredis.modules.search.base.long_work import Steps, advance
-from miniredis.modules.search.base.schema import Definition, FieldType
+from miniredis.modules.search.base.schema import Definition, Field, FieldType
 from miniredis.modules.search.base.values import NULL, parsed_number
 from miniredis.modules.search.expr.document_filter import DocumentFilter
 from miniredis.modules.search.ft.deadlines import Deadlines
@@ -21,7 +23,8 @@ from miniredis.modules.search.ft.key_scan import KeyScan
 from miniredis.modules.search.ft.sources import Source, source_to_index
 from miniredis.modules.search.index.cleaning import start_cleaning
 from miniredis.modules.search.index.definition import LANGUAGES
-from miniredis.modules.search.index.field_values import CannotIndex
+from miniredis.modules.search.index.doc_table import Document
+from miniredis.modules.search.index.field_values import AfterNull, CannotIndex, Value
 from miniredis.modules.search.index.long_documents import LongDocument, is_long, put_in_steps
 from miniredis.modules.search.index.memory import MemoryTotal
 from miniredis.modules.search.index.search_index import SearchIndex
@@ -31,6 +34,8 @@ from miniredis.modules.search.index.shared_values import trim_caches
 PAUSE_SECONDS: Final = 0.002
 #: The same if no client has run a command since the last slice: only a turn of the reactor.
 IDLE_PAUSE_SECONDS: Final = 0.000_001
+#: The saved documents that are compared with their keys in one step.
+COMPARED_AT_ONCE: Final = 64
 
 
 class Entry:
@@ -60,6 +65,8 @@ class Entry:
         self.cleaning: Steps | None = None
         #: After an ALTER, documents up to this number must be indexed again.
         self.stale_number: int = 0
+        #: While the server starts: reads the saved index.  Until that is done, no key is indexed.
+        self.restoring: Steps | None = None
 
     @property
     def index(self) -> SearchIndex:
@@ -89,11 +96,15 @@ class Entry:
 
     def is_incomplete(self) -> bool:
         """Whether queries must wait.  An index that was dropped while they waited has no scan."""
+        if self.restoring is not None:
+            return True
         return (self.awaits_scan and (self.scan is None or not self.scan.is_done())) or self.is_behind()
 
     def catch_up(self) -> None:
         """Index changes or existing keys for a slice of time.  Raises an error reply if the index was dropped."""
-        if self.is_behind():
+        if self.restoring is not None:
+            self._indexer.restore_slice(self, self.restoring)
+        elif self.is_behind():
             self._indexer.catch_up(self)
         elif self.scan is not None:
             self._indexer.fill_slice(self, self.scan)
@@ -154,6 +165,8 @@ class Indexer:
 
     def key_changed(self, key: bytes) -> None:
         for entry in self.covering(key):
+            if entry.restoring is not None:
+                continue
             if entry.is_behind():
                 self._index_later(entry, key)
             else:
@@ -162,6 +175,8 @@ class Indexer:
 
     def expiry_changed(self, key: bytes) -> None:
         for entry in self.covering(key):
+            if entry.restoring is not None:
+                continue
             if entry.deadlines.has_expired(key):
                 self._index_later(entry, key)
             else:
@@ -171,6 +186,8 @@ class Indexer:
     def key_renamed(self, old: bytes, new: bytes) -> None:
         for entry in dict.fromkeys(self.covering(old) + self.covering(new)):
             self.note_use(entry)
+            if entry.restoring is not None:
+                continue
             if entry.is_behind():
                 for key in (old, new):
                     if entry.definition.covers(key):
@@ -245,23 +262,19 @@ class Indexer:
         if source is None or (entry.filter is not None and not _passes_filter(entry.filter, definition, source, key)):
             index.remove(key)
             return None
-        score = definition.score
-        if definition.score_field:
-            score = _score(source.text(definition.score_field), score)
-        language = definition.language
-        if definition.language_field:
-            named = (source.text(definition.language_field) or b"").lower()
-            language = named if named in LANGUAGES else language
-        payload = source.text(definition.payload_field) if definition.payload_field else None
+        score = _score_of(definition, source)
+        language = _language(definition, source)
+        payload = _payload(definition, source)
         try:
             values = source.values(definition)
         except CannotIndex as problem:
             index.remove(key)
             index.note_failure(problem, key)
             return None
+        digest = _digest(definition, values, score, language, payload)
         if is_long(values):
-            return LongDocument(key, put_in_steps(index, key, values, score, language, payload))
-        index.put(key, values, score, language, payload)
+            return LongDocument(key, put_in_steps(index, key, values, score, language, payload, digest))
+        index.put(key, values, score, language, payload, digest)
         return None
 
     def _note_change(self, entry: Entry) -> None:
@@ -272,10 +285,69 @@ class Indexer:
             entry.cleaning = start_cleaning(entry.current_index)
             self._fill_later()
 
+    # -- saved indexes
+
+    def restore_slice(self, entry: Entry, restoring: Steps) -> None:
+        """Go on to read a saved index for one slice; at its end begin to index the keys that it lacks."""
+        monotonic_ns = self.engine.time.monotonic_ns
+        end_ns = monotonic_ns() + self.slice_ns
+        for _ in restoring:
+            if monotonic_ns() >= end_ns:
+                return
+        entry.restoring = None
+        self._note_change(entry)
+        if entry.current_index.documents.size() < self.engine.keyspace.databases[0].size():
+            self.rebuild([entry])
+
+    def adopt(self, entry: Entry, index: SearchIndex) -> Steps:
+        """Replace an empty index by a loaded one, without the documents that differ from their keys."""
+        index.vectors = entry.current_index.vectors  # they may wait for saved graphs
+        index.counted_bytes = entry.current_index.counted_bytes
+        entry.current_index = index
+        entry.stale_number = 0
+        fields = index.unsaved_fields()
+        last = index.documents.last_number
+        some = index.documents.following(1, last, COMPARED_AT_ONCE)
+        while some:
+            for document in some:
+                try:
+                    if not self._is_unchanged(entry, document, fields):
+                        index.remove(document.key)
+                except Exception as defect:
+                    self._drop_failed(entry, document.key, defect)
+                if fields:
+                    yield  # a vector can take a millisecond
+            yield
+            some = index.documents.following(some[-1].number + 1, last, COMPARED_AT_ONCE)
+
+    def _is_unchanged(self, entry: Entry, document: Document, fields: list[Field]) -> bool:
+        """Whether indexing its key would give the same document; if so, add what was not saved."""
+        definition = entry.definition
+        database = self.engine.keyspace.databases[0]
+        key = document.key
+        source = source_to_index(database, definition, key) if definition.covers(key) else None
+        if source is None or (entry.filter is not None and not _passes_filter(entry.filter, definition, source, key)):
+            return False
+        try:
+            values = source.values(definition)
+        except CannotIndex:
+            return False
+        score = _score_of(definition, source)
+        if document.digest != _digest(
+            definition, values, score, _language(definition, source), _payload(definition, source)
+        ):
+            return False
+        entry.deadlines.note(database, key)
+        if fields:
+            entry.current_index.complete(document, fields, values)
+        return True
+
     # -- filling and cleaning
 
     def fill(self, entry: Entry) -> None:
         """Index the existing keys: some now, the others in slices."""
+        if entry.restoring is not None:
+            return
         entry.awaits_scan = entry.awaits_scan and entry.is_scanning()
         entry.scan = KeyScan(self.engine.keyspace.databases[0].size())
         self.fill_slice(entry, entry.scan)
@@ -284,6 +356,7 @@ class Indexer:
 
     def rebuild(self, entries: list[Entry]) -> None:
         """Fill indexes that were complete before, with one scan for all of them.  Queries wait until it is done."""
+        entries = [entry for entry in entries if entry.restoring is None]
         scan = KeyScan(self.engine.keyspace.databases[0].size())
         for entry in entries:
             entry.scan = scan
@@ -384,7 +457,29 @@ def _shortest_prefixes(definition: Definition) -> list[bytes]:
     return found
 
 
-def _score(text: bytes | None, otherwise: float) -> float:
+def _digest(definition: Definition, values: list[Value], score: float, language: bytes, payload: bytes | None) -> int:
+    """Changes with all that a document is made of, apart from the options of its fields; 62 bits, a short integer."""
+    plain: list[object] = [(each.values,) if isinstance(each, AfterNull) else each for each in values]
+    analysis = definition.analysis
+    settings = (definition.synonym_digest, analysis.min_stemmed, analysis.min_phonetic, analysis.between_texts)
+    # Unlike later versions of this format, 2 does not depend on which values are the same object.
+    return crc64(marshal.dumps((plain, score, language, payload, settings), 2)) >> 2
+
+
+def _language(definition: Definition, source: Source) -> bytes:
+    if not definition.language_field:
+        return definition.language
+    named = (source.text(definition.language_field) or b"").lower()
+    return named if named in LANGUAGES else definition.language
+
+
+def _payload(definition: Definition, source: Source) -> bytes | None:
+    return source.text(definition.payload_field) if definition.payload_field else None
+
+
+def _score_of(definition: Definition, source: Source) -> float:
+    otherwise = definition.score
+    text = source.text(definition.score_field) if definition.score_field else None
     try:
         score = float(text) if text is not None else otherwise
     except ValueError:

@@ -1,6 +1,6 @@
 """Save indexes and dictionaries in RDB files, in the format of RediSearch: either server can load the other's.
 
-Only definitions are saved.  The indexes are filled again once the keys of the file are loaded.
+Only definitions are saved.  The indexes are filled once the keys are loaded, from their own files or anew.
 """
 
 from __future__ import annotations
@@ -22,6 +22,7 @@ from miniredis.modules.search.ft.catalog import Catalog
 from miniredis.modules.search.ft.definitions import definition_commands
 from miniredis.modules.search.ft.graphs.graph_file import GraphFile
 from miniredis.modules.search.ft.saved_vectors import listed, load_vector, save_vector, vector_marks
+from miniredis.modules.search.ft.terms.term_file import TermFile
 from miniredis.modules.search.index.definition import MAX_TEMPORARY_S, add_new_field
 from miniredis.resp.errors import ReplyError
 
@@ -287,8 +288,9 @@ def load_index(items: ItemReader, name: bytes, encoding: int, is_own: bool) -> S
 class SavedIndexes(ModuleAux):
     """The definitions of all indexes, saved before the keys."""
 
-    def __init__(self, catalog: Catalog, graphs: GraphFile) -> None:
+    def __init__(self, catalog: Catalog, terms: TermFile, graphs: GraphFile) -> None:
         self._catalog = catalog
+        self._terms = terms
         self._graphs = graphs
 
     def name(self) -> str:
@@ -331,6 +333,8 @@ class SavedIndexes(ModuleAux):
         self._catalog.restore([(each.definition, each.aliases) for each in indexes])
 
     def prepare(self) -> bool:
+        if self._terms.prepare():
+            return True
         busy = [entry for entry in self._catalog.entries.values() if entry.is_scanning() or entry.is_behind()]
         if len({entry.scan for entry in busy if entry.is_scanning()}) > 1:
             self._catalog.indexer.rebuild(

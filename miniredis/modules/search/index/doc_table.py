@@ -11,6 +11,7 @@ from mypy_extensions import mypyc_attr
 from miniredis.datatypes.table import Table
 from miniredis.modules.search.base.doc_sets import Numbers
 from miniredis.modules.search.base.values import Null
+from miniredis.modules.search.index.packed import items_of
 
 #: The value of a SORTABLE field; None if it is missing, `NULL` for a JSON array that begins with null.
 SortValue = float | bytes | Null | None
@@ -33,8 +34,31 @@ class Page:
         self.max_frequencies = _ZEROS
         self.sizes = array("I", [0]) * PAGE
         self.records = array("I", [0]) * PAGE
+        #: Of all that was indexed for a document: a start compares it with the key.
+        self.digests = array("Q", [0]) * PAGE
+        #: By the number of a SORTABLE field: its numbers, NaN for other values; None if the page has none.
+        self.sort_numbers: list[array[float] | None] = []
         #: By the number of the document.
         self.payloads: dict[int, bytes] = {}
+
+    def dump(self) -> list[bytes]:
+        """The columns; those that the page does not have are empty."""
+        columns = [self.scores, self.lengths, self.max_frequencies, *self.sort_numbers]
+        optional = [b"" if each is None or each is _ONES or each is _ZEROS else each.tobytes() for each in columns]
+        return [self.sizes.tobytes(), self.records.tobytes(), self.digests.tobytes(), *optional]
+
+    def load(self, columns: list[bytes]) -> None:
+        """Take the columns of `dump`.  Raises ValueError."""
+        sizes, records, digests, scores, lengths, max_frequencies = columns[:6]
+        self.sizes = items_of("I", sizes, PAGE)
+        self.records = items_of("I", records, PAGE)
+        self.digests = items_of("Q", digests, PAGE)
+        self.scores = items_of("d", scores, PAGE) if scores else _ONES
+        self.lengths = items_of("d", lengths, PAGE) if lengths else _ZEROS
+        self.max_frequencies = items_of("d", max_frequencies, PAGE) if max_frequencies else _ZEROS
+        self.sort_numbers = [items_of("d", column, PAGE) if column else None for column in columns[6:]]
+        if not math.isfinite(sum(self.lengths) + sum(self.max_frequencies)):
+            raise ValueError("a document has no valid length")
 
 
 #: A page without documents.
@@ -49,8 +73,8 @@ class Document:
         self.key = key
         self.number = number
         self.page = page
-        #: One value for each field that was SORTABLE when the document was indexed.
-        self.sort_values: tuple[SortValue, ...] = _NO_VALUES
+        #: The values of the first SORTABLE fields; None for numbers, which take less memory in the page.
+        self.sort_texts: tuple[SortValue, ...] = _NO_VALUES
         #: The IDs of its terms in the lexicon.
         self.term_ids = b""
 
@@ -69,13 +93,27 @@ class Document:
         return int(self.page.max_frequencies[self.number % PAGE])
 
     @property
+    def digest(self) -> int:
+        return self.page.digests[self.number % PAGE]
+
+    @property
     def payload(self) -> bytes | None:
         payloads = self.page.payloads
         return payloads.get(self.number) if payloads else None
 
     def sort_value(self, number: int) -> SortValue:
         """The value of a SORTABLE field, by its number among them."""
-        return self.sort_values[number] if number < len(self.sort_values) else None
+        texts = self.sort_texts
+        if number < len(texts):
+            text = texts[number]
+            if text is not None:
+                return text
+        columns = self.page.sort_numbers
+        column = columns[number] if number < len(columns) else None
+        if column is None:
+            return None
+        value = column[self.number % PAGE]
+        return None if math.isnan(value) else value
 
 
 class Draft:
@@ -92,6 +130,8 @@ class Draft:
         #: The number of its postings and of its entries in numeric indexes.
         self.records: int = 0
         self.term_ids: list[bytes] = []
+        self.sort_values: list[SortValue] = []
+        self.digest: int = 0
 
 
 class DocTable:
@@ -121,13 +161,15 @@ class DocTable:
         #: The sums of their sizes and records.
         self.total_size: int = 0
         self.total_records: int = 0
+        #: How often a document was added, removed or renamed.
+        self.changes: int = 0
 
     def size(self) -> int:
         return self._by_key.size()
 
     def page_bytes(self) -> int:
         """The memory of the pages: a list and some columns each, however few documents are left in it."""
-        return self._open_pages * (4 + len(self.sort_columns)) * 8 * PAGE
+        return self._open_pages * (5 + len(self.sort_columns)) * 8 * PAGE
 
     def find(self, key: bytes) -> Document | None:
         """The document of a key; None if it is not indexed."""
@@ -147,23 +189,74 @@ class DocTable:
         self.last_number += 1
         number = self.last_number
         if len(self._pages) <= number // PAGE:
-            self._open_page()
+            self._open_page(Page())
         if number >= len(self.alive):
             self.alive.extend(bytes(len(self.alive)))
         return Document(key, number, self._newest)
 
-    def _open_page(self) -> None:
-        if self._pages and not self._living[-1]:
+    def _open_page(self, page: Page) -> None:
+        if self._pages and not self._living[-1] and self._pages[-1] is not _EMPTY_PAGE:
             self._close_page(len(self._pages) - 1)
         self._open_pages += 1
         self._pages.append([None] * PAGE)
         self._living.append(0)
-        self._newest = Page()
-        self.scores.append(_ONES)
-        self.lengths.append(_ZEROS)
-        self.max_frequencies.append(_ZEROS)
+        self._newest = page
+        self._append_columns(page)
+
+    def _append_columns(self, page: Page) -> None:
+        self.scores.append(page.scores)
+        self.lengths.append(page.lengths)
+        self.max_frequencies.append(page.max_frequencies)
         for columns in self.sort_columns.values():
             columns.append(None)
+        for sort_number, column in enumerate(page.sort_numbers):
+            if column is not None:
+                self._note_sort_column(sort_number, column)
+
+    def _note_sort_column(self, sort_number: int, column: array[float]) -> None:
+        if sort_number not in self.sort_columns:
+            self.sort_columns[sort_number] = [None] * len(self._pages)
+        self.sort_columns[sort_number][-1] = column
+
+    def _skip_pages(self, count: int) -> None:
+        """Add closed pages until there are `count`, and make room for one more."""
+        while len(self._pages) < count:
+            self._pages.append(_EMPTY_PAGE)
+            self._living.append(0)
+            self._append_columns(EMPTY)
+        self.alive.extend(bytes(max((count + 1) * PAGE - len(self.alive), 0)))
+
+    def load_page(self, page: Page, documents: list[Document]) -> None:
+        """Add a saved page after all others, with its documents in their order; their keys must be new.
+
+        Raises ValueError.
+        """
+        place = documents[0].number // PAGE
+        if place < len(self._pages):
+            raise ValueError("the pages are out of order")
+        self._skip_pages(place)
+        self._open_page(page)
+        slots = self._pages[-1]
+        for document in documents:
+            number = document.number
+            if number <= self.last_number or number // PAGE != place:
+                raise ValueError("the documents are out of order")
+            if not self._by_key.set(document.key, document):
+                raise ValueError("two documents have one key")
+            self.last_number = number
+            slots[number % PAGE] = document
+            self.alive[number] = 1
+            self.total_length += document.length
+            self.total_size += page.sizes[number % PAGE]
+            self.total_records += page.records[number % PAGE]
+        self._living[-1] = len(documents)
+
+    def skip_to(self, number: int) -> None:
+        """After the last `load_page`: count the numbers up to this one as used."""
+        self.last_number = number
+        if len(self._pages) <= number // PAGE:
+            self._skip_pages(number // PAGE)
+            self._open_page(Page())
 
     def show(self, draft: Draft) -> None:
         """Add the document that was reserved last; its key must not be indexed already."""
@@ -173,10 +266,11 @@ class DocTable:
         self._pages[-1][number % PAGE] = document
         self._living[-1] += 1
         self.alive[number] = 1
+        self.changes += 1
         self._fill_columns(draft, document.page, number % PAGE)
         if draft.payload is not None:
             document.page.payloads[number] = draft.payload
-        for sort_number, value in enumerate(document.sort_values):
+        for sort_number, value in enumerate(draft.sort_values):
             if isinstance(value, float):
                 self._sort_column(sort_number)[number % PAGE] = value
 
@@ -196,20 +290,21 @@ class DocTable:
         size = min(draft.size, MAX_SIZE)
         page.sizes[place] = size
         page.records[place] = draft.records
+        page.digests[place] = draft.digest
         self.total_size += size
         self.total_records += draft.records
         self.total_length += int(float(draft.length))  # as `remove` will read it
 
     def _sort_column(self, sort_number: int) -> array[float]:
         """The values of a SORTABLE field in the last page."""
-        columns = self.sort_columns.get(sort_number)
-        if columns is None:
-            columns = [None] * len(self._pages)
-            self.sort_columns[sort_number] = columns
-        column = columns[-1]
+        columns = self._newest.sort_numbers
+        while len(columns) <= sort_number:
+            columns.append(None)
+        column = columns[sort_number]
         if column is None:
             column = array("d", [math.nan]) * PAGE
-            columns[-1] = column
+            columns[sort_number] = column
+            self._note_sort_column(sort_number, column)
         return column
 
     def get(self, number: int) -> Document | None:
@@ -253,6 +348,7 @@ class DocTable:
         if not self._living[page] and page < self.last_number // PAGE:
             self._close_page(page)
         self.alive[number] = 0
+        self.changes += 1
         self.total_length -= document.length
         self.total_size -= document.page.sizes[number % PAGE]
         self.total_records -= document.page.records[number % PAGE]
@@ -272,6 +368,7 @@ class DocTable:
         """Change the key of a document; its number stays the same."""
         document = cast(Document, self._by_key.pop(old))
         document.key = new
+        self.changes += 1
         self._by_key.set(new, document)
 
 

@@ -51,6 +51,18 @@ class Lexicon(Protocol):
     def drop_if_empty(self, field: int, term: bytes, /) -> bool:
         """Delete a term if no present document has it; returns whether it did."""
 
+    def load(self, field: int, term: bytes, id_: int, data: bytes, /) -> int:
+        """Append postings from `Postings.dump` to a new lexicon; returns the term's last number.  Raises ValueError.
+
+        Returns -1 if the term has another ID, or the ID another term: both were deleted while they were saved.
+        """
+
+    def retain(self, ids: bytes, /) -> None:
+        """Count a loaded document into its terms.  Raises ValueError."""
+
+    def end_loading(self) -> list[tuple[int, bytes]]:
+        """Call after the last `retain`; returns the terms that no document has, each with its field."""
+
     def free_some(self, most: int, /) -> bool:
         """Free up to `most` parts of a lexicon that is no longer used; returns whether more are left."""
 
@@ -89,23 +101,20 @@ class LexiconInPython:
         if not self._free_ids:
             self._free_ids.append(len(self._by_id))
             self._by_id.append(None)
+        return self._link_term(field, term, self._free_ids.pop())
+
+    def _link_term(self, field: int, term: bytes, id_: int) -> PostingsInPython:
         if field not in self._tables:
             self._tables[field] = Table()
-        postings = PostingsInPython(field, term, self._free_ids.pop())
+        postings = PostingsInPython(field, term, id_)
         self._by_id[postings.id] = postings
         self._tables[field].set(term, postings)
         return postings
 
     def release(self, ids: bytes, most: int, /) -> list[tuple[int, bytes]]:
         emptied: list[tuple[int, bytes]] = []
-        id_ = shift = 0
-        for code in ids:
-            id_ |= (code & 127) << shift
-            shift += 7
-            if code >= 128:
-                continue
+        for id_ in _decode_ids(ids):
             postings = self._by_id[id_]
-            id_ = shift = 0
             assert postings is not None
             postings.living -= 1
             if not postings.living:
@@ -127,11 +136,47 @@ class LexiconInPython:
             self._free_ids = []
         return True
 
+    def load(self, field: int, term: bytes, id_: int, data: bytes, /) -> int:
+        self._by_id += [None] * (id_ + 1 - len(self._by_id))
+        postings = self.get(field, term)
+        if postings is not self._by_id[id_]:
+            return -1
+        if postings is None:
+            postings = self._link_term(field, term, id_)
+        postings.load(data)
+        return postings.last()
+
+    def retain(self, ids: bytes, /) -> None:
+        for id_ in _decode_ids(ids):
+            postings = self._by_id[id_] if id_ < len(self._by_id) else None
+            if postings is None:
+                raise ValueError("the postings are invalid")
+            if not postings.living:
+                self.living += 1
+                self.living_bytes += len(postings.term)
+            postings.living += 1
+
+    def end_loading(self) -> list[tuple[int, bytes]]:
+        self._free_ids = [id_ for id_ in range(len(self._by_id) - 1, -1, -1) if self._by_id[id_] is None]
+        return [(each.field, each.term) for each in self._by_id[::-1] if each is not None and not each.living]
+
     def free_some(self, most: int, /) -> bool:
         self._tables.clear()  # large tables free themselves in steps
         del self._by_id[-most:]
         del self._free_ids[-most:]
         return len(self._by_id) > 0
+
+
+def _decode_ids(ids: bytes) -> list[int]:
+    found: list[int] = []
+    id_ = shift = 0
+    for code in ids:
+        id_ |= (code & 127) << shift
+        shift += 7
+        if code < 128:
+            found.append(id_)
+            id_ = shift = 0
+    return found
 
 
 def new_lexicon_in_python() -> Lexicon:

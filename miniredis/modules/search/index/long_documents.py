@@ -50,7 +50,13 @@ class LongDocument:
 
 
 def put_in_steps(
-    index: SearchIndex, key: bytes, values: list[Value], score: float, language: bytes, payload: bytes | None
+    index: SearchIndex,
+    key: bytes,
+    values: list[Value],
+    score: float,
+    language: bytes,
+    payload: bytes | None,
+    digest: int = 0,
 ) -> Steps:
     """Do in steps what `SearchIndex.put` does.
 
@@ -67,6 +73,7 @@ def put_in_steps(
         yield
     draft = index.begin(key, values, prepared, score, payload)
     draft.length = terms.length
+    draft.digest = digest
     while terms.once:
         part = dict([terms.once.popitem() for _ in range(min(len(terms.once), VALUES_AT_ONCE))])
         index.add_terms(draft, part, terms.several)

@@ -93,6 +93,24 @@ class NumericIndex:
             found.append((self._blocks[at].values, self._blocks[at].numbers))
         return found
 
+    def all_blocks(self) -> list[tuple[array[float], array[int]]]:
+        return [(block.values, block.numbers) for block in self._blocks]
+
+    def load_block(self, values: array[float], numbers: array[int]) -> None:
+        """Add a block of `all_blocks`.  It may overlap the one before if the index has changed while it was saved."""
+        if not values:
+            return
+        if not self.count:
+            self._blocks[0] = NumericBlock(values, numbers)
+        elif values[0] >= self._blocks[-1].values[-1]:
+            self._blocks.append(NumericBlock(values, numbers))
+            self._lowest.append(values[0])
+        else:
+            for value, number in zip(values, numbers, strict=True):
+                self.add(value, number)
+            return
+        self.count += len(values)
+
     def clean_block(self, alive: bytearray, at: int) -> int:
         """Remove the pairs of deleted documents from one block; returns the index of the next block, -1 at the end."""
         if at >= len(self._blocks):

@@ -19,6 +19,7 @@ from mypy_extensions import i64
 
 from miniredis.modules.search.base.ast import ALL_FIELDS
 from miniredis.modules.search.base.doc_sets import Numbers
+from miniredis.modules.search.index.packed import items_of, pack, unpack
 
 #: The number of postings in a full block of `PostingsInPython`, and in one piece of `matching_numbers`.
 BLOCK: Final = 1024
@@ -33,6 +34,13 @@ class Postings(Protocol):
     @property
     def living(self) -> int:
         """The number of present documents with the term: the document frequency that scores use."""
+
+    @property
+    def id(self) -> int:
+        """The ID of the term in its lexicon."""
+
+    def dump(self, target: int, most_bytes: int, /) -> tuple[bytes, int]:
+        """Like `read`, for `Lexicon.load` of the same class; also returns the next target, 0 at the end."""
 
     def read(self, target: int, least: int, /) -> tuple[bytes, bytes, bytes]:
         """A copy of whole blocks, from the one that reaches the number `target` on; `least` postings are enough.
@@ -97,6 +105,39 @@ class PostingsInPython:
             return b"", b"", b""
         block = self.blocks[at]
         return _little_endian(block.numbers), _little_endian(block.ends), bytes(block.details)
+
+    def last(self) -> int:
+        """The highest document number; 0 if there is none."""
+        return self.blocks[-1].numbers[-1] if self.blocks else 0
+
+    def dump(self, target: int, most_bytes: int, /) -> tuple[bytes, int]:
+        at = bisect_left(self.blocks, target, key=_last_of)
+        if at == len(self.blocks):
+            return b"", 0
+        block = self.blocks[at]
+        data = pack([block.numbers.tobytes(), block.ends.tobytes(), bytes(block.details)])
+        return data, block.numbers[-1] + 1 if at + 1 < len(self.blocks) else 0
+
+    def load(self, data: bytes) -> None:
+        """Append the postings from `dump` that are above the last one.  Raises ValueError."""
+        if not data:
+            return
+        numbers, ends, details = unpack(data)
+        block = Block()
+        block.numbers = items_of("I", numbers, len(numbers) // 4)
+        block.ends = items_of("I", ends, len(block.numbers))
+        block.details = bytearray(details)
+        if not block.numbers or block.ends[-1] != len(details) or sorted(block.numbers) != list(block.numbers):
+            raise ValueError("the postings are invalid")
+        if block.numbers[0] > self.last():
+            self.blocks.append(block)
+            return
+        start = 0
+        for number, end in zip(block.numbers, block.ends, strict=True):
+            if number > self.last():
+                self.add(number, details[start:end])
+                self.living -= 1  # `Lexicon.retain` counts the documents
+            start = end
 
     def clean(self, alive: bytearray, first: int, /) -> int:
         blocks = self.blocks

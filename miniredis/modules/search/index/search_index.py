@@ -36,7 +36,7 @@ from miniredis.modules.search.index.geoshape import NoShape, Shapes
 from miniredis.modules.search.index.lexicon import MAX_TEXT_BYTES, TEXTS, Text, discard, native
 from miniredis.modules.search.index.numeric import NumericIndex
 from miniredis.modules.search.index.postings import MAX_SHORT_DETAIL, make_detail
-from miniredis.modules.search.index.shared_values import shared, shared_number, shared_tuple
+from miniredis.modules.search.index.shared_values import shared, shared_tuple
 from miniredis.modules.search.index.terms import Terms
 from miniredis.modules.search.index.vector import VectorField
 
@@ -77,6 +77,9 @@ class SearchIndex:
         #: The number of documents deleted since the last cleaning, and their memory.
         self.garbage: int = 0
         self.garbage_bytes: int = 0
+        #: Stands for the index, and its `documents.changes` when it was last saved.
+        self.identity = object()
+        self.saved_changes: int = 0
         self.failures: int = 0
         self.last_failure: bytes = b"N/A"
         self.last_failure_key: bytes = b"N/A"
@@ -126,7 +129,7 @@ class SearchIndex:
     # -- writing
 
     def put(
-        self, key: bytes, values: list[Value], score: float, language: bytes, payload: bytes | None
+        self, key: bytes, values: list[Value], score: float, language: bytes, payload: bytes | None, digest: int = 0
     ) -> Document | None:
         """Index a document instead of its old version.
 
@@ -142,6 +145,7 @@ class SearchIndex:
         old = self._take_out(key)
         try:
             draft = self.begin(key, values, prepared, score, payload)
+            draft.digest = digest
             if definition.text_fields:
                 self._add_text(draft, prepared, stemmer_for(language))
             for field in definition.fields:
@@ -164,10 +168,8 @@ class SearchIndex:
         if payload is not None:
             draft.size += PAYLOAD_BYTES + len(payload)
         if self.definition.sort_fields:
-            document.sort_values = self._sort_values(values, prepared)
-            draft.size += STRING_BYTES
-            for value in document.sort_values:
-                draft.size += SORT_VALUE_BYTES + (len(value) if isinstance(value, bytes) else 0)
+            draft.sort_values = self._sort_values(values, prepared)
+            _keep_sort_texts(draft)
         return draft
 
     def show(self, draft: Draft) -> None:
@@ -236,10 +238,13 @@ class SearchIndex:
         emptied = self._lexicon.release(document.term_ids, MAX_DROPPED_TERMS)
         document.term_ids = b""  # a running query may keep the document
         if emptied:
-            for field, term in emptied:
-                (self.terms if field == TEXTS else self.tags[field]).drop_if_empty(term)
+            self._drop_terms(emptied)
             self.garbage_bytes += TERM_BYTES * (living - self._lexicon.living - len(emptied))
             self._count_terms()
+
+    def _drop_terms(self, emptied: list[tuple[int, bytes]]) -> None:
+        for field, term in emptied:
+            (self.terms if field == TEXTS else self.tags[field]).drop_if_empty(term)
 
     def note_failure(self, problem: CannotIndex, key: bytes) -> None:
         self.count_failure(problem.reason, key)
@@ -252,7 +257,7 @@ class SearchIndex:
         self.last_failure = reason
         self.last_failure_key = key
 
-    def _sort_values(self, values: list[Value], prepared: list[Value]) -> tuple[SortValue, ...]:
+    def _sort_values(self, values: list[Value], prepared: list[Value]) -> list[SortValue]:
         found: list[SortValue] = []
         for field in self.definition.sort_fields:
             value = prepared[field.number] if field.kind is FieldType.NUMERIC else values[field.number]
@@ -261,12 +266,12 @@ class SearchIndex:
             if isinstance(values[field.number], AfterNull):
                 found.append(NULL)
             elif isinstance(value, float):
-                found.append(shared_number(value))
+                found.append(value)
             elif isinstance(value, bytes):
                 found.append(shared(value if field.keeps_case else folded(value)))
             else:
                 found.append(None)
-        return shared_tuple(found[0]) if len(found) == 1 else tuple(found)
+        return found
 
     def _add_text(self, draft: Draft, values: list[Value], stemmer: Stemmer) -> None:
         definition = self.definition
@@ -344,6 +349,38 @@ class SearchIndex:
                 reason = b"Error indexing geoshape: " + problem.reason
                 self.note_failure(CannotIndex(field, reason), draft.document.key)
 
+    # -- loading; see saved_index.py
+
+    def retain_terms(self, all_ids: list[bytes]) -> None:
+        """Count loaded documents into their terms.  Raises ValueError."""
+        retain = self._lexicon.retain
+        for ids in all_ids:
+            retain(ids)
+
+    def unload(self, key: bytes) -> None:
+        """Remove a loaded document, but none of its terms: documents that are loaded later may have them."""
+        document = self.documents.remove(key)
+        if document is not None:
+            self._lexicon.release(document.term_ids, 0)
+
+    def end_loading(self) -> None:
+        self._drop_terms(self._lexicon.end_loading())
+        self._count_terms()
+
+    def unsaved_fields(self) -> list[Field]:
+        """The fields whose values a loaded document lacks."""
+        return [
+            field for field in self.definition.fields if field.number in self.vectors or field.number in self.shapes
+        ]
+
+    def complete(self, document: Document, fields: list[Field], values: list[Value]) -> None:
+        """Add the values of the `unsaved_fields` to a loaded document, which was indexed with the same values."""
+        draft = Draft(document, 0.0, None)  # its size was counted when the document was indexed
+        for field in fields:
+            value = values[field.number]
+            if value is not None:
+                self.add_value(field, value.values if isinstance(value, AfterNull) else value, draft)
+
     # -- cleaning
 
     def needs_cleaning(self) -> bool:
@@ -351,6 +388,18 @@ class SearchIndex:
         if self.garbage >= MIN_GARBAGE and self.garbage * 2 >= self.documents.size():
             return True
         return self.garbage_bytes >= MIN_GARBAGE_BYTES and self.garbage_bytes * 2 >= self.memory()
+
+
+def _keep_sort_texts(draft: Draft) -> None:
+    """Give a document those of its sort values that are not numbers."""
+    texts = [None if isinstance(value, float) else value for value in draft.sort_values]
+    while texts and texts[-1] is None:
+        texts.pop()
+    if texts:
+        draft.document.sort_texts = shared_tuple(texts[0]) if len(texts) == 1 else tuple(texts)
+        draft.size += STRING_BYTES
+        for text in texts:
+            draft.size += SORT_VALUE_BYTES + len(text) if isinstance(text, bytes) else 8
 
 
 def _count_postings(draft: Draft, ids: bytes, count: int) -> None:

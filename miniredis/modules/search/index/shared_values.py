@@ -26,26 +26,15 @@ def shared(text: bytes) -> bytes:
     return text
 
 
-_shared_numbers: Final[dict[SortValue, SortValue]] = {}
-_MAX_SHARED_NUMBERS: Final = 10_000
-
-
-def shared_number(number: SortValue) -> SortValue:
-    """Like `shared`, for numbers.  The type is not `float`, of which compiled code would make a new object."""
-    if len(_shared_numbers) >= _MAX_SHARED_NUMBERS:
-        _shared_numbers.clear()
-    # 0 and -0 are equal keys, but are shown differently.
-    return _shared_numbers.setdefault(number, number) if number else number
-
-
+_MAX_SHARED_TUPLES: Final = 10_000
 _shared_tuples: Final[dict[SortValue, tuple[SortValue, ...]]] = {}
 
 
 def shared_tuple(value: SortValue) -> tuple[SortValue, ...]:
-    """Like `shared_number`, for the sort values of a document that has only one."""
+    """Like `shared`, for the sort texts of a document that has only one."""
     found = _shared_tuples.get(value)
     if found is None:
-        if len(_shared_tuples) >= _MAX_SHARED_NUMBERS:
+        if len(_shared_tuples) >= _MAX_SHARED_TUPLES:
             _shared_tuples.clear()
         found = tuple([value])  # noqa: C409  # compiled code would make a new object of `(value,)` for each use
         if value and not (isinstance(value, bytes) and len(value) > _LONGEST_SHARED):
@@ -61,8 +50,6 @@ def trim_caches(index_bytes: int) -> None:
     limit = index_bytes // TERM_BYTES
     if len(_shared) > limit:
         _shared.clear()
-    if len(_shared_numbers) > limit:
-        _shared_numbers.clear()
     if len(_shared_tuples) > limit:
         _shared_tuples.clear()
     forget_stems(limit)

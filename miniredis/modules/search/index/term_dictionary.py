@@ -48,6 +48,15 @@ class TermDictionary:
             at += 1
         self._lasts[at] = blocks[at][-1]
 
+    def append(self, term: bytes) -> None:
+        """Like `add`, but faster for a term after all others."""
+        if self._blocks and len(self._blocks[-1]) < MOST and term > self._lasts[-1]:
+            self._blocks[-1].append(term)
+            self._lasts[-1] = term
+            self.size += 1
+        else:
+            self.add(term)
+
     def remove(self, term: bytes) -> None:
         """Remove a term, if it exists."""
         at = bisect_left(self._lasts, term)

@@ -36,6 +36,17 @@ class Terms:
         """Add postings of the newest document; returns the IDs of the terms."""
         return self._lexicon.add(self._field, number, terms, details, self.on_new)
 
+    def load(self, terms: list[bytes], ids: list[int], lists: list[bytes]) -> int:
+        """Add saved postings, in the order of the terms; returns the highest document number.  Raises ValueError."""
+        load = self._lexicon.load
+        highest = 0
+        for term, id_, data in zip(terms, ids, lists, strict=True):
+            last = load(self._field, term, id_, data)
+            if last >= 0:
+                self.vocabulary.append(term)
+                highest = max(highest, last)
+        return highest
+
     def drop_if_empty(self, term: bytes) -> None:
         """Delete a term if no present document has it."""
         if self._lexicon.drop_if_empty(self._field, term):

@@ -40,6 +40,7 @@ from miniredis.modules.search.ft.index_access import catalog_of, demand_access, 
 from miniredis.modules.search.ft.indexer import Entry
 from miniredis.modules.search.ft.query_parsing import after_changes
 from miniredis.modules.search.ft.rdb import SavedDictionaries, SavedIndexes
+from miniredis.modules.search.ft.terms.term_file import TermFile
 from miniredis.modules.search.index.definition import ArgumentReader, add_new_field, parse_definition, parse_field
 from miniredis.modules.search.index.libraries import missing_libraries
 from miniredis.resp.errors import ReplyError, error, wrong_number_of_arguments
@@ -417,10 +418,13 @@ def _start(server: ModuleServer) -> None:
     server.state = catalog
     server.engine.parts.add(catalog)
     add_sections(catalog)
+    terms = TermFile(catalog)
+    catalog.on_new_index = terms.hold_back
+    server.engine.storage.index_files.append(terms)
     graphs = GraphFile(catalog)
     catalog.on_new_fields = graphs.hold_back
     server.engine.storage.index_files.append(graphs)
-    for aux in (SavedIndexes(catalog, graphs), SavedDictionaries(catalog)):
+    for aux in (SavedIndexes(catalog, terms, graphs), SavedDictionaries(catalog)):
         server.engine.keyspace.values.register_aux(aux)
 
 

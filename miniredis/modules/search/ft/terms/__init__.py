@@ -1,0 +1,1 @@
+"""Keep indexes in a file, so that a start need not analyse the documents again."""
