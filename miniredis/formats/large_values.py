@@ -12,16 +12,17 @@ from typing import Final, cast
 
 from miniredis.datatypes.arrays import MAX_INDEX, SLICE_SIZE, ArrayValue, Slice
 from miniredis.datatypes.compression import Compressor
-from miniredis.datatypes.frozen import ABSENT, END, FrozenBlocks, FrozenExpiry, FrozenTable, HeldBytes
+from miniredis.datatypes.frozen import END, FrozenBlocks, FrozenExpiry, FrozenTable, HeldBytes
 from miniredis.datatypes.guards import GuardedBlock
 from miniredis.datatypes.hashes import HashValue
 from miniredis.datatypes.lists.list_blocks import Block
 from miniredis.datatypes.lists.lists import ListValue
 from miniredis.datatypes.sets import SetValue
+from miniredis.datatypes.sorted_sets.frozen_scores import FrozenScores
+from miniredis.datatypes.sorted_sets.score_tree import ScoreTree
 from miniredis.datatypes.sorted_sets.sorted_sets import SortedSet
 from miniredis.datatypes.streams.stream_blocks import StreamBlock
 from miniredis.datatypes.streams.streams import StreamValue
-from miniredis.datatypes.table import Table
 from miniredis.datatypes.value import Collection, Value
 from miniredis.formats.codecs import array_codec, stream_codec
 from miniredis.formats.codecs.list_codec import CONTAINER_PACKED, CONTAINER_PLAIN
@@ -64,14 +65,14 @@ def _large_collection(registry: ValueRegistry, value: Value, version: int, held:
     if isinstance(value, ArrayValue):
         return _Array(value, held)
     assert isinstance(value, Collection)
-    table = value.large_table()
+    table = value.tree if isinstance(value, SortedSet) else value.large_table()
     if table is None or value.encoding() not in (b"hashtable", b"skiplist"):
         return None  # the configuration limits the size of the other encodings
     value.show_hidden()  # a replica saves what its primary has not deleted yet
     expiry = value.field_expiry()
     times = FrozenExpiry(expiry, held) if expiry is not None and expiry.size() > 0 else None
-    if isinstance(value, SortedSet):
-        return _SortedSet(value, table, times, held)
+    if isinstance(table, ScoreTree):
+        return _SortedSet(table, times, held)
     return _Members(FrozenTable(table, held), times, version, isinstance(value, HashValue))
 
 
@@ -166,65 +167,13 @@ def _replay_in_groups(head: list[bytes], texts: list[bytes], width: int, sink: C
         yield
 
 
-class _FrozenScores(FrozenTable):
-    """Reads a sorted set in its order, which loads much faster, and last the members that changed before their turn."""
-
-    def __init__(self, value: SortedSet, table: Table, held: HeldBytes) -> None:
-        super().__init__(table, held)
-        self._value: SortedSet = value
-        self._left: int = table.size()  # members that were neither read nor kept
-        self._last: tuple[float, bytes] | None = None  # the order was read up to here
-
-    def before_change(self, table: object, key: bytes) -> None:
-        if self._left == 0 or not self.is_unread(key):
-            return
-        score = self.table.peek(key)
-        if score is None or (self._last is not None and not _is_after(cast(float, score), key, self._last)):
-            self.keep(key, ABSENT)  # it may get a place in the part of the order that is still to come
-        else:
-            self.keep(key, score)
-            self._left -= 1
-
-    def read_pairs(self) -> list[tuple[bytes, object]]:
-        if self._left == 0:
-            old = self.take_old(self.old.advance(self.position, STEP_ELEMENTS))
-            return [(cast(bytes, old[at]), old[at + 1]) for at in range(0, len(old), 2)]
-        start = self._next_rank()
-        stop = min(start + STEP_ELEMENTS, self._value.size())
-        members, scores = self._value.members(start, stop), self._value.scores(start, stop)
-        self._last = (cast(float, scores[-1]), members[-1])
-        changed = set(self.changed_among(members))
-        pairs = [(member, scores[at]) for at, member in enumerate(members) if not changed or member not in changed]
-        self._left -= len(pairs)
-        return pairs
-
-    def _next_rank(self) -> int:
-        """The present rank of the first member after `_last`, which may have been removed."""
-        if self._last is None:
-            return 0
-        score, member = self._last
-        low = self._value.count_below(score, inclusive=False)
-        high = self._value.count_below(score, inclusive=True)
-        while low < high:
-            middle = (low + high) // 2
-            if self._value.members(middle, middle + 1)[0] <= member:
-                low = middle + 1
-            else:
-                high = middle
-        return low
-
-
-def _is_after(score: float, member: bytes, other: tuple[float, bytes]) -> bool:
-    return score > other[0] or (score == other[0] and member > other[1])
-
-
 class _SortedSet(LargeValue):
-    def __init__(self, value: SortedSet, table: Table, times: FrozenExpiry | None, held: HeldBytes) -> None:
+    def __init__(self, tree: ScoreTree, times: FrozenExpiry | None, held: HeldBytes) -> None:
         super().__init__()
-        self._scores: _FrozenScores = _FrozenScores(value, table, held)
+        self._scores: FrozenScores = FrozenScores(tree, held)
         self._times: FrozenExpiry | None = times
         #: The extension takes two passes over the members, since its length comes first.
-        self._passes: list[FrozenTable] = [] if times is None else [FrozenTable(table, held), FrozenTable(table, held)]
+        self._passes: list[FrozenScores] = [] if times is None else [FrozenScores(tree, held), FrozenScores(tree, held)]
 
     def save_extension(self, sink: RdbSink) -> Iterator[None]:
         if self._times is None:
@@ -242,41 +191,43 @@ class _SortedSet(LargeValue):
 
     def save(self, sink: RdbSink) -> Iterator[None]:
         sink.write_length(self._scores.size)
-        while self._scores.position < END:
-            for member, score in self._scores.read_pairs():
+        while not self._scores.is_read():
+            encoded = self._scores.read_encoded(sink.compress, STEP_BYTES)
+            sink.write_bytes(encoded)
+            for member, score in [] if encoded else self._scores.read():
                 if sink.size + len(member) > STEP_BYTES:
                     yield
                     yield from write_long_string(member, sink)
                 else:
                     sink.write_string(member)
-                sink.write_double(cast(float, score))
+                sink.write_double(score)
             yield
 
     def replay(self, key: bytes, sink: CommandSink) -> Iterator[None]:
-        for table in self._passes:
-            table.close()
-        while self._scores.position < END:
-            pairs = self._scores.read_pairs()
-            texts = [text for member, score in pairs for text in (format_double(cast(float, score)), member)]
+        for members in self._passes:
+            members.close()
+        while not self._scores.is_read():
+            pairs = self._scores.read()
+            texts = [text for member, score in pairs for text in (format_double(score), member)]
             yield from _replay_in_groups([b"ZADD", key], texts, 2, sink)
             for member, at_ms in _with_times(texts[1::2], self._times):
                 sink.command(expiry_command(key, member, at_ms))
             yield
 
     def close(self) -> None:
-        for table in self._passes:
-            table.close()
+        for members in self._passes:
+            members.close()
         self._scores.close()
         if self._times is not None:
             self._times.close()
 
 
-def _extension(members: FrozenTable, times: FrozenExpiry) -> Iterator[bytes]:
+def _extension(members: FrozenScores, times: FrozenExpiry) -> Iterator[bytes]:
     """What `encode_expiries` returns, in pieces."""
     sink = RdbSink(compress=False)
     sink.write_length(times.count)
-    while members.position < END:
-        for member, at_ms in _with_times(_read_texts(members, has_values=False), times):
+    while not members.is_read():
+        for member, at_ms in _with_times([member for member, _ in members.read()], times):
             sink.write_string(member)
             sink.write_milliseconds(at_ms)
         yield sink.take()

@@ -108,10 +108,13 @@ class CountedLoader(ValueLoader):
             while self._left > 0:
                 if budget <= 0:
                     return False
-                self._read_item(source)
+                count = self._read_items(source, min(self._left, budget))
+                if count == 0:
+                    self._read_item(source)
+                    count = 1
                 position = source.position
-                self._left -= 1
-                budget -= 1
+                self._left -= count
+                budget -= count
         except IncompleteError:
             source.position = position
             raise
@@ -123,6 +126,10 @@ class CountedLoader(ValueLoader):
 
     def _read_head(self, source: RdbSource) -> None:
         """Read what precedes the count; most types have nothing there."""
+
+    def _read_items(self, source: RdbSource, most: int) -> int:
+        """Read up to `most` items in a faster way, and return their number; with 0, `_read_item` reads the next."""
+        return 0
 
     def _read_item(self, source: RdbSource) -> None:
         raise AssertionError("a subclass must define CountedLoader._read_item")

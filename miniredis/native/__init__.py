@@ -14,7 +14,8 @@ from typing import Any, Final
 MODULES: Final = (
     "bits", "bytework", "counting", "decimals", "digests", "doc_sets", "entries", "filters", "growth", "info_lines",
     "intsets", "item_packs", "json_paths", "json_text", "list_packs", "lua_bridge", "lzf", "membership", "packed",
-    "positions", "postings", "ranges", "rdb_items", "records", "samples", "sorting", "terms", "tls", "vectors",
+    "positions", "postings", "ranges", "rdb_items", "records", "samples", "score_packs", "score_trees", "sorting",
+    "terms", "tls", "vectors",
 )  # fmt: skip
 
 

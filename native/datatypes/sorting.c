@@ -1,14 +1,11 @@
-/* Sorts texts by their numbers and encodes ranges of sorted sets for replies, in C.  sorting.py and packed_scores.py
- * in miniredis/datatypes have the same functions in Python, document them, and use those if this file was not compiled.
- * The tests compare both.
+/* Sorts texts by their numbers, and searches sorted arrays, in C.  miniredis/datatypes/sorted_sets/sorting.py has the
+ * same functions in Python, documents them, and uses those if this file was not compiled.  The tests compare both.
  */
 
 #define PY_SSIZE_T_CLEAN
 #include <Python.h>
 #include <stdlib.h>
 #include <string.h>
-
-#include "../common/double_text.h"
 
 /* Numbers with more digits are sorted as doubles, elsewhere. */
 #define MAX_DIGITS 15
@@ -25,8 +22,6 @@ compare_texts(PyObject *one, PyObject *other)
     const int order = memcmp(PyBytes_AS_STRING(one), PyBytes_AS_STRING(other), (size_t)(here < there ? here : there));
     return order ? order : (here > there) - (here < there);
 }
-
-#include "score_search.h"
 
 static int
 compare(const void *first, const void *second)
@@ -148,203 +143,62 @@ sort_pairs(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
     return Py_BuildValue("NN", members, scores);
 }
 
-/* -- ranges as replies */
+/* -- arrays: the members of a small set of integers */
 
-#if defined(__GNUC__)
-#define FETCH(address) __builtin_prefetch(address)
-#else
-#define FETCH(address) ((void)(address))
-#endif
-/* Number of members to prefetch ahead. */
-#define AHEAD 12
-/* The most bytes that a member needs beside its text, and a score with the header of a pair. */
-#define MEMBER_ROOM 26
-#define SCORE_ROOM (DOUBLE_TEXT + 16)
-
-static inline char *
-put_bulk(char *to, const char *text, size_t length)
+static inline int64_t
+integer_at(const Py_buffer *numbers, Py_ssize_t at)
 {
-    to = put_header(to, '$', length);
-    memcpy(to, text, length);
-    to += length;
-    *to++ = '\r';
-    *to++ = '\n';
-    return to;
+    if (numbers->itemsize == 2)
+        return ((const int16_t *)numbers->buf)[at];
+    return numbers->itemsize == 4 ? ((const int32_t *)numbers->buf)[at] : ((const int64_t *)numbers->buf)[at];
 }
 
-/* NULL with an exception. */
-static inline char *
-put_score(char *to, double score, int is_resp3)
-{
-    char text[DOUBLE_TEXT];
-    const int length = double_text(score, text);
-    if (length < 0)
-        return NULL;
-    if (!is_resp3)
-        return put_bulk(to, text, (size_t)length);
-    *to++ = ',';
-    memcpy(to, text, (size_t)length);
-    to += length;
-    *to++ = '\r';
-    *to++ = '\n';
-    return to;
-}
-
-/* The text of a reply whose size is known only afterwards.  A short one is written to the stack and then copied. */
-typedef struct {
-    PyObject *large;
-    char small[4096];
-} Output;
-
-/* Where to write at most `room` bytes; NULL with an exception. */
-static char *
-begin_output(Output *output, Py_ssize_t room)
-{
-    output->large = NULL;
-    if (room <= (Py_ssize_t)sizeof(output->small))
-        return output->small;
-    output->large = PyBytes_FromStringAndSize(NULL, room);
-    return output->large == NULL ? NULL : PyBytes_AS_STRING(output->large);
-}
-
-/* The bytes up to `end`, which is NULL after an exception. */
+/* count_below(numbers: array, number: float or int, inclusive: bool) -> int */
 static PyObject *
-end_output(Output *output, const char *end)
+count_below(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
 {
-    if (end == NULL)
-        Py_CLEAR(output->large);
-    else if (output->large == NULL)
-        return PyBytes_FromStringAndSize(output->small, end - output->small);
+    Py_buffer numbers;
+    Py_ssize_t low = 0, high = 0;
+    double score = 0;
+    int64_t integer = 0;
+    char type;
+    if (nargs != 3) {
+        PyErr_SetString(PyExc_TypeError, "count_below(array, number, inclusive)");
+        return NULL;
+    }
+    if (PyObject_GetBuffer(args[0], &numbers, PyBUF_FORMAT) < 0)
+        return NULL;
+    type = numbers.format[0];
+    if (type == 'd')
+        score = PyFloat_AsDouble(args[1]);
+    else if (type == 'h' || type == 'i' || type == 'q')
+        integer = PyLong_AsLongLong(args[1]);
     else
-        _PyBytes_Resize(&output->large, end - PyBytes_AS_STRING(output->large));
-    return output->large;
-}
-
-/* Read the arguments (start, stop, backwards, resp) of both functions below. */
-static int
-read_range(PyObject *const *args, Py_ssize_t size, Py_ssize_t *start, Py_ssize_t *stop, int *backwards, int *is_resp3)
-{
-    *start = PyLong_AsSsize_t(args[0]);
-    *stop = PyLong_AsSsize_t(args[1]);
-    *backwards = args[2] == Py_True;
-    *is_resp3 = PyLong_AsLong(args[3]) == 3;
-    if (PyErr_Occurred())
-        return 0;
-    if (*start < 0 || *start > *stop || *stop > size) {
-        PyErr_SetString(PyExc_IndexError, "the ranks are out of range");
-        return 0;
-    }
-    return 1;
-}
-
-/* encode_range(members, scores, start, stop, backwards, resp) -> bytes */
-static PyObject *
-encode_range(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
-{
-    Py_ssize_t at, start, stop, room = 0;
-    PyObject *members, *scores;
-    Output output;
-    int backwards, is_resp3;
-    char *to;
-    if (nargs != 6 || !PyList_CheckExact(args[0]) || !(args[1] == Py_None || PyList_CheckExact(args[1]))) {
-        PyErr_SetString(PyExc_TypeError, "encode_range(members, scores or None, start, stop, backwards, resp)");
-        return NULL;
-    }
-    members = args[0];
-    scores = args[1] == Py_None ? NULL : args[1];
-    if (!read_range(args + 2, PyList_GET_SIZE(members), &start, &stop, &backwards, &is_resp3))
-        return NULL;
-    if (scores != NULL && PyList_GET_SIZE(scores) < stop) {
-        PyErr_SetString(PyExc_IndexError, "a score is missing");
-        return NULL;
-    }
-    for (at = start; at < stop; at++) {
-        PyObject *member = PyList_GET_ITEM(members, at);
-        if (at + AHEAD < stop) {
-            FETCH(PyList_GET_ITEM(members, at + AHEAD));
-            FETCH(PyBytes_AS_STRING(PyList_GET_ITEM(members, at + AHEAD)) + 16);
-            if (scores != NULL)
-                FETCH(PyList_GET_ITEM(scores, at + AHEAD));
+        PyErr_SetString(PyExc_TypeError, "the type code of the array must be d, h, i or q");
+    if (!PyErr_Occurred())
+        high = numbers.len / numbers.itemsize;
+    while (low < high) {
+        const Py_ssize_t middle = (low + high) >> 1;
+        int is_below, is_equal;
+        if (type == 'd') {
+            is_below = ((const double *)numbers.buf)[middle] < score;
+            is_equal = ((const double *)numbers.buf)[middle] == score;
         }
-        if (!PyBytes_CheckExact(member) || (scores != NULL && !PyFloat_CheckExact(PyList_GET_ITEM(scores, at)))) {
-            PyErr_SetString(PyExc_TypeError, "members must be bytes and scores must be floats");
-            return NULL;
+        else {
+            is_below = integer_at(&numbers, middle) < integer;
+            is_equal = integer_at(&numbers, middle) == integer;
         }
-        room += PyBytes_GET_SIZE(member) + MEMBER_ROOM;
+        if (is_below || (is_equal && args[2] == Py_True))
+            low = middle + 1;
+        else
+            high = middle;
     }
-    to = begin_output(&output, room + (scores == NULL ? 0 : (stop - start) * SCORE_ROOM));
-    for (at = start; to != NULL && at < stop; at++) {
-        const Py_ssize_t rank = backwards ? start + stop - 1 - at : at;
-        PyObject *member = PyList_GET_ITEM(members, rank);
-        if (scores != NULL && is_resp3) {
-            memcpy(to, "*2\r\n", 4);
-            to += 4;
-        }
-        to = put_bulk(to, PyBytes_AS_STRING(member), (size_t)PyBytes_GET_SIZE(member));
-        if (scores != NULL)
-            to = put_score(to, PyFloat_AS_DOUBLE(PyList_GET_ITEM(scores, rank)), is_resp3);
-    }
-    return end_output(&output, to);
-}
-
-/* encode_packed_range(names, scores, with_scores, start, stop, backwards, resp) -> bytes */
-static PyObject *
-encode_packed_range(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
-{
-    const unsigned char *names, *end, *places[256];
-    Py_ssize_t at, start, stop, count, room = 0;
-    int backwards, is_resp3, with_scores;
-    const double *scores;
-    Py_buffer view;
-    PyObject *data = NULL;
-    Output output;
-    char *to;
-    if (nargs != 7 || !PyBytes_CheckExact(args[0])) {
-        PyErr_SetString(PyExc_TypeError, "encode_packed_range(names, scores, with_scores, start, stop, backwards, resp)");
-        return NULL;
-    }
-    if (PyObject_GetBuffer(args[1], &view, PyBUF_CONTIG_RO) < 0)
-        return NULL;
-    scores = view.buf;
-    count = view.len / (Py_ssize_t)sizeof(double);
-    with_scores = args[2] == Py_True;
-    if (!read_range(args + 3, count < 256 ? count : 256, &start, &stop, &backwards, &is_resp3))
-        goto done;
-    names = (const unsigned char *)PyBytes_AS_STRING(args[0]);
-    end = names + PyBytes_GET_SIZE(args[0]);
-    for (at = 0; at < stop; at++) {
-        if (names >= end || names + *names >= end) {
-            PyErr_SetString(PyExc_IndexError, "a member is missing");
-            goto done;
-        }
-        places[at] = names;
-        if (at >= start)
-            room += *names + MEMBER_ROOM + (with_scores ? SCORE_ROOM : 0);
-        names += *names + 1;
-    }
-    to = begin_output(&output, room);
-    for (at = start; to != NULL && at < stop; at++) {
-        const Py_ssize_t rank = backwards ? start + stop - 1 - at : at;
-        if (with_scores && is_resp3) {
-            memcpy(to, "*2\r\n", 4);
-            to += 4;
-        }
-        to = put_bulk(to, (const char *)places[rank] + 1, *places[rank]);
-        if (with_scores)
-            to = put_score(to, scores[rank], is_resp3);
-    }
-    data = end_output(&output, to);
-done:
-    PyBuffer_Release(&view);
-    return data;
+    PyBuffer_Release(&numbers);
+    return PyErr_Occurred() ? NULL : PyLong_FromSsize_t(low);
 }
 
 static PyMethodDef methods[] = {
-    {"encode_range", (PyCFunction)(void (*)(void))encode_range, METH_FASTCALL, NULL},
-    {"encode_packed_range", (PyCFunction)(void (*)(void))encode_packed_range, METH_FASTCALL, NULL},
     {"count_below", (PyCFunction)(void (*)(void))count_below, METH_FASTCALL, NULL},
-    {"find_pair", (PyCFunction)(void (*)(void))find_pair, METH_FASTCALL, NULL},
-    {"insert_pair", (PyCFunction)(void (*)(void))insert_pair, METH_FASTCALL, NULL},
     {"sort_pairs", (PyCFunction)(void (*)(void))sort_pairs, METH_FASTCALL, NULL},
     {"sort_integers", (PyCFunction)(void (*)(void))sort_integers, METH_FASTCALL, NULL},
     {NULL, NULL, 0, NULL},

@@ -14,7 +14,6 @@ from miniredis.datatypes.limits import EncodingLimits
 from miniredis.datatypes.lists import list_row
 from miniredis.datatypes.lists.lists import ListValue
 from miniredis.datatypes.sets import SetValue
-from miniredis.datatypes.sorted_sets import packed_scores
 from miniredis.datatypes.sorted_sets.sorted_sets import SortedSet
 from miniredis.datatypes.streams import stream_blocks, streams
 from miniredis.datatypes.streams.streams import StreamValue
@@ -65,7 +64,7 @@ def untracked(tmp_path_factory: pytest.TempPathFactory) -> Iterator[None]:
     with pytest.MonkeyPatch.context() as patch:
         if str(hashes.__file__).endswith(".py"):
             native = build_native("records", tmp_path_factory.mktemp("native"))
-            for module in (list_row, packed_scores, stream_blocks, streams):
+            for module in (list_row, stream_blocks, streams):
                 patch.setattr(module, "untrack", native.untrack)
         yield
 

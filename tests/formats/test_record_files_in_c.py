@@ -15,7 +15,7 @@ from miniredis.datatypes.records import END
 from miniredis.datatypes.table import Table, position_of
 from miniredis.datatypes.value import Value
 from miniredis.formats import rdb_file
-from miniredis.formats.codecs import hash_codec, list_codec, set_codec
+from miniredis.formats.codecs import hash_codec, list_codec, set_codec, sorted_set_codec
 from miniredis.formats.compact.listpack import encode
 from miniredis.formats.rdb_file import RdbReader, RdbWriter
 from miniredis.formats.rdb_primitives import RdbSource
@@ -56,6 +56,7 @@ def checkers(tmp_path_factory):
         (hash_codec, "items_adopt", item_packs),
         (set_codec, "items_adopt", item_packs),
         (set_codec, "intset_adopt", build_native("intsets", folder)),
+        (sorted_set_codec, "scores_adopt", build_native("score_packs", folder)),
     ]
 
 
@@ -102,6 +103,7 @@ def small_values():
         f"HSET hashtable a 1 long {'x' * 100}",
         "SADD integers 1 -70000",
         "SADD set a 1",
+        "ZADD scores -inf a 1.5 7 1700000000000 b",
         f"SADD long_member 1 {'x' * 100}",
     ):
         client.call(*command.encode().split())

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from miniredis.datatypes.sorted_sets.score_tree import ScoreTree
 from miniredis.datatypes.table import Table
 from miniredis.keyspace.database import Database
 from miniredis.testing.memory import MemoryServer
@@ -54,7 +55,8 @@ def test_the_words_that_requests_look_up_are_prefetched(
     Calls of the same script or function have their first key later.
     """
     fetched: list[int] = []
-    monkeypatch.setattr(Table, "fetch", lambda table, requests, word: fetched.append(word))
+    for container in (Table, ScoreTree):
+        monkeypatch.setattr(container, "fetch", lambda table, requests, word: fetched.append(word))
     database.fetch([first.split(), second.split()])
     assert fetched == words
 

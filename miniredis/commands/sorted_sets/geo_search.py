@@ -29,6 +29,9 @@ from miniredis.datatypes.sorted_sets.sorted_sets import SortedSet
 from miniredis.resp.errors import error, syntax_error
 from miniredis.resp.numbers import parse_double, parse_int64
 
+#: The members that are read at once.
+BATCH: Final = 512
+
 group = CommandGroup("geo")
 
 AROUND_POSITION: Final = 0  # GEORADIUS
@@ -227,8 +230,10 @@ class GeoQuery:
         reach_m = math.inf  # members farther away are skipped; shrinks when only the nearest are requested
         found: list[Found] = []
         for low, high in area.score_ranges():
-            for run in value.runs(low, high):
-                found += area.run_within(run, reach_m)
+            end = value.count_below(high, inclusive=False)
+            for start in range(value.count_below(low, inclusive=False), end, BATCH):
+                stop = min(start + BATCH, end)
+                found += area.members_within(value.members(start, stop), value.scores(start, stop), reach_m)
                 if self.any and len(found) >= count:
                     return self._ordered(found[:count])
                 if count and self.order == NEAREST_FIRST and len(found) >= count + SURPLUS:

@@ -25,9 +25,8 @@ class ExpiringSortedSet(SortedSet):
     def take_from(self, other: SortedSet) -> None:
         """Move the members of `other` here; `other` must not be used any more."""
         self._is_skiplist = other._is_skiplist
-        self._packed = other._packed
-        self._index = other._index
-        self._table = other._table
+        self._pack = other._pack
+        self.tree = other.tree
 
     def copy(self) -> ExpiringSortedSet:
         other = ExpiringSortedSet(self._limits)
@@ -38,6 +37,9 @@ class ExpiringSortedSet(SortedSet):
 
     def memory(self) -> int:
         return super().memory() + self._expiry.memory()
+
+    def flat(self) -> bytes | None:
+        return None if self.has_expiries() or self._hidden_scores else super().flat()
 
     def stored_size(self) -> int:
         return self.size() + len(self._hidden_scores)
@@ -52,16 +54,6 @@ class ExpiringSortedSet(SortedSet):
     def remove(self, member: bytes) -> bool:
         self.persist(member)
         return super().remove(member)
-
-    def pop_first(self) -> tuple[bytes, float]:
-        member, score = super().pop_first()
-        self.persist(member)
-        return member, score
-
-    def pop_last(self) -> tuple[bytes, float]:
-        member, score = super().pop_last()
-        self.persist(member)
-        return member, score
 
     def delete(self, start: int, stop: int) -> None:
         for member in self.members(start, stop):

@@ -18,7 +18,6 @@ from typing import Final
 
 from mypy_extensions import i64
 
-from miniredis.datatypes.sorted_sets.score_index import Run
 from miniredis.native import from_native
 
 LONGITUDE_LIMIT: Final = 180.0
@@ -144,12 +143,8 @@ class SearchArea(ABC):
 
     def members_within(self, members: list[bytes], scores: list[object], most_m: float) -> list[Found]:
         """The members inside the area, at most `most_m` metres from the centre; `scores` has the score of each."""
-        return self.run_within(Run(members, scores, 0, len(members)), most_m)
-
-    def run_within(self, run: Run, most_m: float) -> list[Found]:
-        """The same for the members of a run."""
         found: list[Found] = []
-        for member, score in zip(run.members[run.start : run.stop], run.scores[run.start : run.stop], strict=True):
+        for member, score in zip(members, scores, strict=True):
             assert isinstance(score, float)
             longitude, latitude = position_of(score)
             distance = self.distance_within_m(longitude, latitude)
@@ -217,9 +212,9 @@ class Circle(SearchArea):
         distance = distance_m(self.longitude, self.latitude, longitude, latitude)
         return distance if distance <= self.reach_m else -1.0
 
-    def run_within(self, run: Run, most_m: float) -> list[Found]:
+    def members_within(self, members: list[bytes], scores: list[object], most_m: float) -> list[Found]:
         reach_m = min(most_m, self.reach_m)
-        return within(run.members, run.scores, run.start, run.stop, self.longitude, self.latitude, reach_m)
+        return within(members, scores, 0, len(members), self.longitude, self.latitude, reach_m)
 
 
 class Box(SearchArea):

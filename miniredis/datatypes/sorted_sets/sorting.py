@@ -1,4 +1,4 @@
-"""Sorts and finds members by their scores, and encodes ranges of them for replies.
+"""Sorts members by their scores, and searches sorted arrays.
 
 The C versions (native/datatypes/sorting.c) are used if they were built.  The tests compare both.
 """
@@ -12,8 +12,6 @@ from operator import itemgetter
 from typing import Final, cast
 
 from miniredis.native import from_native
-from miniredis.resp.bytework import encode_bulk
-from miniredis.resp.numbers import format_double
 
 
 def in_order(pairs: Iterable[tuple[bytes, float]], descending: bool = False) -> list[tuple[bytes, float]]:
@@ -35,20 +33,6 @@ def sort_pairs_in_python(members: list[bytes], scores: list[object]) -> tuple[li
     return [member for member, _ in pairs], [score for _, score in pairs]
 
 
-def find_pair_in_python(members: list[bytes], scores: list[object], member: bytes, score: object) -> int:
-    """The number of sorted pairs before (score, member); all scores are floats."""
-    numbers, wanted = cast("list[float]", scores), cast(float, score)
-    low = bisect_left(numbers, wanted)
-    return bisect_left(members, member, low, bisect_right(numbers, wanted, low))
-
-
-def insert_pair_in_python(members: list[bytes], scores: list[object], member: bytes, score: object) -> None:
-    """Insert a pair into sorted pairs."""
-    place = find_pair_in_python(members, scores, member, score)
-    members.insert(place, member)
-    scores.insert(place, score)
-
-
 def sort_integers_in_python(texts: list[bytes], descending: bool) -> list[bytes] | None:
     """Sort texts by their integer value, then by their bytes; None if one is not an integer or has over 15 digits."""
     numbers: list[float] = []
@@ -65,22 +49,6 @@ def count_below_in_python(numbers: array[float] | array[int], number: int | floa
     return bisect_right(numbers, number) if inclusive else bisect_left(numbers, number)
 
 
-def encode_range_in_python(
-    members: list[bytes], scores: list[object] | None, start: int, stop: int, backwards: bool, resp: int
-) -> bytes:
-    """Encode a range of members, each with its score unless `scores` is None, as items of a reply; pairs in RESP3."""
-    parts: list[bytes] = []
-    for at in range(start, stop):
-        rank = start + stop - 1 - at if backwards else at
-        if scores is not None and resp == 3:
-            parts.append(b"*2\r\n")
-        parts.append(encode_bulk(members[rank]))
-        if scores is not None:
-            digits = format_double(cast(float, scores[rank]))
-            parts.append(b"," + digits + b"\r\n" if resp == 3 else encode_bulk(digits))
-    return b"".join(parts)
-
-
 sort_integers: Final[Callable[[list[bytes], bool], list[bytes] | None]] = from_native(
     "sorting", "sort_integers", sort_integers_in_python
 )
@@ -90,13 +58,4 @@ sort_pairs: Final[Callable[[list[bytes], list[object]], tuple[list[bytes], list[
 #: Unlike `bisect`, the version in C creates no object for each item that it reads.
 count_below: Final[Callable[[array[float] | array[int], int | float, bool], int]] = from_native(
     "sorting", "count_below", count_below_in_python
-)
-find_pair: Final[Callable[[list[bytes], list[object], bytes, object], int]] = from_native(
-    "sorting", "find_pair", find_pair_in_python
-)
-insert_pair: Final[Callable[[list[bytes], list[object], bytes, object], object]] = from_native(
-    "sorting", "insert_pair", insert_pair_in_python
-)
-encode_range: Final[Callable[[list[bytes], list[object] | None, int, int, bool, int], bytes]] = from_native(
-    "sorting", "encode_range", encode_range_in_python
 )

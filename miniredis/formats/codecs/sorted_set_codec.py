@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from typing import Final
+from typing import Final, cast
 
+from miniredis.datatypes.flat_forms import SORTED_SET_LISTPACK, FlatLoader, Opener
 from miniredis.datatypes.limits import EncodingLimits
 from miniredis.datatypes.sorted_sets.expiring_sorted_sets import ExpiringSortedSet
-from miniredis.datatypes.sorted_sets.score_index import BLOCK_FILL
+from miniredis.datatypes.sorted_sets.score_packs import scores_adopt
 from miniredis.datatypes.sorted_sets.sorted_sets import ADDED, SortedSet
 from miniredis.formats.compact.listpack import ListpackReader, encode
 from miniredis.formats.compact.packed import PackedReader
@@ -30,6 +31,7 @@ TYPE_BINARY_SCORES: Final = 5
 TYPE_ZIPLIST: Final = 12
 TYPE_LISTPACK: Final = 17
 BATCH: Final = 1024
+BATCH_BYTES: Final = 1 << 16
 
 
 class SortedSetCodec(ValueCodec):
@@ -54,17 +56,21 @@ class SortedSetCodec(ValueCodec):
         value.show_hidden()  # a replica saves what its primary has not deleted yet
         size = value.size()
         if value.encoding() == b"listpack":
-            sink.write_string(encode(_texts(value, 0, size)))
+            sink.write_string(value.listpack() or encode(_texts(value, 0, size)))
             return
+        assert value.tree is not None
         sink.write_length(size)
-        for start in range(0, size, BATCH):
-            stop = min(start + BATCH, size)
-            scores = value.scores(start, stop)
-            for index, member in enumerate(value.members(start, stop)):
-                sink.write_string(member)
-                score = scores[index]
-                assert isinstance(score, float)
-                sink.write_double(score)
+        start = 0
+        while start < size:
+            encoded, stop = value.tree.pairs.write(start, size, sink.compress, BATCH_BYTES)
+            sink.write_bytes(encoded)
+            if stop == start:
+                stop = min(start + BATCH, size)
+                pairs = value.pairs(start, stop)
+                for at in range(0, len(pairs), 2):
+                    sink.write_string(cast(bytes, pairs[at]))
+                    sink.write_double(cast(float, pairs[at + 1]))
+            start = stop
 
     def extension(self, value: object) -> bytes:
         assert isinstance(value, SortedSet)
@@ -79,6 +85,18 @@ class SortedSetCodec(ValueCodec):
                 raise FormatError("an impossible expiry of a member")
             expiring.set_expiry(member, at_ms)
         return expiring
+
+    def flat_openers(self) -> dict[int, Opener]:
+        return {SORTED_SET_LISTPACK: self._open_flat}
+
+    def _open_flat(self, pack: bytes) -> object:
+        return SortedSet(self._limits, pack)
+
+    def flat_loaders(self) -> dict[int, FlatLoader]:
+        return {TYPE_LISTPACK: self._load_flat}
+
+    def _load_flat(self, listpack: bytes) -> bytes | None:
+        return _adopt(self._limits, listpack)
 
     def load(self, code: int, version: int) -> ValueLoader:
         if code in (TYPE_TEXT_SCORES, TYPE_BINARY_SCORES):
@@ -117,6 +135,10 @@ class SortedSetCodec(ValueCodec):
         return 1 if value.encoding() == b"listpack" else value.size()
 
 
+def _adopt(limits: EncodingLimits, listpack: bytes) -> bytes | None:
+    return scores_adopt(listpack, limits.zset_max_listpack_entries, limits.zset_max_listpack_value)
+
+
 def _texts(value: SortedSet, start: int, stop: int) -> list[bytes]:
     """Members and scores as text, alternating."""
     found: list[bytes] = []
@@ -135,33 +157,34 @@ class _SortedSetLoader(CountedLoader):
         self._set: SortedSet = SortedSet(limits)
         self.value = self._set
         self._text: bool = text
-        self._members: list[bytes] = []
-        self._scores: list[object] = []
 
     def _read_item(self, source: RdbSource) -> None:
         member = source.read_string()
-        self._scores.append(source.read_score(self._text))
-        self._members.append(member)
-        if len(self._members) == BLOCK_FILL:
-            self._add_pairs()
-
-    def _complete(self) -> None:
-        if self._members:
-            self._add_pairs()
-
-    def _add_pairs(self) -> None:
-        if not self._set.load(self._members, self._scores):
+        if self._set.put(member, source.read_score(self._text)) != ADDED:
             raise FormatError("a sorted set has a member twice")
-        self._members.clear()
-        self._scores.clear()
+
+    def _read_items(self, source: RdbSource, most: int) -> int:
+        tree = self._set.tree
+        if tree is None or self._text or self._set.encoding() != b"skiplist":
+            return 0
+        position, count = tree.load(source.buffer(), source.position, most)
+        source.position = position
+        return count
 
 
 class _PackedSortedSetLoader(PackedLoader):
     def __init__(self, limits: EncodingLimits, code: int) -> None:
         super().__init__(2)
+        self._limits: EncodingLimits = limits
         self._set: SortedSet = SortedSet(limits)
         self.value = self._set
         self._code: int = code
+
+    def _take_whole(self, blob: bytes) -> bool:
+        pack = _adopt(self._limits, blob) if self._code == TYPE_LISTPACK else None
+        if pack is not None:
+            self.value = SortedSet(self._limits, pack)
+        return pack is not None
 
     def _open(self, blob: bytes) -> PackedReader:
         return ListpackReader(blob) if self._code == TYPE_LISTPACK else ZiplistReader(blob)

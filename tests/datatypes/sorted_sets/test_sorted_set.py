@@ -12,11 +12,12 @@ from hypothesis import strategies as st
 
 from budget import examples
 from miniredis.commands.sorted_sets.sorted_sets import reversed_pairs
+from miniredis.datatypes.discarded import DISCARDED, LARGE
 from miniredis.datatypes.limits import EncodingLimits
-from miniredis.datatypes.sorted_sets import score_index
-from miniredis.datatypes.sorted_sets.packed_scores import PACKED_ENTRIES, PACKED_MEMBER
-from miniredis.datatypes.sorted_sets.score_index import BLOCK_LIMIT, ScoreIndex
-from miniredis.datatypes.sorted_sets.sorted_sets import ADDED, CHANGED, SAME, SortedSet
+from miniredis.datatypes.sorted_sets.expiring_sorted_sets import ExpiringSortedSet
+from miniredis.datatypes.sorted_sets.score_packs import PACKED_ENTRIES, PACKED_MEMBER
+from miniredis.datatypes.sorted_sets.sorted_sets import ADDED, CHANGED, PIECE_PAIRS, SAME, SortedSet
+from miniredis.formats.compact.listpack import encode
 from miniredis.resp.encoder import encode_reply
 
 INFINITY = math.inf
@@ -129,7 +130,7 @@ def test_count_before_counts_members_before_a_bound(form):
 
 def test_an_entry_within_another_member_is_not_found():
     values = SortedSet(PACKED)
-    values.put(b"x\x01a", 1.0)  # contains the packed form of b"a"
+    values.put(b"x\x81a\x02", 1.0)  # contains the packed form of b"a"
     assert values.score(b"a") is None
     values.put(b"a", 2.0)
     assert values.rank(b"a") == 1
@@ -246,7 +247,7 @@ def test_random_pairs_are_members_with_their_scores(form):
 @both_forms
 @pytest.mark.parametrize("resp", [2, 3])
 def test_replies_have_the_members_and_scores_of_a_range(form, resp):
-    size = 100 if form is PACKED else 3 * BLOCK_LIMIT
+    size = 100 if form is PACKED else 3 * PIECE_PAIRS // 2
     values = SortedSet(form)
     for number in range(size):
         values.put(b"m%d" % number, number / 2)
@@ -268,114 +269,6 @@ def test_an_empty_range_returns_and_deletes_nothing(form):
     assert values.members(0, 0) == []
     assert values.scores(1, 1) == []
     assert values.size() == 1
-
-
-def filled_index(count: int) -> ScoreIndex:
-    index = ScoreIndex()
-    for number in range(count):
-        score = float(number)
-        index.insert(b"m%d" % number, score, score)
-    return index
-
-
-def test_ascending_insertions_fill_every_block():
-    index = filled_index(BLOCK_LIMIT * 4)
-    assert [len(block.members) for block in index._blocks] == [BLOCK_LIMIT] * 4
-    index._check()
-
-
-def test_descending_insertions_split_blocks():
-    index = ScoreIndex()
-    for number in range(BLOCK_LIMIT * 4, 0, -1):
-        index.insert(b"m%d" % number, float(number), float(number))
-    index._check()
-    assert index.members(0, 3) == [b"m1", b"m2", b"m3"]
-
-
-def test_ranges_across_blocks():
-    index = filled_index(BLOCK_LIMIT * 5)
-    start, stop = BLOCK_LIMIT - 3, BLOCK_LIMIT * 3 + 7
-    assert index.members(start, stop) == [b"m%d" % number for number in range(start, stop)]
-    assert index.scores(start, stop) == [float(number) for number in range(start, stop)]
-    last = BLOCK_LIMIT * 5
-    assert index.members(last - 2, last) == [b"m%d" % (last - 2), b"m%d" % (last - 1)]
-
-
-@pytest.mark.parametrize("tree_is_asked_first", [True, False])
-@pytest.mark.parametrize(
-    ("start", "stop"),
-    [(0, BLOCK_LIMIT * 5), (3, 9), (BLOCK_LIMIT, BLOCK_LIMIT * 2), (10, BLOCK_LIMIT * 5 - 10), (1, BLOCK_LIMIT * 4)],
-)
-def test_deleting_a_range_across_blocks(start, stop, tree_is_asked_first):
-    index = filled_index(BLOCK_LIMIT * 5)
-    if tree_is_asked_first:
-        assert index.rank(b"m%d" % (BLOCK_LIMIT * 3), float(BLOCK_LIMIT * 3)) == BLOCK_LIMIT * 3
-    gone = index.delete(start, stop)
-    assert gone == [b"m%d" % number for number in range(start, stop)]
-    index._check()
-    left = [b"m%d" % number for number in range(BLOCK_LIMIT * 5) if not start <= number < stop]
-    assert index.members(0, index.size()) == left
-    index.insert(b"again", 2.0, 2.0)
-    index._check()
-
-
-def test_small_neighbouring_blocks_are_merged():
-    index = filled_index(BLOCK_LIMIT * 3)
-    for number in range(BLOCK_LIMIT * 3):
-        if number % 10:
-            index.remove(b"m%d" % number, float(number))
-    index._check()
-    assert len(index._blocks) == 1
-
-
-def test_the_last_block_is_merged_with_the_one_before_it():
-    index = filled_index(BLOCK_LIMIT * 2)
-    index.delete(0, BLOCK_LIMIT - 100)
-    for number in range(BLOCK_LIMIT * 2 - 1, BLOCK_LIMIT + 50, -1):
-        index.remove(b"m%d" % number, float(number))
-    index._check()
-    assert len(index._blocks) == 1
-
-
-def test_an_emptied_block_between_full_ones_is_removed():
-    index = filled_index(BLOCK_LIMIT * 3)
-    for number in range(BLOCK_LIMIT, BLOCK_LIMIT * 2):
-        assert index.remove(b"m%d" % number, float(number)) == b"m%d" % number
-    index._check()
-    assert len(index._blocks) == 2
-
-
-@pytest.mark.parametrize("tree_is_asked_first", [True, False])
-def test_pops_from_both_ends_empty_the_index(tree_is_asked_first):
-    index = filled_index(BLOCK_LIMIT * 3)
-    for number in range(BLOCK_LIMIT * 3 // 2):
-        if tree_is_asked_first and number % 100 == 0:
-            index.rank(b"m%d" % (BLOCK_LIMIT * 3 // 2), float(BLOCK_LIMIT * 3 // 2))
-        assert index.pop_first() == b"m%d" % number
-        assert index.pop_last() == b"m%d" % (BLOCK_LIMIT * 3 - 1 - number)
-        if number % 50 == 0:
-            index._check()
-    assert index.size() == 0
-    index._check()
-
-
-def test_count_before_across_blocks():
-    index = ScoreIndex()
-    members = sorted(b"m%05d" % number for number in range(BLOCK_LIMIT * 4))
-    for member in members:
-        index.insert(member, 0.0, 0.0)
-    for rank in (0, 5, BLOCK_LIMIT - 1, BLOCK_LIMIT, BLOCK_LIMIT * 2 + 3, BLOCK_LIMIT * 4 - 1):
-        assert index.count_before(members[rank], False) == rank
-        assert index.count_before(members[rank], True) == rank + 1
-
-
-def test_equal_scores_across_blocks():
-    index = ScoreIndex()
-    for number in range(BLOCK_LIMIT * 3):
-        index.insert(b"m%05d" % number, 7.0, 7.0)
-    assert index.count_below(7.0, False) == 0
-    assert index.count_below(7.0, True) == BLOCK_LIMIT * 3
-    index._check()
 
 
 class Model:
@@ -446,21 +339,34 @@ def test_random_actions_agree_with_a_sorted_list(seed, spread, steps):
     assert everything(values) == model.pairs()
 
 
-@pytest.mark.parametrize("seed", range(3))
-def test_random_actions_with_small_blocks_agree_with_a_sorted_list(seed, monkeypatch):
-    """With blocks of a few pairs, splits, merges and new trees happen often."""
-    if score_index.__file__.endswith(".py"):  # in compiled modules these limits are constants
-        monkeypatch.setattr(score_index, "BLOCK_LIMIT", 8)
-        monkeypatch.setattr(score_index, "MERGE_BELOW", 3)
-        monkeypatch.setattr(score_index, "MERGED_LIMIT", 6)
-    chance = random.Random(seed)
+def test_a_small_set_is_opened_from_its_flat_form_and_returns_it_until_it_changes():
+    values = SortedSet(PACKED)
+    assert values.flat() is None
+    values.put_pairs([b"a", 1.5, b"7", 2.0])
+    flat = values.flat()
+    assert flat == b"\x11" + encode([b"a", b"1.5", b"7", b"2"])
+    opened = SortedSet(PACKED, flat)
+    assert (opened.put(b"a", 1.5), opened.remove(b"b")) == (SAME, False) and opened.flat() is flat
+    opened.become_skiplist()
+    assert opened.flat() is None and everything(opened) == everything(values)
+
+
+def test_a_set_with_an_expiry_has_no_flat_form():
+    values = ExpiringSortedSet(PACKED)
+    values.put_pairs([b"a", 1.0, b"b", 2.0])
+    values.set_expiry(b"a", 5)
+    assert values.flat() is None
+    values.hide_due(6)
+    assert values.flat() is None
+
+
+def test_a_large_set_is_freed_in_steps():
     values = SortedSet(INDEXED)
-    model = Model()
-    for step in range(3000):
-        act(values, model, chance, 300)
-        if step % 7 == 0:
-            values._check()
-    assert everything(values) == model.pairs()
+    values.fill([b"m%d" % number for number in range(LARGE)], [1.0] * LARGE)
+    pending = DISCARDED.pending
+    del values
+    assert DISCARDED.pending >= pending + LARGE
+    assert not DISCARDED.free(1 << 30) and DISCARDED.pending == 0
 
 
 scores = st.floats(allow_nan=False) | st.sampled_from([0.0, -0.0, 1.0, INFINITY, -INFINITY])

@@ -1,4 +1,4 @@
-"""Sorting by number and encoding ranges of sorted sets in C, which is compiled here, compared with Python."""
+"""Sorting by number and searching arrays in C, which is compiled here, compared with Python."""
 
 from __future__ import annotations
 
@@ -11,12 +11,8 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from budget import examples
-from miniredis.datatypes.sorted_sets.packed_scores import PackedScores, encode_packed_range_in_python
 from miniredis.datatypes.sorted_sets.sorting import (
     count_below_in_python,
-    encode_range_in_python,
-    find_pair_in_python,
-    insert_pair_in_python,
     sort_integers_in_python,
     sort_pairs_in_python,
 )
@@ -67,76 +63,6 @@ def test_sort_pairs_accepts_only_bytes_with_floats(native: ModuleType) -> None:
     for members, numbers in (([b"a"], []), ([b"a"], [1]), (["a"], [1.0]), ((b"a",), [1.0])):
         with pytest.raises(TypeError):
             native.sort_pairs(members, numbers)
-
-
-ranges = st.tuples(st.integers(0, 20), st.integers(0, 20)).map(sorted)
-
-
-@settings(max_examples=examples(200))
-@given(st.lists(st.tuples(st.binary(max_size=300), scores), min_size=20, max_size=30), ranges, st.data())
-def test_encode_range_is_equal_in_c_and_python(
-    native: ModuleType, pairs: list[tuple[bytes, float]], ranks: list[int], data: st.DataObject
-) -> None:
-    members = [member for member, _ in pairs]
-    numbers = [score for _, score in pairs] if data.draw(st.booleans()) else None
-    arguments = (members, numbers, *ranks, data.draw(st.booleans()), data.draw(st.sampled_from([2, 3])))
-    assert native.encode_range(*arguments) == encode_range_in_python(*arguments)
-
-
-@settings(max_examples=examples(200))
-@given(st.dictionaries(st.binary(max_size=255), scores, min_size=20, max_size=30), ranges, st.data())
-def test_encode_packed_range_is_equal_in_c_and_python(
-    native: ModuleType, pairs: dict[bytes, float], ranks: list[int], data: st.DataObject
-) -> None:
-    packed = PackedScores()
-    for member, score in pairs.items():
-        packed.insert(member, score)
-    options = (data.draw(st.booleans()), *ranks, data.draw(st.booleans()), data.draw(st.sampled_from([2, 3])))
-    assert native.encode_packed_range(packed.names, packed.scores, *options) == encode_packed_range_in_python(
-        packed.names, packed.scores, *options
-    )
-
-
-def test_ranges_are_encoded_only_within_their_bounds(native: ModuleType) -> None:
-    for start, stop in ((-1, 1), (0, 3), (2, 1)):
-        with pytest.raises(IndexError):
-            native.encode_range([b"a", b"b"], None, start, stop, False, 2)
-        with pytest.raises(IndexError):
-            native.encode_packed_range(b"\x01a\x01b", array("d", [1, 2]), True, start, stop, False, 2)
-    with pytest.raises(IndexError, match="score"):
-        native.encode_range([b"a", b"b"], [1.0], 0, 2, False, 2)
-    with pytest.raises(IndexError, match="member"):
-        native.encode_packed_range(b"\x01a\x02b", array("d", [1, 2]), True, 0, 2, False, 2)
-    with pytest.raises(TypeError):
-        native.encode_range([b"a", "b"], None, 0, 2, False, 2)
-    with pytest.raises(TypeError):
-        native.encode_range([b"a"], [1], 0, 1, False, 2)
-    with pytest.raises(TypeError):
-        native.encode_range((b"a",), None, 0, 1, False, 2)
-    with pytest.raises(TypeError):
-        native.encode_packed_range(b"", array("d"), True, 0, 0, False)
-
-
-@settings(max_examples=examples(200))
-@given(st.lists(st.tuples(scores | st.integers(-2, 2).map(float), st.binary(max_size=3)), max_size=100))
-def test_pairs_are_found_and_inserted_in_order(native: ModuleType, pairs: list[tuple[float, bytes]]) -> None:
-    for find, insert in ((native.find_pair, native.insert_pair), (find_pair_in_python, insert_pair_in_python)):
-        members: list[bytes] = []
-        numbers: list[object] = []
-        for count, (score, member) in enumerate(pairs):
-            assert find(members, numbers, member, score) == sum(pair < (score, member) for pair in pairs[:count])
-            insert(members, numbers, member, score)
-        assert list(zip(numbers, members, strict=True)) == sorted(pairs)
-
-
-@pytest.mark.parametrize(
-    "arguments",
-    [([b"a"], [], b"a", 1.0), ([b"a"], [1], b"a", 1.0), (["a"], [1.0], b"a", 1.0), ([], [], "a", 1.0), ([], [], b"a")],
-)
-def test_wrong_pairs_are_refused(native: ModuleType, arguments: tuple[object, ...]) -> None:
-    for function in (native.find_pair, native.insert_pair):
-        with pytest.raises(TypeError):
-            function(*arguments)
 
 
 @pytest.mark.parametrize(("typecode", "step"), [("h", 1000), ("i", 10**8), ("q", 10**17), ("d", 0.5)])
