@@ -18,6 +18,7 @@ from mypy_extensions import i64, mypyc_attr
 from miniredis.datatypes.field_expiry import NO_EXPIRY, FieldExpiry, earliest_first
 from miniredis.datatypes.flat_forms import CONVERTED, FLAT_LIMIT, HASH_LISTPACK
 from miniredis.datatypes.item_packs import (
+    CONVERTED_ENTRY_LIMIT,
     EXPIRING,
     EXPIRING_CONVERTED,
     ITEM_LIMIT,
@@ -154,6 +155,16 @@ class HashValue(Collection):
         if expiry is not None and field in expiry.hidden:
             self.delete(field)
         return self._store(field, value)
+
+    def fill(self, items: list[bytes]) -> None:
+        """Store fields and values, alternating, in a hash without expiries."""
+        table = self._table
+        if self._pack[0] == HASH_CONVERTED and (table is not None or len(items) > 2 * CONVERTED_ENTRY_LIMIT):
+            table = self._move_to_table() if table is None else table
+            table.set_all(items[::2], cast("list[object]", items[1::2]))
+            return
+        for at in range(0, len(items), 2):
+            self._store(items[at], items[at + 1])
 
     def _store(self, field: bytes, value: bytes) -> bool:
         limits = self._limits

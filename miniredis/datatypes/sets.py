@@ -26,6 +26,7 @@ from miniredis.datatypes.intsets import (
     intset_reply,
 )
 from miniredis.datatypes.item_packs import (
+    CONVERTED_ENTRY_LIMIT,
     ENTRY_LIMIT,
     ITEM_LIMIT,
     elements_of,
@@ -47,6 +48,13 @@ SET_CONVERTED: Final = SET_LISTPACK + CONVERTED
 _EMPTY: Final = pack_of(SET_LISTPACK, [])
 _EMPTY_CONVERTED: Final = pack_of(SET_CONVERTED, [])
 _OBJECT_BYTES: Final = 104  # the object, and the header and rounding of its `bytes`
+
+
+def _add_all(table: Table, members: list[bytes]) -> None:
+    if table.size() == 0:
+        table.expect(len(members))
+    values: list[object] = [b""]
+    table.set_all(members, values * len(members))
 
 
 @mypyc_attr(acyclic=True, free_list_len=1)
@@ -147,11 +155,13 @@ class SetValue(Collection):
         return True
 
     def fill(self, members: list[bytes]) -> None:
-        """Add unique members to an empty set."""
+        """Add members to a set without expiries; if they are unique, the encoding is as after adding each."""
         limits = self._limits
         if len(members) > max(limits.set_max_intset_entries, limits.set_max_listpack_entries):
-            self._pack = _EMPTY_CONVERTED  # the same encoding as after adding them one by one
-            self._move_to_table(members)
+            self.expect(len(members))
+        table = self._table
+        if self._pack[0] == SET_CONVERTED and (table is not None or len(members) > CONVERTED_ENTRY_LIMIT):
+            _add_all(self._move_to_table(self._stored_members()) if table is None else table, members)
             return
         for member in members:
             self.add(member)
@@ -254,9 +264,7 @@ class SetValue(Collection):
 
     def _move_to_table(self, members: list[bytes]) -> Table:
         table = self._table = Table()
-        table.expect(len(members))
-        values: list[object] = [b""]
-        table.set_all(members, values * len(members))
+        _add_all(table, members)
         self._pack = _EMPTY if self._pack[0] == SET_LISTPACK else _EMPTY_CONVERTED
         return table
 

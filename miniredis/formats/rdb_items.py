@@ -1,7 +1,7 @@
 """Functions in C (native/formats/rdb_items.c) that encode and decode the contents of collections in RDB files.
 
-They are None if they were not built; RdbSink, `listpack.encode` and StreamCodec then use their Python versions.  The
-tests compare both.
+They are None if they were not built; RdbSource, RdbSink, `listpack.encode` and StreamCodec then use their Python
+versions.  The tests compare both.
 """
 
 from __future__ import annotations
@@ -13,6 +13,11 @@ from miniredis.native import from_native
 
 #: (strings, whether to compress) -> the strings, encoded as by `RdbSink.write_string`.
 encode_strings: Final[Callable[[list[bytes], bool], bytes] | None] = from_native("rdb_items", "encode_strings", None)
+#: (data, position, most entries, strings in an entry) -> the strings of whole entries, and the position after them.  It
+#: stops before a string that is long, damaged or cut off.
+decode_strings: Final[Callable[[bytes, int, int, int], tuple[list[bytes], int]] | None] = from_native(
+    "rdb_items", "decode_strings", None
+)
 #: Encode elements as a listpack; None if it would be too large.
 encode_listpack: Final[Callable[[list[bytes]], bytes | None] | None] = from_native("rdb_items", "encode_listpack", None)
 #: (data of a block, its fields, sequence number of its first ID, number of existing and of deleted entries) -> the

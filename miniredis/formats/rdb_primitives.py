@@ -17,7 +17,7 @@ from mypy_extensions import i64
 from miniredis.formats import lzf
 from miniredis.formats.crc64 import crc64
 from miniredis.formats.errors import FormatError, IncompleteError
-from miniredis.formats.rdb_items import encode_strings
+from miniredis.formats.rdb_items import decode_strings, encode_strings
 from miniredis.resp.numbers import parse_double, parse_int64
 
 # Results of read_length_or_encoding for strings that are not stored as plain text.
@@ -198,6 +198,15 @@ class RdbSource:
                 self.position = first
                 return self._data[place:first]
         return self._read_other_string()
+
+    def read_entries(self, most: int, width: int) -> list[bytes]:
+        """Read at least one and at most `most` entries of `width` strings each."""
+        if decode_strings is not None:
+            strings, position = decode_strings(self._data, self.position, most, width)
+            if strings:
+                self.position = position
+                return strings
+        return [self.read_string() for _ in range(width)]
 
     def _read_other_string(self) -> bytes:
         length = self.read_length_or_encoding()

@@ -29,6 +29,7 @@ from miniredis.formats.rdb_versions import can_hold, describe_type, server_name
 from miniredis.formats.rdb_versions import rdb_version_of as rdb_version_of
 
 ITEMS_PER_COMMAND: Final = 64
+ENTRIES_AT_ONCE: Final = 512  # of a hash or set that is loaded
 WITHOUT_LIMIT: Final = 1 << 60
 
 TYPE_MODULE_2: Final = 7

@@ -5,7 +5,10 @@
 #define PY_SSIZE_T_CLEAN
 #include <Python.h>
 
+#include "rdb_reading.h"
 #include "stream_loading.h"
+
+#define SHORT_STRING 2048
 
 /* encode_strings(strings, compress) -> bytes */
 static PyObject *
@@ -37,6 +40,43 @@ encode_strings(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
     return end_records(&records);
 failed:
     Py_DECREF(records.bytes);
+    return NULL;
+}
+
+/* decode_strings(data, position, most, width) -> (list[bytes], position) */
+static PyObject *
+decode_strings(PyObject *module, PyObject *args)
+{
+    char buffer[SHORT_STRING];
+    PyObject *data, *strings;
+    Py_ssize_t position, most, width, whole = 0;
+    const unsigned char *start;
+    Input input;
+    Text text;
+    if (!PyArg_ParseTuple(args, "Snnn", &data, &position, &most, &width))
+        return NULL;
+    if (position < 0 || position > PyBytes_GET_SIZE(data) || width < 1)
+        return PyErr_Format(PyExc_ValueError, "the position or width is out of range");
+    if ((strings = PyList_New(0)) == NULL)
+        return NULL;
+    start = (const unsigned char *)PyBytes_AS_STRING(data);
+    input = (Input){start + position, start + PyBytes_GET_SIZE(data)};
+    while (most > 0 && read_string(&input, &text, buffer, sizeof buffer)) {
+        PyObject *string = PyBytes_FromStringAndSize(text.text, text.size);
+        const int status = string == NULL ? -1 : PyList_Append(strings, string);
+        Py_XDECREF(string);
+        if (status < 0)
+            goto failed;
+        if (PyList_GET_SIZE(strings) == whole + width) {
+            whole += width;
+            position = input.at - start;
+            most--;
+        }
+    }
+    if (PyList_SetSlice(strings, whole, PY_SSIZE_T_MAX, NULL) == 0)
+        return Py_BuildValue("Nn", strings, position);
+failed:
+    Py_DECREF(strings);
     return NULL;
 }
 
@@ -91,6 +131,7 @@ encode_node(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
 
 static PyMethodDef methods[] = {
     {"encode_strings", (PyCFunction)(void (*)(void))encode_strings, METH_FASTCALL, NULL},
+    {"decode_strings", decode_strings, METH_VARARGS, NULL},
     {"encode_listpack", encode_listpack, METH_O, NULL},
     {"decode_node", (PyCFunction)(void (*)(void))decode_node, METH_FASTCALL, NULL},
     {"encode_node", (PyCFunction)(void (*)(void))encode_node, METH_FASTCALL, NULL},

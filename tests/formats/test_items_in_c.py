@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from itertools import takewhile
 from types import ModuleType
 
 import pytest
@@ -46,6 +47,20 @@ def test_strings_and_listpacks_are_written_equally_in_c_and_python(native: Modul
         sink.write_string(item)
     assert native.encode_strings(items, False) == sink.take()
     assert native.encode_listpack(items) == encode_in_python(items)
+
+
+@settings(max_examples=examples(100))
+@given(st.lists(texts, max_size=12), st.integers(1, 2), st.integers(0, 12), st.integers(0, 3))
+def test_whole_entries_of_short_strings_are_read(
+    native: ModuleType, items: list[bytes], width: int, most: int, cut: int
+) -> None:
+    data = b"head" + native.encode_strings([*items, b"abc"], True)
+    readable = list(takewhile(lambda item: len(item) <= 2048, items if cut else [*items, b"abc"]))
+    expected = readable[: min(most, len(readable) // width) * width]
+    position = 4 + len(native.encode_strings(expected, True))
+    assert native.decode_strings(data[: len(data) - cut], 4, most, width) == (expected, position)
+    with pytest.raises(ValueError, match="out of range"):
+        native.decode_strings(data, len(data) + 1, most, width)
 
 
 @pytest.mark.parametrize("size", [121, 126, 16376, 16381, 16382, 2097141, 2097146])

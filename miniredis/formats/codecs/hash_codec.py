@@ -6,7 +6,14 @@ from typing import Final
 
 from miniredis.datatypes.flat_forms import HASH_LISTPACK, FlatLoader, Opener
 from miniredis.datatypes.hashes import HASH_CONVERTED, HashValue
-from miniredis.datatypes.item_packs import EXPIRING, EXPIRING_CONVERTED, PACK_LIMIT, is_overfull, items_adopt
+from miniredis.datatypes.item_packs import (
+    ENTRY_LIMIT,
+    EXPIRING,
+    EXPIRING_CONVERTED,
+    PACK_LIMIT,
+    is_overfull,
+    items_adopt,
+)
 from miniredis.datatypes.limits import EncodingLimits
 from miniredis.formats.codecs import path_hash_codec
 from miniredis.formats.compact.listpack import ListpackReader, encode
@@ -17,6 +24,7 @@ from miniredis.formats.digest import DIGEST_SIZE, digest_mix, digest_xor
 from miniredis.formats.errors import FormatError, IncompleteError
 from miniredis.formats.rdb_primitives import RdbSink, RdbSource
 from miniredis.formats.registry import (
+    ENTRIES_AT_ONCE,
     ITEMS_PER_COMMAND,
     VALKEY_RDB_VERSION,
     CommandSink,
@@ -193,20 +201,32 @@ def _put(value: HashValue, field: bytes, text: bytes, expiry_ms: int) -> None:
         value.set_expiry(field, expiry_ms)
 
 
-class _HashLoader(CountedLoader):
-    """Reads fields and values."""
-
+class _FieldsLoader(CountedLoader):
     def __init__(self, limits: EncodingLimits) -> None:
         super().__init__()
+        self._limits: EncodingLimits = limits
         self._hash: HashValue = HashValue(limits)
         self.value = self._hash
 
-    def _read_item(self, source: RdbSource) -> None:
-        field = source.read_string()
-        _put(self._hash, field, source.read_string(), -1)
+
+class _HashLoader(_FieldsLoader):
+    """Reads fields and values."""
+
+    def _read_items(self, source: RdbSource, most: int) -> int:
+        items = source.read_entries(min(most, ENTRIES_AT_ONCE), 2)
+        count = len(items) // 2
+        pack = _adopt(self._limits, items) if count == self._count and count <= ENTRY_LIMIT else None
+        if pack is not None:
+            self.value = HashValue(self._limits, pack)
+            return count
+        self._hash.expect(self._count)
+        self._hash.fill(items)
+        if self._hash.size() != self._count - self._left + count:
+            raise FormatError("a hash has a field twice")
+        return count
 
 
-class _ValkeyExpiryLoader(_HashLoader):
+class _ValkeyExpiryLoader(_FieldsLoader):
     """Reads fields, values, and times of 8 bytes; -1 means no expiry."""
 
     def _read_item(self, source: RdbSource) -> None:
@@ -218,7 +238,7 @@ class _ValkeyExpiryLoader(_HashLoader):
         _put(self._hash, field, text, expiry_ms)
 
 
-class _ExpiryLoader(_HashLoader):
+class _ExpiryLoader(_FieldsLoader):
     """Reads fields and values, each pair after its expiry: 0 means none.
 
     Other times are relative to the earliest one, except in files of Redis 7.4 pre-releases.

@@ -7,7 +7,7 @@ from typing import Final
 from miniredis.datatypes.expiring_sets import ExpiringSet
 from miniredis.datatypes.flat_forms import INTSET, SET_LISTPACK, FlatLoader, Opener
 from miniredis.datatypes.intsets import intset_adopt, intset_count
-from miniredis.datatypes.item_packs import PACK_LIMIT, is_overfull, items_adopt
+from miniredis.datatypes.item_packs import CONVERTED_ENTRY_LIMIT, PACK_LIMIT, is_overfull, items_adopt
 from miniredis.datatypes.limits import EncodingLimits
 from miniredis.datatypes.sets import SET_CONVERTED, SetValue
 from miniredis.formats.compact import intset
@@ -17,6 +17,7 @@ from miniredis.formats.digest import digest_xor
 from miniredis.formats.errors import FormatError
 from miniredis.formats.rdb_primitives import RdbSink, RdbSource
 from miniredis.formats.registry import (
+    ENTRIES_AT_ONCE,
     ITEMS_PER_COMMAND,
     CommandSink,
     CountedLoader,
@@ -83,9 +84,7 @@ class SetCodec(ValueCodec):
         return _adopt(self._limits, stored)
 
     def _load_members(self, members: list[bytes]) -> bytes | None:
-        if all(parse_int64(member) is not None for member in members):
-            return None  # they may become an intset
-        return _adopt(self._limits, members)
+        return _adopt_members(self._limits, members)
 
     def load(self, code: int, version: int) -> ValueLoader:
         if code == TYPE_EXPIRY:
@@ -128,6 +127,12 @@ def _adopt(limits: EncodingLimits, stored: bytes | list[bytes]) -> bytes | None:
     """The pack for a listpack or for members; None if they must be loaded one by one."""
     pack = items_adopt(SET_LISTPACK, stored, limits.set_max_listpack_entries, limits.set_max_listpack_value)
     return None if pack is None or is_overfull(pack) else pack
+
+
+def _adopt_members(limits: EncodingLimits, members: list[bytes]) -> bytes | None:
+    if len(members) > CONVERTED_ENTRY_LIMIT or all(parse_int64(member) is not None for member in members):
+        return None  # they may become a table or an intset
+    return _adopt(limits, members)
 
 
 def _adopt_intset(limits: EncodingLimits, stored: bytes) -> bytes | None:
@@ -192,15 +197,21 @@ class _SetLoader(CountedLoader):
         self._limits: EncodingLimits = limits
         self._set: SetValue | None = None
 
-    def _read_item(self, source: RdbSource) -> None:
-        member = source.read_string()
-        members = self._set
-        if members is None:
-            members = SetValue(self._limits, member, self._count)
-            self._set = members
-            self.value = members
-        if not members.add(member):
+    def _read_items(self, source: RdbSource, most: int) -> int:
+        members = source.read_entries(min(most, ENTRIES_AT_ONCE), 1)
+        pack = _adopt_members(self._limits, members) if len(members) == self._count else None
+        if pack is not None:
+            self.value = SetValue(self._limits, pack=pack)
+            return len(members)
+        value = self._set
+        if value is None:
+            value = SetValue(self._limits, members[0], self._count)
+            self._set = value
+            self.value = value
+        value.fill(members)
+        if value.size() != self._count - self._left + len(members):
             raise FormatError("a set has a member twice")
+        return len(members)
 
 
 class _PackedSetLoader(PackedLoader):
