@@ -39,6 +39,7 @@ PRIVATE_MODULES: Final = 192
 Opener = Callable[[bytes], object]
 #: A value of an RDB file -> its flat form; None if it is corrupt, empty or unusual: the codec loads that.
 #: The argument is the listpack or intset; for a plain set or hash (codes 2 and 4) it is the list of its strings;
+#: for a hash with expiries (24), each field and value there is followed by its time, or -1;
 #: for a module's value that is one string (code 7), the ID of its type and that string.
 FlatLoader = Callable[[Any], bytes | None]
 

@@ -299,12 +299,13 @@ class RecordsInPython:
         return b"", 0
 
     def load(
-        self, data: bytes, position: int, most: int, loaders: object, least_ms: int, rules: StampRules | None
-    ) -> tuple[int, int]:
+        self, data: bytes, position: int, most: int, loaders: object, least_ms: int, rules: StampRules | None,
+        volatile_keys: RecordsInPython | None,
+    ) -> tuple[int, int]:  # fmt: skip
         """Load up to `most` keys from a position of an RDB file; return the next position and the number of keys.
 
         C stops at anything but a new key with a short string or flat form that does not expire before `least_ms`.  This
-        version stops at once.
+        version stops at once.  A hash whose fields expire is added to `volatile_keys` too, with the first of the times.
         """
         return position, 0
 

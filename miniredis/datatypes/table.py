@@ -316,16 +316,27 @@ class Table:
         other = None if skipped is None else skipped._records
         return cast("tuple[bytes, int]", self._records.write(begin, end, other, version, compress, rules, room, others))
 
-    def load(self, data: bytes, position: int, most: int, least_ms: int, rules: StampRules | None) -> tuple[int, int]:
+    def load(
+        self,
+        data: bytes,
+        position: int,
+        most: int,
+        least_ms: int,
+        rules: StampRules | None,
+        volatile_keys: Table | None,
+    ) -> tuple[int, int]:
         """Load keys of an RDB file, as `RecordsInPython.load` describes."""
         if self.guards is not None or self._forms is None:
             return position, 0
+        other = None if volatile_keys is None or volatile_keys.guards is not None else volatile_keys._records
         try:
             return cast(
-                "tuple[int, int]", self._records.load(data, position, most, self._forms.loaders, least_ms, rules)
+                "tuple[int, int]", self._records.load(data, position, most, self._forms.loaders, least_ms, rules, other)
             )
         finally:
             self._size = len(self._records)
+            if volatile_keys is not None:
+                volatile_keys._size = len(volatile_keys._records)
 
     # -- random keys
 

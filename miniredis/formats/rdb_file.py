@@ -128,12 +128,14 @@ class RdbReader:
         """The input after the end of the file: the commands of a log that begins with an RDB file."""
         return (self._compressed or self._source).rest()
 
-    def load_into(self, table: Table, most: int, least_ms: int, rules: StampRules | None) -> int:
+    def load_into(
+        self, table: Table, most: int, least_ms: int, rules: StampRules | None, volatile_keys: Table | None = None
+    ) -> int:
         """Load the next keys directly into a table, as far as `Table.load` supports them; return their number."""
         if not self._fresh or self._has_metadata:
             return 0
         source = self._source
-        source.position, keys = table.load(source.buffer(), source.position, most, least_ms, rules)
+        source.position, keys = table.load(source.buffer(), source.position, most, least_ms, rules, volatile_keys)
         return keys
 
     def next_event(self, budget: int = KEY_SLICE) -> int:

@@ -240,7 +240,8 @@ class SnapshotLoader:
         if not self.keeps_keys or not database.takes_keys_unseen():
             return 0
         rules = None if database.access is None else database.access.rules()
-        keys = reader.load_into(database.table, most, self._keyspace.now_ms if self._drop_expired else 0, rules)
+        least_ms = self._keyspace.now_ms if self._drop_expired else 0
+        keys = reader.load_into(database.table, most, least_ms, rules, database.volatile_keys.table)
         self.keys += keys
         return keys
 

@@ -14,7 +14,7 @@
 
 enum {
     RDB_STRING = 0, RDB_SET = 2, RDB_HASH = 4, RDB_MODULE = 7, RDB_HASH_LISTPACK = 16, RDB_QUICKLIST = 18, RDB_SET_LISTPACK = 20,
-    RDB_IDLE = 248, RDB_FREQUENCY = 249, RDB_EXPIRY_MS = 252,
+    RDB_HASH_EXPIRY = 24, RDB_IDLE = 248, RDB_FREQUENCY = 249, RDB_EXPIRY_MS = 252,
 };
 
 #define FORM_CONVERTED 64
@@ -164,6 +164,45 @@ read_small_value(Input *input, int code)
     return strings;
 }
 
+static int
+append_text(PyObject *list, Text text)
+{
+    PyObject *string = PyBytes_FromStringAndSize(text.text, text.size);
+    const int status = string == NULL ? -1 : PyList_Append(list, string);
+    Py_XDECREF(string);
+    return status;
+}
+
+/* As `read_small_value`, for a hash of which at least one field expires: each field, its value, and its time or -1. */
+static PyObject *
+read_expiring_hash(Input *input, int64_t *earliest_ms)
+{
+    char buffer[RECORD_VALUE_LIMIT];
+    uint64_t base_ms, count, offset = 0, at;
+    size_t total = 0;
+    PyObject *strings;
+    Text text;
+    if (!read_number(input, 8, &base_ms) || base_ms > INT64_MAX / 2 || !read_length(input, &count) || count > MOST_STRINGS / 3)
+        Py_RETURN_NONE;
+    strings = PyList_New(0);
+    for (at = 0; strings != NULL && at < 3 * count; at++) {
+        if (at % 3 == 2) {
+            const int64_t at_ms = offset == 0 ? -1 : (int64_t)(base_ms + offset - 1);
+            if (at_ms >= 0 && (*earliest_ms < 0 || at_ms < *earliest_ms))
+                *earliest_ms = at_ms;
+            text = (Text){buffer, (size_t)(put_signed(buffer, at_ms) - buffer)};
+        }
+        else if ((at % 3 == 0 && !read_length(input, &offset)) || !read_string(input, &text, buffer, sizeof buffer)
+                 || (total += text.size) > 2 * RECORD_VALUE_LIMIT)
+            break;
+        if (append_text(strings, text) < 0)
+            Py_CLEAR(strings);
+    }
+    if (strings != NULL && (at < 3 * count || *earliest_ms < 0))
+        Py_SETREF(strings, Py_NewRef(Py_None));
+    return strings;
+}
+
 /* Read what precedes a key into `contents`, and return the type code, or -1. */
 static int
 read_prefixes(Input *input, const StampRules *rules, Contents *contents)
@@ -189,12 +228,12 @@ read_prefixes(Input *input, const StampRules *rules, Contents *contents)
     return -1;
 }
 
-/* Load the next key: 1, or 0 if it is left to Python, or -1. */
+/* Load the next key: 1, or 0 if it is left to Python, or -1.  `volatile_keys` may be NULL. */
 static int
-load_record(Table *table, Input *input, PyObject *loaders, int64_t least_ms, const StampRules *rules)
+load_record(Table *table, Table *volatile_keys, Input *input, PyObject *loaders, int64_t least_ms, const StampRules *rules)
 {
     char key_buffer[RECORD_KEY_LIMIT], value_buffer[RECORD_VALUE_LIMIT];
-    Contents contents = {KIND_BYTES};
+    Contents contents = {KIND_BYTES}, schedule = {KIND_BYTES, {"", 0}, -1, -1};
     const int code = read_prefixes(input, rules, &contents);
     PyObject *flat = NULL;
     uint32_t position;
@@ -204,12 +243,14 @@ load_record(Table *table, Input *input, PyObject *loaders, int64_t least_ms, con
         || (contents.expiry_ms >= 0 && contents.expiry_ms < least_ms) || !read_string(input, &key, key_buffer, sizeof key_buffer))
         return 0;
     position = table_position(key);
+    if (code == RDB_HASH_EXPIRY && (volatile_keys == NULL || table_find(volatile_keys, position, key) != NULL))
+        return 0;
     if (code == RDB_STRING) {
         if (!read_string(input, &contents.value, value_buffer, sizeof value_buffer))
             return 0;
     }
     else {
-        flat = read_small_value(input, code);
+        flat = code == RDB_HASH_EXPIRY ? read_expiring_hash(input, &schedule.expiry_ms) : read_small_value(input, code);
         if (flat != NULL && flat != Py_None) {
             table->is_busy = 1;
             Py_SETREF(flat, PyObject_CallOneArg(PyList_GET_ITEM(loaders, code), flat));
@@ -224,8 +265,10 @@ load_record(Table *table, Input *input, PyObject *loaders, int64_t least_ms, con
         contents.kind = KIND_FLAT;
         contents.value = text_of(flat);
     }
-    if (table_find(table, position, key) == NULL)
-        outcome = table_add(table, position, key, NULL, &contents) < 0 ? -1 : 1;
+    if (table_find(table, position, key) == NULL) {
+        const int has_failed = schedule.expiry_ms >= 0 && table_add(volatile_keys, position, key, NULL, &schedule) < 0;
+        outcome = has_failed || table_add(table, position, key, NULL, &contents) < 0 ? -1 : 1;
+    }
     Py_XDECREF(flat);
     return outcome;
 }

@@ -631,9 +631,10 @@ METHOD(load)
     int64_t position, most, least_ms, keys = 0;
     const unsigned char *start;
     StampRules rules;
+    Table *volatile_keys;
     Input input;
     int outcome = 1;
-    if (check_call(table, args, nargs, "b..l..") < 0 || parse_number(args[1], &position) < 0 || parse_number(args[2], &most) < 0
+    if (check_call(table, args, nargs, "b..l..t") < 0 || parse_number(args[1], &position) < 0 || parse_number(args[2], &most) < 0
         || parse_number(args[4], &least_ms) < 0 || parse_stamp_rules(args[5], &rules) < 0)
         return NULL;
     if (position < 0 || position > Py_SIZE(args[0]) || Py_SIZE(args[3]) != TABLE_FORMS || table->openers == NULL) {
@@ -642,7 +643,8 @@ METHOD(load)
     }
     start = (const unsigned char *)PyBytes_AS_STRING(args[0]);
     input = (Input){start + position, start + Py_SIZE(args[0])};
-    for (; keys < most && (outcome = load_record(table, &input, args[3], least_ms, &rules)) > 0; keys++)
+    volatile_keys = args[6] == Py_None ? NULL : (Table *)args[6];
+    for (; keys < most && (outcome = load_record(table, volatile_keys, &input, args[3], least_ms, &rules)) > 0; keys++)
         position = input.at - start;
     return outcome < 0 ? NULL : Py_BuildValue("LL", (long long)position, (long long)keys);
 }

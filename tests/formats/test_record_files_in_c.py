@@ -10,6 +10,7 @@ from hypothesis import strategies as st
 
 from budget import examples
 from miniredis.datatypes.flat_forms import CONVERTED, HASH_LISTPACK, SET_LISTPACK, FlatForms
+from miniredis.datatypes.hashes import HashValue
 from miniredis.datatypes.limits import EncodingLimits
 from miniredis.datatypes.records import END
 from miniredis.datatypes.table import Table, position_of
@@ -60,16 +61,16 @@ def checkers(tmp_path_factory):
     ]
 
 
-def by_python(entries, *, compress=False):
-    writer = RdbWriter(REGISTRY, compress=compress)
+def by_python(entries, *, compress=False, version=10):
+    writer = RdbWriter(REGISTRY, version, compress=compress)
     writer.take()
     for entry in sorted(entries, key=lambda entry: position_of(entry[0])):
         writer.entry(*entry)
     return writer.take()
 
 
-def load(records, data, least_ms=0, rules=None):
-    return records.load(data, 0, 1000, FORMS.loaders, least_ms, rules)
+def load(records, data, least_ms=0, rules=None, volatile_keys=None):
+    return records.load(data, 0, 1000, FORMS.loaders, least_ms, rules, volatile_keys)
 
 
 @settings(max_examples=examples(100))
@@ -155,8 +156,36 @@ def test_a_listpack_is_written_as_strings_where_redis_would(new_records, form, c
     records.memory()
     written, _ = records.write(0, END, None, 10, True, None, ROOM, [])
     assert written[0] == code and read_by_python(written, 10)[b"k"].size() == (4 if code == 2 else 2)
-    assert records.load(written, 0, 1, forms.loaders, 0, None) == (0, 0)
+    assert records.load(written, 0, 1, forms.loaders, 0, None, None) == (0, 0)
     assert seen == [elements]
+
+
+def expiring_hashes():
+    found = {}
+    for key, text, at_ms in [(b"short", b"-5000", 0), (b"converted", b"x" * 100, 1 << 41)]:
+        value = found[key] = HashValue(REGISTRY.limits)
+        for field in (b"a", b"b", b"7"):
+            value.set(field, text)
+        value.set_expiry(b"a", at_ms + 70000)
+        value.set_expiry(b"7", at_ms)
+    return by_python([(key, value, -1) for key, value in found.items()], version=12)
+
+
+def test_hashes_with_expiring_fields_are_loaded_as_in_python_and_scheduled(new_records):
+    random, whole = Random(2), expiring_hashes()
+    assert load(new_records(), whole) == (0, 0)
+    for turn in range(examples(400)):
+        data = bytearray(whole)
+        data[random.randrange(len(data))] ^= turn and 1 << random.randrange(8)
+        records, volatile_keys = new_records(), new_records()
+        end, count = load(records, bytes(data), volatile_keys=volatile_keys)
+        expected = read_by_python(bytes(data[:end]), 12)
+        assert count == len(expected) == (count if turn else 2)
+        assert described({key: records.peek(key) for key in expected}) == described(expected)
+        for key, value in expected.items():
+            if isinstance(value, HashValue):
+                assert records.peek(key).expiries() == value.expiries()
+                assert volatile_keys.expiry(key) == value.next_expiry_ms()
 
 
 def test_of_damaged_records_only_those_are_loaded_that_python_loads_alike(new_records):

@@ -13,6 +13,7 @@ from miniredis.datatypes.item_packs import (
     PACK_LIMIT,
     is_overfull,
     items_adopt,
+    with_form,
 )
 from miniredis.datatypes.limits import EncodingLimits
 from miniredis.formats.codecs import path_hash_codec
@@ -47,6 +48,7 @@ TYPE_LISTPACK_EXPIRY: Final = 25
 #: Added to the digest for a field that expires, as in Redis.
 FIELD_EXPIRY_MARK: Final = b"!!hexpire!!"
 GREATEST_EXPIRY_MS: Final = (1 << 63) - 1
+_LONGEST_TIME: Final = 19  # digits
 # Redis 8.10: hashes with the same fields share a template of names.  A payload contains it; a file refers to its
 # number.
 TYPE_TEMPLATE_LISTPACK: Final = 29
@@ -132,10 +134,19 @@ class HashCodec(ValueCodec):
         return HashValue(self._limits, pack)
 
     def flat_loaders(self) -> dict[int, FlatLoader]:
-        return {TYPE_LISTPACK: self._load_flat, TYPE_HASH: self._load_flat}
+        return {TYPE_LISTPACK: self._load_flat, TYPE_HASH: self._load_flat, TYPE_EXPIRY: self._load_expiring}
 
     def _load_flat(self, stored: bytes | list[bytes]) -> bytes | None:
         return _adopt(self._limits, stored)
+
+    def _load_expiring(self, elements: list[bytes]) -> bytes | None:
+        longest = self._limits.hash_max_listpack_value
+        if longest < _LONGEST_TIME:
+            return None  # a time would count as a long value
+        pack = items_adopt(EXPIRING, elements, self._limits.hash_max_listpack_entries, longest)
+        if pack is not None and pack[0] != EXPIRING:
+            pack = with_form(pack, EXPIRING_CONVERTED)
+        return None if pack is None or is_overfull(pack) else pack
 
     def load(self, code: int, version: int) -> ValueLoader:
         if code == TYPE_VALKEY_EXPIRY and version >= VALKEY_RDB_VERSION:
