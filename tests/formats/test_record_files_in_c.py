@@ -253,7 +253,7 @@ def test_short_documents_are_loaded_flat_and_damaged_ones_as_in_python(new_recor
 
     def loaded(data):
         records = type(new_records())(registry.forms.openers, registry.forms.stored_form)
-        end, count = records.load(data, 0, 1, registry.forms.loaders, 0, None)
+        end, count = records.load(data, 0, 1, registry.forms.loaders, 0, None, None)
         return end, records.peek(b"k").text() if count else None
 
     for tree in (5, "ab" * 300, {"a": [1.5, None]}):
