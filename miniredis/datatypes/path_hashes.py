@@ -40,6 +40,15 @@ def _common_length(one: bytes, other: bytes) -> int:
     return length - (differing.bit_length() + 7) // 8
 
 
+def fields_of(record: HashValue) -> Iterator[tuple[bytes, bytes]]:
+    """The fields of a path with their values; many are not read at once."""
+    table = record.large_table()
+    if table is not None:
+        return cast("Iterator[tuple[bytes, bytes]]", table.items())
+    items = iter(record.items())
+    return zip(items, items, strict=True)
+
+
 class PathHash(Value):
     """Every path has at least one field."""
 
@@ -138,6 +147,5 @@ class PathHash(Value):
 
     def flat_items(self) -> Iterator[tuple[bytes, bytes]]:
         for path, record in self.records():
-            items = record.items()
-            for at in range(0, len(items), 2):
-                yield flat_name(path, items[at]), items[at + 1]
+            for field, text in fields_of(record):
+                yield flat_name(path, field), text

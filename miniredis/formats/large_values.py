@@ -47,7 +47,7 @@ def large_value(registry: ValueRegistry, value: object, version: int, held: Held
     if isinstance(value, (bytes, bytearray)):
         return _String(value) if len(value) > STEP_BYTES else None
     if not isinstance(value, (HashValue, SetValue, SortedSet, ListValue, StreamValue, ArrayValue)):
-        return registry.codec(value).large_value(value)
+        return registry.codec(value).large_value(value, version)
     size_bytes = value.memory()
     if value.size() <= STEP_ELEMENTS and size_bytes <= STEP_BYTES:
         return None

@@ -6,7 +6,8 @@ row are a valid stream.  Its length comes first, so pieces that do not fit a sma
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from functools import partial
 from typing import Final
 
 from miniredis.datatypes.records import IS_FLAT
@@ -48,15 +49,29 @@ def write_module_items_in_steps(items: list[tuple[int, object]], sink: RdbSink) 
 
 def write_long_string(text: bytes | bytearray, sink: RdbSink) -> Iterator[None]:
     """As `RdbSink.write_string`."""
-    size = len(text)
-    if size <= STEP_BYTES:
+    if len(text) <= STEP_BYTES:
         sink.write_string(bytes(text))
-        return
+    else:
+        yield from _write_long(len(text), partial(_piece_at, text), sink)
+
+
+def _piece_at(text: bytes | bytearray, start: int) -> bytes:
+    return bytes(text[start : start + STEP_BYTES])
+
+
+def write_pieces(pieces: list[bytes], sink: RdbSink) -> Iterator[None]:
+    """Write pieces as one string.  Each has STEP_BYTES, except the last, which is shorter."""
+    if len(pieces) == 1:
+        return write_long_string(pieces[0], sink)
+    return _write_long((len(pieces) - 1) * STEP_BYTES + len(pieces[-1]), lambda at: pieces[at // STEP_BYTES], sink)
+
+
+def _write_long(size: int, piece_at: Callable[[int], bytes], sink: RdbSink) -> Iterator[None]:
     cached: list[bytes] = []
     packed_size = 0 if sink.compress else size
     start = 0
     while start < size and packed_size < size:
-        packed = _compress_piece(text, start)
+        packed = _compress_piece(piece_at(start))
         packed_size += len(packed)
         if packed_size <= CACHE_BYTES:
             cached.append(packed)
@@ -71,16 +86,15 @@ def write_long_string(text: bytes | bytearray, sink: RdbSink) -> Iterator[None]:
     sink.write_length(size)
     for start in range(0, size, STEP_BYTES):
         if not is_compressed:
-            sink.write_bytes(bytes(text[start : start + STEP_BYTES]))
+            sink.write_bytes(piece_at(start))
         elif start // STEP_BYTES < len(cached):
             sink.write_bytes(cached[start // STEP_BYTES])
         else:
-            sink.write_bytes(_compress_piece(text, start))
+            sink.write_bytes(_compress_piece(piece_at(start)))
         yield
 
 
-def _compress_piece(text: bytes | bytearray, start: int) -> bytes:
-    piece = bytes(text[start : start + STEP_BYTES])
+def _compress_piece(piece: bytes) -> bytes:
     packed = lzf.compress(piece)
     if packed is not None:
         return packed

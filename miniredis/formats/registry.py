@@ -246,9 +246,13 @@ class ValueCodec:
         """The loaded `value` together with its extension.  Raises FormatError if that is corrupt."""
         raise FormatError("bytes after the value")
 
-    def large_value(self, value: object) -> LargeValue | None:
-        """For a module's type: start saving `value` in steps; None if `save` should write it at once."""
+    def large_value(self, value: object, version: int) -> LargeValue | None:
+        """For a type that large_values.py does not know: start writing `value` in steps; None to write it at once."""
         return None
+
+    def replays_in_steps(self, value: object) -> bool:
+        """Whether `LargeValue.replay` can take the place of `replay` for this value."""
+        return True
 
     def module_name(self) -> bytes:
         """The module that another server needs for this type, or empty."""

@@ -21,7 +21,7 @@ from miniredis.formats.rdb_versions import (
     VALKEY_RDB_VERSION,
     rdb_version_of,
 )
-from miniredis.formats.registry import TYPE_MODULE_2, CommandSink, LargeValue, ValueRegistry
+from miniredis.formats.registry import CommandSink, LargeValue, ValueRegistry
 from miniredis.keyspace.keyspace import Keyspace
 from miniredis.keyspace.snapshot import KEPT_KEY, fitting_version, version_that_holds
 from miniredis.keyspace.usage import KeyUsage
@@ -243,8 +243,8 @@ class CommandForm(Form):
         self._next += encode_command([b"SELECT", b"%d" % index])
 
     def large_value(self, value: object, held: HeldBytes) -> LargeValue | None:
-        if TYPE_MODULE_2 in self.registry.codec(value).codes():
-            return None  # usually one RESTORE
+        if not self.registry.codec(value).replays_in_steps(value):
+            return None
         return large_value(self.registry, value, max(self.registry.version_for(value), RDB_VERSION), held)
 
     def write(self, saved: SavedKey, value: object, sink: RdbSink) -> None:

@@ -5,6 +5,7 @@ The codes allow a server without the module to skip the value.  An end code foll
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Iterator
 from typing import Final
 
 from miniredis.formats.errors import FormatError, IncompleteError
@@ -23,6 +24,15 @@ Item = int | float | bytes
 BITS_64: Final = 1 << 64
 #: No real count of events is higher.  A loaded one is lowered to this, or it could outgrow 64 bits and not be saved.
 MAX_LOADED_COUNT: Final = 1 << 52
+#: The bytes of a buffer that one step copies, and the elements that it takes out of a value.
+PART_BYTES: Final = 256 << 10
+STEP_ELEMENTS: Final = 128
+
+
+def parts_of(buffer: bytes | bytearray | memoryview) -> Iterator[memoryview]:
+    """The parts of a buffer for `ItemWriter.string_in_steps`."""
+    view = memoryview(buffer)
+    return (view[at : at + PART_BYTES] for at in range(0, len(view), PART_BYTES))
 
 
 class ItemWriter:
@@ -54,6 +64,11 @@ class ItemWriter:
 
     def string(self, value: bytes) -> None:
         self.items.append((MODULE_STRING, bytes(value)))
+
+    def string_in_steps(self, parts: Iterable[bytes | memoryview]) -> Iterator[None]:
+        """Append one string that consists of these parts.  The writer of a snapshot takes a step for each."""
+        self.string(b"".join(parts))
+        return iter(())
 
     def size(self) -> int:
         """The approximate size of the items in bytes."""

@@ -6,11 +6,10 @@ that identifies the type in RDB data.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from typing import Final
 
 from miniredis.formats.dump import dump_value
-from miniredis.formats.long_strings import write_module_items_in_steps
 from miniredis.formats.rdb_primitives import RdbSink
 from miniredis.formats.registry import (
     MODULE_ID_ALPHABET,
@@ -21,8 +20,8 @@ from miniredis.formats.registry import (
     ValueLoader,
     ValueRegistry,
 )
-from miniredis.modules.items import ItemWriter
-from miniredis.modules.values import ModuleValue
+from miniredis.modules.value_steps import CopiedAtOnce, CopiedInSteps
+from miniredis.modules.values import ModuleValue, SteppedValue
 
 NAME_LENGTH: Final = 9
 MAX_VERSIONS: Final = 1024
@@ -39,26 +38,6 @@ def module_type_id(name: str, encoding: int) -> int:
     for letter in name:
         found = found << 6 | MODULE_ID_ALPHABET.index(letter)
     return found << 10 | encoding
-
-
-class ValueInSteps(LargeValue):
-    """Saves a module's value in steps.  Unless its type overrides `write`, its items are collected at once."""
-
-    def __init__(self, type_id: int, value: ModuleValue) -> None:
-        super().__init__()
-        self._type_id = type_id
-        self._value = value
-        self._items = ItemWriter()
-        self.is_live = type(value).write is not ModuleValue.write
-        if not self.is_live:
-            value.save(self._items)
-            self.size_bytes = self._items.size()
-
-    def save(self, sink: RdbSink) -> Iterator[None]:
-        sink.write_length(self._type_id)
-        if self.is_live:
-            return self._value.write_in_steps(sink)
-        return write_module_items_in_steps(list(self._items.items), sink)
 
 
 class ModuleCodec(ValueCodec):
@@ -93,9 +72,14 @@ class ModuleCodec(ValueCodec):
         sink.write_length(self.id)
         value.write(sink)
 
-    def large_value(self, value: object) -> LargeValue:
+    def large_value(self, value: object, version: int) -> LargeValue:
         assert isinstance(value, ModuleValue)
-        return ValueInSteps(self.id, value)
+        if isinstance(value, SteppedValue) and value.is_large():
+            return CopiedInSteps(self.id, value)
+        return CopiedAtOnce(self.id, value)
+
+    def replays_in_steps(self, value: object) -> bool:
+        return isinstance(value, SteppedValue) and value.is_large()
 
     def load(self, code: int, version: int) -> ValueLoader:
         return self._value_class.loader(self._encoding)

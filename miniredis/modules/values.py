@@ -112,6 +112,25 @@ class ModuleValue(Value):
         return OBJECT_BYTES + items.size() + ITEM_BYTES * len(items.items)
 
 
+@mypyc_attr(allow_interpreted_subclasses=True, acyclic=True)
+class SteppedValue(ModuleValue):
+    """A value of a built-in module that can be too large for a snapshot without a fork to copy at once."""
+
+    #: Up to this `memory`, `save` takes about a millisecond.
+    MAX_COPIED_BYTES: ClassVar[int] = 128 << 10
+
+    def is_large(self) -> bool:
+        return self.memory() > self.MAX_COPIED_BYTES
+
+    def save_in_steps(self, items: ItemWriter) -> Iterator[None]:
+        """As `save`, in short steps, between which the value does not change."""
+        raise NotImplementedError
+
+    def save(self, items: ItemWriter) -> None:
+        for _ in self.save_in_steps(items):
+            pass
+
+
 def _items_of(value: ModuleValue) -> ItemWriter:
     items = ItemWriter()
     save: Callable[[ItemWriter], object] = value.save  # compiled code would refuse a `save` that returns something

@@ -14,7 +14,13 @@ from miniredis.commands.declaration import READONLY, WRITE
 from miniredis.dispatch.gates import GATE_SNAPSHOT
 from miniredis.formats import large_values
 from miniredis.formats.long_strings import STEP_BYTES
-from miniredis.formats.rdb_versions import VALKEY_RDB_VERSION
+from miniredis.formats.rdb_versions import NEWEST_VALKEY_RDB_VERSION, VALKEY_RDB_VERSION
+from miniredis.modules.bloom.bloom_filter import BloomFilter
+from miniredis.modules.bloom.cuckoo_filter import CuckooFilter
+from miniredis.modules.search.ft.commands.suggestion_commands import SuggestionValue
+from miniredis.modules.sketches.count_min import CountMinSketch
+from miniredis.modules.sketches.digest import Digest
+from miniredis.modules.sketches.top_k import TopK
 from miniredis.testing.memory import MemoryServer
 
 from oracle import mixed
@@ -84,6 +90,31 @@ LARGE: dict[str, tuple[list[Words | str], list[str]]] = {
         ["VADD k VALUES 2 # 2 new# M 4", "VREM k e#", "VCARD k"],
     ),
 }  # fmt: skip
+#: Values that are read in steps, during which their writers wait.
+LIVE: dict[str, tuple[list[Words | str], list[str]]] = {
+    "long document": (
+        [[b"JSON.SET", b"k", b"$", b'{"a":[%b],"b":"%b"}' % (b",".join(numbered(b'{"n":#}')), b"x" * 70_000)]],
+        ["JSON.SET k $.a[#] 1", "JSON.GET k $.a[#]"],
+    ),
+    "long filter": (["BF.RESERVE k 0.001 30000", "BF.ADD k x"], ["BF.ADD k #", "BF.EXISTS k #"]),
+    "cuckoo filter": (["CF.RESERVE k 60000", "CF.ADD k x"], ["CF.ADD k #", "CF.DEL k #"]),
+    "count-min sketch": (["CMS.INITBYDIM k 3000 4", "CMS.INCRBY k x 1"], ["CMS.INCRBY k # 1"]),
+    "top-k": (["TOPK.RESERVE k 300 2000 3 0.9", "TOPK.ADD k a b"], ["TOPK.ADD k #", "TOPK.LIST k"]),
+    "t-digest": (
+        ["TDIGEST.CREATE k COMPRESSION 5000", [b"TDIGEST.ADD", b"k", *numbered(b"#", b"#.5")]],
+        ["TDIGEST.ADD k #", "TDIGEST.QUANTILE k 0.5"],
+    ),
+    "suggestions": (
+        [*[f"FT.SUGADD k text{number} 1" for number in range(300)], f"FT.SUGADD k a 1 PAYLOAD {'ab' * STEP_BYTES}"],
+        ["FT.SUGADD k new# 2", "FT.SUGDEL k text#", "FT.SUGLEN k"],
+    ),
+    "path hash": (
+        [*[f"PHSET k a/{number} FIELDS 1 f v" for number in range(300)],
+         [b"PHSET", b"k", b"wide", b"FIELDS", b"701", *numbered(b"f#", b"#"), b"long", b"ab" * STEP_BYTES]],
+        ["PHSET k a/# FIELDS 1 f new", "PHSET k wide FIELDS 1 new# v"],
+    ),
+}  # fmt: skip
+LARGE |= LIVE
 #: What can happen to any key.
 ANY_KEY = ["RENAME k j", "RENAME j k", "MOVE k 1", "SELECT 1", "SELECT 0", "SWAPDB 0 1", "EXPIRE k #", "PERSIST k"]
 ANY_KEY += ["BLESS SET k NO-EVICT", "COPY k j"]
@@ -99,6 +130,37 @@ def assert_no_trace(server: MemoryServer) -> None:
     for database in server.engine.keyspace.databases:
         assert database.table.guards is database.kept.guards is None
     assert server.engine.stats.counters.unexpected_errors == 0
+
+
+@pytest.fixture(autouse=True)
+def _low_limits_for_copying(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
+    if "kind" in request.fixturenames and request.getfixturevalue("kind") in LIVE:
+        for value_class in (BloomFilter, CuckooFilter, CountMinSketch, TopK, Digest, SuggestionValue):
+            monkeypatch.setattr(value_class, "MAX_COPIED_BYTES", 10_000)
+
+
+@pytest.mark.parametrize("as_commands", [False, True])
+@pytest.mark.parametrize("kind", LIVE)
+def test_the_writer_of_a_live_value_waits_for_its_steps(kind: str, as_commands: bool) -> None:
+    making, changes = LIVE[kind]
+    server = new_server()
+    client = server.connect()
+    run_all(client, making)
+    stepped = Stepped(server, as_commands)
+    table = server.engine.keyspace.databases[0].table
+    assert stepped.snapshot.view.needs_value(table, b"k")
+    assert client.call(*drawn(Random(0), changes[0])) == b""
+    while stepped.snapshot.view.needs_value(table, b"k"):
+        stepped.step()
+    server.advance(0.002)
+    assert client.session.waiting is None
+    stepped.check()
+
+
+def test_a_large_path_hash_is_saved_in_the_format_of_valkey() -> None:
+    server = new_server()
+    run_all(server.connect(), LIVE["path hash"][0])
+    Stepped(server, version=NEWEST_VALKEY_RDB_VERSION).check()
 
 
 @pytest.mark.parametrize("kind", LARGE)

@@ -12,6 +12,7 @@ import pytest
 from miniredis.config.config import Config
 from miniredis.config.reader import read_lines
 from miniredis.modules.json.packing import MAX_PACKED_VALUES
+from miniredis.modules.json.text import serialize, serialize_in_parts
 from miniredis.modules.json.value import MAX_GROWN_BYTES, SMALL_BYTES, JsonValue
 from miniredis.testing.memory import MemoryClient, MemoryServer
 from modules import json_samples as samples
@@ -112,6 +113,23 @@ def test_a_short_document_has_a_flat_form_after_a_change() -> None:
     forms = server.engine.keyspace.values.forms
     flat = forms.stored_form(stored(client), may_flatten=True)
     assert forms.openers[flat[0]](flat).text() == b'{"a":1,"b":2}'
+
+
+@pytest.mark.parametrize("seed", range(4))
+def test_the_parts_of_a_text_are_short_and_make_up_the_whole(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("miniredis.modules.json.text.PART_BYTES", 200)
+    monkeypatch.setattr("miniredis.modules.json.text.PART_CHILDREN", 5)
+    random = Random(seed)
+
+    def node(depth: int) -> object:
+        words = random.choice('a"\U0001f600') * random.choice([0, 3, 3, 500])
+        children = [node(depth - 1) for _ in range(random.randrange(12) if depth else 0)]
+        containers = [children, {f"{words}{at}": child for at, child in enumerate(children)}]
+        return random.choice(containers if depth else [*containers, words, 1e-7, None, 5])
+
+    tree = node(3)
+    parts = list(serialize_in_parts(tree))
+    assert b"".join(parts) == serialize(tree) and max(map(len, parts)) <= 800
 
 
 def test_a_change_does_not_convert_a_large_document(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -6,17 +6,22 @@ Every other version gets the flat hash (datatypes/path_hashes.py), and an extens
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from itertools import islice
 from typing import Final
 
 from miniredis.datatypes.hashes import HashValue
 from miniredis.datatypes.limits import EncodingLimits
-from miniredis.datatypes.path_hashes import PathHash, split_flat_name
+from miniredis.datatypes.path_hashes import PathHash, fields_of, flat_name, split_flat_name
 from miniredis.formats.digest import DIGEST_SIZE, digest_mix, digest_xor
 from miniredis.formats.errors import FormatError, IncompleteError
+from miniredis.formats.large_values import STEP_ELEMENTS
+from miniredis.formats.long_strings import STEP_BYTES, write_long_string, write_texts
+from miniredis.formats.rdb_file import EXTENSION as EXTENSION_FIELD
+from miniredis.formats.rdb_file import OPCODE_AUX
 from miniredis.formats.rdb_primitives import RdbSink, RdbSource
 from miniredis.formats.rdb_versions import NEWEST_VALKEY_RDB_VERSION, PATH_HASH_CODE, RDB_VERSION
-from miniredis.formats.registry import ITEMS_PER_COMMAND, CommandSink, ValueCodec, ValueLoader
+from miniredis.formats.registry import ITEMS_PER_COMMAND, CommandSink, LargeValue, ValueCodec, ValueLoader
 
 TYPE_HASH: Final = 4
 EXTENSION: Final = b"pathhash"
@@ -63,21 +68,17 @@ class PathHashCodec(ValueCodec):
         return PATH_HASH_CODE if version >= NEWEST_VALKEY_RDB_VERSION else TYPE_HASH
 
     def save(self, value: object, sink: RdbSink) -> None:
-        assert isinstance(value, PathHash)
-        sink.write_length(value.field_count)
-        for name, text in value.flat_items():
-            sink.write_strings([name, text])
+        self.save_in(value, RDB_VERSION, sink)
 
     def save_in(self, value: object, version: int, sink: RdbSink) -> None:
         assert isinstance(value, PathHash)
-        if version < NEWEST_VALKEY_RDB_VERSION:
-            self.save(value, sink)
-            return
-        sink.write_length(value.size())
-        for path, record in value.records():
-            sink.write_string(path)
-            sink.write_length(record.size())
-            sink.write_strings(record.items())
+        for _ in _PathHashInSteps(value, version).save(sink):
+            pass
+
+    def large_value(self, value: object, version: int) -> LargeValue | None:
+        assert isinstance(value, PathHash)
+        is_large = value.field_count > STEP_ELEMENTS or value.memory() > STEP_BYTES
+        return _PathHashInSteps(value, version) if is_large else None
 
     def extension(self, value: object) -> bytes:
         return EXTENSION
@@ -100,14 +101,50 @@ class PathHashCodec(ValueCodec):
 
     def replay(self, key: bytes, value: object, sink: CommandSink) -> None:
         assert isinstance(value, PathHash)
-        pairs = value.flat_items()
-        sink.command([b"RESTORE", key, b"0", flat_payload(list(next(pairs))), b"REPLACE"])
-        while batch := [word for pair in islice(pairs, ITEMS_PER_COMMAND) for word in pair]:
-            sink.command([b"HSET", key, *batch])
+        for _ in _PathHashInSteps(value, RDB_VERSION).replay(key, sink):
+            pass
 
     def free_effort(self, value: object) -> int:
         assert isinstance(value, PathHash)
         return value.size()
+
+
+class _PathHashInSteps(LargeValue):
+    def __init__(self, value: PathHash, version: int) -> None:
+        super().__init__()
+        self._value = value
+        self._is_flat = version < NEWEST_VALKEY_RDB_VERSION
+        self.is_live = True
+        self.size_bytes = value.memory()
+
+    def save_extension(self, sink: RdbSink) -> Iterator[None]:
+        sink.write_byte(OPCODE_AUX)
+        sink.write_strings([EXTENSION_FIELD, EXTENSION])
+        return iter(())
+
+    def save(self, sink: RdbSink) -> Iterator[None]:
+        sink.write_length(self._value.field_count if self._is_flat else self._value.size())
+        fields = 0
+        for path, record in self._value.records():
+            if not self._is_flat:
+                yield from write_long_string(path, sink)
+                sink.write_length(record.size())
+            for field, text in fields_of(record):
+                name = flat_name(path, field) if self._is_flat else field
+                if len(name) + len(text) <= STEP_BYTES:
+                    sink.write_strings([name, text])
+                else:
+                    yield from write_texts([name, text], sink)
+                fields += 1
+                if fields % STEP_ELEMENTS == 0 or sink.size >= STEP_BYTES:
+                    yield
+
+    def replay(self, key: bytes, sink: CommandSink) -> Iterator[None]:
+        pairs = self._value.flat_items()
+        sink.command([b"RESTORE", key, b"0", flat_payload(list(next(pairs))), b"REPLACE"])
+        while batch := [word for pair in islice(pairs, ITEMS_PER_COMMAND) for word in pair]:
+            sink.command([b"HSET", key, *batch])
+            yield
 
 
 class _PathHashLoader(ValueLoader):

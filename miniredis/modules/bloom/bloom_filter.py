@@ -8,14 +8,15 @@ SCANDUMP.
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from math import ceil, log
 from struct import Struct, error
 from typing import Final
 
 from miniredis.datatypes.murmur import MASK_32, MASK_64, MULTIPLIER_64, hash32, hash64
 from miniredis.formats.errors import FormatError
-from miniredis.modules.items import MAX_LOADED_COUNT, ItemReader, ItemWriter
-from miniredis.modules.values import ModuleValue
+from miniredis.modules.items import MAX_LOADED_COUNT, ItemReader, ItemWriter, parts_of
+from miniredis.modules.values import SteppedValue
 
 #: RedisBloom's values of ln(2) squared and ln(2).
 LN2_SQUARED: Final = 0.480453013918201
@@ -101,11 +102,12 @@ class FilterFull(Exception):
         self.at_bound = at_bound
 
 
-class BloomFilter(ModuleValue):
+class BloomFilter(SteppedValue):
     """A scalable Bloom filter; the module docstring describes it."""
 
     TYPE = "MBbloom--"
     CHANGES_ON_READ = False
+    MAX_COPIED_BYTES = 2 << 20
     ENCODING = 4
     OLDEST_ENCODING = 0
 
@@ -272,7 +274,7 @@ class BloomFilter(ModuleValue):
 
     # -- RDB data
 
-    def save(self, items: ItemWriter) -> None:
+    def save_in_steps(self, items: ItemWriter) -> Iterator[None]:
         for number in (self.count(), len(self.links), self.options, self.growth):
             items.unsigned(number)
         for link in self.links:
@@ -282,7 +284,7 @@ class BloomFilter(ModuleValue):
             items.double(link.per_item)
             items.unsigned(len(link.bits) * 8)
             items.unsigned(link.power)
-            items.string(bytes(link.bits))
+            yield from items.string_in_steps(parts_of(link.bits))
             items.unsigned(link.items)
 
     @classmethod

@@ -8,15 +8,15 @@ of RedisBloom: filters can move between both servers as RDB data and as chunks o
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from struct import Struct, error
 from typing import Final
 
 from miniredis.datatypes.murmur import MASK_64, MULTIPLIER_32, hash64
 from miniredis.formats.errors import FormatError
 from miniredis.modules.bloom_directives import MAX_BUCKET_SIZE, MAX_EXPANSION, MAX_ITERATIONS
-from miniredis.modules.items import MAX_LOADED_COUNT, ItemReader, ItemWriter
-from miniredis.modules.values import ModuleValue
+from miniredis.modules.items import MAX_LOADED_COUNT, ItemReader, ItemWriter, parts_of
+from miniredis.modules.values import SteppedValue
 from miniredis.native import from_native
 
 FILTER_BYTES: Final = 40
@@ -42,11 +42,12 @@ def other_place(place: int, mark: int) -> int:
     return (place ^ mark * MULTIPLIER_32) & MASK_64
 
 
-class CuckooFilter(ModuleValue):
+class CuckooFilter(SteppedValue):
     """A cuckoo filter; the module docstring describes it.  With `expansion` 0 it does not grow."""
 
     TYPE = "MBbloomCF"
     CHANGES_ON_READ = False
+    MAX_COPIED_BYTES = 2 << 20
     ENCODING = 4
     OLDEST_ENCODING = 0
 
@@ -275,7 +276,7 @@ class CuckooFilter(ModuleValue):
 
     # -- RDB data
 
-    def save(self, items: ItemWriter) -> None:
+    def save_in_steps(self, items: ItemWriter) -> Iterator[None]:
         for number in (
             len(self.layers),
             self.buckets,
@@ -288,7 +289,7 @@ class CuckooFilter(ModuleValue):
             items.unsigned(number)
         for layer in self.layers:
             items.unsigned(len(layer) // self.bucket_size)
-            items.string(bytes(layer))
+            yield from items.string_in_steps(parts_of(layer))
 
     @classmethod
     def load(cls, items: ItemReader, encoding: int) -> CuckooFilter:

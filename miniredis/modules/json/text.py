@@ -7,10 +7,11 @@ process them recursively.  The functions named `*_in_python` have twins in nativ
 from __future__ import annotations
 
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from itertools import islice
 from json import JSONDecoder, JSONEncoder
 from math import isfinite
-from typing import Final, TypeAlias
+from typing import Any, Final, TypeAlias
 
 from miniredis.modules.json.parse_errors import DEPTH_LIMIT, describe_json_error
 from miniredis.native import from_native
@@ -34,6 +35,9 @@ ELEMENT_BYTES: Final = 8
 NAME_BYTES: Final = 2 * NODE_BYTES
 #: What a string with letters outside ASCII has more: a longer header, and it is never shared.
 WIDE_TEXT_BYTES: Final = 48
+#: One part of `serialize_in_parts` has at most so many children of a node, and so much by `measure`.
+PART_CHILDREN: Final = 512
+PART_BYTES: Final = 64 << 10
 
 
 def _integer(text: str) -> int | float:
@@ -138,6 +142,52 @@ def serialize_in_python(document: Json) -> bytes:
         _write(document, parts)
         text = "".join(parts)
     return text.encode()
+
+
+def serialize_in_parts(node: Json) -> Iterator[bytes]:
+    """`serialize` in parts that each take a short time; some are empty."""
+    if measure(node, PART_BYTES) <= PART_BYTES:
+        yield serialize(node)
+    elif isinstance(node, str):
+        yield b'"'
+        for start in range(0, len(node), PART_BYTES):
+            yield serialize(node[start : start + PART_BYTES])[1:-1]
+        yield b'"'
+    elif isinstance(node, dict):
+        names, separator = iter(node), b"{"
+        while some := list(islice(names, PART_CHILDREN)):
+            yield separator
+            yield from _children_in_parts(node, some)
+            separator = b","
+        yield b"}"
+    elif isinstance(node, list):
+        for start in range(0, len(node), PART_CHILDREN):
+            yield b"," if start else b"["
+            yield from _children_in_parts(None, node[start : start + PART_CHILDREN])
+        yield b"]"
+
+
+def _children_in_parts(owner: dict[str, Json] | None, children: list[Any]) -> Iterator[bytes]:
+    """The text of some names of an object, or without `owner` of some elements, with commas between them."""
+    start, count = 0, len(children)
+    while start < len(children):
+        some = children[start : start + count]
+        group: Json = some if owner is None else {name: owner[name] for name in some}
+        fits = measure(group, PART_BYTES) <= PART_BYTES
+        if not fits and len(some) > 1:
+            count = len(some) // 2
+            yield b""
+            continue
+        separator = b"," if start else b""
+        if fits:
+            yield separator + serialize(group)[1:-1]
+        else:
+            yield separator
+            yield from serialize_in_parts(some[0])
+            if owner is not None:
+                yield b":"
+                yield from serialize_in_parts(owner[some[0]])
+        start += len(some)
 
 
 def _write(node: Json, parts: list[str]) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import ClassVar, Final
 
 from mypy_extensions import mypyc_attr
@@ -20,9 +21,10 @@ from miniredis.modules.json.text import (
     measure,
     parse,
     serialize,
+    serialize_in_parts,
 )
 from miniredis.modules.value_codecs import module_type_id
-from miniredis.modules.values import ModuleValue
+from miniredis.modules.values import SteppedValue
 from miniredis.resp.errors import ReplyError
 
 #: The flat form of a short packed document is this byte and its text.
@@ -42,7 +44,7 @@ ALLOCATION_BYTES: Final = 64
 
 
 @mypyc_attr(acyclic=True)
-class JsonValue(ModuleValue):
+class JsonValue(SteppedValue):
     """A document.  RDB data has the type name and encoding of RedisJSON 2: one JSON string."""
 
     TYPE: ClassVar[str] = "ReJSON-RL"
@@ -148,6 +150,9 @@ class JsonValue(ModuleValue):
 
     def save(self, items: ItemWriter) -> None:
         items.string(self.text())
+
+    def save_in_steps(self, items: ItemWriter) -> Iterator[None]:
+        return items.string_in_steps([self.packed] if self.packed else serialize_in_parts(self.tree))
 
     @classmethod
     def load(cls, items: ItemReader, encoding: int) -> JsonValue:

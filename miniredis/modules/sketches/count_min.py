@@ -6,14 +6,14 @@ An item has one counter in each row.  The smallest of them is the estimate, whic
 from __future__ import annotations
 
 from array import array
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from sys import getsizeof
 from typing import Final
 
 from miniredis.datatypes.murmur import hash32
 from miniredis.formats.errors import FormatError
-from miniredis.modules.items import ItemReader, ItemWriter
-from miniredis.modules.values import ModuleValue
+from miniredis.modules.items import ItemReader, ItemWriter, parts_of
+from miniredis.modules.values import SteppedValue
 from miniredis.native import from_native
 
 #: The usual size of a counter.
@@ -28,13 +28,14 @@ MAX_BYTES: Final = 1 << 30
 TYPE_CODES: Final = {array(code).itemsize: code for code in "QLIHB"}
 
 
-class CountMinSketch(ModuleValue):
+class CountMinSketch(SteppedValue):
     """A count-min sketch with counters of four bytes, in the format of all versions of Redis."""
 
     TYPE = "CMSk-TYPE"
     ENCODING = 0
     OLDEST_ENCODING = 0
     CHANGES_ON_READ = False
+    MAX_COPIED_BYTES = 2 << 20
 
     __slots__ = ("counters", "depth", "total", "width")
 
@@ -103,11 +104,11 @@ class CountMinSketch(ModuleValue):
         twin.counters = self.counters[:]
         return twin
 
-    def save(self, items: ItemWriter) -> None:
+    def save_in_steps(self, items: ItemWriter) -> Iterator[None]:
         items.unsigned(self.width)
         items.unsigned(self.depth)
         items.unsigned(self.total)
-        items.string(little_endian(self.counters))
+        return items.string_in_steps(little_endian(self.counters))
 
     @classmethod
     def load(cls, items: ItemReader, encoding: int) -> CountMinSketch:
@@ -131,22 +132,23 @@ class SizedSketch(CountMinSketch):
     ENCODING = 1
     OLDEST_ENCODING = 1
 
-    def save(self, items: ItemWriter) -> None:
+    def save_in_steps(self, items: ItemWriter) -> Iterator[None]:
         items.unsigned(self.width)
         items.unsigned(self.depth)
         items.unsigned(self.total)
         items.unsigned(self.counters.itemsize)
-        items.string(little_endian(self.counters))
+        return items.string_in_steps(little_endian(self.counters))
 
 
 IS_BIG_ENDIAN: Final = array("H", [1]).tobytes()[0] == 0
 
 
-def little_endian(numbers: array[int]) -> bytes:
+def little_endian(numbers: array[int]) -> Iterator[memoryview]:
+    """The parts of the saved form of an array."""
     if IS_BIG_ENDIAN:
         numbers = numbers[:]
         numbers.byteswap()
-    return numbers.tobytes()
+    return parts_of(memoryview(numbers).cast("B"))
 
 
 # -- twins of methods in C

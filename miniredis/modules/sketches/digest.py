@@ -7,14 +7,14 @@ Every step is the same as in Redis's library, so that a digest gives the same re
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from math import ceil, floor, inf, isclose, log, nan, pi
 from sys import getsizeof
 from typing import Final
 
 from miniredis.formats.errors import FormatError
-from miniredis.modules.items import MAX_LOADED_COUNT, ItemReader, ItemWriter
-from miniredis.modules.values import ModuleValue
+from miniredis.modules.items import MAX_LOADED_COUNT, STEP_ELEMENTS, ItemReader, ItemWriter
+from miniredis.modules.values import SteppedValue
 from miniredis.native import from_native
 
 LARGEST: Final = float.fromhex("0x1.fffffffffffffp+1023")
@@ -29,7 +29,7 @@ NUMBER_MEMORY: Final = 32
 MAX_EQUAL: Final = 1000
 
 
-class Digest(ModuleValue):
+class Digest(SteppedValue):
     """A t-digest; the module docstring describes it."""
 
     TYPE = "TDIS-TYPE"
@@ -238,7 +238,7 @@ class Digest(ModuleValue):
     def free_effort(self) -> int:
         return 1 + len(self.means) // 64
 
-    def save(self, items: ItemWriter) -> None:
+    def save_in_steps(self, items: ItemWriter) -> Iterator[None]:
         digest_compress(self)
         for number in (float(self.compression), self.lowest, self.highest):
             items.double(number)
@@ -246,10 +246,11 @@ class Digest(ModuleValue):
             items.unsigned(count)  # Redis saves these signed numbers as unsigned items
         items.double(self.merged_weight)
         items.double(0)
-        for mean in self.means:
-            items.double(mean)
-        for weight in self.weights:
-            items.double(weight)
+        for numbers in (self.means, self.weights):
+            for start in range(0, self.merged, STEP_ELEMENTS):
+                for number in numbers[start : start + STEP_ELEMENTS]:
+                    items.double(number)
+                yield
 
     @classmethod
     def load(cls, items: ItemReader, encoding: int) -> Digest:

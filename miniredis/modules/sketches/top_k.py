@@ -6,16 +6,16 @@ A heap next to the table holds the k items with the largest counts; the smallest
 from __future__ import annotations
 
 from array import array
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from operator import itemgetter
 from struct import Struct
 from typing import Final
 
 from miniredis.datatypes.murmur import MASK_32, MASK_64, hash32
 from miniredis.formats.errors import FormatError
-from miniredis.modules.items import ItemReader, ItemWriter
+from miniredis.modules.items import STEP_ELEMENTS, ItemReader, ItemWriter
 from miniredis.modules.sketches.count_min import IS_BIG_ENDIAN, little_endian
-from miniredis.modules.values import ModuleValue
+from miniredis.modules.values import SteppedValue
 from miniredis.native import from_native
 
 MARK_SEED: Final = 1919
@@ -57,10 +57,11 @@ class Chance:
         return ((found ^ found >> 31) >> 11) * 2.0**-53
 
 
-class TopK(ModuleValue):
+class TopK(SteppedValue):
     """A top-k sketch; the module docstring describes it."""
 
     TYPE = "TopK-TYPE"
+    CHANGES_ON_READ = False
     ENCODING = 0
     OLDEST_ENCODING = 0
 
@@ -167,16 +168,23 @@ class TopK(ModuleValue):
         items = ITEM_MEMORY * min(self.most, self.text_bytes // 8) + self.text_bytes
         return SKETCH_MEMORY + self.width * self.depth * CELL_BYTES + self.most * ENTRY_MEMORY + items
 
-    def save(self, items: ItemWriter) -> None:
+    def save_in_steps(self, items: ItemWriter) -> Iterator[None]:
         items.unsigned(self.most)
         items.unsigned(self.width)
         items.unsigned(self.depth)
         items.double(self.decay)
-        items.string(little_endian(self.cells))
-        entries = zip(self.heap[::2], self.items, self.heap[1::2], strict=True)
-        items.string(b"".join([ENTRY.pack(mark, len(item or b""), 0, count) for mark, item, count in entries]))
-        for item in self.items:
-            items.string((item or b"") + b"\0")
+        yield from items.string_in_steps(little_endian(self.cells))
+        starts = range(0, self.most, STEP_ELEMENTS)
+        yield from items.string_in_steps(map(self._saved_entries, starts))
+        for start in starts:
+            for item in self.items[start : start + STEP_ELEMENTS]:
+                items.string((item or b"") + b"\0")
+            yield
+
+    def _saved_entries(self, start: int) -> bytes:
+        heap = self.heap[2 * start : 2 * (start + STEP_ELEMENTS)]
+        entries = zip(heap[::2], self.items[start : start + STEP_ELEMENTS], heap[1::2], strict=True)
+        return b"".join([ENTRY.pack(mark, len(item or b""), 0, count) for mark, item, count in entries])
 
     @classmethod
     def load(cls, items: ItemReader, encoding: int) -> TopK:

@@ -9,12 +9,14 @@ from typing import Final
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.commands.key_specs import CHANGE_KEY
-from miniredis.modules.api import NOTIFY_MODULE, ItemReader, ItemWriter, ModuleValue, read_value, write_value
+from miniredis.modules.api import NOTIFY_MODULE, ItemReader, ItemWriter, read_value, write_value
+from miniredis.modules.items import STEP_ELEMENTS
 from miniredis.modules.search.base.errors import Code, search_error
 from miniredis.modules.search.execution.suggestions import Suggestions, best_suggestions
 from miniredis.modules.search.ft.formatting import format_score
 from miniredis.modules.search.ft.index_access import catalog_of
 from miniredis.modules.search.ft.scheduler import QuerySteps, SlicedQuery, reply_in_slices
+from miniredis.modules.values import SteppedValue
 from miniredis.resp.drawn import PIECE_ITEMS
 from miniredis.resp.errors import ReplyError
 from miniredis.resp.replies import Double
@@ -30,10 +32,11 @@ TRIM_FACTOR: Final = 10
 LIST_BYTES: Final = 680
 
 
-class SuggestionValue(ModuleValue):
+class SuggestionValue(SteppedValue):
     """The value of a suggestion key; RDB files store it in RediSearch's format."""
 
     TYPE = "trietype0"
+    CHANGES_ON_READ = False
     ENCODING = 1
     #: Version 0 has no payloads; version 2 adds a number of documents, which suggestions do not use.
     OLDEST_ENCODING = 0
@@ -42,13 +45,15 @@ class SuggestionValue(ModuleValue):
     def __init__(self) -> None:
         self.suggestions = Suggestions()
 
-    def save(self, items: ItemWriter) -> None:
+    def save_in_steps(self, items: ItemWriter) -> Iterator[None]:
         entries = self.suggestions.entries
         items.unsigned(len(entries))
-        for text, entry in entries.items():
+        for number, (text, entry) in enumerate(entries.items(), 1):
             items.string(text + b"\0")
             items.double(entry.score)
             items.string(entry.payload + b"\0")
+            if number % STEP_ELEMENTS == 0:
+                yield
 
     @classmethod
     def load(cls, items: ItemReader, encoding: int) -> SuggestionValue:
