@@ -100,6 +100,8 @@ def compact(node: object) -> str:
 
 
 def allocated() -> int:
+    spare = [[number / 2, {"a": 1}] for number in range(200)]
+    del spare  # fills Python's lists of free objects, which would hide what is freed next
     return sum([-(-trace.size // 16) * 16 for trace in tracemalloc.take_snapshot().traces])
 
 
@@ -126,6 +128,7 @@ def test_a_value_of_a_built_in_module_counts_with_what_it_allocates(kind: str):
     for command in commands[:first]:
         assert not call(client, command).startswith(b"-")
     before = server.engine.keyspace.keys_memory()
+    spare = [[number / 2, {"a": 1}] for number in range(200)]  # takes the free objects, which are not traced
     tracemalloc.start()
     for command in commands[first:]:
         call(client, command)
@@ -135,6 +138,7 @@ def test_a_value_of_a_built_in_module_counts_with_what_it_allocates(kind: str):
         server.engine.keyspace.databases[0].table.discard(b"k%d" % number)
     freed = with_values - allocated()
     tracemalloc.stop()
+    del spare
     assert counted == pytest.approx(freed, rel=0.2)
 
 
