@@ -1,5 +1,5 @@
-/* Sorts texts by their numbers, and searches sorted arrays, in C.  miniredis/datatypes/sorted_sets/sorting.py has the
- * same functions in Python, documents them, and uses those if this file was not compiled.  The tests compare both.
+/* Sorts texts by their numbers, in C.  miniredis/datatypes/sorted_sets/sorting.py has the same functions in Python,
+ * documents them, and uses those if this file was not compiled.  The tests compare both.
  */
 
 #define PY_SSIZE_T_CLEAN
@@ -143,62 +143,7 @@ sort_pairs(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
     return Py_BuildValue("NN", members, scores);
 }
 
-/* -- arrays: the members of a small set of integers */
-
-static inline int64_t
-integer_at(const Py_buffer *numbers, Py_ssize_t at)
-{
-    if (numbers->itemsize == 2)
-        return ((const int16_t *)numbers->buf)[at];
-    return numbers->itemsize == 4 ? ((const int32_t *)numbers->buf)[at] : ((const int64_t *)numbers->buf)[at];
-}
-
-/* count_below(numbers: array, number: float or int, inclusive: bool) -> int */
-static PyObject *
-count_below(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
-{
-    Py_buffer numbers;
-    Py_ssize_t low = 0, high = 0;
-    double score = 0;
-    int64_t integer = 0;
-    char type;
-    if (nargs != 3) {
-        PyErr_SetString(PyExc_TypeError, "count_below(array, number, inclusive)");
-        return NULL;
-    }
-    if (PyObject_GetBuffer(args[0], &numbers, PyBUF_FORMAT) < 0)
-        return NULL;
-    type = numbers.format[0];
-    if (type == 'd')
-        score = PyFloat_AsDouble(args[1]);
-    else if (type == 'h' || type == 'i' || type == 'q')
-        integer = PyLong_AsLongLong(args[1]);
-    else
-        PyErr_SetString(PyExc_TypeError, "the type code of the array must be d, h, i or q");
-    if (!PyErr_Occurred())
-        high = numbers.len / numbers.itemsize;
-    while (low < high) {
-        const Py_ssize_t middle = (low + high) >> 1;
-        int is_below, is_equal;
-        if (type == 'd') {
-            is_below = ((const double *)numbers.buf)[middle] < score;
-            is_equal = ((const double *)numbers.buf)[middle] == score;
-        }
-        else {
-            is_below = integer_at(&numbers, middle) < integer;
-            is_equal = integer_at(&numbers, middle) == integer;
-        }
-        if (is_below || (is_equal && args[2] == Py_True))
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    PyBuffer_Release(&numbers);
-    return PyErr_Occurred() ? NULL : PyLong_FromSsize_t(low);
-}
-
 static PyMethodDef methods[] = {
-    {"count_below", (PyCFunction)(void (*)(void))count_below, METH_FASTCALL, NULL},
     {"sort_pairs", (PyCFunction)(void (*)(void))sort_pairs, METH_FASTCALL, NULL},
     {"sort_integers", (PyCFunction)(void (*)(void))sort_integers, METH_FASTCALL, NULL},
     {NULL, NULL, 0, NULL},

@@ -37,6 +37,7 @@
 #define TREE_CHILDREN 32
 #define TREE_INLINE 256 /* the longest member whose text is in the leaf */
 #define TREE_LONG 128
+#define TREE_FETCHED_BYTES 1024
 #define TREE_LEAF_STEP 64     /* a leaf grows by so many bytes */
 #define TREE_MALLOC_BYTES 8   /* what the allocator adds to a block */
 #define TREE_OBJECT_BYTES 48  /* of a `bytes` object, with its allocation */
@@ -256,6 +257,15 @@ node_is_before(const Node *node, int at, const Bound *bound)
     return pair_compare_members(leaf_member((const Leaf *)node, at), bound->member) < bound->is_inclusive;
 }
 
+/* Prefetch a node before a binary search, which would wait for one part after the other.  Its size is not known yet. */
+static inline void
+node_fetch(const Node *node)
+{
+    uintptr_t offset;
+    for (offset = 0; offset < TREE_FETCHED_BYTES; offset += 64)
+        TREE_FETCH((const void *)((uintptr_t)node + offset));
+}
+
 /* The place after the last pair that is before the bound. */
 static Spot
 tree_search(const Tree *tree, const Bound *bound)
@@ -273,8 +283,7 @@ tree_search(const Tree *tree, const Bound *bound)
         if (node->is_leaf)
             return (Spot){(Leaf *)node, low};
         node = ((Branch *)node)->children[low - 1];
-        for (low = 64; low < 768; low += 64)
-            TREE_FETCH((const void *)((uintptr_t)node + (uintptr_t)low));
+        node_fetch(node);
     }
 }
 

@@ -28,7 +28,7 @@ pairs_begin(const Tree *tree, Py_ssize_t nargs, Py_ssize_t expected)
 
 /* Find the member in `object`. */
 static inline int
-pairs_find(const Tree *tree, PyObject *object, Text *member, uint32_t *position, Spot *spot)
+pairs_locate(const Tree *tree, PyObject *object, Text *member, uint32_t *position, Spot *spot)
 {
     if (pair_parse_member(object, member) < 0)
         return -1;
@@ -54,7 +54,7 @@ pairs_get(Tree *tree, PyObject *const *args, Py_ssize_t nargs)
     uint32_t position;
     Text member;
     Spot spot;
-    if (pairs_begin(tree, nargs, 1) < 0 || pairs_find(tree, args[0], &member, &position, &spot) < 0)
+    if (pairs_begin(tree, nargs, 1) < 0 || pairs_locate(tree, args[0], &member, &position, &spot) < 0)
         return NULL;
     return spot.leaf == NULL ? Py_NewRef(Py_None) : PyFloat_FromDouble(leaf_score(spot.leaf, spot.at));
 }
@@ -65,7 +65,7 @@ pairs_rank(Tree *tree, PyObject *const *args, Py_ssize_t nargs)
     uint32_t position;
     Text member;
     Spot spot;
-    if (pairs_begin(tree, nargs, 1) < 0 || pairs_find(tree, args[0], &member, &position, &spot) < 0)
+    if (pairs_begin(tree, nargs, 1) < 0 || pairs_locate(tree, args[0], &member, &position, &spot) < 0)
         return NULL;
     return PyLong_FromSsize_t(spot.leaf == NULL ? -1 : (Py_ssize_t)tree_rank_of(spot));
 }
@@ -77,7 +77,7 @@ pairs_store(Tree *tree, PyObject *object, PyObject *number)
     double score;
     Text member;
     Spot spot;
-    if (pair_parse_score(number, &score) < 0 || pairs_find(tree, object, &member, &position, &spot) < 0)
+    if (pair_parse_score(number, &score) < 0 || pairs_locate(tree, object, &member, &position, &spot) < 0)
         return -1;
     if (spot.leaf == NULL)
         return tree_add(tree, position, member, object, score) < 0 ? -1 : PAIRS_ADDED;
@@ -99,7 +99,7 @@ pairs_remove(Tree *tree, PyObject *const *args, Py_ssize_t nargs)
     uint32_t position;
     Text member;
     Spot spot;
-    if (pairs_begin(tree, nargs, 1) < 0 || pairs_find(tree, args[0], &member, &position, &spot) < 0)
+    if (pairs_begin(tree, nargs, 1) < 0 || pairs_locate(tree, args[0], &member, &position, &spot) < 0)
         return NULL;
     if (spot.leaf == NULL)
         Py_RETURN_FALSE;
@@ -201,18 +201,6 @@ pairs_delete(Tree *tree, PyObject *const *args, Py_ssize_t nargs)
 
 /* -- many members */
 
-static PyObject *
-pairs_put_all(Tree *tree, PyObject *const *args, Py_ssize_t nargs)
-{
-    Py_ssize_t at;
-    if (pairs_begin(tree, nargs, 2) < 0 || pairs_expect_list(args[0]) < 0 || pairs_expect_list(args[1]) < 0)
-        return NULL;
-    for (at = 0; at < PyList_GET_SIZE(args[0]) && at < PyList_GET_SIZE(args[1]); at++)
-        if (pairs_store(tree, PyList_GET_ITEM(args[0], at), PyList_GET_ITEM(args[1], at)) < 0)
-            return NULL;
-    Py_RETURN_NONE;
-}
-
 static void
 pairs_fetch_leaves(const Tree *tree, const uint32_t *positions, int count)
 {
@@ -226,6 +214,48 @@ pairs_fetch_leaves(const Tree *tree, const uint32_t *positions, int count)
         for (offset = 0; leaf != NULL && offset < sizeof(Leaf); offset += 64)
             TREE_FETCH(leaf + offset);
     }
+}
+
+/* Prefetch for the next members of a list, if a batch begins at `start`. */
+static void
+pairs_fetch_listed(const Tree *tree, PyObject *members, Py_ssize_t start)
+{
+    uint32_t positions[PAIRS_BATCH];
+    int count = 0;
+    if (start % PAIRS_BATCH != 0)
+        return;
+    while (count < PAIRS_BATCH && start < PyList_GET_SIZE(members) && PyBytes_CheckExact(PyList_GET_ITEM(members, start)))
+        positions[count++] = (uint32_t)PyObject_Hash(PyList_GET_ITEM(members, start++));
+    if (count > 0)
+        pairs_fetch_leaves(tree, positions, count);
+}
+
+static PyObject *
+pairs_find(Tree *tree, PyObject *const *args, Py_ssize_t nargs)
+{
+    PairList found = {NULL, 0, PAIR_SCORE};
+    if (pairs_begin(tree, nargs, 1) < 0 || pairs_expect_list(args[0]) < 0)
+        return NULL;
+    found.list = PyList_New(PyList_GET_SIZE(args[0]));
+    while (found.list != NULL && found.filled < PyList_GET_SIZE(found.list)) {
+        pairs_fetch_listed(tree, args[0], found.filled);
+        pair_list_take(&found, pairs_get(tree, &PyList_GET_ITEM(args[0], found.filled), 1));
+    }
+    return found.list;
+}
+
+static PyObject *
+pairs_put_all(Tree *tree, PyObject *const *args, Py_ssize_t nargs)
+{
+    Py_ssize_t at;
+    if (pairs_begin(tree, nargs, 2) < 0 || pairs_expect_list(args[0]) < 0 || pairs_expect_list(args[1]) < 0)
+        return NULL;
+    for (at = 0; at < PyList_GET_SIZE(args[0]) && at < PyList_GET_SIZE(args[1]); at++) {
+        pairs_fetch_listed(tree, args[0], at);
+        if (pairs_store(tree, PyList_GET_ITEM(args[0], at), PyList_GET_ITEM(args[1], at)) < 0)
+            return NULL;
+    }
+    Py_RETURN_NONE;
 }
 
 static PyObject *
@@ -470,6 +500,7 @@ static PyMethodDef pairs_methods[] = {
     PAIRS_METHOD(count_below),
     PAIRS_METHOD(delete),
     PAIRS_METHOD(fetch),
+    PAIRS_METHOD(find),
     {"free", (PyCFunction)pairs_free, METH_O, NULL},
     PAIRS_METHOD(get),
     PAIRS_METHOD(load),

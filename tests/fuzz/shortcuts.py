@@ -6,6 +6,7 @@ from fuzz.loop import Target
 from miniredis.datatypes.flat_forms import HASH_LISTPACK, SET_LISTPACK
 from miniredis.datatypes.intsets import EMPTY_INTSET, intset_adopt, intset_compare, intset_has
 from miniredis.datatypes.item_packs import elements_of, items_adopt, items_delete, items_get, items_put, pack_of
+from miniredis.datatypes.sorted_sets.score_packs import NO_SCORES, scores_adopt, scores_put
 from miniredis.datatypes.streams.stream_ids import format_id, parse_id
 from miniredis.datatypes.strings.hyperloglog import (
     HEADER_SIZE,
@@ -55,6 +56,12 @@ def run_packed(data: bytes) -> None:
         members = intset_compare(flat, EMPTY_INTSET, False)
         assert members == [b"%d" % number for number in intset.decode(data)]
         assert all(intset_has(flat, member) for member in members)
+    scored = scores_adopt(data, len(data), len(data) + 20)
+    if scored is not None:
+        items, pack = listpack.ListpackReader(data).read_all(), NO_SCORES
+        for member, score in zip(items[::2], items[1::2], strict=True):
+            pack = scores_put(pack, member, float(score))
+        assert scored == pack
     words, pack = data.split(b" "), pack_of(SET_LISTPACK, [])
     for word in words:
         pack = items_put(pack, word, b"")
@@ -64,7 +71,12 @@ def run_packed(data: bytes) -> None:
 PACKED = Target(
     "packed",
     run_packed,
-    [b"name Ada age 36", listpack.encode([b"a", b"-5000", b"7", b"x" * 70]), intset.encode([-3, 5, 70000])],
+    [
+        b"name Ada age 36",
+        listpack.encode([b"a", b"-5000", b"7", b"x" * 70]),
+        intset.encode([-3, 5, 70000]),
+        listpack.encode([b"a", b"-inf", b"7", b"1.25", b"b", b"5000"]),
+    ],
     [b" ", b"\xff", b"x" * 250],
 )
 

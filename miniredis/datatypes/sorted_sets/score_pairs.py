@@ -144,6 +144,10 @@ class PairsInPython:
 
     # -- many members
 
+    def find(self, members: list[bytes]) -> list[object]:
+        """As `get` for each."""
+        return self._scores.find(members, 0)
+
     def put_all(self, members: list[bytes], scores: list[object]) -> None:
         for at, member in enumerate(members):
             self.put(member, cast(float, scores[at]))

@@ -229,6 +229,8 @@ class SortedSet(Collection):
 
     def find(self, members: list[bytes]) -> list[object]:
         """The scores of these members, None for missing ones."""
+        if self.tree is not None:
+            return cast("list[object]", self.tree.pairs.find(members))
         return [self.score(member) for member in members]
 
     def put_pairs(self, pairs: list[object]) -> None:

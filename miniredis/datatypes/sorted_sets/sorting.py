@@ -1,12 +1,10 @@
-"""Sorts members by their scores, and searches sorted arrays.
+"""Sorts members by their scores.
 
 The C versions (native/datatypes/sorting.c) are used if they were built.  The tests compare both.
 """
 
 from __future__ import annotations
 
-from array import array
-from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Iterable
 from operator import itemgetter
 from typing import Final, cast
@@ -44,18 +42,9 @@ def sort_integers_in_python(texts: list[bytes], descending: bool) -> list[bytes]
     return [text for text, _ in in_order(zip(texts, numbers, strict=True), descending)]
 
 
-def count_below_in_python(numbers: array[float] | array[int], number: int | float, inclusive: bool) -> int:
-    """Count the items of a sorted array below `number`; if `inclusive`, also equal ones."""
-    return bisect_right(numbers, number) if inclusive else bisect_left(numbers, number)
-
-
 sort_integers: Final[Callable[[list[bytes], bool], list[bytes] | None]] = from_native(
     "sorting", "sort_integers", sort_integers_in_python
 )
 sort_pairs: Final[Callable[[list[bytes], list[object]], tuple[list[bytes], list[object]]]] = from_native(
     "sorting", "sort_pairs", sort_pairs_in_python
-)
-#: Unlike `bisect`, the version in C creates no object for each item that it reads.
-count_below: Final[Callable[[array[float] | array[int], int | float, bool], int]] = from_native(
-    "sorting", "count_below", count_below_in_python
 )

@@ -1,9 +1,7 @@
-"""Sorting by number and searching arrays in C, which is compiled here, compared with Python."""
+"""Sorting by number in C, which is compiled here, compared with Python."""
 
 from __future__ import annotations
 
-from array import array
-from random import Random
 from types import ModuleType
 
 import pytest
@@ -12,7 +10,6 @@ from hypothesis import strategies as st
 
 from budget import examples
 from miniredis.datatypes.sorted_sets.sorting import (
-    count_below_in_python,
     sort_integers_in_python,
     sort_pairs_in_python,
 )
@@ -63,20 +60,3 @@ def test_sort_pairs_accepts_only_bytes_with_floats(native: ModuleType) -> None:
     for members, numbers in (([b"a"], []), ([b"a"], [1]), (["a"], [1.0]), ((b"a",), [1.0])):
         with pytest.raises(TypeError):
             native.sort_pairs(members, numbers)
-
-
-@pytest.mark.parametrize(("typecode", "step"), [("h", 1000), ("i", 10**8), ("q", 10**17), ("d", 0.5)])
-def test_arrays_are_searched_equally(native: ModuleType, typecode: str, step: float) -> None:
-    random = Random(1)
-    for count in range(20):
-        numbers = array(typecode, sorted(random.randint(-9, 9) * step for _ in range(count)))
-        for number in [*(times * step for times in range(-10, 11)), 1 << 40, -(1 << 63)]:
-            for inclusive in (False, True):
-                expected = count_below_in_python(numbers, number, inclusive)
-                assert native.count_below(numbers, number, inclusive) == expected
-
-
-@pytest.mark.parametrize("arguments", [(), ([1], 1, True), (b"ab", 1, True), (array("q", [1]), 1 << 63, True)])
-def test_the_search_of_an_array_refuses_other_arguments(native: ModuleType, arguments: tuple[object, ...]) -> None:
-    with pytest.raises((TypeError, OverflowError)):
-        native.count_below(*arguments)

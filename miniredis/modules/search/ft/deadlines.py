@@ -7,7 +7,6 @@ meanwhile, so they first index again the keys whose time has come.
 from __future__ import annotations
 
 import math
-from typing import Final
 
 from miniredis.datatypes.hashes import HashValue
 from miniredis.datatypes.limits import EncodingLimits
@@ -15,9 +14,6 @@ from miniredis.datatypes.sorted_sets.sorted_sets import SortedSet
 from miniredis.keyspace.database import Database
 from miniredis.modules.json.value import JsonValue
 from miniredis.modules.search.base.schema import Definition
-
-#: The memory for one key; its name is shared with the keyspace.
-DEADLINE_BYTES: Final = 80
 
 
 class Deadlines:
@@ -35,7 +31,7 @@ class Deadlines:
         self._query_ms: float = 0.0
 
     def memory(self) -> int:
-        return self._keys.size() * DEADLINE_BYTES
+        return self._keys.memory() if self._keys.size() > 0 else 0
 
     def note(self, database: Database, key: bytes) -> None:
         """Read the next expiry of a key that has changed."""
