@@ -11,7 +11,7 @@
 #include "aggregates.h"
 
 FIELD(aggregates); FIELD(align_ms); FIELD(bounds); FIELD(bucket_ms); FIELD(fills); FIELD(first_ms); FIELD(last_ms);
-FIELD(most); FIELD(shown_after_ms);
+FIELD(most); FIELD(times); FIELD(shown_after_ms);
 
 #define MAX_AGGREGATES 16
 /* No sum or difference of two times below this overflows. */
@@ -295,7 +295,8 @@ receive_range(PyObject *source, const Span *span, Receiver *receiver)
         return FAILED;
     if (samples.count <= 0)
         return DONE;
-    last_ms = time_at(&samples, samples.count - 1);
+    if (!get_integer(PyTuple_GET_ITEM(source, 0), &last_ms_field, &last_ms))
+        return FAILED;
     kept = retention_ms > 0 ? place_after(&samples, last_ms - retention_ms - 1) : 0;
     begin = place_after(&samples, span->first_ms - 1);
     begin = Py_MAX(begin, kept);
@@ -428,32 +429,8 @@ aggregate_bucket(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
     return PyErr_Occurred() ? NULL : PyFloat_FromDouble(value);
 }
 
-/* Arrays of one item.  To extend an array by one takes a fifth of the time of its `append`, which parses the number
- * twice.
- */
-static PyObject *one_time, *one_value;
-static Array time_item, value_item;
-
-static int
-extend(PyObject *array, PyObject *more)
-{
-    PyObject *same = PySequence_InPlaceConcat(array, more);
-    Py_XDECREF(same);
-    return same != NULL;
-}
-
-/* append_sample(times, values, time_ms, value); its twin is in blocks.py */
-static PyObject *
-append_sample(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
-{
-    if (!demand(nargs == 4, "append_sample(times, values, time_ms, value)") || !to_integer(args[2], time_item.items)
-        || !to_double(args[3], value_item.items) || !extend(args[0], one_time) || !extend(args[1], one_value))
-        return NULL;
-    Py_RETURN_NONE;
-}
-
 static PyMethodDef methods[] = {
-    FAST_FUNCTION(encode_sample), FAST_FUNCTION(encode_range), FAST_FUNCTION(aggregate_bucket), FAST_FUNCTION(append_sample),
+    FAST_FUNCTION(encode_sample), FAST_FUNCTION(encode_range), FAST_FUNCTION(aggregate_bucket),
     {NULL, NULL, 0, NULL},
 };
 
@@ -464,11 +441,6 @@ static struct PyModuleDef module = {
 PyMODINIT_FUNC
 PyInit__ranges(void)
 {
-    PyObject *arrays = PyImport_ImportModule("array");
-    int is_ready = arrays != NULL && (one_time = PyObject_CallMethod(arrays, "array", "s[i]", "q", 0)) != NULL
-                   && (one_value = PyObject_CallMethod(arrays, "array", "s[i]", "d", 0)) != NULL
-                   && to_array(one_time, 8, &time_item) && to_array(one_value, 8, &value_item);
-    Py_XDECREF(arrays);
     prepare_decimals();
-    return is_ready ? PyModule_Create(&module) : NULL;
+    return PyModule_Create(&module);
 }

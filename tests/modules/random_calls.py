@@ -40,7 +40,7 @@ def series(random: Random) -> Iterator[str]:
 
     for key in "abc":
         options = f"RETENTION {random.choice((0, 0, 300))} DUPLICATE_POLICY {random.choice(('last', 'sum', 'min'))}"
-        yield f"TS.CREATE {key} {options} LABELS kind raw name {key}"
+        yield f"TS.CREATE {key} {options} CHUNK_SIZE 48 LABELS kind raw name {key}"
     for step in range(2 * STEPS):
         key = random.choice("abc")
         if step % 40 == 0:

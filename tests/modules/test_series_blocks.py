@@ -4,69 +4,146 @@ from __future__ import annotations
 
 import sys
 from array import array
+from contextlib import suppress
+from itertools import accumulate
+from pathlib import Path
 from random import Random
 
 import pytest
 
+from miniredis.formats.errors import FormatError
+from miniredis.modules.items import ItemReader, ItemWriter
+from miniredis.modules.timeseries import gorilla
+from miniredis.modules.timeseries.aggregates import aggregate_bucket_in_python
 from miniredis.modules.timeseries.blocks import SampleBlocks
-from miniredis.modules.timeseries.gorilla import unpack_block
 from miniredis.modules.timeseries.series import Series
+from native_build import build_native
+
+ODD_VALUES = [0.0, -0.0, 1.5, 5e-324, float("inf"), float("nan"), *array("d", b"\xff" * 8 + Random(1).randbytes(40))]
+
+
+@pytest.fixture(scope="module")
+def native(tmp_path_factory: pytest.TempPathFactory):
+    return build_native("samples", tmp_path_factory.mktemp("native"))
 
 
 def test_a_series_is_small_and_knows_its_size():
     series, random = Series(), Random(1)
     empty = series.memory()
-    for step in range(5200):
+    for step in range(7000):
         series.put(step * 10_000, 40.0 + random.randrange(8), b"block")
     blocks = series.blocks
-    lists = [blocks.times, blocks.values, blocks.packed, blocks.starts]
-    parts = {id(part): part for each in lists for part in (each, *each)}
-    assert series.memory() - empty == pytest.approx(sum(map(sys.getsizeof, parts.values())), rel=0.2)
-    assert series.memory() < 2 * blocks.count
+    parts = [part for each in (blocks.chunks, blocks.starts) for part in (each, *each)]
+    assert series.memory() - empty == pytest.approx(sum(map(sys.getsizeof, parts)), rel=0.1)
+    assert series.memory() < blocks.count
     before = series.memory()
-    chunks = series.packed.of(blocks, 1024)
-    assert series.memory() - before > 1024 * (len(chunks) - 1) > 0
-
-
-def test_a_retention_seldom_unpacks_a_block():
-    series = Series()
-    series.retention_ms = 1500
-    before = unpack_block.cache_info()
-    for time_ms in range(3000):
-        series.put(time_ms, 1.0, b"block")
-        series.trim()
-    after = unpack_block.cache_info()
-    assert series.blocks.count <= 2001 and after.hits + after.misses - before.hits - before.misses < 100
+    series.labels = {b"name": b"x" * 500}
+    assert series.memory() > before + 500
 
 
 @pytest.mark.interpreted
-@pytest.mark.parametrize("seed", range(4))
-def test_blocks_behave_like_a_sorted_list(seed: int, monkeypatch: pytest.MonkeyPatch):
-    monkeypatch.setattr("miniredis.modules.timeseries.blocks.BLOCK_SAMPLES", 3)
-    random = Random(seed)
-    choices = [0.0, -0.0, 1.5, 5e-324, float("inf"), float("nan"), *array("d", random.randbytes(40))]
-    if seed == 0:
-        choices += array("d", b"\xff" * 8)  # a NaN that packing would change
+def test_a_retention_seldom_decodes(monkeypatch: pytest.MonkeyPatch):
+    series, calls = Series(), []
+    series.retention_ms = 1500
+    counted = lambda *arguments: calls.append(1) or gorilla.chunk_samples(*arguments)  # noqa: E731  # used once
+    monkeypatch.setattr("miniredis.modules.timeseries.blocks.chunk_samples", counted)
+    for time_ms in range(3000):
+        series.put(time_ms, 1.0, b"block")
+        series.put(time_ms, 1.0, b"last")
+        series.trim()
+    assert series.blocks.count <= 2001 and 0 < len(calls) < 100
+
+
+@pytest.mark.parametrize("size", [8, 24, 48, 200])
+def test_blocks_behave_like_a_sorted_list(size: int):
+    random = Random(size)
     model = dict.fromkeys(range(0, 200, 10), 1.0)
     series = Series()
-    series.blocks.assign(array("q", model), array("d", model.values()))
+    series.chunk_bytes = size
+    series.blocks.assign(array("q", model), array("d", model.values()), size)
     for step in range(400):
-        original, before = series.blocks, series.blocks.between(0, series.blocks.count)
-        blocks = series.blocks = original.copy() if step % 10 == 0 else original
+        if step % 10 == 0:
+            original, before = series.blocks, series.blocks.between(0, series.blocks.count)
+            blocks = series.blocks = original.copy()
         time_ms = random.randrange(200 + step) if step != 390 else (1 << 63) - 1
         if random.random() < 0.1:
-            first_ms, last_ms = max(time_ms - random.choice([3, 30, 300]), 0), time_ms + random.choice([0, 30])
+            first_ms, last_ms = max(time_ms - random.choice([3, 30, 300]), 0), time_ms + random.choice([0, 30, 900])
             series.remove(first_ms, last_ms)
             model = {key: value for key, value in model.items() if not first_ms <= key <= last_ms}
         else:
-            model[time_ms] = random.choice(choices)
+            time_ms = blocks.last_ms if step % 7 == 0 else time_ms
+            model[time_ms] = random.choice(ODD_VALUES)
             series.put(time_ms, model[time_ms], b"last")
         ordered = sorted(model)
         times, values = blocks.between(0, blocks.count)
         assert list(times) == ordered and values.tobytes() == array("d", map(model.get, ordered)).tobytes()
-        assert blocks is original or repr(original.between(0, original.count)) == repr(before)
-        assert seed == 0 or blocks.packed.count(None) <= 2
+        assert step % 10 < 9 or repr(original.between(0, original.count)) == repr(before)
+        adopted = SampleBlocks()
+        adopted.adopt(blocks.chunks)
+        assert (adopted.memory(), adopted.starts, adopted.last_ms) == (blocks.memory(), blocks.starts, blocks.last_ms)
         if ordered:
             assert blocks.is_before(len(times) // 4, step // 3) == (times[len(times) // 4] < step // 3)
-    blocks.delete(0, blocks.count)
-    assert blocks.memory() == SampleBlocks().memory()
+    series.remove(0, 1 << 63)
+    assert blocks.memory() == 0
+
+
+@pytest.mark.parametrize("seed", range(4))
+def test_c_and_python_make_the_same_chunks(native, seed: int):
+    random = Random(seed)
+    ours, theirs = gorilla.new_chunk(4096 << seed), gorilla.new_chunk(4096 << seed)
+    for _ in range(40):
+        fields = gorilla.saved_fields(ours)
+        steps = [random.choice([10] * 20 + [1, random.getrandbits(random.randrange(50)) + 1]) for _ in range(300)]
+        times = array("q", accumulate(steps, initial=fields.last_ms + 1))
+        values = array("d", random.choices([*ODD_VALUES[: seed * 4], 40, 41, 47], k=len(times)))
+        wanted = random.choice([fields.samples - 1, fields.samples - 1, 512, 513, random.randrange(2000)])
+        name, *arguments = random.choice(
+            [
+                ("chunk_append", times[0], values[0]),
+                ("chunk_extend", times, values, 1, len(times)),
+                ("chunk_cut", min(max(wanted, 0), fields.samples)),
+            ]
+        )
+        assert getattr(native, name)(theirs, *arguments) == getattr(gorilla, name + "_in_python")(ours, *arguments)
+        assert ours == theirs
+    fields = gorilla.saved_fields(ours)
+    saved = gorilla.saved_bits(ours), fields.samples, fields.first_ms, fields.first_value
+    loaded = native.chunk_load(*saved)
+    assert loaded == gorilla.chunk_load_in_python(*saved) and gorilla.saved_fields(loaded) == fields
+    assert loaded[gorilla.MARKS_AT :] == ours[gorilla.MARKS_AT :]
+    for segment in range((fields.samples + 511) // 512):
+        assert native.chunk_samples(ours, segment) == gorilla.chunk_samples_in_python(ours, segment)
+
+
+def test_c_and_python_load_the_same_of_any_bytes(native):
+    random, valid = Random(1), 0
+    for _ in range(3000):
+        data = bytes(random.choice([0, 0, 5, 255, random.randrange(256)]) for _ in range(random.randrange(40)))
+        saved = data, random.randrange(-1, 20), random.choice([0, 9, (1 << 63) - 5, 1 << 63]), random.getrandbits(64)
+        found = []
+        for twin in (native.chunk_load, gorilla.chunk_load_in_python):
+            with suppress(ValueError):
+                found.append(twin(*saved))
+        assert not found or found[0] == found[1]
+        valid += bool(found)
+    assert valid > 100
+
+
+def test_chunks_that_overlap_are_refused():
+    series, saved = Series(), ItemWriter()
+    series.blocks.assign(array("q", range(99)), array("d", range(99)), 48)
+    series.blocks.chunks.reverse()
+    series.save(saved)
+    with pytest.raises(FormatError, match="out of order"):
+        Series.load(ItemReader(saved.items), Series.ENCODING)
+
+
+def test_c_finds_samples_at_the_borders_of_segments_and_chunks(tmp_path: Path):
+    blocks, ranges = SampleBlocks(), build_native("ranges", tmp_path)
+    blocks.assign(array("q", range(0, 6000, 2)), array("d", [at % 3 for at in range(3000)]), 1024)
+    borders = [start + offset for start in blocks.starts for offset in (0, 512)]
+    assert blocks.starts[1] > 512
+    for begin_ms in (max(2 * place + shift, 0) for place in [*borders, 3000] for shift in (-2, -1, 0, 1)):
+        bucket = blocks, b"twa", begin_ms, begin_ms + 1025, 0
+        assert blocks.find(begin_ms) == min((begin_ms + 1) // 2, 3000)
+        assert ranges.aggregate_bucket(*bucket) == aggregate_bucket_in_python(*bucket)

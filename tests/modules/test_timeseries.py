@@ -17,16 +17,13 @@ from miniredis.dispatch.sinks import LogSink, Replay
 from miniredis.formats.errors import FormatError
 from miniredis.modules.api import call_commands
 from miniredis.modules.items import ItemReader, ItemWriter
-from miniredis.modules.timeseries import gorilla, ranges
+from miniredis.modules.timeseries import ranges
 from miniredis.modules.timeseries.aggregates import bucket_of
-from miniredis.modules.timeseries.gorilla import unpack
-from miniredis.modules.timeseries.packed_chunks import PackedChunks
 from miniredis.modules.timeseries.rules import Rule
 from miniredis.modules.timeseries.series import Series
 from miniredis.testing.memory import MemoryClient
 from modules import released_values
 from modules.servers import call, serving
-from native_build import build_native
 
 TIMESERIES = b"miniredis.modules.timeseries"
 
@@ -411,42 +408,12 @@ def test_packing_keeps_all_samples(samples: dict[int, float], size: int):
     series.chunk_bytes = size
     for time in sorted(samples):
         series.put(time, samples[time], b"block")
-    times, values = array("q"), array("d")
-    blocks = series.blocks
-    for chunk in series.packed.of(blocks, size):
-        assert len(chunk.data) == size and chunk.samples > 0
-        unpack(chunk, times, values)
-    assert times == blocks.between(0, blocks.count)[0]
-    assert list(map(repr, values)) == list(map(repr, blocks.between(0, blocks.count)[1]))
-    assert series.packed.of(blocks, size) == PackedChunks().of(blocks, size)
-
-
-@pytest.fixture(scope="module")
-def native(tmp_path_factory: pytest.TempPathFactory):
-    return build_native("samples", tmp_path_factory.mktemp("native"))
-
-
-@settings(max_examples=200, deadline=None)
-@given(st.binary(max_size=64), st.integers(-1, 300), st.integers(0, 1 << 63), st.integers(0, (1 << 64) - 1))
-def test_c_and_python_unpack_the_same_samples(native, data: bytes, count: int, time_ms: int, value: int):
-    found: list[object] = []
-    for twin in (native.unpack_samples, gorilla.unpack_samples_in_python):
-        try:
-            found.append(twin(data, count, time_ms, value))
-        except ValueError:
-            found.append(None)
-    assert found[0] == found[1]
-
-
-@settings(max_examples=200, deadline=None)
-@given(
-    st.lists(st.integers(0, (1 << 63) - 1) | st.integers(0, 99), min_size=1, max_size=40, unique=True),
-    st.lists(st.integers(0, (1 << 64) - 1) | st.sampled_from([0, 1, 1 << 62, 0x7FF8000000000001]), min_size=40),
-    st.sampled_from([48, 64, 200]),
-)
-def test_c_and_python_pack_the_same_bytes(native, times: list[int], values: list[int], size: int):
-    words = array("q", sorted(times)), array("Q", values[: len(times)])
-    assert native.pack_samples(*words, 0, size) == gorilla.pack_samples_in_python(*words, 0, size)
+    saved = ItemWriter()
+    series.save(saved)
+    blocks = Series.load(ItemReader(saved.items), Series.ENCODING).blocks
+    times, values = blocks.between(0, blocks.count)
+    assert list(times) == sorted(samples) and values.tobytes() == array("d", map(samples.get, times)).tobytes()
+    assert {len(item) for _, item in saved.items if isinstance(item, bytes)} == {0, size}
 
 
 def test_series_of_miniredis_0_1_can_be_restored(client: MemoryClient):
@@ -543,14 +510,12 @@ def test_ts_info_shows_the_default_duplicate_policy(client: MemoryClient):
     assert b"duplicatePolicy\r\n+block\r\n" in call(client, "TS.INFO t")
 
 
-@pytest.mark.interpreted
 @pytest.mark.parametrize("aggregate", ["avg", "first", "twa"])
-def test_the_size_of_blocks_changes_no_reply(aggregate: str, monkeypatch: pytest.MonkeyPatch):
+def test_the_size_of_chunks_changes_no_reply(aggregate: str):
     replies = []
-    for size in (1 << 30, 4):
-        monkeypatch.setattr("miniredis.modules.timeseries.blocks.BLOCK_SAMPLES", size)
+    for size in (256, 48):
         server, client = serving()
-        for text in ("t RETENTION 900 CHUNK_SIZE 64 DUPLICATE_POLICY sum", "sums"):
+        for text in (f"t RETENTION 900 CHUNK_SIZE {size} DUPLICATE_POLICY sum", f"sums CHUNK_SIZE {size}"):
             call(client, "TS.CREATE " + text)
         call(client, f"TS.CREATERULE t sums AGGREGATION {aggregate} 20")
         random = Random(1)
@@ -560,13 +525,15 @@ def test_the_size_of_blocks_changes_no_reply(aggregate: str, monkeypatch: pytest
             if step % 20 == 0:
                 call(client, f"TS.DEL t {time} {time + random.randrange(40)}")
             if step % 300 == 0:
-                replies.append(call(client, "DUMP t"))
-        replies += [call(client, text) for text in ("TS.GET t", "TS.RANGE sums - +", "TS.RANGE t - +", "DUMP t")]
+                replies.append(call(client, "TS.RANGE t - +"))
+        replies += [call(client, text) for text in ("TS.GET t", "TS.RANGE sums - +", "TS.RANGE t - +")]
+        call(client, "TS.ALTER t CHUNK_SIZE 64")
+        series = server.engine.keyspace.databases[0].lookup(b"t")
+        replies.append(series.digest(0))
     assert replies[:8] == replies[8:]
-    # No change moves more samples than a block has.
-    blocks = server.engine.keyspace.databases[0].lookup(b"t").blocks
-    sizes = [end - start for start, end in pairwise([*blocks.starts, blocks.count])]
-    assert len(sizes) > 30 and min(sizes) > 0 and max(sizes) < 8
+    # No change moves more samples than a chunk has, and late samples do not leave many small chunks.
+    sizes = [end - start for start, end in pairwise([*series.blocks.starts, series.blocks.count])]
+    assert min(sizes) > 0 and max(sizes) < 40 and 10 < len(sizes) < series.blocks.count / 7
 
 
 def test_filters_follow_series_that_are_renamed_moved_changed_and_replaced():

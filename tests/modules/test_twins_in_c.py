@@ -29,7 +29,7 @@ pytestmark = pytest.mark.interpreted
 @pytest.fixture(scope="module")
 def built(tmp_path_factory: pytest.TempPathFactory) -> dict[str, ModuleType]:
     folder = tmp_path_factory.mktemp("native")
-    return {name: build_native(name, folder) for name in ("counting", "digests", "membership", "ranges")}
+    return {name: build_native(name, folder) for name in ("counting", "digests", "membership", "ranges", "samples")}
 
 
 def use_c(built: dict[str, ModuleType], monkeypatch: pytest.MonkeyPatch) -> None:
@@ -55,7 +55,6 @@ def outcomes(kind: str, seed: int) -> Iterator[tuple[str, bytes]]:
 @pytest.mark.parametrize("seed", range(8))
 @pytest.mark.parametrize("kind", CALLS)
 def test_c_and_python_agree(kind: str, seed: int, built: dict[str, ModuleType], monkeypatch: pytest.MonkeyPatch):
-    monkeypatch.setattr("miniredis.modules.timeseries.blocks.BLOCK_SAMPLES", 4)
     expected = list(outcomes(kind, seed))
     assert sum(reply.startswith(b"-") for _, reply in expected) < len(expected) / 3
     use_c(built, monkeypatch)
@@ -107,7 +106,7 @@ def test_damaged_objects_are_refused(built: dict[str, ModuleType]):
         ("counting", "top_k_add_all", top, [b"a"], [1], 0),
         ("digests", "digest_quantiles", digest, [0.5]),
         ("ranges", "aggregate_bucket", blocks, b"twa", 0, 10, 0),
-        ("ranges", "append_sample", array("d"), array("d"), 1, 1.0),
+        ("samples", "chunk_append", bytearray(99), 1, 1.0),
     ):
         for given in (arguments, arguments[1:], [None] * len(arguments)):
             with pytest.raises((TypeError, AttributeError)):

@@ -1,86 +1,92 @@
-"""The samples of a series in order of time, in blocks: inserting or deleting one moves only those of its block.
+"""The samples of a series in order of time, in the compressed chunks of gorilla.py.
 
-Blocks are packed as gorilla.py describes, except the last one and the one that a late sample changed most recently.
+Appending a sample or replacing the last one takes constant time.  Any other change encodes the rest of one chunk again.
 """
 
 from __future__ import annotations
 
 from array import array
 from bisect import bisect_left, bisect_right
-from collections.abc import Callable
 from typing import Final
 
-from miniredis.modules.timeseries.gorilla import BLOCK_HEAD, pack_block, unpack_block
-from miniredis.native import from_native
-
-#: New samples fill blocks of this size; late ones split a block at twice the size.
-BLOCK_SAMPLES: Final = 512
-SAMPLE_BYTES: Final = 16
-#: What a packed block takes besides its bytes: their object, its start, and its items in four lists.
-BLOCK_BYTES: Final = 112
-#: The columns of every packed block.
-NO_TIMES: Final[array[int]] = array("q")
-NO_VALUES: Final[array[float]] = array("d")
-
-
-def append_sample_in_python(times: array[int], values: array[float], time_ms: int, value: float) -> None:
-    times.append(time_ms)
-    values.append(value)
-
-
-append_sample: Final[Callable[[array[int], array[float], int, float], None]] = from_native(
-    "ranges", "append_sample", append_sample_in_python
+from miniredis.modules.timeseries.gorilla import (
+    MARKS_AT,
+    SEGMENT_SAMPLES,
+    STATE,
+    chunk_append,
+    chunk_cut,
+    chunk_extend,
+    chunk_samples,
+    new_chunk,
+    saved_fields,
 )
+
+#: What a chunk takes besides its bytes: their object, its start, and its items in two lists.
+CHUNK_OVERHEAD: Final = 128
+
+
+def _mark_ms(chunk: bytearray, segment: int) -> int:
+    return int(STATE.unpack_from(chunk, MARKS_AT + segment * STATE.size)[0])
+
+
+def _first_ms(chunk: bytearray) -> int:
+    return _mark_ms(chunk, 0)
 
 
 class SampleBlocks:
-    """A *place* is the index of a sample among all.  There is at least one block, and only a single one may be empty.
+    """A *place* is the index of a sample among all.  No chunk is empty.  `size` is that of chunks that a change adds.
 
-    native/timeseries/ranges.c reads `times`, `values`, `packed`, `starts` and `count`.
+    native/timeseries/sample_view.h reads `chunks`, `starts` and `count`.
     """
 
     def __init__(self) -> None:
-        self.times: list[array[int]] = [array("q")]
-        self.values: list[array[float]] = [array("d")]
-        #: None for a block whose samples are in `times` and `values`, as those of the last always are.
-        self.packed: list[bytes | None] = [None]
-        #: The place of each block's first sample.
-        self.starts: list[int] = [0]
+        self.chunks: list[bytearray] = []
+        #: The place of each chunk's first sample.
+        self.starts: list[int] = []
         self.count = 0
         #: The last sample; 0 without one.
         self.last_ms = 0
         self.last_value = 0.0
-        #: The block that was unpacked for late samples; -1 for none.
-        self._opened = -1
-        self._saved_bytes = 0
+        #: The memory of all chunks but the last, which alone grows.
+        self._closed_bytes = 0
         #: No sample from this place on is before this time.
         self._known_place = 0
         self._known_ms = 0
 
-    def assign(self, times: array[int], values: array[float]) -> None:
+    def assign(self, times: array[int], values: array[float], size: int) -> None:
         """Fill blocks that are still empty."""
-        for start in range(0, len(times), BLOCK_SAMPLES):
-            if start > 0:
-                self._split(len(self.starts) - 1, BLOCK_SAMPLES)
-            self.times[-1] = times[start : start + BLOCK_SAMPLES]
-            self.values[-1] = values[start : start + BLOCK_SAMPLES]
-            self.count += len(self.times[-1])
+        self.adopt(_packed(times, values, 0, size))
+
+    def adopt(self, chunks: list[bytearray]) -> None:
+        """Fill blocks that are still empty with chunks.  Raises ValueError if they are out of order."""
+        self.chunks = chunks
+        for chunk in chunks:
+            fields = saved_fields(chunk)
+            if self.count > 0 and fields.first_ms <= self.last_ms:
+                raise ValueError("the samples of a time series are out of order")
+            self.starts.append(self.count)
+            self.count += fields.samples
+            self.last_ms = fields.last_ms
+        self._closed_bytes = self._bytes_between(0, len(chunks))
         self._note_last()
 
     def copy(self) -> SampleBlocks:
-        """The copy shares the packed blocks, which never change."""
+        """The copy shares all chunks but the last, since only that one is changed in place."""
         twin = SampleBlocks()
-        twin.times, twin.values = self.times[:], self.values[:]
-        twin.packed, twin.starts = self.packed[:], self.starts[:]
-        for block in range(len(self.packed)):
-            if self.packed[block] is None:
-                twin.times[block], twin.values[block] = self.times[block][:], self.values[block][:]
-        twin.count, twin._opened, twin._saved_bytes = self.count, self._opened, self._saved_bytes
-        twin._note_last()
+        twin.chunks = self.chunks[:-1] + [bytearray(chunk) for chunk in self.chunks[-1:]]
+        twin.starts, twin.count, twin._closed_bytes = self.starts[:], self.count, self._closed_bytes
+        twin.last_ms, twin.last_value = self.last_ms, self.last_value
         return twin
 
     def memory(self) -> int:
-        return self.count * SAMPLE_BYTES - self._saved_bytes
+        if self.count == 0:
+            return 0
+        growing = len(self.chunks[-1])
+        return self._closed_bytes + growing + (growing >> 4) + CHUNK_OVERHEAD  # a bytearray reserves up to an eighth
+
+    def _bytes_between(self, first: int, end: int) -> int:
+        """The part of `_closed_bytes` that these chunks have."""
+        return sum([len(chunk) + CHUNK_OVERHEAD for chunk in self.chunks[first : min(end, len(self.chunks) - 1)]])
 
     # -- reading
 
@@ -88,157 +94,141 @@ class SampleBlocks:
         """The place of the first sample at or after a time."""
         if self.count == 0 or time_ms > self.last_ms:
             return self.count
-        block = len(self.starts) - 1
-        if block > 0 and time_ms < self._first_ms(block):
-            if time_ms <= self._first_ms(0):
-                return 0
-            block = bisect_right(range(block), time_ms, key=self._first_ms) - 1
-        return self.starts[block] + bisect_left(self._times_of(block), time_ms)
+        index = bisect_left(self.chunks, time_ms, key=_first_ms) - 1
+        if index < 0:
+            return 0
+        chunk, start = self.chunks[index], self.starts[index]
+        segment, later = 0, (self._end_of(index) - start - 1) // SEGMENT_SAMPLES + 1
+        while later - segment > 1:
+            middle = (segment + later) // 2
+            if _mark_ms(chunk, middle) < time_ms:
+                segment = middle
+            else:
+                later = middle
+        return start + segment * SEGMENT_SAMPLES + bisect_left(array("q", chunk_samples(chunk, segment)[0]), time_ms)
 
-    def _first_ms(self, block: int) -> int:
-        packed = self.packed[block]
-        return self.times[block][0] if packed is None else int(BLOCK_HEAD.unpack_from(packed)[0])
-
-    def _block_of(self, place: int) -> int:
+    def _chunk_of(self, place: int) -> int:
         return len(self.starts) - 1 if place >= self.starts[-1] else bisect_right(self.starts, place) - 1
 
-    def _times_of(self, block: int) -> array[int]:
-        packed = self.packed[block]
-        return self.times[block] if packed is None else unpack_block(packed)[0]
-
-    def _values_of(self, block: int) -> array[float]:
-        packed = self.packed[block]
-        return self.values[block] if packed is None else unpack_block(packed)[1]
+    def _end_of(self, index: int) -> int:
+        return self.starts[index + 1] if index + 1 < len(self.starts) else self.count
 
     def time_at(self, place: int) -> int:
-        block = self._block_of(place)
-        return self._times_of(block)[place - self.starts[block]]
+        return self.last_ms if place == self.count - 1 else self.between(place, place + 1)[0][0]
 
     def value_at(self, place: int) -> float:
-        block = self._block_of(place)
-        return self._values_of(block)[place - self.starts[block]]
+        return self.last_value if place == self.count - 1 else self.between(place, place + 1)[1][0]
 
     def is_before(self, place: int, time_ms: int) -> bool:
-        """Whether a sample is before a time.  It seldom unpacks a block while both grow, as they do for a retention."""
+        """Whether a sample is before a time.  It seldom decodes while both grow, as they do for a retention."""
         if place < self._known_place or time_ms > self._known_ms:
             self._known_place, self._known_ms = place, self.time_at(place)
         return self._known_ms < time_ms
 
+    def segment_at(self, place: int) -> tuple[int, array[int], array[float]]:
+        """The first place, the times and the values of the samples that are decoded together with one."""
+        index = self._chunk_of(place)
+        offset = place - self.starts[index]
+        times, values = chunk_samples(self.chunks[index], offset // SEGMENT_SAMPLES)
+        return place - offset % SEGMENT_SAMPLES, array("q", times), array("d", values)
+
     def between(self, begin: int, end: int) -> tuple[array[int], array[float]]:
         """A copy of the times and values from `begin` to before `end`."""
-        times, values = NO_TIMES[:], NO_VALUES[:]
-        if begin < end:
-            for block in range(self._block_of(begin), self._block_of(end - 1) + 1):
-                low, high = max(begin - self.starts[block], 0), end - self.starts[block]
-                times.extend(self._times_of(block)[low:high])
-                values.extend(self._values_of(block)[low:high])
+        times: array[int] = array("q")
+        values: array[float] = array("d")
+        while begin < end:
+            first, some_times, some_values = self.segment_at(begin)
+            times.extend(some_times[begin - first : end - first])
+            values.extend(some_values[begin - first : end - first])
+            begin = first + len(some_times)
         return times, values
 
     # -- changing
 
-    def append(self, time_ms: int, value: float) -> None:
-        if self.count - self.starts[-1] >= BLOCK_SAMPLES:
-            self._close()
-            self._split(len(self.starts) - 1, self.count - self.starts[-1])
-        append_sample(self.times[-1], self.values[-1], time_ms, value)
+    def append(self, time_ms: int, value: float, size: int) -> None:
+        if self.count == 0 or not chunk_append(self.chunks[-1], time_ms, value):
+            if self.count > 0:
+                self.chunks[-1] = bytearray(self.chunks[-1])  # without the room that it reserved for growth
+                self._closed_bytes += len(self.chunks[-1]) + CHUNK_OVERHEAD
+            self.chunks.append(new_chunk(size))
+            self.starts.append(self.count)
+            chunk_append(self.chunks[-1], time_ms, value)
         self.count += 1
         self.last_ms = time_ms
         self.last_value = value
 
-    def replace(self, place: int, value: float) -> None:
-        block = self._open(place)
-        self.values[block][place - self.starts[block]] = value
-        if place == self.count - 1:
-            self.last_value = value
+    def replace(self, place: int, value: float, size: int) -> None:
+        if place == self.count - 1 and place > self.starts[-1]:
+            chunk_cut(self.chunks[-1], place - self.starts[-1])
+            self.count -= 1
+            self.append(self.last_ms, value, size)
+        else:
+            times, values = self.between(place, self._end_of(self._chunk_of(place)))
+            values[0] = value
+            self._rewrite(place, place + len(times), times, values, size)
 
-    def insert(self, place: int, time_ms: int, value: float) -> None:
+    def insert(self, place: int, time_ms: int, value: float, size: int) -> None:
         """Insert a sample before the one at `place`."""
-        block = self._open(place)
-        self.times[block].insert(place - self.starts[block], time_ms)
-        self.values[block].insert(place - self.starts[block], value)
-        self._renumber(block + 1, 1)
+        end = self._end_of(self._chunk_of(max(place - 1, 0)))  # between two chunks, appending to the first is cheaper
+        times, values = self.between(place, end)
+        times.insert(0, time_ms)
+        values.insert(0, value)
+        self._rewrite(place, end, times, values, size)
         if place <= self._known_place:
             self._known_place += 1
-        if len(self.times[block]) >= 2 * BLOCK_SAMPLES:
-            self._split(block, BLOCK_SAMPLES)
 
-    def delete(self, begin: int, end: int) -> None:
+    def delete(self, begin: int, end: int, size: int) -> None:
         """Delete the samples from `begin` to before `end`, at least one."""
-        first, last = self._block_of(begin), self._block_of(end - 1)
-        low, high = begin - self.starts[first], end - self.starts[last]
-        kept_times = self._times_of(first)[:low] + self._times_of(last)[high:]
-        kept_values = self._values_of(first)[:low] + self._values_of(last)[high:]
-        if self._opened < first or self._opened > last:
-            self._close()
-        for block in range(first, last + 1):
-            self._saved_bytes -= self._saving_of(block)
-        kept = 0 if len(kept_times) == 0 and end - begin < self.count else 1
-        self.times[first : last + 1] = [kept_times] * kept
-        self.values[first : last + 1] = [kept_values] * kept
-        self.packed[first : last + 1] = [None] * kept
-        del self.starts[first + kept : last + 1]
-        self._renumber(first + kept, begin - end)
-        self._unpack(len(self.starts) - 1)
-        self._opened = first if kept == 1 and first < len(self.starts) - 1 else -1
-        if len(kept_times) >= 2 * BLOCK_SAMPLES:
-            self._split(first, len(kept_times) // 2)
-        if begin == 0:
-            self._close()  # a retention does not come back soon
+        chunk_end = self._end_of(self._chunk_of(end - 1))
+        times, values = self.between(end, chunk_end)
+        self._rewrite(begin, chunk_end, times, values, size)
         self._known_place = self._known_ms = 0
+
+    def _rewrite(self, begin: int, end: int, times: array[int], values: array[float], size: int) -> None:
+        """Replace the samples from `begin` to before `end`, where a chunk ends."""
+        first, later = self._chunk_of(min(begin, end - 1)), self._chunk_of(end - 1) + 1
+        start = self.starts[first]
+        chunk = bytearray(self.chunks[first])
+        chunk_cut(chunk, begin - start)
+        done = chunk_extend(chunk, times, values, 0, len(times))
+        count = begin - start + done
+        if done < len(times) and later < len(self.chunks) and count > 1:
+            # Split it in halves: else each further late sample would push one out into a chunk of its own.
+            half = count // 2
+            if half < begin - start:
+                early_times, early_values = self.between(start + half, begin)
+                times, values, done = early_times + times, early_values + values, 0
+            else:
+                done -= count - half
+            chunk_cut(chunk, half)
+            count = half
+        chunks = ([bytearray(chunk)] if count > 0 else []) + _packed(times, values, done, size)
+        starts: list[int] = []
+        for each in chunks:
+            starts.append(start)
+            start += saved_fields(each).samples
+        # The chunk before these becomes the last if they all go.
+        self._closed_bytes -= self._bytes_between(max(first - 1, 0), later)
+        self.chunks[first:later] = chunks
+        self._closed_bytes += self._bytes_between(max(first - 1, 0), first + len(chunks))
+        self.starts[first:] = starts + [each + start - end for each in self.starts[later:]]
+        self.count += start - end
+        if not chunks and 0 < first == len(self.chunks):
+            self.chunks[-1] = bytearray(self.chunks[-1])  # a copy may share it
         self._note_last()
 
-    def _split(self, block: int, size: int) -> None:
-        """Keep `size` samples in a block and pack it; move the others to a new one."""
-        times, values = self.times[block], self.values[block]
-        self.times[block : block + 1] = [times[:size], times[size:]]
-        self.values[block : block + 1] = [values[:size], values[size:]]
-        self.packed.insert(block + 1, None)
-        self.starts.insert(block + 1, self.starts[block] + size)
-        self._pack(block)
-        if self._opened == block:
-            self._opened = block + 1
-
-    def _renumber(self, first: int, added: int) -> None:
-        """Count samples that were added or removed before the block `first`."""
-        self.count += added
-        for block in range(first, len(self.starts)):
-            self.starts[block] = self.starts[block] + added
-
     def _note_last(self) -> None:
-        self.last_ms = self.times[-1][-1] if self.count > 0 else 0
-        self.last_value = self.values[-1][-1] if self.count > 0 else 0.0
+        self.last_ms, self.last_value = 0, 0.0
+        if self.count > 0:
+            fields = saved_fields(self.chunks[-1])
+            self.last_ms, self.last_value = fields.last_ms, array("d", array("Q", [fields.last_value]).tobytes())[0]
 
-    # -- packing
 
-    def _open(self, place: int) -> int:
-        """The block of a place, ready to be changed."""
-        block = self._block_of(place)
-        if block != self._opened and block < len(self.starts) - 1:
-            self._close()
-            self._unpack(block)
-            self._opened = block
-        return block
-
-    def _close(self) -> None:
-        if self._opened >= 0:
-            self._pack(self._opened)
-            self._opened = -1
-
-    def _pack(self, block: int) -> None:
-        packed = pack_block(self.times[block], self.values[block])
-        if packed is not None:
-            self.times[block], self.values[block], self.packed[block] = NO_TIMES, NO_VALUES, packed
-            self._saved_bytes += self._saving_of(block)
-
-    def _unpack(self, block: int) -> None:
-        if self.packed[block] is not None:
-            self.times[block], self.values[block] = self._times_of(block)[:], self._values_of(block)[:]
-            self._saved_bytes -= self._saving_of(block)
-            self.packed[block] = None
-
-    def _saving_of(self, block: int) -> int:
-        """How many bytes less a block takes because it is packed."""
-        packed = self.packed[block]
-        if packed is None:
-            return 0
-        return int(BLOCK_HEAD.unpack_from(packed)[2]) * SAMPLE_BYTES - len(packed) - BLOCK_BYTES
+def _packed(times: array[int], values: array[float], start: int, size: int) -> list[bytearray]:
+    """The samples from `start` on as chunks."""
+    chunks: list[bytearray] = []
+    while start < len(times):
+        chunk = new_chunk(size)
+        start = chunk_extend(chunk, times, values, start, len(times))
+        chunks.append(bytearray(chunk))
+    return chunks

@@ -96,7 +96,6 @@ def _time_weighted(samples: Samples, first: int, end: int, begin_ms: int, end_ms
 def _alter(ctx: Context, argv: list[bytes]) -> object:
     series = _existing(ctx, argv[1])
     apply_in_order(series, argv[2:])
-    series.packed.changed(0)
     series.trim(at_once=True)
     return _store(ctx, b"ts.alter", series)
 

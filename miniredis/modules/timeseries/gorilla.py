@@ -1,8 +1,11 @@
-"""Compressed chunks of samples in the format of RedisTimeSeries.
+"""Compressed chunks of samples, with the same bits in memory as RedisTimeSeries has in RDB files.
 
 The compression is that of Facebook's Gorilla: a time is stored as the change of the distance between samples, a value
 as the bits that differ from the last value.  A chunk has a fixed size and is full when the next sample does not fit.
-Its 64-bit words are filled from the lowest bit.  native/timeseries/samples.c has the same functions in C.
+Its 64-bit words are filled from the lowest bit.
+
+A chunk in memory is a bytearray that grows with its bits.  It also has a *mark* for each *segment* of some hundred
+samples, where decoding can begin.  native/timeseries/sample_chunk.h has a drawing, and samples.c these functions in C.
 """
 
 from __future__ import annotations
@@ -10,11 +13,9 @@ from __future__ import annotations
 from array import array
 from collections.abc import Callable
 from functools import lru_cache
-from math import isnan
 from struct import Struct
 from typing import Final, NamedTuple
 
-from miniredis.formats.errors import FormatError
 from miniredis.native import from_native
 
 WORD: Final = 64
@@ -26,16 +27,23 @@ LONG_MARK: Final = 0b111111
 MAX_LEADING: Final = 31
 #: The value of `leading` and `trailing` before the first changed value.
 UNSET: Final = 32
-INFINITE: Final = 0x7FF0000000000000
-NAN_BITS: Final = 0x7FF8000000000000
-#: A block in memory begins with its first time, the bits of its first value, and the number of its samples.
-BLOCK_HEAD: Final = Struct("=qQq")
-#: No packed sample takes more.
-MAX_SAMPLE_BYTES: Final = 24
+SEGMENT_SAMPLES: Final = 512
+MAX_DATA_BYTES: Final = 1 << 28
+
+#: What the encoder knows after a sample: its time, its distance, the bits of its value, the number of bits used so far,
+#: and the leading and trailing zeros of the last changed value.
+State = tuple[int, ...]
+STATE: Final = Struct("=QQQIHH")
+#: A chunk begins with the number of its samples and its size, the last state and the one before that, and the marks.
+COUNTS: Final = Struct("=II")
+LAST_AT: Final = COUNTS.size
+PREVIOUS_AT: Final = LAST_AT + STATE.size
+MARKS_AT: Final = PREVIOUS_AT + STATE.size
+_DAMAGED: Final = "a chunk of samples is damaged or out of order"
 
 
-class Chunk(NamedTuple):
-    """A chunk with the fields that RDB data has."""
+class SavedChunk(NamedTuple):
+    """A chunk with the fields that RDB data has, except its bits."""
 
     size: int
     samples: int
@@ -47,66 +55,87 @@ class Chunk(NamedTuple):
     last_value: int
     leading: int
     trailing: int
-    data: bytes
 
 
-#: The state at the end of a chunk: samples, bits, last time, last distance, last value, leading, trailing, data.
-Packed = tuple[int, int, int, int, int, int, int, bytes]
+def new_chunk(size: int) -> bytearray:
+    """An empty chunk for `size` bytes of bits."""
+    return bytearray(COUNTS.pack(0, size).ljust(MARKS_AT, b"\0"))
 
 
-def pack_samples_in_python(times: array[int], values: array[int], start: int, size: int) -> Packed:
-    """Pack as many samples as fit into a chunk of `size` bytes, beginning at `start`; at least one.
+def saved_fields(chunk: bytearray) -> SavedChunk:
+    count, size = COUNTS.unpack_from(chunk)
+    if count == 0:
+        return SavedChunk(size, 0, 0, 0, 0, 0, 0, 0, UNSET, UNSET)
+    first_ms, _, first_value, _, _, _ = STATE.unpack_from(chunk, MARKS_AT)
+    last_ms, distance, last_value, bits, leading, trailing = STATE.unpack_from(chunk, LAST_AT)
+    return SavedChunk(size, count, bits, first_value, first_ms, last_ms, distance, last_value, leading, trailing)
 
-    Values are the bits of doubles.  Raises ValueError if `size` is no multiple of 8.
-    """
-    if size < 8 or size % 8:
-        raise ValueError("the size of the chunk is invalid")
-    words: list[int] = []
-    filled = held = 0
-    last_ms, last_value = times[start], _plain(values[start])
-    distance, leading, trailing = 0, UNSET, UNSET
-    limit = size * 8
-    position, end = start + 1, len(times)
-    while position < end:
-        time_ms, value = times[position], _plain(values[position])
-        new_distance = time_ms - last_ms
-        bits, length = _distance_bits(new_distance - distance)
-        used = len(words) * WORD + filled
-        if used + length + 1 > limit:
+
+def saved_bits(chunk: bytearray) -> bytes:
+    count, size = COUNTS.unpack_from(chunk)
+    return bytes(chunk[_bits_offset(count) :]).ljust(size, b"\0")
+
+
+def _bits_offset(count: int) -> int:
+    return MARKS_AT + (count + SEGMENT_SAMPLES - 1) // SEGMENT_SAMPLES * STATE.size
+
+
+# -- encoding
+
+
+def chunk_append_in_python(chunk: bytearray, time_ms: int, value: float) -> bool:
+    """Append a sample that is later than all others; False if it does not fit.  An empty chunk takes any."""
+    return chunk_extend_in_python(chunk, array("q", [time_ms]), array("d", [value]), 0, 1) == 1
+
+
+def chunk_extend_in_python(chunk: bytearray, times: array[int], values: array[float], start: int, end: int) -> int:
+    """Append the samples from `start` to before `end` while they fit; return the index of the first that is left."""
+    count, size = COUNTS.unpack_from(chunk)
+    last, previous = STATE.unpack_from(chunk, LAST_AT), STATE.unpack_from(chunk, PREVIOUS_AT)
+    filled = last[3] % WORD
+    held = int.from_bytes(chunk[-8:], "little") if filled else 0
+    if filled:
+        del chunk[-8:]
+    for value in memoryview(values).cast("B").cast("Q")[start:end]:
+        bits, state = _encoded(last, times[start], value) if count else (0, (times[start], 0, value, 0, UNSET, UNSET))
+        if state[3] > size * 8:
             break
-        changed = value ^ last_value
-        if changed == 0:
-            length += 1
-        else:
-            ahead = min(WORD - changed.bit_length(), MAX_LEADING)
-            behind = (changed & -changed).bit_length() - 1
-            block, known = WORD - ahead - behind, WORD - leading - trailing
-            reuses = ahead >= leading and behind >= trailing and 11 + block > known
-            if used + length + 2 + (known if reuses else 11 + block) > limit:
-                break
-            if reuses:
-                bits |= (1 | (changed >> trailing) << 2) << length
-                length += 2 + known
-            else:
-                bits |= (0b11 | ahead << 2 | (block - 1) << 7 | (changed >> behind) << 13) << length
-                length += 13 + block
-                leading, trailing = ahead, behind
         held |= bits << filled
-        filled += length
+        filled += state[3] - last[3]
         while filled >= WORD:
-            words.append(held & ALL)
+            chunk += (held & ALL).to_bytes(8, "little")
             held >>= WORD
             filled -= WORD
-        last_ms, last_value, distance = time_ms, value, new_distance
-        position += 1
-    data = b"".join([word.to_bytes(8, "little") for word in [*words, held]])[:size].ljust(size, b"\0")
-    used = len(words) * WORD + filled
-    return position - start, used, last_ms, distance & ALL, last_value, leading, trailing, data
+        if count % SEGMENT_SAMPLES == 0:
+            chunk[_bits_offset(count) : _bits_offset(count)] = STATE.pack(*state)
+        previous, last = last if count else state, state
+        count += 1
+        start += 1
+    if filled:
+        chunk += held.to_bytes(8, "little")
+    chunk[:MARKS_AT] = COUNTS.pack(count, size) + STATE.pack(*last) + STATE.pack(*previous)
+    return start
 
 
-def _plain(value: int) -> int:
-    """Replace every NaN with the same bits."""
-    return NAN_BITS if value & (HALF - 1) > INFINITE else value
+def _encoded(state: State, time_ms: int, value: int) -> tuple[int, State]:
+    """The bits of a sample, the lowest first, and the state after it."""
+    last_ms, distance, last_value, used, leading, trailing = state
+    bits, length = _distance_bits(time_ms - last_ms - distance)
+    changed = value ^ last_value
+    if changed == 0:
+        length += 1
+    else:
+        ahead = min(WORD - changed.bit_length(), MAX_LEADING)
+        behind = (changed & -changed).bit_length() - 1
+        block, known = WORD - ahead - behind, WORD - leading - trailing
+        if ahead >= leading and behind >= trailing and 11 + block > known:
+            bits |= (1 | (changed >> trailing) << 2) << length
+            length += 2 + known
+        else:
+            bits |= (0b11 | ahead << 2 | (block - 1) << 7 | (changed >> behind) << 13) << length
+            length += 13 + block
+            leading, trailing = ahead, behind
+    return bits, (time_ms, time_ms - last_ms, value, used + length, leading, trailing)
 
 
 def _distance_bits(change: int) -> tuple[int, int]:
@@ -120,52 +149,66 @@ def _distance_bits(change: int) -> tuple[int, int]:
     return LONG_MARK | (change & ALL) << 6, 6 + WORD
 
 
-class _Bits:
-    """Reads bits from the words of a chunk."""
+def chunk_cut_in_python(chunk: bytearray, count: int) -> None:
+    """Keep only the first `count` samples."""
+    old, size = COUNTS.unpack_from(chunk)
+    if count == old:
+        return
+    data = bytes(chunk[_bits_offset(old) :])
+    state: State = STATE.unpack_from(chunk, PREVIOUS_AT)
+    if count == 0:
+        state = (0, 0, 0, 0, 0, 0)
+    elif count + 1 < old or state == STATE.unpack_from(chunk, LAST_AT):
+        mark = STATE.unpack_from(chunk, _bits_offset(count) - STATE.size)
+        state = _decoded(data, mark, (count - 1) % SEGMENT_SAMPLES)[-1]
+    chunk[:] = _assembled(count, size, state, bytes(chunk[MARKS_AT : _bits_offset(count)]), data)
 
-    def __init__(self, data: bytes) -> None:
-        self._number = int.from_bytes(data[:8], "little")
+
+def _assembled(count: int, size: int, last: State, marks: bytes, data: bytes) -> bytes:
+    """A chunk with those bits of `data` that `last` counts."""
+    whole, rest = divmod(last[3], WORD)
+    word = int.from_bytes(data[whole * 8 : whole * 8 + 8], "little") & ((1 << rest) - 1)
+    end = word.to_bytes(8, "little") if rest else b""
+    return COUNTS.pack(count, size) + STATE.pack(*last) * 2 + marks + data[: whole * 8] + end
+
+
+# -- decoding
+
+
+class _Bits:
+    """Reads the bits of a chunk."""
+
+    def __init__(self, data: bytes, used: int) -> None:
         self._data = data
-        self._left = min(len(data), 8) * 8
-        self._at = 8
+        self.used = used
 
     def take(self, length: int) -> int:
-        while self._left < length:
-            if self._at >= len(self._data):
-                raise ValueError("a chunk of samples is damaged")
-            self._number |= int.from_bytes(self._data[self._at : self._at + 8], "little") << self._left
-            self._left += 64
-            self._at += 8
-        found = self._number & ((1 << length) - 1)
-        self._number >>= length
-        self._left -= length
-        return found
+        at = self.used
+        self.used = at + length
+        return int.from_bytes(self._data[at >> 3 : (at >> 3) + 9], "little") >> (at & 7) & ((1 << length) - 1)
 
 
-def unpack_samples_in_python(data: bytes, count: int, time_ms: int, value: int) -> tuple[bytes, bytes]:
-    """Unpack `count` samples; the first has the given time and value.  Raises ValueError if the data is damaged."""
-    if count < 1 or count - 1 > len(data) * 4:
-        raise ValueError("a chunk claims more samples than it can have")
-    take = _Bits(data).take
-    distance = block = trailing = 0
-    times, values = [time_ms], [value]
-    for _ in range(count - 1):
+def _decoded(data: bytes, state: State, count: int) -> list[State]:
+    """A state and the `count` that follow it.  Raises ValueError if the data is damaged or the times do not ascend."""
+    time_ms, distance, value, used, leading, trailing = state
+    bits = _Bits(data, used)
+    take = bits.take
+    states = [state]
+    for _ in range(count):
         if take(1):
             distance = (distance + _change(take)) & ALL
-        time_ms = (time_ms + distance) & ALL
+        time_ms += distance
         if take(1):
             if take(1):
                 leading = take(5)
-                block = take(6) + 1
-                trailing = WORD - leading - block
-            if not block or trailing < 0:
-                raise ValueError("a chunk of samples is damaged")
-            value ^= take(block) << trailing
-        times.append(time_ms)
-        values.append(value)
-    if max(times) >= HALF:
-        raise ValueError("a chunk of samples is damaged")
-    return array("Q", times).tobytes(), array("Q", values).tobytes()
+                trailing = WORD - leading - take(6) - 1
+            if leading + trailing == WORD or trailing < 0:
+                raise ValueError(_DAMAGED)
+            value ^= take(WORD - leading - trailing) << trailing
+        if distance == 0 or time_ms >= HALF or bits.used > len(data) * 8:
+            raise ValueError(_DAMAGED)
+        states.append((time_ms, distance, value, bits.used, leading, trailing))
+    return states
 
 
 def _change(take: Callable[[int], int]) -> int:
@@ -176,45 +219,44 @@ def _change(take: Callable[[int], int]) -> int:
     return take(WORD)
 
 
-pack_samples: Final[Callable[[array[int], array[int], int, int], Packed]] = from_native(
-    "samples", "pack_samples", pack_samples_in_python
-)
-unpack_samples: Final[Callable[[bytes, int, int, int], tuple[bytes, bytes]]] = from_native(
-    "samples", "unpack_samples", unpack_samples_in_python
-)
-
-
-def pack(times: array[int], values: array[int], start: int, size: int) -> Chunk:
-    """Pack samples into a chunk, beginning at `start`."""
-    count, bits, last_ms, distance, last_value, leading, trailing, data = pack_samples(times, values, start, size)
-    first = _plain(values[start])
-    return Chunk(size, count, bits, first, times[start], last_ms, distance, last_value, leading, trailing, data)
-
-
-def unpack(chunk: Chunk, times: array[int], values: array[float]) -> None:
-    """Append the samples of a chunk to `times` and `values`.  Raises FormatError if it is damaged."""
-    if chunk.samples == 0:
-        return
-    try:
-        found_times, found_values = unpack_samples(chunk.data, chunk.samples, chunk.first_ms, chunk.first_value)
-    except (ValueError, OverflowError) as problem:
-        raise FormatError(str(problem)) from None
-    times.frombytes(found_times)
-    values.frombytes(found_values)
-
-
-def pack_block(times: array[int], values: array[float]) -> bytes | None:
-    """Pack all samples, at least one, to keep them in memory; None if that would change any."""
-    bits = array("Q", values.tobytes())
-    if times[0] < 0 or (isnan(sum(values)) and any(_plain(each) != each for each in bits)):
-        return None
-    count, used, _, _, _, _, _, data = pack_samples(times, bits, 0, MAX_SAMPLE_BYTES * len(times))
-    return BLOCK_HEAD.pack(times[0], bits[0], count) + data[: (used + WORD - 1) // WORD * 8]
+def chunk_samples_in_python(chunk: bytearray, segment: int) -> tuple[bytes, bytes]:
+    """The times and the values of a segment, as the bytes of arrays."""
+    count, at = COUNTS.unpack_from(chunk)[0], MARKS_AT + segment * STATE.size
+    left, offset = count - segment * SEGMENT_SAMPLES, _bits_offset(count)
+    time_ms, distance, value, used, leading, trailing = STATE.unpack_from(chunk, at)
+    end = STATE.unpack_from(chunk, at + STATE.size if left > SEGMENT_SAMPLES else LAST_AT)[3]
+    data = bytes(chunk[offset + used // 8 : offset + (end + 7) // 8])
+    return _columns(data, (time_ms, distance, value, used % 8, leading, trailing), min(left, SEGMENT_SAMPLES))
 
 
 @lru_cache(maxsize=4)
-def unpack_block(packed: bytes) -> tuple[array[int], array[float]]:
-    """The times and values of a block.  Callers share them, and must not change them."""
-    first_ms, first_value, count = BLOCK_HEAD.unpack_from(packed)
-    times, values = unpack_samples(packed[BLOCK_HEAD.size :], count, first_ms, first_value)
-    return array("q", times), array("d", values)
+def _columns(data: bytes, mark: State, count: int) -> tuple[bytes, bytes]:
+    states = _decoded(data, mark, count - 1)
+    return array("Q", [each[0] for each in states]).tobytes(), array("Q", [each[2] for each in states]).tobytes()
+
+
+def chunk_load_in_python(data: bytes, count: int, time_ms: int, value: int) -> bytearray:
+    """The chunk with these bits, number of samples and first sample.  Raises ValueError if they are invalid."""
+    if len(data) > MAX_DATA_BYTES or count < 1 or count - 1 > len(data) * 4 or time_ms >= HALF:
+        raise ValueError("a chunk of samples has an impossible size or time")
+    state: State = (time_ms, 0, value, 0, UNSET, UNSET)
+    marks: list[bytes] = []
+    for at in range(0, count, SEGMENT_SAMPLES):
+        marks.append(STATE.pack(*state))
+        state = _decoded(data, state, min(SEGMENT_SAMPLES, count - 1 - at))[-1]
+    return bytearray(_assembled(count, max(len(data) + -len(data) % 8, 8), state, b"".join(marks), data))
+
+
+chunk_append: Final[Callable[[bytearray, int, float], bool]] = from_native(
+    "samples", "chunk_append", chunk_append_in_python
+)
+chunk_extend: Final[Callable[[bytearray, array[int], array[float], int, int], int]] = from_native(
+    "samples", "chunk_extend", chunk_extend_in_python
+)
+chunk_cut: Final[Callable[[bytearray, int], None]] = from_native("samples", "chunk_cut", chunk_cut_in_python)
+chunk_samples: Final[Callable[[bytearray, int], tuple[bytes, bytes]]] = from_native(
+    "samples", "chunk_samples", chunk_samples_in_python
+)
+chunk_load: Final[Callable[[bytes, int, int, int], bytearray]] = from_native(
+    "samples", "chunk_load", chunk_load_in_python
+)

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from array import array
 from bisect import bisect_left, bisect_right
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from itertools import islice
 from typing import Final
 
@@ -47,12 +47,21 @@ def reduced_samples(members: list[Series], span: RangeOptions, reducer: bytes, *
 
 def _plain(series: Series, span: RangeOptions, is_reverse: bool) -> Iterator[Sample]:
     """Values are tested only as far as COUNT lets the caller read."""
-    blocks = series.blocks
     places = _places(series, span, *series.places(span.first_ms, span.last_ms))
-    for place in reversed(places) if is_reverse else places:
-        value = blocks.value_at(place)
+    for time_ms, value in _within_bounds(series, span, reversed(places) if is_reverse else places):
+        yield time_ms, [value]
+
+
+def _within_bounds(series: Series, span: RangeOptions, places: Iterable[int]) -> Iterator[tuple[int, float]]:
+    """The samples at these places that FILTER_BY_VALUE allows.  They are decoded a segment at a time."""
+    blocks = series.blocks
+    first, (times, values) = 0, blocks.between(0, 0)
+    for place in places:
+        if not first <= place < first + len(times):
+            first, times, values = blocks.segment_at(place)
+        value = values[place - first]
         if span.bounds is None or span.bounds[0] <= value <= span.bounds[1]:
-            yield blocks.time_at(place), [value]
+            yield times[place - first], value
 
 
 def _places(series: Series, span: RangeOptions, first: int, end: int) -> Sequence[int]:
@@ -74,11 +83,9 @@ def _chosen(series: Series, span: RangeOptions, needs_neighbours: bool) -> tuple
     if span.times is None and span.bounds is None:
         return with_neighbours(blocks, begin, end, first if needs_neighbours else 0)
     times, values = array("q"), array("d")
-    for place in _places(series, span, first, last):
-        value = blocks.value_at(place)
-        if span.bounds is None or span.bounds[0] <= value <= span.bounds[1]:
-            times.append(blocks.time_at(place))
-            values.append(value)
+    for time_ms, value in _within_bounds(series, span, _places(series, span, first, last)):
+        times.append(time_ms)
+        values.append(value)
     return Samples(times, values), bisect_left(times, span.first_ms), bisect_right(times, span.last_ms)
 
 

@@ -11,7 +11,8 @@ from typing import Final
 from miniredis.formats.errors import FormatError
 from miniredis.modules.items import ItemReader, ItemWriter
 from miniredis.modules.timeseries.aggregates import NAMES, TWA, Samples, copied, with_neighbours
-from miniredis.modules.timeseries.gorilla import HALF, Chunk, unpack
+from miniredis.modules.timeseries.blocks import SampleBlocks
+from miniredis.modules.timeseries.gorilla import HALF, chunk_load, new_chunk, saved_bits, saved_fields
 from miniredis.modules.timeseries.rules import Rule
 from miniredis.modules.timeseries.series_data import SeriesData
 from miniredis.modules.timeseries_directives import MAX_CHUNK
@@ -51,7 +52,7 @@ def chunks_of(series: SeriesData) -> list[Described]:
     if not blocks.count:
         return [Described(0, 0, 0, series.chunk_bytes)]
     if series.encoding_name == b"compressed":
-        chunks = series.packed.of(blocks, series.chunk_bytes)
+        chunks = map(saved_fields, blocks.chunks)
         return [Described(each.first_ms, each.last_ms, each.samples, each.size) for each in chunks]
     most = series.chunk_bytes // SAMPLE_BYTES
     parts = [blocks.between(at, min(at + most, blocks.count))[0] for at in range(0, blocks.count, most)]
@@ -61,7 +62,8 @@ def chunks_of(series: SeriesData) -> list[Described]:
 # -- writing
 
 
-def save(series: SeriesData, items: ItemWriter) -> None:
+def save(series: SeriesData, items: ItemWriter, *, repacks: bool = False) -> None:
+    """With `repacks`, the chunks are those that adding the samples in order would give."""
     is_compressed = series.encoding_name == b"compressed"
     items.string(series.name)
     items.unsigned(series.retention_ms)
@@ -84,7 +86,7 @@ def save(series: SeriesData, items: ItemWriter) -> None:
     for rule in series.rules:
         _save_rule(series, rule, items)
     if is_compressed:
-        _save_compressed(series, items)
+        _save_compressed(series, items, repacks)
     else:
         _save_uncompressed(series, items)
 
@@ -149,16 +151,16 @@ def _save_weighted(samples: Samples, rule: Rule, first: int, items: ItemWriter) 
             items.unsigned(int(number))
 
 
-def _save_compressed(series: SeriesData, items: ItemWriter) -> None:
-    if not series.blocks.count:
-        chunks = [Chunk(series.chunk_bytes, 0, 0, 0, 0, 0, 0, 0, 32, 32, bytes(series.chunk_bytes))]
-    else:
-        chunks = series.packed.of(series.blocks, series.chunk_bytes)
+def _save_compressed(series: SeriesData, items: ItemWriter, repacks: bool) -> None:
+    blocks = series.blocks
+    if repacks:
+        blocks = SampleBlocks()
+        blocks.assign(*series.blocks.between(0, series.blocks.count), series.chunk_bytes)
+    chunks = blocks.chunks or [new_chunk(series.chunk_bytes)]
     items.unsigned(len(chunks))
     for chunk in chunks:
-        for number in chunk[:-1]:
-            items.unsigned(int(number))
-        items.string(chunk.data)
+        items.unsigned_many(list(saved_fields(chunk)))
+        items.string(saved_bits(chunk))
 
 
 def _save_uncompressed(series: SeriesData, items: ItemWriter) -> None:
@@ -204,20 +206,37 @@ def load(series: SeriesData, items: ItemReader, encoding: int) -> None:
     series.source = items.string() if encoding >= KNOWS_CHUNKS and items.unsigned() else b""
     if encoding >= KNOWS_IGNORE:
         series.ignore_ms, series.ignore_difference = items.unsigned(), items.double()
-    for _ in range(items.count(2)):
-        name = items.string()
-        series.labels[name] = items.string()
+    series.labels = _load_labels(items)
     series.rules = [_load_rule(items, encoding) for _ in range(items.count(4))]
+    if is_compressed and encoding >= KNOWS_CHUNKS:
+        _check_size(series)
+        _load_compressed(series, items)
+        return
     samples = Samples(array("q"), array("d"))
     for _ in range(items.count(2)):
         if encoding < KNOWS_CHUNKS:
             _load_sample(samples, items)
-        elif is_compressed:
-            numbers = [items.unsigned() for _ in range(10)]
-            unpack(Chunk._make([*numbers, items.string()]), samples.times, samples.values)
         else:
             _load_uncompressed(samples, items)
     _complete(series, samples)
+
+
+def _load_labels(items: ItemReader) -> dict[bytes, bytes]:
+    return {items.string(): items.string() for _ in range(items.count(2))}
+
+
+def _load_compressed(series: SeriesData, items: ItemReader) -> None:
+    chunks: list[bytearray] = []
+    try:
+        for _ in range(items.count(2)):
+            # The other fields follow from the bits, which are checked anyway.
+            _, count, _, first_value, first_ms, *_ = [items.unsigned() for _ in range(10)]
+            data = items.string()
+            if count > 0:
+                chunks.append(chunk_load(data, count, first_ms, first_value))
+        series.blocks.adopt(chunks)
+    except (ValueError, OverflowError) as problem:
+        raise FormatError(str(problem)) from None
 
 
 def _load_rule(items: ItemReader, encoding: int) -> Rule:
@@ -275,16 +294,20 @@ def _load_uncompressed(samples: Samples, items: ItemReader) -> None:
     samples.values.frombytes(mixed[1::2].tobytes())
 
 
-def _complete(series: SeriesData, samples: Samples) -> None:
-    """Check what was read, and give the series its samples."""
+def _check_size(series: SeriesData) -> None:
     if series.chunk_bytes % 8 or not SAMPLE_BYTES <= series.chunk_bytes <= 1 << 30:
         raise FormatError("the chunks of a time series have an invalid size")
     # miniredis 0.1 accepted larger sizes, so they cannot be refused; but each save would allocate that much.
     series.chunk_bytes = min(series.chunk_bytes, MAX_CHUNK)
+
+
+def _complete(series: SeriesData, samples: Samples) -> None:
+    """Check what was read, and give the series its samples."""
+    _check_size(series)
     times = samples.times
-    if len(times) != len(samples.values) or not all(map(lt, times, islice(times, 1, None))):
+    if len(times) != len(samples.values) or (times and times[0] < 0) or not all(map(lt, times, islice(times, 1, None))):
         raise FormatError("the samples of a time series are out of order")
-    series.blocks.assign(times, samples.values)
+    series.blocks.assign(times, samples.values, series.size_of_chunks())
 
 
 def load_released(series: SeriesData, items: ItemReader) -> None:
@@ -293,9 +316,7 @@ def load_released(series: SeriesData, items: ItemReader) -> None:
     series.encoding_name, series.policy = items.string(), items.string()
     series.ignore_ms, series.ignore_difference = items.unsigned(), items.double()
     series.source = items.string()
-    for _ in range(items.count(2)):
-        name = items.string()
-        series.labels[name] = items.string()
+    series.labels = _load_labels(items)
     for _ in range(items.count(4)):
         target, aggregate, bucket_ms, align_ms = items.string(), items.string(), items.unsigned(), items.number()
         if aggregate not in NAMES or bucket_ms < 1 or align_ms < 0:

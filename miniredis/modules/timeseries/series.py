@@ -20,8 +20,8 @@ from miniredis.modules.timeseries.series_data import SeriesData
 from miniredis.resp.errors import ReplyError, error
 from miniredis.resp.numbers import INT64_MAX
 
-SERIES_BYTES: Final = 900
-LABEL_BYTES: Final = 100
+SERIES_BYTES: Final = 700
+RULE_BYTES: Final = 200
 #: Samples older than the retention are removed when they are more than this and more than a quarter of all.
 MAX_HIDDEN: Final = 256
 WRONG_TYPE: Final = b"ERR WRONGTYPE Operation against a key holding the wrong kind of value"
@@ -62,16 +62,15 @@ class Series(SeriesData):
         """Add a sample; `policy` applies if there is one at that time.  Raises an error reply if it is refused."""
         blocks = self.blocks
         if blocks.count == 0 or time_ms > blocks.last_ms:
-            blocks.append(time_ms, value)
+            blocks.append(time_ms, value, self.size_of_chunks())
             return
         if self.retention_ms and time_ms < blocks.last_ms - self.retention_ms:
             raise problem(b"Timestamp is older than retention")
         place = blocks.count - 1 if time_ms == blocks.last_ms else blocks.find(time_ms)
         if blocks.time_at(place) == time_ms:
-            blocks.replace(place, _merged(blocks.value_at(place), value, policy))
+            blocks.replace(place, _merged(blocks.value_at(place), value, policy), self.size_of_chunks())
         else:
-            blocks.insert(place, time_ms, value)
-        self.packed.changed(place)
+            blocks.insert(place, time_ms, value, self.size_of_chunks())
 
     def trim(self, at_once: bool = False) -> None:
         """Remove samples older than the retention if there are many or `at_once`, except those that a rule needs."""
@@ -93,8 +92,7 @@ class Series(SeriesData):
         begin, end = self.blocks.find(first_ms), self.blocks.find(last_ms + 1)
         if begin >= end:
             return 0
-        self.blocks.delete(begin, end)
-        self.packed.changed(begin)
+        self.blocks.delete(begin, end, self.size_of_chunks())
         return end - begin
 
     def places(self, first_ms: int, last_ms: int) -> tuple[int, int]:
@@ -122,13 +120,16 @@ class Series(SeriesData):
     # -- copying and saving
 
     def memory(self) -> int:
-        total = SERIES_BYTES + self.blocks.memory() + self.packed.memory() + LABEL_BYTES * len(self.rules)
-        for name, value in self.labels.items():
-            total += len(name) + len(value) + LABEL_BYTES
-        return total
+        return SERIES_BYTES + self.blocks.memory() + self.label_bytes() + RULE_BYTES * len(self.rules)
 
     def free_effort(self) -> int:
-        return 1 + self.blocks.count // 256
+        return 1 + len(self.blocks.chunks) // 2
+
+    def digest_parts(self) -> list[bytes]:
+        """Where chunks end depends on the order in which the samples came, so the digest is that of new chunks."""
+        items = ItemWriter()
+        saving.save(self, items, repacks=True)
+        return [item if isinstance(item, bytes) else repr(item).encode() for _, item in items.items]
 
     def copy(self) -> Series:
         """Copy the samples and settings, but not the rules."""

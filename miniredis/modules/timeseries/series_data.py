@@ -7,11 +7,13 @@ from typing import ClassVar, Final
 from mypy_extensions import mypyc_attr
 
 from miniredis.modules.timeseries.blocks import SampleBlocks
-from miniredis.modules.timeseries.packed_chunks import PackedChunks
 from miniredis.modules.timeseries.rules import Rule
 from miniredis.modules.values import ModuleValue
 
 DEFAULT_CHUNK: Final = 4096
+#: An uncompressed series is only saved that way.  In memory it has small chunks, so that late samples are cheap.
+SMALL_CHUNK: Final = 512
+LABEL_BYTES: Final = 110
 
 
 @mypyc_attr(acyclic=True)
@@ -37,7 +39,18 @@ class SeriesData(ModuleValue):
         self.source = b""
         #: The key of this series, which Redis expects in the saved data.
         self.name = b""
-        self.packed = PackedChunks()
+        self._measured_labels = self.labels
+        self._label_bytes = 0
+
+    def size_of_chunks(self) -> int:
+        """The size of new chunks in memory."""
+        return self.chunk_bytes if self.encoding_name == b"compressed" else SMALL_CHUNK
+
+    def label_bytes(self) -> int:
+        if self.labels is not self._measured_labels:
+            self._measured_labels = self.labels
+            self._label_bytes = sum([len(name) + len(value) + LABEL_BYTES for name, value in self.labels.items()])
+        return self._label_bytes
 
     def last_ms(self) -> int:
         return self.blocks.last_ms
