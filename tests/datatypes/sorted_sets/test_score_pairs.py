@@ -102,6 +102,15 @@ def test_a_short_member_takes_few_bytes_also_after_most_are_removed(new_pairs, o
     assert pairs.put(b"again", 1.0) == ADDED
 
 
+@pytest.mark.parametrize("start", [0, 16 * 63])
+def test_branches_stay_right_when_whole_leaves_are_deleted(new_pairs, start):
+    """Ascending pairs leave 63 in each leaf, and 16 leaves in each branch but the last."""
+    pairs = filled(new_pairs(), 50 * 63)
+    while len(pairs) > start:
+        pairs.delete(start, start + 63)
+        pairs.check()
+
+
 def test_a_scan_returns_every_lasting_member_while_scores_change(new_pairs):
     random, pairs = Random(1), filled(new_pairs(), 2000)
 
