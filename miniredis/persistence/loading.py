@@ -110,12 +110,13 @@ class Loading:
         """The number of keys and commands read so far."""
         return self.keys + self._replay.commands
 
-    def skip_base(self, head: SnapshotLoader, size: int) -> None:
+    def skip_base(self, head: SnapshotLoader, size: int, keys: int) -> None:
         """Begin after the base, whose keys are loaded on demand; `head` has read what precedes them.
 
         Raises FormatError.
         """
         self.files[0].size = self.loaded_bytes = size
+        self.keys = self._keys_before = keys
         self.aux.update(head.aux)
         self.functions.load(head.functions)
         self.is_unmarked_first_release = is_first_release_base(head.aux, head.reader.version)

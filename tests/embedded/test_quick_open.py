@@ -8,6 +8,7 @@ from random import Random
 import pytest
 
 import miniredis
+from embedded.processes import kill_server
 
 
 def test_a_large_folder_is_loaded_on_demand_and_keeps_its_promises(tmp_path: Path) -> None:
@@ -23,7 +24,8 @@ def test_a_large_folder_is_loaded_on_demand_and_keeps_its_promises(tmp_path: Pat
         client = db.client()
         assert client.get("key:7") == values["key:7"]
         assert client.delete("key:8") == 1
-        assert client.dbsize() == 1999
+        kill_server(db)
+        assert db.client().dbsize() == 1999
     assert "The 2000 keys of appendonly.aof.2.base.rdb are loaded on demand" in log.read_text()
     assert base.exists()
 

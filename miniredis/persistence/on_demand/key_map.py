@@ -24,7 +24,7 @@ from typing import Final, NamedTuple
 from miniredis.formats.errors import FormatError
 
 MAGIC: Final = b"miniredis keys 1"
-KEYS_A_BUCKET: Final = 256
+KEYS_A_BUCKET: Final = 1024
 _CHECKSUM: Final = Struct("<I")
 _HEADER: Final = Struct("<QIQIIII")
 _COUNT: Final = Struct("<Q")

@@ -43,7 +43,7 @@ from miniredis.resp.errors import error
 MIN_BASE_BYTES: Final = 1 << 20
 #: Each start replays the increments.  They are too long with so many bytes, and one for so many of the base.
 LONG_TAIL_BYTES: Final = 1 << 16
-LONG_TAIL_SHARE: Final = 512
+LONG_TAIL_SHARE: Final = 1024
 #: A server that lives for this long loads the rest.
 BACKGROUND_AFTER_S: Final = 1.0
 SLICE_NS: Final = 2_000_000
@@ -91,7 +91,7 @@ class OnDemand(Rule):
             return
         try:
             base.load_head()
-            loading.skip_base(base.loader, base.key_map.rdb_size)
+            loading.skip_base(base.loader, base.key_map.rdb_size, sum(base.key_map.counts))
         except (OSError, FormatError) as problem:
             base.close()
             raise LoadError(f"{base.path}: {_reason(problem)}") from None
@@ -137,8 +137,8 @@ class OnDemand(Rule):
                     base.load_key(key)
         except FormatError as problem:
             self._engine.log("notice", f"All keys are loaded now, without {self._map_path}: {problem}")
-            self._delete_map()
             self.load_rest()
+            self._delete_map()
 
     def _directive_changed(self) -> None:
         if not self._is_possible():
@@ -231,11 +231,13 @@ class OnDemand(Rule):
                     "Close the database and open it again: that checks the whole file, and tells what to do"
                 )
                 self._engine.log("warning", self._damage)
+                base.close()
                 self._delete_map()
         if self._damage:
             raise OSError(errno.EIO, self._damage)
 
     def _delete_map(self) -> None:
+        """Close it first: Windows may not delete an open file."""
         with suppress(OSError):
             self._disk.unlink(self._map_path)
 

@@ -109,20 +109,12 @@ def begin(tmp_path: Path) -> Iterator[Start]:
         server.persistence.on_demand.close()
 
 
-def run(server: DiskServer, client: DiskClient, lines: str) -> list[bytes]:
-    """The replies, also of commands that wait for all keys."""
-    replies = []
-    for line in lines.split("; "):
-        reply = client.run(line)
-        if not reply:
-            server.advance(0)
-            reply = client.received()
-        replies.append(reply)
-    return replies
+def run(client: DiskClient, lines: str) -> list[bytes]:
+    return [client.run(line) for line in lines.split("; ")]
 
 
 def digest(server: DiskServer) -> bytes:
-    (reply,) = run(server, server.client(), "DEBUG DIGEST")
+    (reply,) = run(server.client(), "DEBUG DIGEST")
     assert reply.startswith(b"+")
     return reply
 
@@ -149,7 +141,7 @@ def filled(begin: Start, **options: str) -> DiskServer:
             assert not client.run(line.format(number)).startswith(b"-"), line
     client.call(b"FUNCTION", b"LOAD", LIBRARY)
     client.call(b"SET", b"large", Random(1).randbytes(2 * mapping.RANGE_BYTES))
-    run(server, client, "BLESS SET s1 NO-EVICT; SELECT 3; MSET s1 other s2 other h3 other")
+    run(client, "BLESS SET s1 NO-EVICT; SELECT 3; MSET s1 other s2 other h3 other")
     rewrite(server)
     return server
 
@@ -175,12 +167,12 @@ def test_replies_and_files_are_those_of_a_fully_loaded_server(begin: Start, seed
     stop(filled(begin, forkless_policy=policy))
     for _ in range(3):  # each start replays what the earlier servers wrote; they end as by a kill
         whole, server = begin("whole", is_wanted=False), begin()
-        clients = [(each, each.client()) for each in (whole, server)]
+        clients = [whole.client(), server.client()]
         for each in whole, server:
             each.set_wall_ms(1_800_000_010_000)
         for _ in range(50):
             lines = random.choice(WITH_KEYS).format(random.randrange(KEYS), random.randrange(KEYS))
-            expected, found = [run(each, client, lines) for each, client in clients]
+            expected, found = [run(client, lines) for client in clients]
             assert found == expected, lines
         assert is_partial(server)
         assert server.persistence.is_log_current()
@@ -195,14 +187,14 @@ def test_commands_that_need_all_keys_load_them_first(begin: Start) -> None:
     stop(filled(begin))
     for lines in WITH_ALL_KEYS:
         whole, server = begin("whole", is_wanted=False), begin("partial")
-        assert run(server, server.client(), lines) == run(whole, whole.client(), lines), lines
+        assert run(server.client(), lines) == run(whole.client(), lines), lines
         assert not is_partial(server), lines
         assert digest(server) == digest(whole), lines
 
 
 def test_a_log_that_needs_all_keys_loads_them_at_the_start(begin: Start) -> None:
     server = filled(begin)
-    run(server, server.client(), "SET s1 new; SWAPDB 0 3; DEL s2")
+    run(server.client(), "SET s1 new; SWAPDB 0 3; DEL s2")
     expected = digest(server)
     stop(server)
     server = begin()
@@ -248,7 +240,7 @@ def test_a_writer_in_the_background_gets_all_keys(begin: Start) -> None:
 
 def test_a_snapshot_in_another_version_loads_all_keys(begin: Start) -> None:
     server = filled(begin)
-    run(server, server.client(), "HPEXPIRE h1 100000 FIELDS 1 f")
+    run(server.client(), "HPEXPIRE h1 100000 FIELDS 1 f")
     rewrite(server)
     expected = digest(server)
     stop(server)
@@ -264,14 +256,41 @@ def test_a_memory_limit_needs_all_keys(begin: Start) -> None:
     assert not is_partial(server)
 
 
+def test_clients_are_served_while_one_waits_for_all_keys(begin: Start, monkeypatch: pytest.MonkeyPatch) -> None:
+    stop(filled(begin))
+    server = begin()
+    schedule = server.persistence.on_demand._schedule
+    monkeypatch.setattr(server.persistence.on_demand, "_schedule", lambda delay_s: schedule(0.1))
+    waiting, gone, other = server.client(), server.client(), server.client()
+    assert waiting.run("KEYS s7") == b""
+    assert gone.run("FLUSHALL") == b""
+    gone.disconnect()
+    assert other.run("DEL s7") == b":1\r\n"
+    assert b"redis_version" in other.run("INFO Server")
+    server.advance(0.1)
+    assert waiting.received() == b"*0\r\n"
+    assert other.run("DBSIZE") == b":0\r\n", "a request still runs after its client's input has ended"
+
+
+def test_a_command_finishes_a_value_that_a_slice_has_begun(begin: Start) -> None:
+    server = begin()
+    server.client().call(b"SADD", b"large", *[b"m%d" % number for number in range(10_000)])
+    rewrite(server)
+    stop(server)
+    server = begin()
+    server.persistence.on_demand._step()
+    assert server.engine.keyspace.total_keys() == 0
+    assert server.client().run("SCARD large") == b":10000\r\n"
+
+
 def test_a_base_with_an_index_gets_no_map(begin: Start) -> None:
     server = filled(begin)
     server.persistence.write_key_map()
-    run(server, server.client(), "FT.CREATE index PREFIX 1 h SCHEMA f NUMERIC")
+    run(server.client(), "FT.CREATE index PREFIX 1 h SCHEMA f NUMERIC")
     rewrite(server)
     server.persistence.write_key_map()
     assert not map_of(server).exists()
-    run(server, server.client(), "FT.DROPINDEX index")
+    run(server.client(), "FT.DROPINDEX index")
     stop(server)
     assert server.said("gets no key map: it has data of modules")
 
@@ -316,8 +335,8 @@ def test_damage_in_the_base_gives_errors_and_nothing_is_saved(begin: Start) -> N
         elif first == "background":
             server.advance(loader.BACKGROUND_AFTER_S)
         else:
-            assert b"base.rdb cannot be loaded: wrong checksum" in run(server, client, first)[0]
-        for reply in run(server, client, "SET s2 x; DEL large; SAVE; BGSAVE; BGREWRITEAOF; PSYNC ? -1"):
+            assert b"base.rdb cannot be loaded: wrong checksum" in run(client, first)[0]
+        for reply in run(client, "SET s2 x; DEL large; SAVE; BGSAVE; BGREWRITEAOF; PSYNC ? -1"):
             assert b"base.rdb cannot be loaded: wrong checksum" in reply
         server.persistence.begin_rewrite()
         server.wait_for_child()
@@ -329,7 +348,7 @@ def test_damage_in_the_base_gives_errors_and_nothing_is_saved(begin: Start) -> N
     assert base_of(server) == base
     base.write_bytes(whole)
     server = begin()
-    assert run(server, server.client(), "GET s1; EXISTS large") == [b"$3\r\nnew\r\n", b":1\r\n"]
+    assert run(server.client(), "GET s1; EXISTS large") == [b"$3\r\nnew\r\n", b":1\r\n"]
 
 
 def test_damage_that_the_log_meets_refuses_the_start(begin: Start) -> None:
