@@ -329,6 +329,11 @@ def source_to_index(database: Database, definition: Definition, key: bytes) -> S
 
 def _has_expired(value: HashValue, now_ms: int) -> bool:
     """Whether all fields of a hash have expired."""
+    expiry = value.field_expiry()
+    if value.size() == value.stored_size() and (
+        value.next_expiry_ms() > now_ms or (expiry is not None and expiry.size() < value.size())
+    ):
+        return False  # without listing the times of a large hash
     times = value.expiries()
     if value.size() > len(times) or any(at_ms > now_ms for at_ms in times.values()):
         return False
