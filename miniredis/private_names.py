@@ -6,9 +6,15 @@ notice, and tests/test_private_names.py then fails.  native/common/private_names
 
 from __future__ import annotations
 
+import atexit
 import sys
 from importlib import import_module
 from typing import Any
+
+
+def run_exit_handlers() -> None:
+    """Call the functions of `atexit`, which `os._exit` leaves out."""
+    atexit._run_exitfuncs()
 
 
 def unsent_bytes(transport: object) -> int:

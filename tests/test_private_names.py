@@ -5,6 +5,8 @@ from __future__ import annotations
 import ast
 import asyncio
 import re
+import subprocess
+import sys
 import threading
 from pathlib import Path
 
@@ -33,6 +35,12 @@ def test_unsent_bytes_count_both_buffers_of_a_transport():
     transport.write(b"6789")
     assert private_names.unsent_bytes(transport) == 7
     assert private_names.unsent_bytes(None) == 0
+
+
+def test_exit_handlers_can_run_before_an_immediate_exit():
+    text = "import atexit, os, miniredis.private_names as names\n"
+    text += "atexit.register(os._exit, 7); names.run_exit_handlers(); os._exit(1)"
+    assert subprocess.run([sys.executable, "-c", text], cwd=PACKAGE.parent).returncode == 7
 
 
 def test_a_request_knows_that_its_client_is_gone():

@@ -76,11 +76,19 @@ def is_coroutine(value: object) -> bool:
     return isinstance(value, CoroutineType | GeneratorType | Coroutine)
 
 
+def get_module(name: str) -> object:
+    """Substitute for twisted.python.modules.getModule(), which only the search for plugins calls."""
+    modules: Any = sys.modules["twisted.python.modules"]
+    execute(modules)
+    return modules.getModule(name)
+
+
 def load_unused_late() -> None:
     """Delay the modules that a server seldom uses.  Call this before Twisted is imported; later it has no effect."""
     load_late("http.cookiejar")
     # Twisted uses the two classes in annotations only.
     load_late("asyncio", iscoroutine=is_coroutine, Future=Awaitable, AbstractEventLoop=object)
+    load_late("twisted.python.modules", getModule=get_module)
 
 
 def end_substitutes() -> None:

@@ -9,7 +9,6 @@ from importlib import import_module
 from threading import Lock
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Final
-from urllib.parse import quote
 from weakref import WeakSet
 
 from miniredis.embedded import places
@@ -97,6 +96,8 @@ class Database:
 
         It stays valid as long as any process has the database open, also if the server is killed.
         """
+        from urllib.parse import quote  # not at the top: it would delay the start of the server
+
         membership = self._open_membership()
         password = quote(membership.welcome.password, safe="", errors="surrogateescape")
         login = f":{password}@" if password else ""

@@ -15,8 +15,8 @@ import os
 import re
 import socket
 import stat
+from binascii import crc32
 from contextlib import suppress
-from hashlib import blake2b
 from typing import Final
 
 from miniredis import operating_system
@@ -139,9 +139,10 @@ class Sockets:
 
 def _make_outside(folder: Folder) -> str:
     """With the inode in its name, a folder that replaces another does not share the sockets of that one's server."""
-    identity = b"%d %b" % (os.stat(folder.private).st_ino, os.fsencode(folder.path))
+    status = os.stat(folder.private)
+    name = f"{status.st_dev:x}-{status.st_ino:x}-{crc32(os.fsencode(folder.path)):08x}"
     for base in sharing.folders_for_sockets():
-        path = os.path.join(base, blake2b(identity, digest_size=10).hexdigest())
+        path = os.path.join(base, name)
         with suppress(OSError):
             if PLAIN_PATH.fullmatch(path):
                 _make_private(path)

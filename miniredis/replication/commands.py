@@ -16,7 +16,7 @@ from miniredis.engine_commands.debug_commands import add_subcommand
 from miniredis.replication.info import role_reply
 from miniredis.replication.replica import Replica
 from miniredis.replication.replication import ServerReplication
-from miniredis.replication.synchronous.member_link import RELEASED
+from miniredis.replication.synchronous.members import RELEASED
 from miniredis.resp.errors import (
     ReplyError,
     error,

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from contextlib import suppress
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from miniredis.dispatch.executor import Engine
 from miniredis.dispatch.gates import GATE_BUSY, GATE_REPLICA, GATE_STALE, GATE_SYNC
@@ -24,10 +24,12 @@ from miniredis.replication.local_writes import LocalWrites
 from miniredis.replication.primary import Primary
 from miniredis.replication.primary_link import PrimaryLink
 from miniredis.replication.shutdown_wait import ShutdownWait
-from miniredis.replication.synchronous.group import SyncGroup
 from miniredis.replication.synchronous.members import NODE_DIGITS, join_address
 from miniredis.replication.waiting import Waits
 from miniredis.resp.errors import ReplyError, error
+
+if TYPE_CHECKING:
+    from miniredis.replication.synchronous.group import SyncGroup
 
 UNBLOCKED: Final = b"UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)"
 MARKS_KEPT: Final = 64
@@ -182,6 +184,9 @@ class ServerReplication(Replication):
     # -- min-sync-replicas
 
     def _new_group(self) -> SyncGroup:
+        # Imported here for a quicker start: few servers are in a group.
+        from miniredis.replication.synchronous.group import SyncGroup
+
         self.group = SyncGroup(self, self._network, self._storage)
         self.primary_link.on_applied = self.group.stream_advanced
         return self.group

@@ -42,6 +42,7 @@ UNUSED = (
     "miniredis.cluster.protocol.participant",
     "miniredis.cluster.migration.slot_migration",
     "miniredis.modules.search",
+    "miniredis.replication.synchronous.group",
     "miniredis.sentinel",
     "miniredis.server.tls_context",
     "miniredis.testing",
@@ -49,6 +50,7 @@ UNUSED = (
     "miniredis.web.site",
     "twisted.internet.endpoints",
     "twisted.internet.ssl",
+    "twisted.python.modules",
     "twisted.web",
 )
 
@@ -118,6 +120,11 @@ future = defer.Deferred.fromCoroutine(answer()).asFuture(loop)
 assert isinstance(future, asyncio.Future)
 assert loop.run_until_complete(future) == 42
 loop.close()
+""",
+    "plugins": """
+from twisted import plugin
+assert is_late("twisted.python.modules")
+assert plugin.getModule("twisted.plugins").name == "twisted.plugins"
 """,
     "all names": """
 from http.cookiejar import *

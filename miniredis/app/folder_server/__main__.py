@@ -6,21 +6,25 @@ If the start fails, the cause is written to standard error.
 
 from __future__ import annotations
 
+import gc
 import os
 import sys
 from contextlib import suppress
 from importlib import import_module
 
 from miniredis import operating_system
-from miniredis.app.main import prepare_process, run
-from miniredis.embedded import channel
-from miniredis.embedded.errors import cause_of
-from miniredis.embedded.folder import Folder
 from miniredis.operating_system import sharing
 
 
 def main() -> None:
-    sharing.become_orphan()
+    sharing.become_orphan()  # before most imports: the application waits for this, and then imports redis-py
+    gc.disable()  # the imports leave hardly any garbage
+    from miniredis.app.main import prepare_process, run
+    from miniredis.embedded import channel
+    from miniredis.embedded.errors import cause_of
+    from miniredis.embedded.folder import Folder
+    from miniredis.private_names import run_exit_handlers
+
     os.dup(0)  # holds the lock until the process ends; a snapshot's child closes all descriptors but 0 to 2
     report = os.dup(2)
     null = operating_system.open_file(os.devnull, os.O_RDWR)
@@ -45,11 +49,16 @@ def main() -> None:
     from miniredis.app.folder_server.process import EmbeddedProcess
 
     def new_process(start: Start, reactor: object) -> EmbeddedProcess:
+        gc.freeze()
+        gc.enable()
         process = EmbeddedProcess(start, reactor, settings, launch, report)
         os.dup2(null, 2)
         return process
 
     run(Start(settings.config, "", folder=folder.path), new_process)
+    # The last user waits for the end of this process, and Python would first free all data, object by object.
+    run_exit_handlers()
+    os._exit(0)
 
 
 def _import_zope() -> None:

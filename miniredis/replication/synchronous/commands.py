@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.dispatch.contexts import engine_of
 from miniredis.replication.commands import replication_of, wait_for_takeover
-from miniredis.replication.synchronous.group import SyncGroup
 from miniredis.resp.errors import error
 from miniredis.resp.replies import OK
+
+if TYPE_CHECKING:
+    from miniredis.replication.synchronous.group import SyncGroup
 
 group = CommandGroup("server")
 group.container("SYNCGROUP", summary="Commands about the group of min-sync-replicas.")

@@ -24,6 +24,7 @@ from miniredis.replication.synchronous.diagnosis import LEAVE_ADVICE
 from miniredis.replication.synchronous.ledger import Ledger
 from miniredis.replication.synchronous.members import (
     ID_PATTERN,
+    RELEASED,
     host_in,
     is_address,
     join_address,
@@ -36,7 +37,6 @@ from miniredis.replication.synchronous.terms import Position, parse_reign
 UNCONFIRMED_DATA: Final = b"MASTERDOWN Link with MASTER is down, and this replica has writes that may still be undone."
 _CLAIM: Final = re.compile(rb"sync:([0-9a-f]{6}):([0-9]{1,16}):(member|new|fetch)\Z")
 _IDENTITY: Final = re.compile(b"(%s):(%s):([01])\\Z" % (ID_PATTERN, ID_PATTERN))
-RELEASED: Final = b"RELEASED"
 #: In the errors of a primary: before the address of its successor; about an ID that is in use.
 SUCCESSOR: Final = b"the primary of the group is "
 TWIN: Final = b"a running server has the same member ID"

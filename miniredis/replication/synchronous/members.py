@@ -18,6 +18,8 @@ from miniredis.config.config import Config
 ID_PATTERN: Final = rb"[0-9a-f]{16}"
 #: In a cluster, the ID of a member begins with so many digits of its node ID.
 NODE_DIGITS: Final = 6
+#: The reply of a primary whose group replaces that of the replica.
+RELEASED: Final = b"RELEASED"
 _ID: Final = re.compile(ID_PATTERN + rb"\Z")
 _ADDRESS: Final = re.compile(rb"[0-9A-Za-z._:%-]{1,255}:[1-9][0-9]{0,4}\Z")
 _WITH_IDS: Final = re.compile(rb"v2,([0-9]{1,17}),([0-9]{1,17}),([0-9]{1,10}),([0-9]{1,10}),([0-9a-f]{16}|),(.+)\Z")
