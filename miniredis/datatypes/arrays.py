@@ -22,11 +22,17 @@ MAX_INDEX: Final = (1 << 64) - 2
 DIRECTORY_SLICES: Final = 2048
 #: Value of the cursor before the first ARINSERT, and after ARSEEK 0.
 NO_CURSOR: Final = -1
-#: Memory in bytes: an element's object without its text, its entry in a dict, an empty slice, an empty array.
+#: Memory in bytes: an element's object without its text, its entry in a dict with the offset, an empty slice with its
+#: entry in the array, an empty array.
 OBJECT_BYTES: Final = 33
-SPARSE_BYTES: Final = 60
-SLICE_BYTES: Final = 320
-ARRAY_BYTES: Final = 550
+SPARSE_BYTES: Final = 63
+SLICE_BYTES: Final = 370
+ARRAY_BYTES: Final = 520
+
+
+def _element_bytes(element: bytes) -> int:
+    """Python shares the shortest strings, and allocates in steps of 16 bytes."""
+    return 0 if len(element) <= 1 else (OBJECT_BYTES + len(element) + 15) & ~15
 
 
 class Slice(GuardedBlock):
@@ -35,6 +41,8 @@ class Slice(GuardedBlock):
     def __init__(self) -> None:
         super().__init__()
         self.count: int = 0
+        #: The most elements that `sparse` has had.  A dict does not shrink, so it is made again at half of them.
+        self._peak: int = 0
         self.sparse: dict[int, bytes] | None = {}
         self.dense: list[bytes | None] | None = None
 
@@ -59,6 +67,7 @@ class Slice(GuardedBlock):
             sparse[offset] = element
         if before is None:
             self.count += 1
+            self._peak = max(self._peak, self.count)
             if dense is None and self.count >= DENSE_COUNT:
                 self._make_dense()
         return before
@@ -78,7 +87,11 @@ class Slice(GuardedBlock):
             self.count -= 1
             if dense is not None and self.count <= DENSE_COUNT // 2:
                 self.sparse = dict(self.items(0, SLICE_SIZE - 1))
+                self._peak = self.count
                 self.dense = None
+            elif self.sparse is not None and self.count < self._peak // 2:
+                self.sparse = dict(self.sparse.items())
+                self._peak = self.count
         return before
 
     def highest(self) -> int:
@@ -118,11 +131,11 @@ class Slice(GuardedBlock):
 
     def stored_bytes(self) -> int:
         """Without the elements, which copies share."""
-        return SPARSE_BYTES * self.count if self.dense is None else 8 * SLICE_SIZE
+        return SPARSE_BYTES * self._peak if self.dense is None else 8 * SLICE_SIZE
 
     def copy(self) -> Slice:
         twin = Slice()
-        twin.count = self.count
+        twin.count, twin._peak = self.count, self._peak
         twin.sparse = None if self.sparse is None else self.sparse.copy()
         twin.dense = None if self.dense is None else self.dense.copy()
         return twin
@@ -136,6 +149,7 @@ class ArrayValue(Value):
         self._count: int = 0
         self._bytes: int = 0
         self._slices: dict[int, Slice] = {}
+        self._removed_slices: int = 0  # since that dict was made, which keeps their room
         self._order: SortedNumbers = SortedNumbers()
 
     def type_name(self) -> bytes:
@@ -177,13 +191,13 @@ class ArrayValue(Value):
             found = Slice()
             self._slices[number] = found
             self._order.add(number)
+        stored = found.stored_bytes()
         before = found.put(index & (SLICE_SIZE - 1), element)
-        self._bytes += len(element)
+        self._bytes += _element_bytes(element) + found.stored_bytes() - stored
         if before is not None:
-            self._bytes -= len(before)
+            self._bytes -= _element_bytes(before)
             return False
         self._count += 1
-        self._bytes += OBJECT_BYTES + SPARSE_BYTES
         return True
 
     def remove(self, index: int) -> bool:
@@ -192,14 +206,20 @@ class ArrayValue(Value):
         found = self._slices.get(number)
         if found is None:
             return False
+        stored = found.stored_bytes()
         before = found.remove(index & (SLICE_SIZE - 1))
         if before is None:
             return False
         self._count -= 1
-        self._bytes -= len(before) + OBJECT_BYTES + SPARSE_BYTES
+        self._bytes += found.stored_bytes() - stored - _element_bytes(before)
         if found.count == 0:
+            self._bytes -= found.stored_bytes()
             del self._slices[number]
             self._order.remove(number)
+            self._removed_slices += 1
+            if self._removed_slices > len(self._slices):
+                self._slices = dict(self._slices.items())
+                self._removed_slices = 0
         return True
 
     def remove_range(self, low: int, high: int) -> int:

@@ -25,6 +25,7 @@ INTSET: Final = 11
 HASH_LISTPACK: Final = 16
 SORTED_SET_LISTPACK: Final = 17
 LIST_LISTPACK: Final = 18  # the only node of a quicklist
+SHORT_STREAM: Final = 19  # native/formats/short_streams.h
 SET_LISTPACK: Final = 20
 #: Added to one of these if OBJECT ENCODING reports the large encoding.
 CONVERTED: Final = 64
@@ -39,6 +40,7 @@ PRIVATE_MODULES: Final = 192
 Opener = Callable[[bytes], object]
 #: A value of an RDB file -> its flat form; None if it is corrupt, empty or unusual: the codec loads that.
 #: The argument is the listpack or intset; for a plain set or hash (codes 2 and 4) it is the list of its strings;
+#: for a stream (19 and 21), its flat form;
 #: for a hash with expiries (24), each field and value there is followed by its time, or -1;
 #: for a module's value that is one string (code 7), the ID of its type and that string.
 FlatLoader = Callable[[Any], bytes | None]

@@ -31,3 +31,5 @@ encode_node: Final[Callable[[bytearray, list[bytes], int, int, int], bytes | Non
 decode_node: Final[Callable[[bytes, int, int], tuple[list[bytes], bytearray, int, int, int, int] | None] | None] = (
     from_native("rdb_items", "decode_node", None)
 )
+#: The flat form of a stream (native/formats/short_streams.h) -> the same; None if it is corrupt or unusual.
+check_short_stream: Final[Callable[[bytes], bytes | None] | None] = from_native("rdb_items", "check_short_stream", None)

@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "../common/digits.h"
-#include "../common/private_names.h"
+#include "../common/stream_ids.h"
 
 #define DELETED 1
 #define SAME_FIELDS 2
@@ -94,43 +94,6 @@ element_size(PyObject *element)
     if (size < 2097152)
         return size + 3;
     return size < 268435456 ? size + 4 : size + 5;
-}
-
-/* Split an ID, an integer of 128 bits, into its halves; 0 with an exception. */
-static int
-read_id(PyObject *number, uint64_t *ms, uint64_t *seq)
-{
-    const int rest = 64 - PyLong_SHIFT;
-    const digit *digits;
-    Py_ssize_t count;
-    if (!PyLong_CheckExact(number)) {
-        PyErr_SetString(PyExc_TypeError, "an ID must be an integer");
-        return 0;
-    }
-    digits = digits_of(number, &count);
-    *ms = *seq = 0;
-    while (count > 0 && *ms >> rest == 0) {
-        *ms = *ms << PyLong_SHIFT | *seq >> rest;
-        *seq = *seq << PyLong_SHIFT | digits[--count];
-    }
-    if (count != 0) {
-        PyErr_SetString(PyExc_OverflowError, "an ID has 128 bits and no sign");
-        return 0;
-    }
-    return 1;
-}
-
-/* The ID with these halves; NULL with an exception. */
-static PyObject *
-new_id(uint64_t ms, uint64_t seq)
-{
-    unsigned char bytes[16];
-    int at;
-    for (at = 0; at < 8; at++) {
-        bytes[at] = (unsigned char)(seq >> 8 * at);
-        bytes[8 + at] = (unsigned char)(ms >> 8 * at);
-    }
-    return UNSIGNED_FROM_LITTLE_ENDIAN(bytes, sizeof(bytes));
 }
 
 static int

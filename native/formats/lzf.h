@@ -60,7 +60,7 @@ lzf_match(const unsigned char *earlier, const unsigned char *at, size_t left)
 }
 
 /* Compress to `out` and return the size; 0 if it would exceed `room`. */
-static size_t
+static inline size_t
 lzf_pack(const unsigned char *data, size_t size, unsigned char *out, size_t room)
 {
     size_t at = 0, literals = 0, written = 1; /* the first byte is for the length of a run */

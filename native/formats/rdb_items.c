@@ -133,6 +133,7 @@ static PyMethodDef methods[] = {
     {"encode_strings", (PyCFunction)(void (*)(void))encode_strings, METH_FASTCALL, NULL},
     {"decode_strings", decode_strings, METH_VARARGS, NULL},
     {"encode_listpack", encode_listpack, METH_O, NULL},
+    {"check_short_stream", check_short_stream, METH_O, NULL},
     {"decode_node", (PyCFunction)(void (*)(void))decode_node, METH_FASTCALL, NULL},
     {"encode_node", (PyCFunction)(void (*)(void))encode_node, METH_FASTCALL, NULL},
     {NULL, NULL, 0, NULL},

@@ -40,6 +40,18 @@ read_length(Input *input, uint64_t *length)
     return 1;
 }
 
+/* As `read_length`, but the length may have 64 bits. */
+static inline int
+read_wide_length(Input *input, uint64_t *length)
+{
+    if (input->end - input->at < 9 || *input->at != 0x81)
+        return read_length(input, length);
+    input->at++;
+    read_number(input, 8, length);
+    *length = __builtin_bswap64(*length);
+    return 1;
+}
+
 /* `buffer` has room for `most` bytes, at least INTEGER_TEXT, and gets a string that is not in the input as it is. */
 static inline int
 read_string(Input *input, Text *text, char *buffer, size_t most)

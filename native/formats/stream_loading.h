@@ -6,6 +6,7 @@
 #define MINIREDIS_STREAM_LOADING_H
 
 #include "listpack_reading.h"
+#include "short_streams.h"
 #include "stream_nodes.h"
 
 #define DELETED 1
@@ -121,25 +122,16 @@ add_entries(Records *data, Elements *elements, PyObject *fields, StreamId master
     return !is_first && counts[0] == 0 && counts[1] == 0;
 }
 
-/* decode_node(listpack, master_ms, master_seq) -> (fields, data, living, deleted, last_ms, last_seq) | None */
 static PyObject *
-decode_node(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
+decoded_node(PyObject *listpack, StreamId master)
 {
     Records data = {NULL, 0};
     Elements elements;
-    StreamId master, last = {0, 0};
+    StreamId last = {0, 0};
     long long counts[2], left[2], count, zero;
     PyObject *fields = NULL, *found = NULL;
     int done;
-    if (nargs != 3 || !PyBytes_CheckExact(args[0])) {
-        PyErr_SetString(PyExc_TypeError, "decode_node(listpack, master_ms, master_seq)");
-        return NULL;
-    }
-    master.ms = PyLong_AsUnsignedLongLong(args[1]);
-    master.seq = PyLong_AsUnsignedLongLong(args[2]);
-    if (PyErr_Occurred())
-        return NULL;
-    if (!begin_elements(&elements, args[0]) || !next_number(&elements, &counts[0]) || !next_number(&elements, &counts[1])
+    if (!begin_elements(&elements, listpack) || !next_number(&elements, &counts[0]) || !next_number(&elements, &counts[1])
         || !next_number(&elements, &count) || counts[0] <= 0 || counts[1] < 0 || counts[0] + counts[1] > NODE_ENTRIES_LIMIT
         || count < 0 || count > NODE_FIELDS_LIMIT)
         Py_RETURN_NONE;
@@ -156,7 +148,7 @@ decode_node(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
             Py_CLEAR(fields);
         Py_XDECREF(field);
     }
-    if (fields == NULL || begin_records(&data, PyBytes_GET_SIZE(args[0]) + 64) < 0) {
+    if (fields == NULL || begin_records(&data, PyBytes_GET_SIZE(listpack) + 64) < 0) {
         Py_XDECREF(fields);
         return NULL;
     }
@@ -172,6 +164,53 @@ decode_node(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
     Py_DECREF(fields);
     Py_XDECREF(data.bytes);
     return found;
+}
+
+/* decode_node(listpack, master_ms, master_seq) -> (fields, data, living, deleted, last_ms, last_seq) | None */
+static PyObject *
+decode_node(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
+{
+    StreamId master;
+    if (nargs != 3 || !PyBytes_CheckExact(args[0])) {
+        PyErr_SetString(PyExc_TypeError, "decode_node(listpack, master_ms, master_seq)");
+        return NULL;
+    }
+    master.ms = PyLong_AsUnsignedLongLong(args[1]);
+    master.seq = PyLong_AsUnsignedLongLong(args[2]);
+    return PyErr_Occurred() ? NULL : decoded_node(args[0], master);
+}
+
+/* check_short_stream(flat) -> flat | None */
+static PyObject *
+check_short_stream(PyObject *module, PyObject *flat)
+{
+    uint64_t counters[STREAM_COUNTERS];
+    unsigned long long living;
+    StreamId master = {0, 0}, last;
+    PyObject *node;
+    Input input;
+    Text text;
+    if (!PyBytes_CheckExact(flat))
+        return PyErr_Format(PyExc_TypeError, "a flat form is bytes");
+    text = short_stream_node((Text){PyBytes_AS_STRING(flat), (size_t)PyBytes_GET_SIZE(flat)});
+    input = (Input){(const unsigned char *)text.text + text.size, (unsigned char *)PyBytes_AS_STRING(flat) + PyBytes_GET_SIZE(flat)};
+    if (text.size == 0 || !short_stream_counters(&input, counters) || input.at != input.end || counters[STREAM_ADDED] >> 63)
+        Py_RETURN_NONE;
+    for (int at = 1; at <= 8; at++) {
+        master.ms = master.ms << 8 | (unsigned char)PyBytes_AS_STRING(flat)[at];
+        master.seq = master.seq << 8 | (unsigned char)PyBytes_AS_STRING(flat)[8 + at];
+    }
+    if ((node = PyBytes_FromStringAndSize(text.text, (Py_ssize_t)text.size)) != NULL)
+        Py_SETREF(node, decoded_node(node, master));
+    if (node == NULL || node == Py_None)
+        return node;
+    living = PyLong_AsUnsignedLongLong(PyTuple_GET_ITEM(node, 2));
+    last = (StreamId){PyLong_AsUnsignedLongLong(PyTuple_GET_ITEM(node, 4)), PyLong_AsUnsignedLongLong(PyTuple_GET_ITEM(node, 5))};
+    Py_DECREF(node);
+    if (living != counters[STREAM_LENGTH] || last.ms > counters[STREAM_LAST_MS]
+        || (last.ms == counters[STREAM_LAST_MS] && last.seq > counters[STREAM_LAST_SEQ]))
+        Py_RETURN_NONE;
+    return Py_NewRef(flat);
 }
 
 #endif

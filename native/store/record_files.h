@@ -10,15 +10,17 @@
 
 #include "../formats/listpack_reading.h"
 #include "../formats/rdb_reading.h"
+#include "../formats/short_streams.h"
 #include "record_table.h"
 
 enum {
     RDB_STRING = 0, RDB_SET = 2, RDB_HASH = 4, RDB_MODULE = 7, RDB_HASH_LISTPACK = 16, RDB_QUICKLIST = 18, RDB_SET_LISTPACK = 20,
-    RDB_HASH_EXPIRY = 24, RDB_IDLE = 248, RDB_FREQUENCY = 249, RDB_EXPIRY_MS = 252,
+    RDB_STREAM = STREAM_FORM, RDB_STREAM_3 = 21, RDB_HASH_EXPIRY = 24, RDB_IDLE = 248, RDB_FREQUENCY = 249, RDB_EXPIRY_MS = 252,
 };
 
 #define FORM_CONVERTED 64
 #define SET_LISTPACK_VERSION 11
+#define STREAM_3_VERSION 11
 #define QUICKLIST_PACKED 2
 #define MOST_STRINGS 1024 /* of a plain set or hash that may have a flat form */
 #define LFU_START 5       /* as in miniredis/keyspace/usage.py */
@@ -68,6 +70,8 @@ type_code_of(const Record *record, int version)
         return RDB_HASH;
     if (form == FORM_CONVERTED + RDB_SET_LISTPACK || (form == RDB_SET_LISTPACK && version < SET_LISTPACK_VERSION))
         return RDB_SET;
+    if (form == RDB_STREAM && version >= STREAM_3_VERSION)
+        return RDB_STREAM_3; /* the same bytes, without groups */
     return form < FORM_CONVERTED ? form : -1;
 }
 
@@ -107,6 +111,8 @@ write_record(Records *out, const Record *record, int code, int compress, const S
         at = put_length(put_length(at, 1), QUICKLIST_PACKED);
     if (code == RDB_SET || code == RDB_HASH)
         at = put_elements(at, value, code == RDB_HASH ? 2 : 1, compress);
+    else if (code == RDB_STREAM || code == RDB_STREAM_3)
+        at = short_stream_write(at, (Text){value.text - 1, value.size + 1}, compress);
     else
         at = put_string(at, value.text, value.size, compress);
     out->size = at - start;
@@ -139,6 +145,8 @@ read_small_value(Input *input, int code)
     size_t total = 0;
     PyObject *strings;
     Text text;
+    if (code == RDB_STREAM || code == RDB_STREAM_3)
+        return short_stream_read(input);
     if (code == RDB_MODULE)
         return read_module_string(input);
     if (code == RDB_QUICKLIST && !(read_length(input, &count) && count == 1 && read_length(input, &container) && container == QUICKLIST_PACKED))

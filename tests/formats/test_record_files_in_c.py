@@ -13,10 +13,12 @@ from miniredis.datatypes.flat_forms import CONVERTED, HASH_LISTPACK, SET_LISTPAC
 from miniredis.datatypes.hashes import HashValue
 from miniredis.datatypes.limits import EncodingLimits
 from miniredis.datatypes.records import END
+from miniredis.datatypes.streams.stream_groups import ConsumerGroup
+from miniredis.datatypes.streams.streams import StreamValue
 from miniredis.datatypes.table import Table, position_of
 from miniredis.datatypes.value import Value
 from miniredis.formats import rdb_file
-from miniredis.formats.codecs import hash_codec, list_codec, set_codec, sorted_set_codec
+from miniredis.formats.codecs import hash_codec, list_codec, set_codec, sorted_set_codec, stream_codec
 from miniredis.formats.compact.listpack import encode
 from miniredis.formats.rdb_file import RdbReader, RdbWriter
 from miniredis.formats.rdb_primitives import RdbSource
@@ -53,6 +55,7 @@ def checkers(tmp_path_factory):
     folder = tmp_path_factory.mktemp("native")
     item_packs = build_native("item_packs", folder)
     return [
+        (stream_codec, "decode_node", build_native("rdb_items", folder)),
         (list_codec, "pack_adopt", build_native("list_packs", folder)),
         (hash_codec, "items_adopt", item_packs),
         (set_codec, "items_adopt", item_packs),
@@ -268,3 +271,67 @@ def test_short_documents_are_loaded_flat_and_damaged_ones_as_in_python(new_recor
                 assert loader.advance(RdbSource(bytes(data[3:end])), 9) and loader.value.text() == text
     for value in (JsonValue([1] * 200), JsonValue("x" * 2046), client.session.context.db.peek(b"filter")):
         assert loaded(saved(value)) == (0, None)
+
+
+@pytest.fixture(scope="module")
+def load_streams(tmp_path_factory):
+    loaders = [None] * len(FORMS.loaders)
+    loaders[19] = loaders[21] = build_native("rdb_items", tmp_path_factory.mktemp("native")).check_short_stream
+    return lambda records, data: records.load(data, 0, 1000, loaders, 0, None, None)
+
+
+def short_stream(entries=4, text=b"x" * 30):
+    stream = StreamValue(EncodingLimits())
+    for number in range(entries):
+        stream.add(1_790_000_000_000 + number << 64 | 7, [b"field", text, b"other" if number % 3 else b"rare", b"5"])
+    stream.delete(stream.first_id)
+    return stream
+
+
+@pytest.mark.parametrize("version", [10, 11])
+@pytest.mark.parametrize("compress", [False, True])
+def test_a_short_stream_is_copied_from_a_file_and_back(new_records, load_streams, version, compress):
+    data, records = by_python([(b"k", short_stream(), -1)], compress=compress, version=version), new_records()
+    assert load_streams(records, data) == (len(data), 1)
+    assert by_python([(b"k", records.get(b"k"), -1)], compress=compress, version=version) == data
+    records.get(b"k")._check()
+    records.memory()
+    written, count = records.write(0, END, None, version, False, None, ROOM, [])
+    assert count == 1 and written == by_python([(b"k", short_stream(), -1)], version=version)
+
+
+@pytest.mark.parametrize(
+    "change",
+    [
+        lambda stream: stream.add(stream.last_id + 1, [b"a", b"b"]),
+        lambda stream: stream.delete(stream.last_id),
+        lambda stream: stream.trim_to_length(1, False, 0),
+        lambda stream: stream.add_group(b"g", ConsumerGroup(0, 0)),
+        lambda stream: stream.set_remembered(5, 5),
+        lambda stream: setattr(stream, "last_id", stream.last_id + 1),
+        lambda stream: setattr(stream, "max_deleted_id", 1),
+        lambda stream: setattr(stream, "entries_added", 99),
+    ],
+)
+def test_a_change_of_a_flat_stream_is_kept(new_records, load_streams, change):
+    records, expected = new_records(), short_stream()
+    load_streams(records, by_python([(b"k", expected, -1)]))
+    change(expected)
+    change(records.get(b"k"))
+    records.memory()
+    assert by_python([(b"k", records.get(b"k"), -1)], version=14) == by_python([(b"k", expected, -1)], version=14)
+
+
+def test_other_and_damaged_streams_are_left_to_python(new_records, load_streams):
+    grouped = short_stream()
+    grouped.add_group(b"g", ConsumerGroup(0, 0))
+    for stream in (grouped, short_stream(0), short_stream(150, b""), short_stream(4, b"x" * 490)):
+        assert load_streams(new_records(), by_python([(b"k", stream, -1)])) == (0, 0)
+    data = by_python([(b"k", short_stream(3, b"x"), -1)])
+    for place in range(3, len(data)):
+        assert load_streams(new_records(), data[:place]) == (0, 0)
+        for byte in (0, 2, 0x81, 0xFF):
+            damaged, records = data[:place] + bytes([byte]) + data[place + 1 :], new_records()
+            end, count = load_streams(records, damaged)
+            if count:
+                assert described({b"k": records.get(b"k")}) == described(read_by_python(damaged[:end], 10))

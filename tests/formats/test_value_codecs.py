@@ -181,12 +181,12 @@ def make_groups(value: StreamValue) -> StreamValue:
     from miniredis.datatypes.streams.stream_groups import ConsumerGroup
 
     group = ConsumerGroup(value.last_id, 5)
-    value.groups[b"readers"] = group
+    value.add_group(b"readers", group)
     for name in (b"alice", b"bob", b"idle"):
         group.consumer(name, 1234).active_ms = 1234
     for entry in value.range(0, value.last_id, 20):
         group.give(entry.id, group.consumers[b"alice" if entry.id % 2 else b"bob"], 5678, entry.id % 3 + 1)
-    value.groups[b"empty"] = ConsumerGroup(0, UNKNOWN_READ)
+    value.add_group(b"empty", ConsumerGroup(0, UNKNOWN_READ))
     return value
 
 

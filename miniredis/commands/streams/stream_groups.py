@@ -111,7 +111,7 @@ def xgroup_create(ctx: Context, argv: list[bytes]) -> object:
         ctx.touch(key)
     if argv[3] in stream.groups:
         raise ReplyError(b"BUSYGROUP Consumer Group name already exists")
-    stream.groups[argv[3]] = ConsumerGroup(last_id, min(entries_read, stream.entries_added))
+    stream.add_group(argv[3], ConsumerGroup(last_id, min(entries_read, stream.entries_added)))
     ctx.dirty(1)
     ctx.notify(NOTIFY_STREAM, b"xgroup-create", key)
     return OK
@@ -151,7 +151,7 @@ def xgroup_setid(ctx: Context, argv: list[bytes]) -> object:
 def xgroup_destroy(ctx: Context, argv: list[bytes]) -> object:
     key = argv[2]
     stream = stream_of_group(ctx, key)
-    if stream.groups.pop(argv[3], None) is None:
+    if not stream.remove_group(argv[3]):
         return 0
     ctx.dirty(1)
     ctx.notify(NOTIFY_STREAM, GROUP_DESTROYED, key)
@@ -421,7 +421,7 @@ def xclaim(ctx: Context, argv: list[bytes]) -> object:
         elif not is_idle(pending, min_idle_ms, now_ms):
             continue
         if pending is None:
-            pending = found.give(entry_id, consumer, now_ms, 1)
+            pending = Pending(entry_id, consumer, now_ms, 1, 0)
         deliveries = claim.deliveries
         if deliveries < 0:
             deliveries = deliveries_after(pending, claim.just_id)

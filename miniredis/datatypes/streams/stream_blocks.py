@@ -16,6 +16,11 @@ from miniredis.datatypes.packed_entries import LISTPACK_HEADER, listpack_integer
 from miniredis.datatypes.streams.stream_entries import DELETED, SAME_FIELDS, append_entry, decode_entries
 from miniredis.datatypes.streams.stream_ids import SEQ_BITS, SEQ_MAX, make_id
 
+#: Memory in bytes, without the texts: a block with its IDs and its items in lists, a list of fields, and each field.
+BLOCK_BYTES: Final = 280
+FIELDS_BYTES: Final = 64
+FIELD_BYTES: Final = 48
+
 
 def read_varint(raw: bytes, offset: int) -> tuple[int, int]:
     """Decode the number at `offset`; return it and the offset after it."""
@@ -63,6 +68,16 @@ class StreamBlock(GuardedBlock):
         for field in fields:
             size += listpack_size(field)
         self._size: int = size
+        self._field_bytes: int = FIELDS_BYTES + FIELD_BYTES * len(fields) + size
+
+    def share_fields(self, other: StreamBlock) -> None:
+        """Use the list of fields of another block if it is equal."""
+        if self.fields == other.fields:
+            self.fields = other.fields
+            self._field_bytes = 0
+
+    def memory(self) -> int:
+        return BLOCK_BYTES + self._field_bytes + len(self.data)
 
     def stored_bytes(self) -> int:
         return len(self.data)
@@ -249,6 +264,7 @@ class StreamBlock(GuardedBlock):
         twin.deleted = self.deleted
         twin.last_id = self.last_id
         twin._size = self._size
+        twin._field_bytes = self._field_bytes
         return twin
 
     def _check(self) -> None:

@@ -54,7 +54,7 @@ def append_entry_in_python(
         seq = seq_delta
     # A listpack stores the lowest 64 bits of both as signed integers.
     id_size = 2 + listpack_integer_size(signed(ms)) + listpack_integer_size(signed(seq_delta))
-    same = items[::2] == fields
+    same = len(items) == 2 * len(fields) and items[::2] == fields
     count = len(items) // 2
     size = 0
     body: list[bytes] = []

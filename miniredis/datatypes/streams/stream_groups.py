@@ -1,38 +1,61 @@
 """Consumer groups of a stream, with the entries that were delivered to consumers but not acknowledged.
 
-A pending entry is in two maps ordered by ID: that of its group and that of its consumer.  An entry released by XNACK
-has no consumer; such entries are kept in the order in which they were released.  A third map, ordered by the time of
-the last delivery, is built when a client first asks for entries by idle time.  Lookup, insertion and removal in a map:
-O(log n); ranges: O(log n + m).
+A pending entry is in two maps ordered by ID (id_maps.py).  That of its group has its row, and that of its consumer only
+its ID.  An entry released by XNACK has no consumer; such entries are kept in the order in which they were released.  A
+third map, ordered by the time of the last delivery, is built when a client first asks for entries by idle time.
+Lookup, insertion and removal in a map: O(log n); ranges: O(log n + m).
 """
 
 from __future__ import annotations
 
-from bisect import bisect_left, bisect_right
 from collections import OrderedDict
-from typing import Final
+from collections.abc import Iterator
+from typing import Any, Final
 
-CHUNK: Final = 256  # a chunk is split when it has more than twice this number of entries
+from miniredis.datatypes.streams.id_maps import IS_COMPACT, IdMap, Row, id_map_put, id_map_remove
+from miniredis.datatypes.streams.stream_entries import signed
+from miniredis.datatypes.streams.stream_ids import MAX_ID, SEQ_BITS, SEQ_MAX, make_id
+
 UNKNOWN_READ: Final = -1
-PENDING_BYTES: Final = 160
 MAX_DELIVERIES: Final = (1 << 63) - 1
 AGE_BITS: Final = 64
-CONSUMER_BYTES: Final = 400
+BATCH: Final = 256
+
+#: The row of a pending entry.  Its owner is the number of a consumer, or 0.  Its rank keeps deliveries of the same
+#: millisecond in order; it is 0 unless the entry is in the map ordered by time.
+OWNER: Final = 0
+DELIVERED_MS: Final = 1
+DELIVERIES: Final = 2
+RANK: Final = 3
+NO_ROW: Final[Row] = ()
+
+#: Memory in bytes: a group, a consumer, a pending entry, and what it takes more if it is ordered by time or released.
+GROUP_BYTES: Final = 700
+CONSUMER_BYTES: Final[int] = 390 if IS_COMPACT else 600
+PENDING_BYTES: Final[int] = 68 if IS_COMPACT else 230
+AGE_BYTES: Final[int] = 36 if IS_COMPACT else 200
+RELEASED_BYTES: Final = 200
+
+
+class Tally:
+    """The memory of all groups of a stream, so that measuring it does not visit them."""
+
+    def __init__(self) -> None:
+        self.bytes: int = 0
 
 
 class Pending:
-    """A pending entry, with the time of its last delivery and the number of deliveries.
+    """A copy of a pending entry, with the time of its last delivery and the number of deliveries.
 
-    `consumer` is None after XNACK released the entry.
+    `consumer` is None after XNACK released the entry.  `age_key` is its key in the map ordered by time.
     """
 
-    def __init__(self, entry_id: int, consumer: Consumer | None, delivered_ms: int, deliveries: int) -> None:
-        self.id: int = entry_id
-        self.consumer: Consumer | None = consumer
-        self.delivered_ms: int = delivered_ms
+    def __init__(self, entry_id: int, consumer: Consumer | None, delivered_ms: int, deliveries: int, rank: int) -> None:
+        self.id: Final[int] = entry_id
+        self.consumer: Final[Consumer | None] = consumer
+        self.delivered_ms: Final[int] = delivered_ms
         self.deliveries: int = deliveries
-        #: Its key in the group's map ordered by time; 0 if it is not in that map.
-        self.age_key: int = 0
+        self.age_key: Final[int] = _age_key(delivered_ms, rank) if rank > 0 else 0
 
     def count_delivery(self) -> None:
         """Count one more delivery."""
@@ -40,135 +63,70 @@ class Pending:
             self.deliveries += 1
 
 
-class PendingMap:
-    """Maps numbers, usually IDs, to pending entries; sorted, in chunks of parallel lists."""
+def _age_key(delivered_ms: int, rank: int) -> int:
+    return max(delivered_ms, 0) << AGE_BITS | rank
 
-    def __init__(self) -> None:
-        self._lowest: list[int] = []
-        self._ids: list[list[int]] = []
-        self._entries: list[list[Pending]] = []
-        self._size: int = 0
+
+class PendingMap:
+    """Reads the pending entries that have their IDs in one map and their rows in another, or in the same."""
+
+    def __init__(self, ids: Any, rows: Any, owners: dict[int, Consumer]) -> None:
+        self._ids: Final[Any] = ids
+        self._rows: Final[Any] = rows
+        self._owners: Final = owners
 
     def size(self) -> int:
-        return self._size
-
-    def _is_beyond(self, entry_id: int) -> bool:
-        """Whether a number is above all others, as that of a new entry usually is."""
-        return self._size == 0 or entry_id > self.last_id()
+        return int(self._ids.size())
 
     def get(self, entry_id: int) -> Pending | None:
-        if self._is_beyond(entry_id):
-            return None
-        chunk = bisect_right(self._lowest, entry_id) - 1
-        if chunk < 0:
-            return None
-        ids = self._ids[chunk]
-        place = bisect_left(ids, entry_id)
-        if place == len(ids) or ids[place] != entry_id:
-            return None
-        return self._entries[chunk][place]
+        return None if self._ids.get(entry_id) is None else self._read(entry_id)
 
-    def put(self, pending: Pending) -> None:
-        """Add an entry under its ID, replacing an existing one."""
-        self.put_at(pending.id, pending)
-
-    def put_at(self, entry_id: int, pending: Pending) -> None:
-        """Add an entry under this number, replacing an existing one."""
-        if not self._ids:
-            self._lowest.append(entry_id)
-            self._ids.append([entry_id])
-            self._entries.append([pending])
-            self._size = 1
-            return
-        is_beyond = self._is_beyond(entry_id)
-        chunk = len(self._ids) - 1 if is_beyond else max(bisect_right(self._lowest, entry_id) - 1, 0)
-        ids = self._ids[chunk]
-        entries = self._entries[chunk]
-        place = len(ids) if is_beyond else bisect_left(ids, entry_id)
-        if place < len(ids) and ids[place] == entry_id:
-            entries[place] = pending
-            return
-        ids.insert(place, entry_id)
-        entries.insert(place, pending)
-        self._size += 1
-        self._lowest[chunk] = ids[0]
-        if len(ids) > 2 * CHUNK:
-            # Most entries are added in ascending order: keep this chunk full and start a new one.
-            half = len(ids) - 1 if place == len(ids) - 1 else CHUNK
-            self._lowest.insert(chunk + 1, ids[half])
-            self._ids.insert(chunk + 1, ids[half:])
-            self._entries.insert(chunk + 1, entries[half:])
-            del ids[half:]
-            del entries[half:]
-
-    def remove(self, entry_id: int) -> Pending | None:
-        """Remove an entry and return it, or None."""
-        chunk = place = 0
-        if self._size == 0 or entry_id != self._lowest[0]:  # most entries are acknowledged in order
-            chunk = bisect_right(self._lowest, entry_id) - 1
-            if chunk < 0:
-                return None
-            place = bisect_left(self._ids[chunk], entry_id)
-            if place == len(self._ids[chunk]) or self._ids[chunk][place] != entry_id:
-                return None
-        ids = self._ids[chunk]
-        pending = self._entries[chunk][place]
-        self._size -= 1
-        if self._size == 0:
-            self._lowest.clear()
-            self._ids.clear()
-            self._entries.clear()
-        elif len(ids) == 1:
-            del self._lowest[chunk]
-            del self._ids[chunk]
-            del self._entries[chunk]
-        else:
-            del ids[place]
-            del self._entries[chunk][place]
-            self._lowest[chunk] = ids[0]
-        return pending
+    def _read(self, entry_id: int) -> Pending:
+        row: Row = self._rows.get(entry_id)
+        return Pending(entry_id, self._owners.get(row[OWNER]), row[DELIVERED_MS], row[DELIVERIES], row[RANK])
 
     def first_id(self) -> int:
-        """The lowest number; the map must not be empty."""
-        return self._lowest[0]
+        """The lowest ID; the map must not be empty."""
+        return self.ids(0, MAX_ID, 1)[0]
 
     def last_id(self) -> int:
-        return self._ids[-1][-1]
+        return int(self._ids.last())
+
+    def ids(self, start: int, end: int, count: int) -> list[int]:
+        """The first `count` IDs from `start` to `end`."""
+        return [] if start > end else [row[0] for row in self._ids.range(start, end, count)]
 
     def range(self, start: int, end: int, count: int) -> list[Pending]:
-        """The first `count` entries with IDs from `start` to `end`."""
-        found: list[Pending] = []
-        chunk = max(bisect_right(self._lowest, start) - 1, 0)
-        while chunk < len(self._ids) and self._lowest[chunk] <= end and len(found) < count:
-            ids = self._ids[chunk]
-            lower = bisect_left(ids, start)
-            upper = min(bisect_right(ids, end), lower + count - len(found))
-            found.extend(self._entries[chunk][lower:upper])
-            chunk += 1
-        return found
+        return [self._read(entry_id) for entry_id in self.ids(start, end, count)]
 
     def all(self) -> list[Pending]:
-        found: list[Pending] = []
-        for entries in self._entries:
-            found.extend(entries)
-        return found
+        return self.range(0, MAX_ID, self.size())
 
-    def _check(self) -> None:
-        ids = [entry_id for chunk in self._ids for entry_id in chunk]
-        assert ids == sorted(set(ids)) and len(ids) == self._size
-        assert [len(chunk) for chunk in self._ids] == [len(chunk) for chunk in self._entries]
-        assert self._lowest == [chunk[0] for chunk in self._ids]
-        assert all(0 < len(chunk) <= 2 * CHUNK for chunk in self._ids)
+    def batches(self) -> Iterator[list[Row]]:
+        """All rows of the map with the IDs, each after its ID, some hundred at a time."""
+        start = 0
+        while start <= MAX_ID:
+            batch: list[Row] = self._ids.range(start, MAX_ID, BATCH)
+            if not batch:
+                break
+            yield batch
+            start = batch[-1][0] + 1
 
 
 class Consumer:
     """A consumer.  `seen_ms` is its last attempt to read; `active_ms` its last successful one, or -1."""
 
-    def __init__(self, name: bytes, now_ms: int) -> None:
+    def __init__(self, name: bytes, now_ms: int, number: int, rows: Any) -> None:
         self.name: Final[bytes] = name
         self.seen_ms: int = now_ms
         self.active_ms: int = -1
-        self.pending: Final[PendingMap] = PendingMap()
+        self.number: Final[int] = number
+        self.ids: Final[Any] = IdMap(0)
+        self._rows: Final[Any] = rows
+
+    @property
+    def pending(self) -> PendingMap:
+        return PendingMap(self.ids, self._rows, {self.number: self})  # not stored: that would be a reference cycle
 
 
 class ConsumerGroup:
@@ -177,21 +135,37 @@ class ConsumerGroup:
     def __init__(self, last_id: int, entries_read: int) -> None:
         self.last_id: int = last_id
         self.entries_read: int = entries_read
-        self.pending: Final[PendingMap] = PendingMap()
         self.consumers: dict[bytes, Consumer] = {}
-        self._name_bytes: int = 0  # length of the names of all consumers
+        self._owners: Final[dict[int, Consumer]] = {}
+        self._last_owner: int = 0
+        self._rows: Final[Any] = IdMap(4)
+        self.pending: Final[PendingMap] = PendingMap(self._rows, self._rows, self._owners)
         #: Pending entries without a consumer, by ID, in the order in which they were released.
         self.released: Final[OrderedDict[int, Pending]] = OrderedDict()
-        self._by_age: PendingMap | None = None
-        self._age_keys: int = 0  # keys created for `_by_age`; keeps deliveries of the same millisecond in order
+        self._by_age: Any = None  # age key -> the halves of the ID
+        self._last_rank: int = 0
+        self._bytes: int = GROUP_BYTES
+        #: Counts each change of `memory`.
+        self.tally: Tally | None = None
+
+    def memory(self) -> int:
+        return self._bytes
+
+    def _grow(self, size: int) -> None:
+        self._bytes += size
+        tally = self.tally
+        if tally is not None:
+            tally.bytes += size
 
     def consumer(self, name: bytes, now_ms: int) -> Consumer:
         """Return the consumer with this name; create it if it does not exist."""
         consumer = self.consumers.get(name)
         if consumer is None:
-            consumer = Consumer(name, now_ms)
+            self._last_owner += 1
+            consumer = Consumer(name, now_ms, self._last_owner, self._rows)
             self.consumers[name] = consumer
-            self._name_bytes += len(name)
+            self._owners[consumer.number] = consumer
+            self._grow(CONSUMER_BYTES + len(name))
         return consumer
 
     def consumer_names(self) -> list[bytes]:
@@ -203,139 +177,132 @@ class ConsumerGroup:
         consumer = self.consumers.pop(name, None)
         if consumer is None:
             return -1
-        self._name_bytes -= len(name)
-        for pending in consumer.pending.all():
-            self.pending.remove(pending.id)
-            self._forget_age(pending)
-        return consumer.pending.size()
+        owned = consumer.pending
+        count = owned.size()
+        for entry_id in owned.ids(0, MAX_ID, count):
+            self.acknowledge(entry_id)
+        del self._owners[consumer.number]
+        self._grow(-CONSUMER_BYTES - len(name))
+        return count
 
-    def give(self, entry_id: int, consumer: Consumer, delivered_ms: int, deliveries: int) -> Pending:
+    def give(self, entry_id: int, consumer: Consumer, delivered_ms: int, deliveries: int) -> None:
         """Make the entry pending for this consumer, even if another one had it."""
-        pending = self.pending.get(entry_id)
-        if pending is None:
-            pending = Pending(entry_id, consumer, delivered_ms, deliveries)
-            self.pending.put(pending)
-            consumer.pending.put(pending)
-        else:
-            owner = pending.consumer
-            if owner is not consumer:
-                if owner is None:
-                    del self.released[entry_id]
-                else:
-                    owner.pending.remove(entry_id)
-                pending.consumer = consumer
-                consumer.pending.put(pending)
-            pending.delivered_ms = delivered_ms
-            pending.deliveries = deliveries
-        if self._by_age is not None:
-            self._note_age(pending)
-        return pending
+        rank = 0 if self._by_age is None else self._note_age(entry_id, delivered_ms)
+        self._store(entry_id, consumer.number, delivered_ms, deliveries, rank)
+        id_map_put(consumer.ids, entry_id, NO_ROW)
 
     def give_again(self, pending: Pending, delivered_ms: int) -> None:
         """Record that the entry was delivered to its consumer once more."""
-        pending.delivered_ms = delivered_ms
+        assert pending.consumer is not None
         pending.count_delivery()
-        if self._by_age is not None:
-            self._note_age(pending)
+        self.give(pending.id, pending.consumer, delivered_ms, pending.deliveries)
 
     def release(self, entry_id: int, deliveries: int) -> None:
         """Remove the entry from its consumer, if any; the next consumer that claims entries gets it."""
-        pending = self.pending.get(entry_id)
-        if pending is None:
-            pending = Pending(entry_id, None, 0, deliveries)
-            self.pending.put(pending)
-        else:
-            self._take_from_owner(pending)
-            pending.consumer = None
-            pending.delivered_ms = 0
-            pending.deliveries = deliveries
-        self.released[entry_id] = pending
+        self._store(entry_id, 0, 0, deliveries, 0)
+        self.released[entry_id] = Pending(entry_id, None, 0, deliveries, 0)
+        self._grow(RELEASED_BYTES)
 
     def acknowledge(self, entry_id: int) -> bool:
         """Remove an entry from the pending ones; False if it was not pending."""
-        pending = self.pending.remove(entry_id)
-        if pending is None:
+        old = id_map_remove(self._rows, entry_id)
+        if old is None:
             return False
-        self._take_from_owner(pending)
+        self._take_from_owner(entry_id, old)
+        self._grow(-PENDING_BYTES)
         return True
 
-    def _take_from_owner(self, pending: Pending) -> None:
-        owner = pending.consumer
-        if owner is None:
-            del self.released[pending.id]
+    def _store(self, entry_id: int, owner: int, delivered_ms: int, deliveries: int, rank: int) -> None:
+        old = id_map_put(self._rows, entry_id, (owner, delivered_ms, deliveries, rank))
+        if old is None:
+            self._grow(PENDING_BYTES)
         else:
-            owner.pending.remove(pending.id)
-            self._forget_age(pending)
+            self._take_from_owner(entry_id, old)
+
+    def _take_from_owner(self, entry_id: int, row: Row) -> None:
+        if row[OWNER] != 0:
+            id_map_remove(self._owners[row[OWNER]].ids, entry_id)
+        elif self.released.pop(entry_id, None) is not None:
+            self._grow(-RELEASED_BYTES)
+        if row[RANK] != 0:
+            id_map_remove(self._by_age, _age_key(row[DELIVERED_MS], row[RANK]))
+            self._grow(-AGE_BYTES)
+
+    # Loading: a file has all entries first, and then says who has each.
+
+    def add_unowned(self, entry_id: int, delivered_ms: int, deliveries: int) -> None:
+        """Add an entry that will be given or released."""
+        self._store(entry_id, 0, delivered_ms, deliveries, 0)
+
+    def load_pending(self, data: bytes, position: int, most: int) -> tuple[int, int]:
+        """`add_unowned` for many entries, as `IdMap.load_pending` describes."""
+        found: tuple[int, int] = self._rows.load_pending(data, position, most)
+        self._grow(found[1] * PENDING_BYTES)
+        return found
+
+    def load_owned(self, data: bytes, position: int, most: int, consumer: Consumer) -> tuple[int, int]:
+        """`give` for many entries without an owner, as `IdMap.load_owned` describes."""
+        found: tuple[int, int] = self._rows.load_owned(data, position, most, consumer.ids, consumer.number)
+        return found
 
     # Order by the time of the last delivery.
 
     def longest_idle(self, after: int, until: int, count: int) -> list[Pending]:
         """Entries that have a consumer, longest idle first, with age keys above `after` and up to `until`."""
-        return self._ages().range(after + 1, until, count)
+        rows: list[Row] = self._ages().range(after + 1, until, count) if after < until else []
+        return [self.pending._read(make_id(row[1] & SEQ_MAX, row[2] & SEQ_MAX)) for row in rows]
 
     def age_limit(self, delivered_ms: int) -> int:
         """The highest age key possible now for an entry last delivered at this time; -1 for a negative time."""
         self._ages()
-        return -1 if delivered_ms < 0 else delivered_ms << AGE_BITS | self._age_keys
+        return -1 if delivered_ms < 0 else _age_key(delivered_ms, self._last_rank)
 
-    def _ages(self) -> PendingMap:
+    def _ages(self) -> Any:
         """The map ordered by time; it is built at the first call."""
-        by_age = self._by_age
-        if by_age is None:
-            by_age = PendingMap()
-            self._by_age = by_age
-            owned = [pending for pending in self.pending.all() if pending.consumer is not None]
-            for pending in sorted(owned, key=_delivery):
-                self._note_age(pending)
-        return by_age
+        if self._by_age is None:
+            self._by_age = IdMap(2)
+            for batch in self.pending.batches():
+                for entry_id, owner, delivered_ms, deliveries, _ in batch:
+                    if owner != 0:
+                        rank = self._note_age(entry_id, delivered_ms)
+                        id_map_put(self._rows, entry_id, (owner, delivered_ms, deliveries, rank))
+        return self._by_age
 
-    def _note_age(self, pending: Pending) -> None:
-        self._forget_age(pending)
-        self._age_keys += 1
-        pending.age_key = pending.delivered_ms << AGE_BITS | self._age_keys
-        if self._by_age is not None:
-            self._by_age.put_at(pending.age_key, pending)
-
-    def _forget_age(self, pending: Pending) -> None:
-        if pending.age_key > 0:
-            if self._by_age is not None:
-                self._by_age.remove(pending.age_key)
-            pending.age_key = 0
+    def _note_age(self, entry_id: int, delivered_ms: int) -> int:
+        """Add an entry to the map ordered by time, and return its rank."""
+        self._last_rank += 1
+        halves = (signed(entry_id >> SEQ_BITS), signed(entry_id))
+        id_map_put(self._by_age, _age_key(delivered_ms, self._last_rank), halves)
+        self._grow(AGE_BYTES)
+        return self._last_rank
 
     def copy(self) -> ConsumerGroup:
         twin = ConsumerGroup(self.last_id, self.entries_read)
+        others: dict[int, Consumer] = {}
         for name, consumer in self.consumers.items():
-            other = twin.consumer(name, consumer.seen_ms)
-            other.active_ms = consumer.active_ms
-            for pending in consumer.pending.all():
-                twin.give(pending.id, other, pending.delivered_ms, pending.deliveries)
+            others[consumer.number] = twin.consumer(name, consumer.seen_ms)
+            others[consumer.number].active_ms = consumer.active_ms
+        for batch in self.pending.batches():
+            for entry_id, owner, delivered_ms, deliveries, _ in batch:
+                if owner != 0:
+                    twin.give(entry_id, others[owner], delivered_ms, deliveries)
         for pending in self.released.values():
             twin.release(pending.id, pending.deliveries)
         return twin
 
-    def memory(self) -> int:
-        return 500 + self._name_bytes + len(self.consumers) * CONSUMER_BYTES + self.pending.size() * PENDING_BYTES
-
     def _check(self) -> None:
-        self.pending._check()
         owned = 0
+        size = GROUP_BYTES + self.pending.size() * PENDING_BYTES + len(self.released) * RELEASED_BYTES
         for name, consumer in self.consumers.items():
-            consumer.pending._check()
-            assert consumer.name == name
+            assert consumer.name == name and self._owners[consumer.number] is consumer
+            assert all(pending.consumer is consumer for pending in consumer.pending.all())
             owned += consumer.pending.size()
-            for pending in consumer.pending.all():
-                assert pending.consumer is consumer and self.pending.get(pending.id) is pending
-        assert owned + len(self.released) == self.pending.size()
+            size += CONSUMER_BYTES + len(name)
+        assert owned + len(self.released) == self.pending.size() and len(self._owners) == len(self.consumers)
         for entry_id, pending in self.released.items():
-            assert pending.consumer is None and pending.delivered_ms == 0 and pending.age_key == 0
-            assert self.pending.get(entry_id) is pending
+            assert self._rows.get(entry_id) == (0, 0, pending.deliveries, 0)
         if self._by_age is not None:
-            self._by_age._check()
-            assert self._by_age.size() == owned
-            for pending in self._by_age.all():
-                assert pending.age_key >> AGE_BITS == pending.delivered_ms
-                assert self.pending.get(pending.id) is pending
-
-
-def _delivery(pending: Pending) -> int:
-    return pending.delivered_ms
+            keys = [row[0] for row in self._by_age.range(0, MAX_ID, owned + 1)]
+            assert len(keys) == owned and keys == [each.age_key for each in self.longest_idle(-1, MAX_ID, owned)]
+            size += owned * AGE_BYTES
+        assert size == self._bytes

@@ -16,26 +16,19 @@ from miniredis.datatypes.collector import untrack
 from miniredis.datatypes.limits import EncodingLimits
 from miniredis.datatypes.streams.stream_blocks import StreamBlock, StreamEntry
 from miniredis.datatypes.streams.stream_entries import EncodeEntries
-from miniredis.datatypes.streams.stream_groups import UNKNOWN_READ, ConsumerGroup
+from miniredis.datatypes.streams.stream_groups import UNKNOWN_READ, ConsumerGroup, Tally
 from miniredis.datatypes.streams.stream_ids import MAX_ID, SEQ_BITS, SEQ_MAX, make_id, radix_tree_nodes
 from miniredis.datatypes.streams.stream_producers import Producers
 from miniredis.datatypes.value import Value
 
 MAX_BLOCK_BYTES: Final = 1 << 30
-BLOCK_OVERHEAD: Final = 250  # bytes for a block's objects, its ID and its list entries
+STREAM_BYTES: Final = 500  # for the objects of a stream without its blocks and groups
 EVERYTHING: Final = (1 << 63) - 1  # as a number of entries: no limit
 
 # What happens to references from consumer groups when entries are deleted (KEEPREF, DELREF, ACKED):
 KEEP_REFERENCES: Final = 0  # they stay pending
 DROP_REFERENCES: Final = 1  # they are acknowledged
 WHEN_ACKNOWLEDGED: Final = 2  # only entries that all groups have read and acknowledged are deleted
-
-
-def _block_bytes(block: StreamBlock) -> int:
-    total = BLOCK_OVERHEAD + len(block.data)
-    for field in block.fields:
-        total += len(field)
-    return total
 
 
 @mypyc_attr(acyclic=True)
@@ -54,9 +47,13 @@ class StreamValue(Value):
         self.last_id: int = 0
         self.max_deleted_id: int = 0
         self.entries_added: int = 0
+        #: Changed only by `add_group` and `remove_group`.
         self.groups: dict[bytes, ConsumerGroup] = {}
+        self._tally: Tally | None = None
         #: None until a producer sends message IDs, or XCFGSET sets other limits than those of the configuration.
         self.producers: Producers | None = None
+        self._flat: bytes | None = None
+        self._flat_counters: list[int] | None = None
 
     def type_name(self) -> bytes:
         return b"stream"
@@ -87,17 +84,49 @@ class StreamValue(Value):
         twin.max_deleted_id = self.max_deleted_id
         twin.entries_added = self.entries_added
         for name, group in self.groups.items():
-            twin.groups[name] = group.copy()
+            twin.add_group(name, group.copy())
         if self.producers is not None:
             twin.producers = self.producers.copy()
         return twin
 
     def memory(self) -> int:
         blocks = self._blocks
-        total = 250 + self._full_bytes + (_block_bytes(blocks[-1]) if blocks else 0)
+        total = STREAM_BYTES + self._full_bytes + (blocks[-1].memory() if blocks else 0)
         if self.producers is not None:
             total += self.producers.memory()
-        return total + sum(len(name) + group.memory() for name, group in self.groups.items())
+        return total if self._tally is None else total + self._tally.bytes
+
+    def remember_flat(self, flat: bytes) -> None:
+        """Note the flat form that this stream was opened from."""
+        self._flat = flat
+        self._flat_counters = self._counters()
+
+    def flat(self) -> bytes | None:
+        """A short stream is flat from its loading to its first change.  Encoding it after each XADD costs too much."""
+        if self._flat is not None and (
+            self.groups or self.producers is not None or self._flat_counters != self._counters()
+        ):
+            self._flat = None
+        return self._flat
+
+    def _counters(self) -> list[int]:
+        return [self._length, self.last_id, self.max_deleted_id, self.entries_added]
+
+    def add_group(self, name: bytes, group: ConsumerGroup) -> None:
+        """Add a group under a new name."""
+        tally = self._tally or Tally()
+        self._tally = group.tally = tally
+        tally.bytes += len(name) + group.memory()
+        self.groups[name] = group
+
+    def remove_group(self, name: bytes) -> bool:
+        group = self.groups.pop(name, None)
+        if group is None:
+            return False
+        assert self._tally is not None
+        self._tally.bytes -= len(name) + group.memory()
+        group.tally = None
+        return True
 
     def producers_or_default(self) -> Producers:
         """The producers of this stream, or new ones with the configured limits, which are not stored."""
@@ -148,13 +177,11 @@ class StreamValue(Value):
         """Append an entry (fields and values, alternating); its ID must be greater than `last_id`."""
         blocks = self._blocks
         if not blocks or self._is_full(blocks[-1], items):
-            fields = items[::2]
             if blocks:
                 blocks[-1].shrink_to_fit()
-                if blocks[-1].fields == fields:
-                    fields = blocks[-1].fields
-            self._append_block(StreamBlock(entry_id, fields))
+            self._append_block(StreamBlock(entry_id, items[::2]))
         blocks[-1].append(entry_id, items)
+        self._flat = None
         self._length += 1
         self.entries_added += 1
         self.last_id = entry_id
@@ -163,7 +190,8 @@ class StreamValue(Value):
 
     def _append_block(self, block: StreamBlock) -> None:
         if self._blocks:
-            self._full_bytes += _block_bytes(self._blocks[-1])
+            block.share_fields(self._blocks[-1])
+            self._full_bytes += self._blocks[-1].memory()
         self._blocks.append(block)
         self._master_ids.append(block.master_id)
 
@@ -171,7 +199,7 @@ class StreamValue(Value):
         blocks = self._blocks
         # If the last block goes, the one before these becomes the last.
         for block in blocks[first:end] if end < len(blocks) else blocks[max(first - 1, 0) : end - 1]:
-            self._full_bytes -= _block_bytes(block)
+            self._full_bytes -= block.memory()
         del blocks[first:end]
         del self._master_ids[first:end]
 
@@ -253,7 +281,7 @@ class StreamValue(Value):
             self._remove_blocks(place, place + 1)
         self.max_deleted_id = max(self.max_deleted_id, entry_id)
         if self._length == 0 or entry_id == self.first_id:
-            self._find_first()
+            self.find_first()
         return True
 
     def trim_to_length(self, max_length: int, approximate: bool, limit: int) -> int:
@@ -326,7 +354,7 @@ class StreamValue(Value):
             else:
                 place += 1
         if gone > 0:
-            self._find_first()
+            self.find_first()
         return gone, last_gone
 
     def is_referenced(self, entry_id: int) -> bool:
@@ -349,9 +377,10 @@ class StreamValue(Value):
             self._remove_blocks(0, blocks)
         if entries > 0:
             self._length -= entries
-            self._find_first()
+            self.find_first()
 
-    def _find_first(self) -> None:
+    def find_first(self) -> None:
+        """Update `first_id`."""
         self.first_id = 0
         for block in self._blocks:
             living = block.first_living()
@@ -433,8 +462,6 @@ class StreamValue(Value):
         self, master_id: int, fields: list[bytes], data: bytearray, counts: tuple[int, int], last_id: int, size: int
     ) -> None:
         """As `load_block`, with the packed data of a block, its existing and deleted entries, and its listpack size."""
-        if self._blocks and self._blocks[-1].fields == fields:
-            fields = self._blocks[-1].fields
         block = StreamBlock(master_id, fields)
         block.load(data, counts, last_id, size)
         self._append_block(block)
@@ -450,11 +477,13 @@ class StreamValue(Value):
             previous = block.last_id
             length += block.count
         assert length == self._length
-        assert self._full_bytes == sum([_block_bytes(block) for block in self._blocks[:-1]])
+        assert self._full_bytes == sum([block.memory() for block in self._blocks[:-1]])
         found = self.range(0, MAX_ID, 1)
         assert self.first_id == (found[0].id if found else 0)
         assert self.last_id >= self.last_living_id()
         for group in self.groups.values():
             group._check()
+        sizes = [len(name) + group.memory() for name, group in self.groups.items()]
+        assert sum(sizes) == (0 if self._tally is None else self._tally.bytes)
         if self.producers is not None:
             self.producers._check()

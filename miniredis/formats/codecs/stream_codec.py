@@ -16,24 +16,27 @@ from collections.abc import Iterator
 from enum import Enum, auto
 from typing import Final
 
+from miniredis.datatypes.flat_forms import SHORT_STREAM, FlatLoader, Opener
 from miniredis.datatypes.limits import EncodingLimits
 from miniredis.datatypes.streams.stream_blocks import StreamBlock, StreamEntry
 from miniredis.datatypes.streams.stream_entries import SAME_FIELDS
 from miniredis.datatypes.streams.stream_groups import UNKNOWN_READ, Consumer, ConsumerGroup
-from miniredis.datatypes.streams.stream_ids import MAX_ID, SEQ_BITS, SEQ_MAX, format_id, make_id
+from miniredis.datatypes.streams.stream_ids import SEQ_BITS, SEQ_MAX, format_id, make_id
 from miniredis.datatypes.streams.stream_producers import Producers
 from miniredis.datatypes.streams.streams import StreamValue
 from miniredis.formats.compact.listpack import ListpackReader, encode
 from miniredis.formats.compact.packed import BATCH
 from miniredis.formats.digest import digest_mix
 from miniredis.formats.errors import FormatError, IncompleteError
-from miniredis.formats.rdb_items import decode_node, encode_node
+from miniredis.formats.rdb_items import check_short_stream, decode_node, encode_node
 from miniredis.formats.rdb_primitives import RdbSink, RdbSource
 from miniredis.formats.rdb_versions import REDIS_7_2_RDB_VERSION, can_hold
 from miniredis.formats.registry import CommandSink, ValueCodec, ValueLoader
 from miniredis.resp.numbers import parse_int64
 
 ID_SIZE: Final = 16
+#: Where the listpack begins in the flat form of a stream.
+NODE_AT: Final = 1 + ID_SIZE
 
 
 class StreamCodec(ValueCodec):
@@ -89,6 +92,23 @@ class StreamCodec(ValueCodec):
 
     def load(self, code: int, version: int) -> ValueLoader:
         return StreamLoader(self._limits, code)
+
+    def flat_openers(self) -> dict[int, Opener]:
+        return {SHORT_STREAM: self._open_flat}
+
+    def flat_loaders(self) -> dict[int, FlatLoader]:
+        if check_short_stream is None:
+            return {}
+        return {TYPE_LISTPACKS_2: check_short_stream, TYPE_LISTPACKS_3: check_short_stream}
+
+    def _open_flat(self, flat: bytes) -> object:
+        stream = StreamValue(self._limits)
+        end = NODE_AT + int.from_bytes(flat[NODE_AT : NODE_AT + 4], "little")
+        last_id = _load_usual_node(stream, int.from_bytes(flat[1:NODE_AT], "big"), flat[NODE_AT:end])
+        assert last_id >= 0
+        _read_counters(RdbSource(flat[end:]), stream, last_id, SHORT_STREAM)
+        stream.remember_flat(flat)
+        return stream
 
     def digest(self, value: object, digest: int) -> int:
         assert isinstance(value, StreamValue)
@@ -240,10 +260,11 @@ def _save_group(name: bytes, group: ConsumerGroup, sink: RdbSink, code: int) -> 
     _write_id(sink, group.last_id)
     sink.write_length(SEQ_MAX if group.entries_read == UNKNOWN_READ else group.entries_read)
     sink.write_length(group.pending.size())
-    for pending in group.pending.all():
-        sink.write_bytes(pending.id.to_bytes(ID_SIZE, "big"))
-        sink.write_milliseconds(pending.delivered_ms)
-        sink.write_length(pending.deliveries)
+    for batch in group.pending.batches():
+        for entry_id, _, delivered_ms, deliveries, _ in batch:
+            sink.write_bytes(entry_id.to_bytes(ID_SIZE, "big"))
+            sink.write_milliseconds(delivered_ms)
+            sink.write_length(deliveries)
         yield
     sink.write_length(len(group.consumers))
     for consumer in group.consumers.values():
@@ -252,8 +273,8 @@ def _save_group(name: bytes, group: ConsumerGroup, sink: RdbSink, code: int) -> 
         if code >= TYPE_LISTPACKS_3:
             sink.write_milliseconds(consumer.active_ms)
         sink.write_length(consumer.pending.size())
-        for pending in consumer.pending.all():
-            sink.write_bytes(pending.id.to_bytes(ID_SIZE, "big"))
+        for batch in consumer.pending.batches():
+            sink.write_bytes(b"".join([row[0].to_bytes(ID_SIZE, "big") for row in batch]))
             yield
     if code >= TYPE_LISTPACKS_5:
         sink.write_length(len(group.released))
@@ -268,6 +289,11 @@ TYPE_LISTPACKS_4: Final = 26  # Redis 8.6: message IDs of producers
 TYPE_LISTPACKS_5: Final = 27  # Redis 8.8: pending entries without a consumer
 ENTRY_HEAD: Final = 3  # flags, milliseconds, sequence
 DELETED: Final = 1
+#: So many pending entries are loaded at once in C; that costs as much as one in sixteen of them otherwise.
+PENDING_BATCH: Final = 1024
+#: What a loader has until it reads the first.
+_NO_GROUP: Final = ConsumerGroup(0, 0)
+_NO_CONSUMER: Final = _NO_GROUP.consumer(b"", 0)
 
 
 class Step(Enum):
@@ -300,11 +326,11 @@ class StreamLoader(ValueLoader):
         self._nodes_left: int = 0
         self._last_id: int = -1
         self._groups_left: int = 0
-        self._group: ConsumerGroup = ConsumerGroup(0, 0)
+        self._group: ConsumerGroup = _NO_GROUP
         self._pending_left: int = 0
-        self._pending: dict[int, tuple[int, int]] = {}  # time and count of deliveries, until a consumer is read
+        self._unowned: int = 0  # pending entries whose consumer is not read yet
         self._consumers_left: int = 0
-        self._consumer: Consumer = Consumer(b"", 0)
+        self._consumer: Consumer = _NO_CONSUMER
         self._owned_left: int = 0
         self._released_left: int = 0
         self._producers: Producers = self._stream.producers_or_default()
@@ -337,14 +363,14 @@ class StreamLoader(ValueLoader):
         elif state == Step.GROUP:
             self._read_group(source)
         elif state == Step.PENDING:
-            self._read_pending(source)
+            return self._read_pending(source)
         elif state == Step.CONSUMERS:
             self._consumers_left = source.read_length()
             self._next_consumer()
         elif state == Step.CONSUMER:
             self._read_consumer(source)
         elif state == Step.OWNED:
-            self._read_owned(source)
+            return self._read_owned(source)
         elif state == Step.RELEASED:
             self._released_left = source.read_length()
             self._next_released()
@@ -360,15 +386,12 @@ class StreamLoader(ValueLoader):
         if len(key) != ID_SIZE:
             raise FormatError("a stream node's key is not an ID")
         master_id = int.from_bytes(key, "big")
-        found = None
-        if decode_node is not None and master_id > self._last_id:
-            found = decode_node(blob, master_id >> SEQ_BITS, master_id & SEQ_MAX)
-        if found is not None:
-            fields, data, living, deleted, last_ms, last_seq = found
-            self._last_id = make_id(last_ms, last_seq)
-            self._stream.load_packed_block(master_id, fields, data, (living, deleted), self._last_id, len(blob))
+        last_id = _load_usual_node(self._stream, master_id, blob) if master_id > self._last_id else -1
+        if last_id >= 0:
+            self._last_id = last_id
             self._end_node()
-            return living + deleted
+            block = self._stream.block(self._stream.block_count() - 1)
+            return block.count + block.deleted
         node = _Node(master_id, ListpackReader(blob), self._last_id)
         master_id = node.master_id
         while entries := node.next_entries():
@@ -386,28 +409,11 @@ class StreamLoader(ValueLoader):
             self._state = Step.HEAD
 
     def _read_head(self, source: RdbSource) -> None:
-        length = source.read_length()
-        last_id = _read_id(source)
-        max_deleted_id = 0
-        added = length
-        if self._code != TYPE_LISTPACKS:
-            _read_id(source)  # the ID of the first entry, which is known from the nodes
-            max_deleted_id = _read_id(source)
-            added = source.read_length()
-        groups = source.read_length()
-        stream = self._stream
-        if length != stream.size() or self._last_id > last_id:
-            raise FormatError("a stream's length or last ID is not that of its entries")
-        stream.last_id = last_id
-        first = stream.range(0, MAX_ID, 1)
-        stream.first_id = first[0].id if first else 0
-        stream.max_deleted_id = max_deleted_id
-        stream.entries_added = _count(added)
-        self._groups_left = groups
+        self._groups_left = _read_counters(source, self._stream, self._last_id, self._code)
         self._next_group()
 
     def _next_group(self) -> None:
-        if self._pending:
+        if self._unowned > 0:
             raise FormatError("a pending entry belongs to no consumer")
         if self._groups_left > 0:
             self._state = Step.GROUP
@@ -426,20 +432,25 @@ class StreamLoader(ValueLoader):
         if name in self._stream.groups:
             raise FormatError("a stream has a group twice")
         self._group = ConsumerGroup(last_id, read)
-        self._stream.groups[name] = self._group
-        self._pending_left = pending
+        self._stream.add_group(name, self._group)
+        self._pending_left = self._unowned = pending
         self._state = Step.PENDING if pending > 0 else Step.CONSUMERS
 
-    def _read_pending(self, source: RdbSource) -> None:
-        entry_id = int.from_bytes(source.read_bytes(ID_SIZE), "big")
-        delivered_ms = source.read_milliseconds()
-        deliveries = _count(source.read_length())
-        if entry_id in self._pending:
-            raise FormatError("an entry is pending twice")
-        self._pending[entry_id] = (delivered_ms, deliveries)
-        self._pending_left -= 1
+    def _read_pending(self, source: RdbSource) -> int:
+        most = min(self._pending_left, PENDING_BATCH)
+        position, count = self._group.load_pending(source.buffer(), source.position, most)
+        source.position = position
+        if count == 0:
+            entry_id = int.from_bytes(source.read_bytes(ID_SIZE), "big")
+            delivered_ms = source.read_milliseconds()
+            deliveries = _count(source.read_length())
+            if self._group.pending.get(entry_id) is not None:
+                raise FormatError("an entry is pending twice")
+            self._group.add_unowned(entry_id, delivered_ms, deliveries)
+        self._pending_left -= max(count, 1)
         if self._pending_left == 0:
             self._state = Step.CONSUMERS
+        return 1 + count // 16
 
     def _next_consumer(self) -> None:
         if self._consumers_left > 0:
@@ -459,10 +470,11 @@ class StreamLoader(ValueLoader):
 
     def _read_released(self, source: RdbSource) -> None:
         entry_id = int.from_bytes(source.read_bytes(ID_SIZE), "big")
-        found = self._pending.pop(entry_id, None)
-        if found is None:
+        found = self._group.pending.get(entry_id)
+        if found is None or found.consumer is not None or entry_id in self._group.released:
             raise FormatError("a released entry is not pending, or belongs to a consumer")
-        self._group.release(entry_id, found[1])
+        self._group.release(entry_id, found.deliveries)
+        self._unowned -= 1
         self._next_released()
 
     def _read_consumer(self, source: RdbSource) -> None:
@@ -480,15 +492,20 @@ class StreamLoader(ValueLoader):
         else:
             self._next_consumer()
 
-    def _read_owned(self, source: RdbSource) -> None:
-        entry_id = int.from_bytes(source.read_bytes(ID_SIZE), "big")
-        found = self._pending.pop(entry_id, None)
-        if found is None:
-            raise FormatError("a consumer's pending entry is not pending in its group, or belongs to two consumers")
-        self._group.give(entry_id, self._consumer, found[0], found[1])
-        self._owned_left -= 1
+    def _read_owned(self, source: RdbSource) -> int:
+        most = min(self._owned_left, PENDING_BATCH)
+        position, count = self._group.load_owned(source.buffer(), source.position, most, self._consumer)
+        source.position = position
+        if count == 0:
+            found = self._group.pending.get(int.from_bytes(source.read_bytes(ID_SIZE), "big"))
+            if found is None or found.consumer is not None:
+                raise FormatError("a consumer's pending entry is not pending in its group, or belongs to two consumers")
+            self._group.give(found.id, self._consumer, found.delivered_ms, found.deliveries)
+        self._unowned -= max(count, 1)
+        self._owned_left -= max(count, 1)
         if self._owned_left == 0:
             self._next_consumer()
+        return 1 + count // 16
 
     def _read_producers(self, source: RdbSource, state: Step) -> None:
         """Read one item of the part after the last group."""
@@ -607,6 +624,37 @@ class _Node:
         start = self._at
         self._at = start + count
         return self._elements[start : self._at]
+
+
+def _load_usual_node(stream: StreamValue, master_id: int, listpack: bytes) -> int:
+    """Append a node and return its last ID; -1 if C was not built or does not support this node."""
+    found = None if decode_node is None else decode_node(listpack, master_id >> SEQ_BITS, master_id & SEQ_MAX)
+    if found is None:
+        return -1
+    fields, data, living, deleted, last_ms, last_seq = found
+    last_id = make_id(last_ms, last_seq)
+    stream.load_packed_block(master_id, fields, data, (living, deleted), last_id, len(listpack))
+    return last_id
+
+
+def _read_counters(source: RdbSource, stream: StreamValue, last_entry_id: int, code: int) -> int:
+    """Read what follows the nodes, up to the number of groups, and return that number."""
+    length = source.read_length()
+    last_id = _read_id(source)
+    max_deleted_id = 0
+    added = length
+    if code != TYPE_LISTPACKS:
+        _read_id(source)  # the ID of the first entry, which is known from the nodes
+        max_deleted_id = _read_id(source)
+        added = source.read_length()
+    groups = source.read_length()
+    if length != stream.size() or last_entry_id > last_id:
+        raise FormatError("a stream's length or last ID is not that of its entries")
+    stream.last_id = last_id
+    stream.find_first()
+    stream.max_deleted_id = max_deleted_id
+    stream.entries_added = _count(added)
+    return groups
 
 
 def _read_id(source: RdbSource) -> int:

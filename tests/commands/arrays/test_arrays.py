@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import gc
 import random
+import tracemalloc
 
 import pytest
 
+from miniredis.datatypes.arrays import ArrayValue
 from miniredis.testing.memory import MemoryServer
 
 
@@ -175,3 +178,26 @@ def test_array_elements_of_every_encoding_are_loaded(run):
     assert isinstance(value, ArrayValue)
     assert [value.get(index) for index in (0, 1, 2, 7)] == [b"-7", b"1.5", b"ab", b"x"]
     assert value.cursor == 3
+
+
+@pytest.mark.parametrize(("step", "text"), [(1, b"%d"), (1, b"%90d"), (20, b"%d"), (5000, b"%d")])
+def test_an_array_knows_its_memory_also_after_removals(step: int, text: bytes) -> None:
+    def taken() -> int:
+        gc.collect()  # empties the free lists of Python
+        traces = tracemalloc.take_snapshot().traces
+        return sum(each.size + -each.size % 16 for each in traces if "tracemalloc" not in each.traceback[0].filename)
+
+    tracemalloc.start()
+    array = ArrayValue()
+    empty = array.memory()
+    for number in range(4000):
+        array.put(number * step, text % number)
+    sizes = [(array.memory(), taken())]
+    for number in range(4000):
+        if number % 20:
+            array.remove(number * step)
+    sizes.append((array.memory(), taken()))
+    tracemalloc.stop()
+    assert all(counted == pytest.approx(real, rel=0.15) for counted, real in sizes), sizes
+    array.remove_range(0, 1 << 40)
+    assert array.memory() == empty

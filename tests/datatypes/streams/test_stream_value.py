@@ -13,7 +13,7 @@ from miniredis.datatypes.limits import EncodingLimits
 from miniredis.datatypes.packed_entries import LISTPACK_HEADER
 from miniredis.datatypes.streams.stream_blocks import StreamEntry, read_varint
 from miniredis.datatypes.streams.stream_entries import varint
-from miniredis.datatypes.streams.stream_groups import CHUNK, UNKNOWN_READ, Consumer, ConsumerGroup, Pending, PendingMap
+from miniredis.datatypes.streams.stream_groups import UNKNOWN_READ, ConsumerGroup
 from miniredis.datatypes.streams.stream_ids import (
     MAX_ID,
     SEQ_MAX,
@@ -272,7 +272,7 @@ def test_load_block_restores_blocks() -> None:
 def test_a_copied_stream_is_independent() -> None:
     stream = stream_of(250, 2)
     group = ConsumerGroup(make_id(3, 0), 3)
-    stream.groups[b"g"] = group
+    stream.add_group(b"g", group)
     consumer = group.consumer(b"c", 5)
     consumer.active_ms = 6
     group.give(make_id(2, 0), consumer, 7, 8)
@@ -311,43 +311,24 @@ def test_give_moves_a_pending_entry_to_another_consumer() -> None:
     group._check()
 
 
-def test_pending_entries_are_kept_in_order() -> None:
-    consumer = Consumer(b"c", 0)
-    entries = PendingMap()
-    assert entries.get(1) is None
-    assert entries.remove(1) is None
-    assert entries.range(0, MAX_ID, 9) == entries.all() == []
-    random = Random(11)
-    ids = list(range(0, 3000, 3))
-    random.shuffle(ids)
-    for entry_id in ids:
-        entries.put(Pending(entry_id, consumer, 0, 1))
-    entries._check()
-    assert (entries.first_id(), entries.last_id()) == (0, 2997)
-    assert entries.get(4) is None
-    assert entries.remove(4) is None
-    assert entries.get(-1) is entries.remove(-1) is None
-    assert [pending.id for pending in entries.range(10, 40, 5)] == [12, 15, 18, 21, 24]
-    assert [pending.id for pending in entries.range(10, 19, 99)] == [12, 15, 18]
-    replaced = Pending(12, consumer, 5, 5)
-    entries.put(replaced)
-    assert entries.get(12) is replaced
-    assert entries.size() == 1000
-    for entry_id in ids:
-        removed = entries.remove(entry_id)
-        assert removed is not None and removed.id == entry_id
-        if entry_id % 50 == 0:
-            entries._check()
-    assert entries.size() == 0
-
-
-def test_pending_entries_added_in_order_fill_their_chunks() -> None:
-    consumer = Consumer(b"c", 0)
-    entries = PendingMap()
-    for entry_id in range(10 * CHUNK):
-        entries.put(Pending(entry_id, consumer, 0, 1))
-    assert len(entries._ids) == 5
-    entries._check()
+def test_a_stream_counts_each_change_of_its_groups() -> None:
+    stream, random = StreamValue(EncodingLimits()), Random(11)
+    empty = stream.memory()
+    for name in (b"a", b"b"):
+        stream.add_group(name, ConsumerGroup(0, 0))
+    for step in range(300):
+        group, entry_id = stream.groups[random.choice([b"a", b"b"])], random.choice([0, MAX_ID - 9]) + step % 10
+        name = random.choice([b"x", b"y"])
+        group.give(entry_id, group.consumer(name, 0), random.randrange(-2, 9), 1)
+        group.release(random.randrange(20), 1)
+        group.acknowledge(random.randrange(20))
+        if step % 50 == 49:
+            group.remove_consumer(name)
+            times = [each.delivered_ms for each in group.longest_idle(-1, group.age_limit(5), 99)]
+            assert times == sorted(times, key=lambda time: max(time, 0)) and max(times, default=0) <= 5
+        stream._check()
+    assert stream.remove_group(b"a") and stream.remove_group(b"b") and not stream.remove_group(b"a")
+    assert stream.memory() == empty
 
 
 @pytest.mark.parametrize(("entries", "size"), [(100, 4096), (3, 4096), (0, 150), (7, 0)])

@@ -1,0 +1,97 @@
+"""A sorted map from IDs to a few integers, in Python and in C (native/datatypes/id_maps.c), where it has no objects."""
+
+from __future__ import annotations
+
+from bisect import bisect_left, bisect_right
+from collections.abc import Callable
+from typing import Any, Final
+
+from miniredis.native import from_native
+
+CHUNK: Final = 256  # a chunk is split when it has more than twice this number of keys
+
+Row = tuple[int, ...]
+
+
+class IdMapInPython:
+    """Keys have 128 bits and no sign.  Each has a *row* of `width` signed integers of 64 bits, at most four."""
+
+    def __init__(self, width: int) -> None:
+        self._lowest: list[int] = []
+        self._chunks: list[list[int]] = []
+        self._rows: dict[int, Row] = {}
+
+    def size(self) -> int:
+        return len(self._rows)
+
+    def get(self, key: int) -> Row | None:
+        return self._rows.get(key)
+
+    def put(self, key: int, row: Row) -> Row | None:
+        """Store a row, and return the one that it replaces."""
+        old = self._rows.get(key)
+        self._rows[key] = row
+        if not self._chunks:
+            self._lowest.append(key)
+            self._chunks.append([key])
+        elif old is None:
+            chunk = max(bisect_right(self._lowest, key) - 1, 0)
+            keys = self._chunks[chunk]
+            keys.insert(bisect_left(keys, key), key)
+            self._lowest[chunk] = keys[0]
+            if len(keys) > 2 * CHUNK:
+                self._lowest.insert(chunk + 1, keys[CHUNK])
+                self._chunks[chunk : chunk + 1] = [keys[:CHUNK], keys[CHUNK:]]
+        return old
+
+    def remove(self, key: int) -> Row | None:
+        """Remove a key and return its row."""
+        old = self._rows.pop(key, None)
+        if old is not None:
+            chunk = bisect_right(self._lowest, key) - 1
+            keys = self._chunks[chunk]
+            del keys[bisect_left(keys, key)]
+            if keys:
+                self._lowest[chunk] = keys[0]
+            else:
+                del self._lowest[chunk]
+                del self._chunks[chunk]
+            if not self._rows:
+                self._rows.clear()  # frees its table
+        return old
+
+    def last(self) -> int:
+        """The highest key, or -1."""
+        return self._chunks[-1][-1] if self._chunks else -1
+
+    def range(self, start: int, end: int, count: int) -> list[Row]:
+        """The first `count` rows with keys from `start` to `end`, each with its key in front."""
+        found: list[Row] = []
+        chunk = max(bisect_right(self._lowest, start) - 1, 0)
+        while chunk < len(self._chunks) and self._lowest[chunk] <= end and len(found) < count:
+            keys = self._chunks[chunk]
+            lower = bisect_left(keys, start)
+            upper = min(bisect_right(keys, end), lower + count - len(found))
+            found.extend([(key, *self._rows[key]) for key in keys[lower:upper]])
+            chunk += 1
+        return found
+
+    def load_pending(self, data: bytes, position: int, most: int) -> tuple[int, int]:
+        """Add up to `most` pending entries of a group from RDB data; return the next position and their number.
+
+        C stops at one that is cut off or invalid, and this version at once: the codec reads that one.
+        """
+        return position, 0
+
+    def load_owned(self, data: bytes, position: int, most: int, owned: object, owner: int) -> tuple[int, int]:
+        """As `load_pending`, for the IDs of a consumer: they are added to `owned`, and their rows get an owner."""
+        return position, 0
+
+
+#: The class in use.  Compiled code would check the type of an `IdMapInPython`, so instances have the type `Any`.
+IdMap: Final[Any] = from_native("id_maps", "IdMap", IdMapInPython)
+IS_COMPACT: Final[bool] = IdMap is not IdMapInPython
+
+# The methods that each delivery calls, as functions: that saves looking them up.
+id_map_put: Final[Callable[[object, int, object], Row | None]] = IdMap.put
+id_map_remove: Final[Callable[[object, int], Row | None]] = IdMap.remove
