@@ -1,6 +1,7 @@
 """Measures `miniredis.open` beside the other possible design, and beside redis-server on a Unix socket.
 
     python bench/embedded.py [--redis-server PROGRAM] [--keys N]
+    python bench/embedded.py --costs [--stored-keys N ...] [--stored-vectors N ...]     see open_costs.py
 
 In the prototype of the other design, a thread of the first process serves, and another process takes over when that
 one has ended.  It is given every advantage: the second process has imported the server before, and learns of the end
@@ -21,6 +22,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 
 import redis
+from open_costs import cost_table
 from servers import grid
 
 #: An application's process: it opens the database, and then computes or idles as each line of its input says.
@@ -168,7 +170,13 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--redis-server", default="redis-server")
     parser.add_argument("--keys", type=int, default=100_000)
+    parser.add_argument("--costs", action="store_true", help="short scripts, beside sqlite3, diskcache and chroma")
+    parser.add_argument("--stored-keys", type=int, nargs="*", default=[0, 1_000_000])
+    parser.add_argument("--stored-vectors", type=int, nargs="*", default=[30_000, 300_000])
     options = parser.parse_args()
+    if options.costs:
+        print(cost_table(options.stored_keys, options.stored_vectors))
+        return
     names = [
         "import, open and first answer",
         "SET while the first process idles",
