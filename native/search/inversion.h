@@ -14,8 +14,6 @@
 #define MAX_FIELDS 128
 #define MASK_BYTES ((MAX_FIELDS + 6) / 7)
 #define STEM_MARK '+'
-/* Details of more bytes than this are counted apart; MAX_SHORT_DETAIL in postings.py. */
-#define MAX_SHORT_DETAIL 4
 
 /* For each byte: what a word has for it.  SEPARATORS and CONTROL in tokenizer.py. */
 enum { SEPARATOR = 256, CONTROL };
@@ -57,7 +55,7 @@ typedef struct {
     Occurrence *occurrences;
     DocumentTerm *terms;
     uint32_t text_count, word_count, occurrence_count, term_count;
-    uint64_t length, max_frequency, long_details;
+    uint64_t length, max_frequency, detail_bytes;
 } Inversion;
 
 static void
@@ -241,7 +239,7 @@ write_postings(Inversion *inversion, uint32_t number, uint8_t *room)
     uint8_t *at = room;
     for (term = inversion->terms; term < end; term++) {
         const size_t size = (size_t)(write_detail(inversion, term, room) - room);
-        inversion->long_details += size > MAX_SHORT_DETAIL ? size : 0;
+        inversion->detail_bytes += stored_bytes(form_of(room, size), size);
         if (add_posting(inversion->lexicon, term->postings, number, room, size) < 0)
             return NULL;
     }

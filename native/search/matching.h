@@ -38,9 +38,11 @@ typedef struct Part {
     /* The children in the order of the query, and those of a union as a heap. */
     struct Part *children, **heap;
     uint32_t *numbers;
-    /* The place in `numbers`; for a word of a phrase, that in its details, after `position`. */
+    /* The place in `numbers`. */
     size_t at;
+    /* For a word of a phrase: one of its positions, and the bytes of the later ones. */
     uint64_t position;
+    const uint8_t *positions;
     Py_buffer marks;
 } Part;
 
@@ -80,14 +82,11 @@ static inline uint64_t
 move_word(Part *part, uint64_t target, Matching *matching)
 {
     Cursor *cursor = &part->cursor;
+    const uint8_t *positions;
     if (!seek_posting(cursor, &part->postings->list, (uint32_t)target, &matching->work))
         return 2 * PAST_END;
-    if (part->detail) {
-        const uint8_t *at = cursor->detail, *end = at + cursor->detail_size;
-        read_number(&at, end);
-        if (!(read_number(&at, end) & part->detail))
-            return 2 * ((uint64_t)cursor->number + 1);
-    }
+    if (part->detail && !(posting_mask(cursor, &positions) & part->detail))
+        return 2 * ((uint64_t)cursor->number + 1);
     return 2 * (uint64_t)cursor->number + 1;
 }
 
@@ -147,11 +146,9 @@ move_union(Part *part, uint64_t target, Matching *matching)
 static inline int
 next_position(Part *word)
 {
-    const uint8_t *at = word->cursor.detail + word->at;
-    if (word->at == word->cursor.detail_size)
+    if (word->positions == word->cursor.at)
         return 0;
-    word->position += read_number(&at, word->cursor.detail + word->cursor.detail_size);
-    word->at = (size_t)(at - word->cursor.detail);
+    word->position += read_number(&word->positions, word->cursor.at);
     return 1;
 }
 
@@ -165,12 +162,9 @@ is_in_order(Part *phrase, Matching *matching)
     size_t at, count = 0;
     for (at = 0; at < phrase->count; at++) {
         Part *word = &phrase->children[at];
-        const uint8_t *detail = word->cursor.detail, *end = detail + word->cursor.detail_size;
-        read_number(&detail, end);
-        read_number(&detail, end);
-        word->at = (size_t)(detail - word->cursor.detail);
+        posting_mask(&word->cursor, &word->positions);
         word->position = 0;
-        matching->work += word->cursor.detail_size;
+        matching->work += detail_size(&word->cursor);
         if (next_position(word))
             words[count++] = word;
     }
@@ -250,12 +244,11 @@ word_score(const Matching *matching, double weight, double idf, double frequency
 static double
 score_of(const Part *part, uint64_t number, Matching *matching)
 {
-    const uint8_t *detail = part->cursor.detail;
     double total = 0.0;
     size_t at;
     switch (part->kind) {
     case WORD:
-        total = (double)read_number(&detail, detail + part->cursor.detail_size);
+        total = (double)posting_frequency(&part->cursor);
         return word_score(matching, part->weight, part->idf, total);
     case LISTED:
     case MARKED:

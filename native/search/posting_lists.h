@@ -1,23 +1,31 @@
 /* The postings of one term, compressed: `Postings` in miniredis/modules/search/index/postings.py.
  *
  * Each posting is the difference from the document number before it, and its details; all numbers have seven bits in a
- * byte (Williams and Zobel, "Compressing integers for fast file access", 1999).  The two lowest bits of the difference
- * give the size of the details.  A list is divided into small blocks, whose last numbers are the skip pointers of Moffat
+ * byte (Williams and Zobel, "Compressing integers for fast file access", 1999).  The three lowest bits of the difference
+ * give the form of the details.  A list is divided into small blocks, whose last numbers are the skip pointers of Moffat
  * and Zobel, "Self-indexing inverted files for fast text retrieval" (1996).  The first posting of a block has its whole
  * number, so that blocks can be read and replaced one by one.
+ *
+ *     OF_TAG                   | head |                              frequency 1, mask 1, no position
+ *     ONCE_NEAR, ONCE_FAR      | head | position: 1 or 2 bytes |     frequency 1, mask 1: most words of a text
+ *     the same, plus SECOND    | head | position: 1 or 2 bytes |     frequency 1, mask 2: of a text after a title
+ *     THREE_BYTES, FOUR_BYTES  | head | details |
+ *     ANY_SIZE                 | head | size | details |
  */
 
 #ifndef MINIREDIS_POSTING_LISTS_H
 #define MINIREDIS_POSTING_LISTS_H
 
-#define BLOCK_BYTES 256
+#define BLOCK_BYTES 192
 #define MAX_NUMBER_BYTES 10
 /* The blocks that one step of cleaning reads. */
 #define CLEANED_AT_ONCE 32
 
-/* The sizes of details: those of a tag are not stored, and other sizes precede the details. */
-enum { OF_TAG, THREE_BYTES, FOUR_BYTES, ANY_SIZE };
-static const uint8_t TAG_DETAIL[] = {1, 1};
+#define FORM_BITS 3
+#define FORM_MASK 7
+enum { OF_TAG, ONCE_NEAR, ONCE_FAR, SECOND = 2, THREE_BYTES = 5, FOUR_BYTES, ANY_SIZE };
+/* The bytes that follow the head, for each form but the last: a table in the digits of a number. */
+#define STORED_BYTES(form) (0x4321210u >> 4 * (form) & 15)
 
 typedef struct {
     uint8_t *data;
@@ -34,8 +42,8 @@ typedef struct {
 
 typedef struct {
     const uint8_t *at, *end;
-    const uint8_t *detail;
-    uint32_t detail_size;
+    /* The form of the last posting, and the bytes of it that are stored before `at`. */
+    uint32_t form, stored;
     uint32_t number;
     /* The block that is being read, and its last number; 0 before the first one. */
     uint32_t block, last;
@@ -130,7 +138,7 @@ static int
 grow_tail(PostingList *list, size_t wanted)
 {
     /* A term that has filled a block will probably fill the next one. */
-    const size_t ample = list->block_count ? BLOCK_BYTES : Py_MIN((wanted + wanted / 4 + 15) & ~(size_t)15, BLOCK_BYTES);
+    const size_t ample = list->block_count ? BLOCK_BYTES : Py_MIN((wanted + wanted / 8 + 15) & ~(size_t)15, BLOCK_BYTES);
     const size_t room = Py_MAX(wanted, ample);
     uint8_t *data = room <= UINT32_MAX ? PyMem_Realloc(list->tail.data, room) : NULL;
     if (data == NULL) {
@@ -142,23 +150,41 @@ grow_tail(PostingList *list, size_t wanted)
     return 0;
 }
 
+static inline unsigned
+form_of(const uint8_t *detail, size_t size)
+{
+    if (size < 2 || size > 4)
+        return ANY_SIZE;
+    if (size == 2)
+        return detail[0] == 1 && detail[1] == 1 ? OF_TAG : ANY_SIZE;
+    if (detail[0] == 1 && (detail[1] == 1 || detail[1] == 2))
+        return (size == 3 ? ONCE_NEAR : ONCE_FAR) + (detail[1] == 2 ? SECOND : 0);
+    return size == 3 ? THREE_BYTES : FOUR_BYTES;
+}
+
+/* `stored_bytes` in postings.py. */
+static inline size_t
+stored_bytes(unsigned form, size_t size)
+{
+    return form == ANY_SIZE ? size : STORED_BYTES(form);
+}
+
 /* Writes what precedes the details of a posting; returns its size. */
 static inline size_t
-write_head(uint8_t *head, uint32_t difference, int kind, size_t size)
+write_head(uint8_t *head, uint32_t difference, unsigned form, size_t size)
 {
-    uint8_t *end = write_number(head, (uint64_t)difference << 2 | (uint64_t)kind);
-    return (size_t)((kind == ANY_SIZE ? write_number(end, size) : end) - head);
+    uint8_t *end = write_number(head, (uint64_t)difference << FORM_BITS | form);
+    return (size_t)((form == ANY_SIZE ? write_number(end, size) : end) - head);
 }
 
 static int
 append_posting(PostingList *list, uint32_t number, const uint8_t *detail, size_t size)
 {
-    const int is_tag = size == sizeof TAG_DETAIL && memcmp(detail, TAG_DETAIL, sizeof TAG_DETAIL) == 0;
-    const int kind = is_tag ? OF_TAG : size == 3 ? THREE_BYTES : size == 4 ? FOUR_BYTES : ANY_SIZE;
-    const size_t stored = is_tag ? 0 : size;
+    const unsigned form = form_of(detail, size);
+    const size_t stored = stored_bytes(form, size);
     Block *tail = &list->tail;
     uint8_t head[2 * MAX_NUMBER_BYTES];
-    size_t head_size = write_head(head, number - tail->last, kind, size);
+    size_t head_size = write_head(head, number - tail->last, form, size);
     if (number <= last_number(list)) {
         PyErr_SetString(PyExc_ValueError, "the numbers of documents must ascend");
         return -1;
@@ -167,12 +193,12 @@ append_posting(PostingList *list, uint32_t number, const uint8_t *detail, size_t
     if (tail->size && tail->size + head_size + stored > BLOCK_BYTES) {
         if (close_tail(list) < 0)
             return -1;
-        head_size = write_head(head, number, kind, size);
+        head_size = write_head(head, number, form, size);
     }
     if (tail->size + head_size + stored > list->tail_room && grow_tail(list, tail->size + head_size + stored) < 0)
         return -1;
     memcpy(tail->data + tail->size, head, head_size);
-    memcpy(tail->data + tail->size + head_size, detail, stored);
+    memcpy(tail->data + tail->size + head_size, detail + size - stored, stored);
     tail->size += (uint32_t)(head_size + stored);
     tail->last = number;
     return 0;
@@ -190,26 +216,80 @@ open_block(Cursor *cursor, PostingList *list, uint32_t place)
     cursor->last = block->last;
 }
 
-/* Reads the next posting of the cursor's block. */
+/* Reads postings of the cursor's block: the next one, and more until one reaches `target`. */
+static inline void
+read_postings_to(Cursor *cursor, uint32_t target)
+{
+    const uint8_t *at = cursor->at;
+    uint32_t number = cursor->number, stored;
+    unsigned form;
+    do {
+        uint64_t head = *at;
+        if (head < 128)
+            at++;
+        else
+            head = read_number(&at, cursor->end);
+        number += (uint32_t)(head >> FORM_BITS);
+        form = head & FORM_MASK;
+        stored = form == ANY_SIZE ? (uint32_t)read_number(&at, cursor->end) : STORED_BYTES(form);
+        at += stored;
+    } while (number < target);
+    cursor->at = at;
+    cursor->number = number;
+    cursor->form = form;
+    cursor->stored = stored;
+}
+
 static inline void
 read_posting(Cursor *cursor)
 {
-    const uint8_t *at = cursor->at;
-    uint64_t head = *at;
-    if (head < 128)
-        at++;
-    else
-        head = read_number(&at, cursor->end);
-    cursor->number += (uint32_t)(head >> 2);
-    if ((head & 3) == OF_TAG) {
-        cursor->detail = TAG_DETAIL;
-        cursor->detail_size = sizeof TAG_DETAIL;
-        cursor->at = at;
-        return;
-    }
-    cursor->detail_size = (uint32_t)((head & 3) == ANY_SIZE ? read_number(&at, cursor->end) : (head & 3) + 2);
-    cursor->detail = at;
-    cursor->at = at + cursor->detail_size;
+    read_postings_to(cursor, 0);
+}
+
+static inline uint64_t
+posting_frequency(const Cursor *cursor)
+{
+    static const uint8_t one = 1;
+    const uint8_t *at = cursor->form < THREE_BYTES ? &one : cursor->at - cursor->stored;
+    return *at < 128 ? *at : read_number(&at, cursor->at);
+}
+
+/* Returns the lowest 64 bits of the field mask, and sets `*positions` to where these begin; they end at `cursor->at`. */
+static inline uint64_t
+posting_mask(const Cursor *cursor, const uint8_t **positions)
+{
+    *positions = cursor->at - cursor->stored;
+    if (cursor->form < THREE_BYTES)
+        return cursor->form > ONCE_FAR ? 2 : 1;
+    read_number(positions, cursor->at);
+    return read_number(positions, cursor->at);
+}
+
+static inline uint32_t
+detail_size(const Cursor *cursor)
+{
+    return cursor->stored + (cursor->form < THREE_BYTES ? 2 : 0);
+}
+
+/* The whole details; those of a short form are written to `room`. */
+static inline const uint8_t *
+whole_detail(const Cursor *cursor, uint8_t room[4])
+{
+    if (cursor->form >= THREE_BYTES)
+        return cursor->at - cursor->stored;
+    room[0] = 1;
+    room[1] = cursor->form > ONCE_FAR ? 2 : 1;
+    room[2] = cursor->at[cursor->stored == 2 ? -2 : -1];
+    room[3] = cursor->at[-1];
+    return room;
+}
+
+/* Appends the posting that a cursor of another list has read. */
+static int
+copy_posting(PostingList *list, const Cursor *cursor)
+{
+    uint8_t room[4];
+    return append_posting(list, cursor->number, whole_detail(cursor, room), detail_size(cursor));
 }
 
 /* The first block from `low` on that reaches `target`, which must be at most the last number of the list. */
@@ -243,8 +323,9 @@ seek_posting(Cursor *cursor, PostingList *list, uint32_t target, int64_t *work)
         if (cursor->block < list->block_count)
             __builtin_prefetch(block_at(list, cursor->block + 1)->data);
     }
-    for (start = cursor->at; cursor->number < target;)
-        read_posting(cursor);
+    start = cursor->at;
+    if (cursor->number < target)
+        read_postings_to(cursor, target);
     *work += Py_MIN(cursor->at - start, BLOCK_BYTES);
     return 1;
 }
@@ -297,7 +378,7 @@ clean_list(PostingList *list, const uint8_t *alive, size_t documents, uint32_t t
         for (open_block(&cursor, list, end); !failed && cursor.at < cursor.end;) {
             read_posting(&cursor);
             if (cursor.number < documents && alive[cursor.number])
-                failed = append_posting(&kept, cursor.number, cursor.detail, cursor.detail_size) < 0;
+                failed = copy_posting(&kept, &cursor) < 0;
             else
                 deleted++;
         }

@@ -67,6 +67,7 @@ postings_read(Postings *self, PyObject *const *args, Py_ssize_t nargs)
     PyObject *numbers, *ends, *details, *result = NULL;
     Py_ssize_t least, count = 0, size = 0;
     uint32_t first, end;
+    uint8_t room[4];
     long long target;
     if (nargs != 2 || ((target = PyLong_AsLongLong(args[0])), (least = PyLong_AsSsize_t(args[1])), PyErr_Occurred()))
         return wrong_arguments("read(target, least)");
@@ -74,7 +75,7 @@ postings_read(Postings *self, PyObject *const *args, Py_ssize_t nargs)
     for (; target <= last_number(list) && count < least && cursor.last < last_number(list); end++) {
         for (open_block(&cursor, list, end); cursor.at < cursor.end; count++) {
             read_posting(&cursor);
-            size += cursor.detail_size;
+            size += detail_size(&cursor);
         }
     }
     numbers = PyBytes_FromStringAndSize(NULL, 4 * count);
@@ -85,8 +86,8 @@ postings_read(Postings *self, PyObject *const *args, Py_ssize_t nargs)
         for (size = 0; first < end; first++) {
             for (open_block(&cursor, list, first); cursor.at < cursor.end;) {
                 read_posting(&cursor);
-                memcpy(PyBytes_AS_STRING(details) + size, cursor.detail, cursor.detail_size);
-                size += cursor.detail_size;
+                memcpy(PyBytes_AS_STRING(details) + size, whole_detail(&cursor, room), detail_size(&cursor));
+                size += detail_size(&cursor);
                 next_number = write_little_endian(next_number, cursor.number);
                 next_end = write_little_endian(next_end, (uint32_t)size);
             }
@@ -388,7 +389,7 @@ add_texts(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
     if (ids == NULL)
         return NULL;
     return Py_BuildValue("(NIKKK)", ids, inversion.term_count, (unsigned long long)inversion.length,
-                         (unsigned long long)inversion.max_frequency, (unsigned long long)inversion.long_details);
+                         (unsigned long long)inversion.max_frequency, (unsigned long long)inversion.detail_bytes);
 }
 
 static PyMethodDef methods[] = {

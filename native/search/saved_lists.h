@@ -59,20 +59,20 @@ saved_check_block(const uint8_t *at, const uint8_t *end)
     while (at < end) {
         const uint64_t head = *at < 128 ? *at++ : read_number(&at, end);
         const uint8_t *frequency_end;
-        uint64_t size = (head & 3) + 2;
-        number += head >> 2;
-        if (head >> 2 == 0 || number > UINT32_MAX || at[-1] >= 128)
+        const unsigned form = head & FORM_MASK;
+        const uint64_t size = form == ANY_SIZE ? read_number(&at, end) : STORED_BYTES(form);
+        number += head >> FORM_BITS;
+        if (head >> FORM_BITS == 0 || number > UINT32_MAX || size > (uint64_t)(end - at))
             return 0;
-        if ((head & 3) == OF_TAG)
-            continue;
-        if ((head & 3) == ANY_SIZE)
-            size = read_number(&at, end);
-        if (size < 2 || size > (uint64_t)(end - at) || at[size - 1] >= 128)
-            return 0;
-        for (frequency_end = at; *frequency_end >= 128;)
-            frequency_end++;
+        frequency_end = at;
         at += size;
-        if (frequency_end == at - 1)
+        if (at[-1] >= 128)
+            return 0;
+        if (form < THREE_BYTES)
+            continue;
+        while (frequency_end < at && *frequency_end >= 128)
+            frequency_end++;
+        if (at - frequency_end < 2)
             return 0;
     }
     return (uint32_t)number;
@@ -87,8 +87,7 @@ saved_append_block(PostingList *list, const uint8_t *data, uint32_t size, uint32
     if (cursor.number <= last_number(list)) {
         while (cursor.at < cursor.end) {
             read_posting(&cursor);
-            if (cursor.number > last_number(list) &&
-                append_posting(list, cursor.number, cursor.detail, cursor.detail_size) < 0)
+            if (cursor.number > last_number(list) && copy_posting(list, &cursor) < 0)
                 return -1;
         }
         return 0;

@@ -21,13 +21,17 @@ KEY_BYTES: Final = 75
 PAYLOAD_BYTES: Final = 110
 #: A term without its text, which is stored twice: its empty posting list, and its places in lexicon and vocabulary.
 TERM_BYTES: Final = 190 if _IS_COMPILED else 620
-#: A document number, its details, and the term's ID in the document.
-POSTING_BYTES: Final = 7 if _IS_COMPILED else 14
+#: A document number without its details, and the term's ID in the document.
+POSTING_BYTES: Final = 4 if _IS_COMPILED else 13
+#: The details of an average posting.
+DETAIL_BYTES: Final = 2
 #: A byte string without its content.
 STRING_BYTES: Final = 40
 #: A number or position in a numeric index.
 NUMBER_BYTES: Final = 14
 SORT_VALUE_BYTES: Final = 32
+#: A sort text that the documents with one tag share, in its tuple.
+SHARED_SORT_BYTES: Final = 130
 #: A shape in GEOS and its search tree, and each of its corners.
 SHAPE_BYTES: Final = 400
 CORNER_BYTES: Final = 24

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from miniredis.modules.search.base.object_sizes import (
+    DETAIL_BYTES,
     DICTIONARY_BYTES,
     DOCUMENT_BYTES,
     KEY_BYTES,
@@ -65,7 +66,7 @@ class IndexSizes:
     def __init__(self, index: SearchIndex) -> None:
         documents = index.documents.size()
         tags = sum([tags.size() for tags in index.tags.values()])
-        self.inverted: int = index.records * POSTING_BYTES
+        self.inverted: int = index.records * (POSTING_BYTES + DETAIL_BYTES)
         self.positions: int = index.records if index.definition.text_fields else 0
         self.blocks: int = index.terms.size() + tags + len(index.numbers)
         self.terms: int = index.terms.size() * TERM_BYTES

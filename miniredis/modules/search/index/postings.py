@@ -23,8 +23,6 @@ from miniredis.modules.search.index.packed import items_of, pack, unpack
 
 #: The number of postings in a full block of `PostingsInPython`, and in one piece of `matching_numbers`.
 BLOCK: Final = 1024
-#: The memory of a posting includes details of up to this size.
-MAX_SHORT_DETAIL: Final = 4
 _IS_BIG_ENDIAN: Final = sys.byteorder == "big"
 
 
@@ -278,6 +276,11 @@ def make_detail(frequency: int, mask: int, positions: list[int]) -> bytes:
         append_number(data, position - last)
         last = position
     return bytes(data)
+
+
+def stored_bytes(detail: bytes) -> int:
+    """The bytes that C stores of a word's details: of one occurrence in the first two fields only the position."""
+    return len(detail) - 2 if len(detail) <= 4 and detail[0] == 1 and 1 <= detail[1] <= 2 else len(detail)
 
 
 def mask_of(details: bytes, start: i64 = 0) -> int:

@@ -24,7 +24,7 @@ from miniredis.modules.search.base.object_sizes import (
     PAYLOAD_BYTES,
     POSTING_BYTES,
     SHAPE_BYTES,
-    SORT_VALUE_BYTES,
+    SHARED_SORT_BYTES,
     STRING_BYTES,
     TERM_BYTES,
 )
@@ -35,8 +35,8 @@ from miniredis.modules.search.index.field_values import AfterNull, CannotIndex, 
 from miniredis.modules.search.index.geoshape import NoShape, Shapes
 from miniredis.modules.search.index.lexicon import MAX_TEXT_BYTES, TEXTS, Text, discard, native
 from miniredis.modules.search.index.numeric import NumericIndex
-from miniredis.modules.search.index.postings import MAX_SHORT_DETAIL, make_detail
-from miniredis.modules.search.index.shared_values import shared, shared_tuple
+from miniredis.modules.search.index.postings import make_detail, stored_bytes
+from miniredis.modules.search.index.shared_values import LONGEST_SHARED, shared, shared_tuple
 from miniredis.modules.search.index.terms import Terms
 from miniredis.modules.search.index.vector import VectorField
 
@@ -50,6 +50,8 @@ MIN_GARBAGE_BYTES: Final = 1 << 20
 MAX_DROPPED_TERMS: Final = 2000
 #: Documents with only a few tags share their IDs, if those have at most so many bytes.
 MAX_SHARED_IDS: Final = 4
+#: With more terms than this, few documents have the same ones.
+MAX_SHARING_TERMS: Final = 10_000
 
 
 class SearchIndex:
@@ -61,6 +63,8 @@ class SearchIndex:
         self._lexicon = native.new_lexicon()
         self.terms = Terms(self._lexicon, TEXTS)
         self.tags: dict[int, Terms] = {}
+        #: Those of SORTABLE fields.
+        self._sorted_tags: list[Terms] = []
         self.numbers: dict[int, NumericIndex] = {}
         self.vectors: dict[int, VectorField] = {}
         self.shapes: dict[int, Shapes] = {}
@@ -109,6 +113,8 @@ class SearchIndex:
                 self.missing[number] = NumericIndex()
             if field.kind is FieldType.TAG and number not in self.tags:
                 self.tags[number] = Terms(self._lexicon, number)
+                if field.is_sortable:
+                    self._sorted_tags.append(self.tags[number])
             elif field.kind in (FieldType.NUMERIC, FieldType.GEO) and number not in self.numbers:
                 self.numbers[number] = NumericIndex()
             elif field.kind is FieldType.GEOSHAPE and number not in self.shapes:
@@ -169,20 +175,25 @@ class SearchIndex:
             draft.size += PAYLOAD_BYTES + len(payload)
         if self.definition.sort_fields:
             draft.sort_values = self._sort_values(values, prepared)
-            _keep_sort_texts(draft)
+            _keep_sort_texts(draft, self.definition.sort_fields)
         return draft
 
     def show(self, draft: Draft) -> None:
         """Let queries find a document that has all its values; its key must not be indexed already."""
         if draft.term_ids:
             ids = draft.term_ids[0] if len(draft.term_ids) == 1 else b"".join(draft.term_ids)
-            draft.document.term_ids = shared(ids) if len(ids) <= MAX_SHARED_IDS else ids
-            draft.size += STRING_BYTES
+            if len(ids) <= MAX_SHARED_IDS and self._lexicon.living <= MAX_SHARING_TERMS:
+                ids = shared(ids)
+            else:
+                draft.size += STRING_BYTES
+            draft.document.term_ids = ids
             self._count_terms()
         self.documents.show(draft)
 
     def _count_terms(self) -> None:
         self._term_bytes = TERM_BYTES * self._lexicon.living + 2 * self._lexicon.living_bytes
+        for tags in self._sorted_tags:
+            self._term_bytes += SHARED_SORT_BYTES * tags.size()
 
     def add_value(self, field: Field, value: Value, draft: Draft) -> None:
         """Index a value of a document, unless it is a text."""
@@ -280,7 +291,7 @@ class SearchIndex:
         if add_texts is None or texts is None:
             self._add_any_text(draft, values, stemmer)
             return
-        ids, count, draft.length, draft.max_frequency, long_details = add_texts(
+        ids, count, draft.length, draft.max_frequency, detail_bytes = add_texts(
             self._lexicon,
             draft.document.number,
             texts,
@@ -292,7 +303,7 @@ class SearchIndex:
             self.terms.on_new,
         )
         _count_postings(draft, ids, count)
-        draft.size += long_details
+        draft.size += detail_bytes
 
     def _add_any_text(self, draft: Draft, values: list[Value], stemmer: Stemmer) -> None:
         terms = DocumentTerms(self.stopwords, self.definition, stemmer)
@@ -327,8 +338,7 @@ class SearchIndex:
                 positions.append(occurrence // FIELD_PLACES)
             detail = make_detail(frequency if counts else 1, mask, positions)
             details.append(detail)
-            if len(detail) > MAX_SHORT_DETAIL:
-                draft.size += len(detail)
+            draft.size += stored_bytes(detail)
             if frequency > draft.max_frequency:
                 draft.max_frequency = frequency
         _count_postings(draft, self.terms.add(draft.document.number, list(once), details), len(once))
@@ -390,16 +400,26 @@ class SearchIndex:
         return self.garbage_bytes >= MIN_GARBAGE_BYTES and self.garbage_bytes * 2 >= self.memory()
 
 
-def _keep_sort_texts(draft: Draft) -> None:
+def _keep_sort_texts(draft: Draft, fields: list[Field]) -> None:
     """Give a document those of its sort values that are not numbers."""
     texts = [None if isinstance(value, float) else value for value in draft.sort_values]
     while texts and texts[-1] is None:
         texts.pop()
-    if texts:
-        draft.document.sort_texts = shared_tuple(texts[0]) if len(texts) == 1 else tuple(texts)
-        draft.size += STRING_BYTES
-        for text in texts:
-            draft.size += SORT_VALUE_BYTES + len(text) if isinstance(text, bytes) else 8
+    if not texts:
+        return
+    draft.document.sort_texts = shared_tuple(texts[0]) if len(texts) == 1 else tuple(texts)
+    own = 0
+    for number, text in enumerate(texts):
+        if isinstance(text, bytes) and not _is_shared_tag(fields[number], text):
+            own += STRING_BYTES + len(text)
+    if own or len(texts) > 1:
+        draft.size += own + STRING_BYTES + 8 * len(texts)
+
+
+def _is_shared_tag(field: Field, text: bytes) -> bool:
+    """Whether a sort text counts once for its tag, not for each document."""
+    is_tag = field.kind is FieldType.TAG and not field.no_index
+    return is_tag and len(text) <= LONGEST_SHARED and field.separator not in text
 
 
 def _count_postings(draft: Draft, ids: bytes, count: int) -> None:

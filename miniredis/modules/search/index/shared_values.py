@@ -10,12 +10,12 @@ from miniredis.modules.search.index.doc_table import SortValue
 
 _shared: Final[dict[bytes, bytes]] = {}
 _MAX_SHARED: Final = 100_000
-_LONGEST_SHARED: Final = 32
+LONGEST_SHARED: Final = 32
 
 
 def shared(text: bytes) -> bytes:
     """The same object for equal short texts: it is in the processor's cache when many documents are grouped."""
-    if len(text) > _LONGEST_SHARED:
+    if len(text) > LONGEST_SHARED:
         return text
     known = _shared.get(text)
     if known is not None:
@@ -37,7 +37,7 @@ def shared_tuple(value: SortValue) -> tuple[SortValue, ...]:
         if len(_shared_tuples) >= _MAX_SHARED_TUPLES:
             _shared_tuples.clear()
         found = tuple([value])  # noqa: C409  # compiled code would make a new object of `(value,)` for each use
-        if value and not (isinstance(value, bytes) and len(value) > _LONGEST_SHARED):
+        if value and not (isinstance(value, bytes) and len(value) > LONGEST_SHARED):
             _shared_tuples[value] = found
     return found
 

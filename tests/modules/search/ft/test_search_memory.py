@@ -93,7 +93,7 @@ def test_eviction_keeps_documents_and_their_index_within_maxmemory(served: tuple
     call(client, f"CONFIG SET maxmemory {limit}")
     run(client, "HSET d{n} t a{n},b{n},c{n}", range(400))
     keys = int(call(client, "DBSIZE")[1:])
-    assert (200 < keys < 300) if native_module("postings") else (100 < keys < 200)  # C compresses the postings
+    assert (250 < keys < 350) if native_module("postings") else (100 < keys < 200)  # C compresses the postings
     assert call(client, "FT.SEARCH i * LIMIT 0 0") == b"*1\r\n:%d\r\n" % keys
     assert limit - 5000 < server.engine.memory.counted() <= limit
 

@@ -31,9 +31,9 @@ class Cases:
     """The tests for both kinds of lexicon."""
 
     @pytest.mark.parametrize("frequency", [1, 127, 128, 70000])
-    @pytest.mark.parametrize("mask", [1, 128, 1 << 127])
+    @pytest.mark.parametrize("mask", [1, 2, 3, 128, 1 << 127])
     def test_details_keep_frequency_fields_and_positions(self, lexicon: Lexicon, frequency: int, mask: int) -> None:
-        all_positions = [[], [5], [500], [1, 127, 128, 500, 100000], list(range(1, 999)), [7]]
+        all_positions = [[], [5], [500], [3, 4], [127], [128], [1, 127, 128, 500, 100000], list(range(1, 999)), [7]]
         for number, positions in enumerate(all_positions, 1):
             lexicon.add(0, number, [b"a"], [make_detail(frequency, mask, positions)], len)
         reader = PostingReader(lexicon.get(0, b"a"))

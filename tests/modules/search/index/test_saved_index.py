@@ -36,7 +36,11 @@ def lexicon(request, native, monkeypatch) -> Iterator[None]:
 
 
 def values_of(seed: int) -> list:
-    return [b"all w%d all r%d" % (seed % 7, seed // 9), b"k%d" % (seed % 3) if seed % 5 else None, b"%d" % (seed % 999)]
+    return [
+        b"all w%d all x y r%d" % (seed % 7, seed // 9),
+        b"k%d" % (seed % 3) if seed % 5 else None,
+        b"%d" % (seed % 999),
+    ]
 
 
 def put(index: SearchIndex, key: int, seed: int) -> None:
