@@ -23,7 +23,10 @@ COMPILED = """
     modules.by_release modules.values
     modules.json.commands modules.json.documents modules.json.path modules.json.reading modules.json.updates
     modules.json.sizes modules.json.value
-    modules.bloom.item_commands modules.sketches.counting_commands modules.sketches.keys
+    modules.bloom.*commands modules.bloom.filters modules.bloom.settings
+    modules.sketches.*_commands modules.sketches.keys
+    modules.timeseries.label_options modules.timeseries.label_queries modules.timeseries.options
+    modules.timeseries.reading modules.timeseries.rule_commands modules.timeseries.commands
     modules.timeseries.blocks modules.timeseries.compaction modules.timeseries.label_index
     modules.timeseries.range_replies modules.timeseries.rules modules.timeseries.sample_commands
     modules.timeseries.series modules.timeseries.series_data modules.timeseries.span modules.timeseries.words

@@ -199,7 +199,10 @@ class CuckooFilter(SteppedValue):
         return sum(map(len, self.layers))
 
     def memory(self) -> int:
-        return FILTER_MEMORY + LAYER_MEMORY * len(self.layers) + self.slot_bytes()
+        total = FILTER_MEMORY
+        for layer in self.layers:  # this runs after each change, and a loop is the fastest
+            total += len(layer) + LAYER_MEMORY
+        return total
 
     def shown_memory(self) -> int:
         """The size that CF.INFO shows, as Redis computes it."""

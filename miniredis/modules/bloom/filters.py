@@ -58,7 +58,8 @@ def info_reply(fields: list[tuple[bytes, bytes, object]], asked: list[bytes], re
     if not asked:
         flat: list[object] = []
         for _, title, value in fields:
-            flat += [Status(title), value]
+            flat.append(Status(title))
+            flat.append(value)
         return MapReply(flat)
     for word, title, value in fields:
         if word and word == asked[0].upper():

@@ -1,4 +1,4 @@
-"""The commands that add, find and remove the items of filters.  They are the most frequent, so this module is compiled.
+"""The commands that add, find and remove the items of filters.  They are the most frequent.
 
 The filters of miniredis 0.1 have other hash functions, and use their own methods instead of the functions in C.
 """

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import Final
+
 from miniredis.commands.keys.serialization import replay_as_restore
 from miniredis.modules.api import Context
 from miniredis.modules.bloom.bloom_filter import TIGHTENING, BloomFilter, bytes_needed
@@ -17,7 +19,7 @@ from miniredis.modules.bloom_directives import (
     INITIAL_CAPACITY,
 )
 
-DEFAULT_GROWTH = 2
+DEFAULT_GROWTH: Final = 2
 
 
 class BloomSettings:
@@ -40,6 +42,8 @@ class BloomSettings:
             raise too_large()
         found = BloomFilter(self.capacity, self.rate, self.growth, self.is_fixed)
         ctx.db.put(key, found)
+        if not ctx.effects.replaying:
+            return found
         if self.is_fixed and self.growth != DEFAULT_GROWTH:
             replay_as_restore(ctx, ctx.db, key, found)  # it is saved, but BF.RESERVE refuses it beside NONSCALING
             return found
@@ -69,9 +73,10 @@ class CuckooSettings:
             raise too_large()
         found = CuckooFilter(self.capacity, self.bucket_size, self.iterations, self.expansion)
         ctx.db.put(key, found)
-        words = [b"CF.RESERVE", key, b"%d" % self.capacity, b"BUCKETSIZE", b"%d" % self.bucket_size]
-        words += [b"MAXITERATIONS", b"%d" % self.iterations, b"EXPANSION", b"%d" % self.expansion]
-        ctx.replay_as(words)
+        if ctx.effects.replaying:
+            words = [b"CF.RESERVE", key, b"%d" % self.capacity, b"BUCKETSIZE", b"%d" % self.bucket_size]
+            words += [b"MAXITERATIONS", b"%d" % self.iterations, b"EXPANSION", b"%d" % self.expansion]
+            ctx.replay_as(words)
         return found
 
     def demand_capacity(self) -> None:

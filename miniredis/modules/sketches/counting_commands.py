@@ -1,4 +1,4 @@
-"""The most frequent commands of sketches, which add items and ask for estimates.  This module is compiled."""
+"""The most frequent commands of sketches, which add items and ask for estimates."""
 
 from __future__ import annotations
 

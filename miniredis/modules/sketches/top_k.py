@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from array import array
 from collections.abc import Callable, Iterator
+from functools import lru_cache
 from operator import itemgetter
 from struct import Struct
 from typing import Final
@@ -57,6 +58,12 @@ class Chance:
         return ((found ^ found >> 31) >> 11) * 2.0**-53
 
 
+@lru_cache(maxsize=4)
+def _powers_of(decay: float) -> array[float]:
+    """Computing them takes ten times as long as the rest of a new sketch, and most sketches have the same decay."""
+    return array("d", [decay**power for power in range(DECAYS)])
+
+
 class TopK(SteppedValue):
     """A top-k sketch; the module docstring describes it."""
 
@@ -79,7 +86,7 @@ class TopK(SteppedValue):
         self.items: list[bytes | None] = [None] * most
         #: The size of these items as they are saved.
         self.text_bytes = 0
-        self.decays = array("d", [decay**power for power in range(DECAYS)])
+        self.decays = _powers_of(decay)[:]
 
     def _chance_of_decay(self, count: int) -> float:
         decays = self.decays

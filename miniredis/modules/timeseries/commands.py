@@ -48,7 +48,8 @@ def ts_create(ctx: Context, argv: list[bytes]) -> object:
         raise problem(b"key already exists")
     series.name = argv[1]
     ctx.db.put(argv[1], series)
-    ctx.replay_as([b"TS.CREATE", argv[1], *words_for(series)])
+    if ctx.effects.replaying:
+        ctx.replay_as([b"TS.CREATE", argv[1], *words_for(series)])
     ctx.changed(NOTIFY_MODULE, b"ts.create", argv[1])
     return OK
 
