@@ -24,7 +24,8 @@ COMPILED = """
     modules.json.commands modules.json.documents modules.json.path modules.json.reading modules.json.updates
     modules.json.sizes modules.json.value
     modules.bloom.*commands modules.bloom.filters modules.bloom.settings
-    modules.sketches.*_commands modules.sketches.keys
+    modules.sketches.counting_commands modules.sketches.digest_commands modules.sketches.keys
+    modules.sketches.top_k_commands modules.vectors.arguments modules.vectors.commands modules.vectors.reading
     modules.timeseries.label_options modules.timeseries.label_queries modules.timeseries.options
     modules.timeseries.reading modules.timeseries.rule_commands modules.timeseries.commands
     modules.timeseries.blocks modules.timeseries.compaction modules.timeseries.label_index

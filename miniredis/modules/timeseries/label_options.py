@@ -83,7 +83,7 @@ class LabelFilter:
         else:
             raise problem(b"failed parsing labels")
         # Each character of the operator separates words.
-        parts = list(filter(None, text.translate(SEPARATORS[mark]).split(b"\0")))
+        parts = [part for part in text.translate(SEPARATORS[mark]).split(b"\0") if part]
         if not parts:
             raise problem(b"failed parsing labels")
         self.name = parts[0]

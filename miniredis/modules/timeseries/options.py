@@ -112,7 +112,10 @@ def _encoding(words: Words) -> bytes | None:
             raise problem(b"unknown ENCODING parameter")
         return given[0].lower()
     # The older syntax has the name of the encoding alone.
-    return next((name for name in ENCODINGS if words.place(name.upper())), None)
+    for name in ENCODINGS:
+        if words.place(name.upper()):
+            return name
+    return None
 
 
 def _ignore(words: Words) -> tuple[int, float] | None:

@@ -17,7 +17,7 @@ from miniredis.modules.timeseries.ranges import Sample, samples_of
 from miniredis.modules.timeseries.replies import pairs_reply, samples_reply, value_reply
 from miniredis.modules.timeseries.rules import Rule
 from miniredis.modules.timeseries.sample_commands import existing
-from miniredis.modules.timeseries.saving import chunks_of
+from miniredis.modules.timeseries.saving import chunk_count, chunks_of
 from miniredis.modules.timeseries.series import Series, problem
 from miniredis.modules.timeseries.span import RangeOptions, aggregates_of
 from miniredis.modules.timeseries.words import Words, refuse
@@ -284,11 +284,10 @@ def ts_info(ctx: Context, argv: list[bytes]) -> object:
     # A read is not replicated, so it must not remove the rules whose target is missing now.
     source, rules = live_source(ctx, argv[1], series), live_rules(ctx, argv[1], series)
     begin, end = series.places(0, LATEST_MS)
-    chunks = chunks_of(series)
     flat: list[object] = [Status(b"totalSamples"), end - begin, Status(b"memoryUsage"), series.memory()]
     flat += [Status(b"firstTimestamp"), series.blocks.time_at(begin) if begin < end else 0]
     flat += [Status(b"lastTimestamp"), series.last_ms(), Status(b"retentionTime"), series.retention_ms]
-    flat += [Status(b"chunkCount"), len(chunks), Status(b"chunkSize"), series.chunk_bytes]
+    flat += [Status(b"chunkCount"), chunk_count(series), Status(b"chunkSize"), series.chunk_bytes]
     flat += [Status(b"chunkType"), Status(series.encoding_name)]
     flat += [Status(b"duplicatePolicy"), Status(series.policy or ctx.server.config.text(POLICY.name))]
     flat += [Status(b"labels"), pairs_reply(list(series.labels.items()), ctx.resp)]
@@ -298,7 +297,7 @@ def ts_info(ctx: Context, argv: list[bytes]) -> object:
     if len(argv) == 3 and argv[2].upper() == b"DEBUG":
         flat += [Status(b"keySelfName"), argv[1], Status(b"Chunks")]
         described: list[object] = []
-        for chunk in chunks:
+        for chunk in chunks_of(series):
             each = chunk.size / chunk.count if chunk.count else float("inf")
             parts: list[object] = [Status(b"startTimestamp"), chunk.first_ms, Status(b"endTimestamp"), chunk.last_ms]
             parts += [Status(b"samples"), chunk.count, Status(b"size"), chunk.size, Status(b"bytesPerSample"), each]

@@ -46,6 +46,16 @@ class Described:
         self.first_ms, self.last_ms, self.count, self.size = first_ms, last_ms, count, size
 
 
+def chunk_count(series: SeriesData) -> int:
+    """The length of `chunks_of`, without reading the samples."""
+    blocks = series.blocks
+    if not blocks.count:
+        return 1
+    if series.encoding_name == b"compressed":
+        return len(blocks.chunks)
+    return -(-blocks.count // (series.chunk_bytes // SAMPLE_BYTES))
+
+
 def chunks_of(series: SeriesData) -> list[Described]:
     """The chunks of a series, at least one."""
     blocks = series.blocks

@@ -128,7 +128,7 @@ def best_suggestions(
             runs.append(ranked)
             yield []
             part = suggestions.following(beginning, part[-1], TEXTS_AT_ONCE)
-    merged = heapq.merge(*runs)
+    merged = iter(runs[0]) if len(runs) == 1 else heapq.merge(*runs)
     while most > 0:
         best = list(islice(merged, min(most, TEXTS_AT_ONCE)))
         if not best:
