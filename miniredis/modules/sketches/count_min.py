@@ -7,7 +7,6 @@ from __future__ import annotations
 
 from array import array
 from collections.abc import Callable, Iterator
-from sys import getsizeof
 from typing import Final
 
 from miniredis.datatypes.murmur import hash32
@@ -19,7 +18,7 @@ from miniredis.native import from_native
 #: The usual size of a counter.
 COUNTER_BYTES: Final = 4
 #: The object of a sketch, without its counters.
-SKETCH_MEMORY: Final = 160
+SKETCH_MEMORY: Final = 176
 INT64: Final = 1 << 63
 #: The limit for the size of a table, so that a short request cannot allocate all memory.
 MAX_BYTES: Final = 1 << 30
@@ -96,7 +95,7 @@ class CountMinSketch(SteppedValue):
         return True
 
     def memory(self) -> int:
-        return SKETCH_MEMORY + getsizeof(self.counters)
+        return SKETCH_MEMORY + self.counters.__sizeof__()  # `getsizeof` is slow, and this runs after each use
 
     def copy(self) -> CountMinSketch:
         twin = type(self)(1, 1)

@@ -9,7 +9,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from math import ceil, floor, inf, isclose, log, nan, pi
-from sys import getsizeof
 from typing import Final
 
 from miniredis.formats.errors import FormatError
@@ -23,7 +22,7 @@ MAX_COMPRESSION: Final = 1 << 32
 FIXED_BYTES: Final = 8
 NODE_BYTES: Final = 16
 #: The objects of a digest without its lists, and of a number.
-DIGEST_MEMORY: Final = 300
+DIGEST_MEMORY: Final = 332
 NUMBER_MEMORY: Final = 32
 #: The quicksort of Redis takes quadratic time for equal means; it is used only for so many times the same mean.
 MAX_EQUAL: Final = 1000
@@ -219,7 +218,7 @@ class Digest(SteppedValue):
     # -- copying and saving
 
     def memory(self) -> int:
-        lists = getsizeof(self.means) + getsizeof(self.weights)
+        lists = self.means.__sizeof__() + self.weights.__sizeof__()  # `getsizeof` is slow, and this runs after each use
         large_weights = self.merged // 2 if self.merged_weight > 256 * self.merged else 0  # Python shares small ones
         return DIGEST_MEMORY + lists + NUMBER_MEMORY * (len(self.means) + large_weights)
 

@@ -9,7 +9,6 @@ from array import array
 from bisect import bisect_left, insort
 from collections.abc import Iterator
 from itertools import count
-from sys import getsizeof
 from typing import Final
 
 from miniredis.datatypes.table import Table
@@ -28,7 +27,7 @@ EF_CONSTRUCTION: Final = 200
 #: The number of filters whose results a set caches.
 MAX_FILTERS: Final = 8
 #: An empty set without its index and table.
-SET_BYTES: Final = 600
+SET_BYTES: Final = 648
 #: The object of a label.
 LABEL_BYTES: Final = 32
 
@@ -78,8 +77,9 @@ class VectorElements(ModuleValue):
 
     def memory(self) -> int:
         """Takes constant time.  The room of removed elements stays, for the next ones, and counts."""
-        containers = getsizeof(self._elements) + getsizeof(self._free) + getsizeof(self.attributes)
-        caches = getsizeof(self._sorted) + len(self._decisions) * len(self._elements) // 4
+        # This runs after each use, and `getsizeof` takes several times as long as `__sizeof__`.
+        containers = self._elements.__sizeof__() + self._free.__sizeof__() + self.attributes.__sizeof__()
+        caches = self._sorted.__sizeof__() + len(self._decisions) * len(self._elements) // 4
         objects = self._text_bytes + LABEL_BYTES * len(self._elements) + len(self.projection)
         return SET_BYTES + self.index.memory() + self._labels.memory() + containers + caches + objects
 
