@@ -59,6 +59,7 @@ class HashValue(Collection):
         #: Has the expiries of a table, and those of a pack while some of its fields are hidden.
         self._expiry: FieldExpiry | None = None
         self._earliest_ms: int = _UNKNOWN  # caches the first expiry in the pack
+        self._is_lent: bool = False  # see `lend`
 
     # The value as a whole.
 
@@ -98,6 +99,8 @@ class HashValue(Collection):
 
     def flat(self) -> bytes | None:
         pack = self._pack
+        if self._is_lent:
+            return None
         return pack if len(_EMPTY) < len(pack) <= FLAT_LIMIT and self._expiry is None else None
 
     def listpack(self) -> bytes | None:
@@ -125,6 +128,17 @@ class HashValue(Collection):
             return None
         table = self._table
         return items_get(self._pack, field) if table is None else cast("bytes | None", table.get(field))
+
+    def lend(self, value: bytes) -> bytes | memoryview:
+        """A view of a result of `get` in the hash's own bytes, so that an index needs no copy; else the result itself.
+
+        A pack then stays out of the record of its key, where it would move.
+        """
+        if self._table is not None:
+            return memoryview(value) if len(value) > FLAT_LIMIT else value
+        self._is_lent = True
+        at = self._pack.index(value)
+        return memoryview(self._pack)[at : at + len(value)]
 
     def contains(self, field: bytes) -> bool:
         expiry = self._expiry

@@ -28,10 +28,10 @@ enum { COSINE, L2, IP };
 typedef struct {
     double norm;     /* COSINE: the original length; L2 and KIND_Q8: the length squared */
     uint32_t *upper; /* for each level above 0: the number of links, then room for `upper_room` */
-    PyObject *shared; /* the bytes of the vector, if the graph `shares` and the node is used; else NULL */
+    PyObject *shared; /* bytes with the vector at `offset`, if the graph `shares` and the node is used; else NULL */
     float range;     /* KIND_Q8: the largest component */
-    uint16_t level;
-    uint16_t is_used;
+    uint16_t offset;
+    uint8_t level, is_used;
     uint32_t links[]; /* the number of links, then room for `room` links, then the vector */
 } Node;
 
@@ -50,6 +50,12 @@ typedef struct {
     double norm;
     float range;
 } Point;
+
+/* A caller's vector, in a bytes object. */
+typedef struct {
+    PyObject *bytes;
+    size_t offset, size;
+} Given;
 
 typedef struct {
     size_t dimension, vector_bytes, vector_at, record_bytes;
@@ -171,7 +177,7 @@ vector_of(const Graph *graph, const Node *node)
     if (!graph->shares)
         return (char *)node + graph->vector_at;
     /* A search in steps may still come to a removed node. */
-    return node->shared == NULL ? graph->query.vector : PyBytes_AS_STRING(node->shared);
+    return node->shared == NULL ? graph->query.vector : PyBytes_AS_STRING(node->shared) + node->offset;
 }
 
 /* The number of links at a level, followed by the links. */

@@ -25,7 +25,7 @@ typedef double Doubles __attribute__((vector_size(4 * LANES)));
 typedef uint32_t Words __attribute__((vector_size(4 * LANES)));
 typedef uint16_t Halves __attribute__((vector_size(2 * LANES)));
 
-/* (one vector, another vector, number of components) */
+/* (one vector, another vector, number of components); vectors of floats need not be aligned */
 typedef double (*Kernel)(const void *, const void *, size_t);
 
 enum { KIND_F32, KIND_F64, KIND_F16, KIND_BF16, KIND_Q8, KIND_BIN, KINDS };
@@ -117,9 +117,14 @@ load_floats(Floats *into, const void *from, int kind)
 INLINE float
 one_float(const void *from, size_t at, int kind)
 {
-    if (kind == KIND_F32)
-        return ((const float *)from)[at];
-    return kind == KIND_F16 ? half_to_float(((const uint16_t *)from)[at]) : brain_to_float(((const uint16_t *)from)[at]);
+    float single;
+    uint16_t half;
+    if (kind == KIND_F32) {
+        memcpy(&single, (const char *)from + 4 * at, 4);
+        return single;
+    }
+    memcpy(&half, (const char *)from + 2 * at, 2);
+    return kind == KIND_F16 ? half_to_float(half) : brain_to_float(half);
 }
 
 INLINE double
@@ -149,7 +154,7 @@ float_kernel(const void *one, const void *other, size_t count, int kind, int is_
 }
 
 INLINE double
-double_kernel(const double *one, const double *other, size_t count, int is_difference)
+double_kernel(const char *one, const char *other, size_t count, int is_difference)
 {
     Doubles sums[ROWS] = {{0}}, all;
     size_t at = 0, row;
@@ -157,8 +162,8 @@ double_kernel(const double *one, const double *other, size_t count, int is_diffe
     for (; at + BLOCK / 2 <= count; at += BLOCK / 2)
         for (row = 0; row < ROWS; row++) {
             Doubles a, b;
-            memcpy(&a, one + at + row * LANES / 2, sizeof(a));
-            memcpy(&b, other + at + row * LANES / 2, sizeof(b));
+            memcpy(&a, one + 8 * (at + row * LANES / 2), sizeof(a));
+            memcpy(&b, other + 8 * (at + row * LANES / 2), sizeof(b));
             if (is_difference) {
                 a -= b;
                 sums[row] += a * a;
@@ -166,8 +171,12 @@ double_kernel(const double *one, const double *other, size_t count, int is_diffe
                 sums[row] += a * b;
             }
         }
-    for (; at < count; at++)
-        sum += is_difference ? (one[at] - other[at]) * (one[at] - other[at]) : one[at] * other[at];
+    for (; at < count; at++) {
+        double a, b;
+        memcpy(&a, one + 8 * at, 8);
+        memcpy(&b, other + 8 * at, 8);
+        sum += is_difference ? (a - b) * (a - b) : a * b;
+    }
     all = (sums[0] + sums[1]) + (sums[2] + sums[3]);
     return sum + ((all[0] + all[2]) + (all[1] + all[3]));
 }

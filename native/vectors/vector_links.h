@@ -188,19 +188,20 @@ set_level(Graph *graph, Node *node, int level)
     graph->bytes = graph->bytes + (size_t)level * level_bytes - node->level * level_bytes;
     free(node->upper);
     node->upper = upper;
-    node->level = (uint16_t)level;
+    node->level = (uint8_t)level;
     return 0;
 }
 
-/* `given` is the bytes object from which the point was read; only a graph that `shares` needs it. */
+/* `given` is where the point was read from; only a graph that `shares` needs it. */
 static void
-set_vector(Graph *graph, Node *node, const Point *point, PyObject *given)
+set_vector(Graph *graph, Node *node, const Point *point, const Given *given)
 {
     node->norm = point->norm;
     node->range = point->range;
     if (graph->shares) {
-        assert(PyBytes_Check(given) && (size_t)PyBytes_GET_SIZE(given) == graph->vector_bytes);
-        Py_XSETREF(node->shared, Py_NewRef(given));
+        assert(given->offset <= UINT16_MAX && given->size == graph->vector_bytes);
+        node->offset = (uint16_t)given->offset;
+        Py_XSETREF(node->shared, Py_NewRef(given->bytes));
     } else {
         memcpy(vector_of(graph, node), point->vector, graph->vector_bytes);
     }
@@ -208,7 +209,7 @@ set_vector(Graph *graph, Node *node, const Point *point, PyObject *given)
 
 /* Initialize the record of a new label, without links.  -1 if there is no memory; nothing has changed then. */
 static int
-add_node(Graph *graph, uint32_t label, const Point *point, PyObject *given, int level)
+add_node(Graph *graph, uint32_t label, const Point *point, const Given *given, int level)
 {
     Node *node;
     if (make_room(graph, label) < 0 || set_level(graph, node = node_at(graph, label), level) < 0)
@@ -266,7 +267,7 @@ link_node(Graph *graph, uint32_t label, size_t effort)
 }
 
 static int
-insert(Graph *graph, uint32_t label, const Point *point, PyObject *given, size_t effort)
+insert(Graph *graph, uint32_t label, const Point *point, const Given *given, size_t effort)
 {
     int level = graph->has_graph ? draw_level(graph) : 0;
     if (add_node(graph, label, point, given, level) < 0)

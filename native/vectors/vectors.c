@@ -117,32 +117,53 @@ may_change(Index *index)
     return !index->is_asking && !index->graph.is_loading;
 }
 
+/* A converter for "O&": takes bytes, or a view of a part of them. */
+static int
+parse_given(PyObject *vector, void *into)
+{
+    Given *given = into;
+    Py_buffer view;
+    int is_valid;
+    if (PyObject_GetBuffer(vector, &view, PyBUF_SIMPLE) < 0)
+        return 0;
+    given->bytes = PyMemoryView_Check(vector) ? PyMemoryView_GET_BASE(vector) : vector;
+    given->size = (size_t)view.len;
+    is_valid = given->bytes != NULL && PyBytes_Check(given->bytes);
+    if (is_valid)
+        given->offset = (size_t)((char *)view.buf - PyBytes_AS_STRING(given->bytes));
+    PyBuffer_Release(&view);
+    if (is_valid && given->offset <= UINT16_MAX)
+        return 1;
+    PyErr_SetString(PyExc_TypeError, "a vector must be bytes, or a view that begins in their first 64 kB");
+    return 0;
+}
+
 /* Read the vector for a label into `graph->query`.  -1 with an exception. */
 static int
-read_new_vector(Graph *graph, Py_ssize_t label, PyObject *vector)
+read_new_vector(Graph *graph, Py_ssize_t label, const Given *vector)
 {
-    Py_buffer given = {0};
+    Py_buffer view = {0};
     if (label < 0 || label >= MAX_LABELS) {
         PyErr_SetString(PyExc_ValueError, "a label must be from 0 to 2147483646");
         return -1;
     }
-    given.buf = PyBytes_AS_STRING(vector);
-    given.len = PyBytes_GET_SIZE(vector);
-    return read_vector(graph, &given);
+    view.buf = PyBytes_AS_STRING(vector->bytes) + vector->offset;
+    view.len = (Py_ssize_t)vector->size;
+    return read_vector(graph, &view);
 }
 
 static PyObject *
 index_add(Index *index, PyObject *args)
 {
     Graph *graph = &index->graph;
-    PyObject *vector;
+    Given vector;
     Py_ssize_t label, effort = 0;
-    if (!may_change(index) || !PyArg_ParseTuple(args, "nS|n", &label, &vector, &effort)
-        || read_new_vector(graph, label, vector) < 0)
+    if (!may_change(index) || !PyArg_ParseTuple(args, "nO&|n", &label, parse_given, &vector, &effort)
+        || read_new_vector(graph, label, &vector) < 0)
         return NULL;
     if (find_node(graph, (size_t)label) != NULL)
         take_out(graph, (uint32_t)label);
-    if (insert(graph, (uint32_t)label, &graph->query, vector, effort > 0 ? (size_t)effort : graph->effort) < 0)
+    if (insert(graph, (uint32_t)label, &graph->query, &vector, effort > 0 ? (size_t)effort : graph->effort) < 0)
         return PyErr_NoMemory();
     Py_RETURN_NONE;
 }
@@ -350,7 +371,7 @@ index_vector(Index *index, PyObject *argument)
     if (node == NULL && !PyErr_Occurred())
         Py_RETURN_NONE;
     if (node != NULL && node->shared != NULL)
-        return Py_NewRef(node->shared);
+        return PyBytes_FromStringAndSize(vector_of(&index->graph, node), (Py_ssize_t)index->graph.vector_bytes);
     return node == NULL ? NULL : write_vector(&index->graph, node);
 }
 
@@ -475,15 +496,15 @@ static PyObject *
 index_load_vector(Index *index, PyObject *args)
 {
     Graph *graph = &index->graph;
-    PyObject *vector;
+    Given vector;
     Py_ssize_t label;
     Node *node;
-    if (!PyArg_ParseTuple(args, "nS", &label, &vector) || !begin_loading(graph)
-        || read_new_vector(graph, label, vector) < 0)
+    if (!PyArg_ParseTuple(args, "nO&", &label, parse_given, &vector) || !begin_loading(graph)
+        || read_new_vector(graph, label, &vector) < 0)
         return NULL;
     if ((node = find_node(graph, (size_t)label)) != NULL)
-        set_vector(graph, node, &graph->query, vector);
-    else if (add_node(graph, (uint32_t)label, &graph->query, vector, 0) < 0)
+        set_vector(graph, node, &graph->query, &vector);
+    else if (add_node(graph, (uint32_t)label, &graph->query, &vector, 0) < 0)
         return PyErr_NoMemory();
     Py_RETURN_NONE;
 }
@@ -515,10 +536,12 @@ index_finish_loading(Index *index, PyObject *unused)
 static PyObject *
 vector_digest(PyObject *module, PyObject *args)
 {
-    PyObject *vector;
-    if (!PyArg_ParseTuple(args, "S", &vector))
+    const unsigned char *start;
+    Given vector;
+    if (!PyArg_ParseTuple(args, "O&", parse_given, &vector))
         return NULL;
-    return PyLong_FromUnsignedLongLong(murmur64_of(vector, 0) >> 4 | 1);
+    start = (const unsigned char *)PyBytes_AS_STRING(vector.bytes) + vector.offset;
+    return PyLong_FromUnsignedLongLong(murmur64(start, (Py_ssize_t)vector.size, 0) >> 4 | 1);
 }
 
 /* project(matrix, vector) -> bytes: multiply each row of the matrix with the vector; all are 32-bit floats */

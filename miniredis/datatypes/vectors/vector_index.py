@@ -17,7 +17,7 @@ from array import array
 from collections.abc import Callable
 from functools import partial
 from importlib import import_module
-from typing import Final, Protocol
+from typing import Final, Protocol, TypeAlias
 
 from miniredis.datatypes.murmur import hash64_in_python
 from miniredis.native import from_native, native_module
@@ -26,6 +26,9 @@ from miniredis.native import from_native, native_module
 MAX_DIMENSIONS: Final = 65536
 #: No label.
 NOBODY: Final = 0xFFFFFFFF
+
+#: A vector to add: bytes, or a view that begins in the first 64 kB of bytes.
+Blob: TypeAlias = bytes | memoryview
 
 
 class GraphSearch(Protocol):
@@ -49,13 +52,13 @@ class Vectors(Protocol):
     per number) or b"bin" (one bit).  Vectors are passed and returned as bytes in that format, for the last two as
     32-bit floats.  NaN counts as infinitely far away.  Methods raise ValueError for a vector of the wrong length.
 
-    With `shares`, an index of floats in C keeps the bytes objects that are added instead of copies.  `stored` then
-    returns them as they are, and `load` is refused.  In Python the vectors are always copied, into one matrix.
+    With `shares`, an index of floats in C refers to the bytes that are added instead of copying them.  `stored` then
+    returns a vector as it was added, and `load` is refused.  In Python the vectors are always copied, into one matrix.
     """
 
     def __len__(self) -> int: ...
 
-    def add(self, label: int, vector: bytes, effort: int = 0, /) -> None:
+    def add(self, label: int, vector: Blob, effort: int = 0, /) -> None:
         """Add or replace a vector; `effort` overrides `ef_construction`.  Takes about 0.3 ms in a large graph."""
 
     def remove(self, label: int, /) -> bool:
@@ -133,7 +136,7 @@ class Graph(Vectors, Protocol):
         record has 32-bit numbers: the label, the number of levels, and for each level its count and its links.
         """
 
-    def load_vector(self, label: int, vector: bytes, /) -> None:
+    def load_vector(self, label: int, vector: Blob, /) -> None:
         """Begin or go on to load a new graph: add a node without links, or replace the vector of a node."""
 
     def load_links(self, records: bytes | memoryview, labels: array[int], /) -> None:
@@ -159,8 +162,8 @@ def _call_twin(module: str, name: str, *arguments: object) -> object:
     return getattr(import_module(f"miniredis.datatypes.vectors.{module}"), name)(*arguments)
 
 
-def vector_digest_in_python(vector: bytes) -> int:
-    return hash64_in_python(vector, 0) >> 4 | 1
+def vector_digest_in_python(vector: Blob) -> int:
+    return hash64_in_python(bytes(vector), 0) >> 4 | 1
 
 
 IS_NATIVE: Final = native_module("vectors") is not None
@@ -173,7 +176,7 @@ FlatIndex: Final[Callable[..., Vectors]] = from_native(
     "vectors", "FlatIndex", partial(_call_twin, "flat_index", "FlatIndexInPython")
 )
 #: A hash of a vector's bytes, with 60 bits; never 0.
-vector_digest: Final[Callable[[bytes], int]] = from_native("vectors", "vector_digest", vector_digest_in_python)
+vector_digest: Final[Callable[[Blob], int]] = from_native("vectors", "vector_digest", vector_digest_in_python)
 #: (matrix, vector): multiply each row of the matrix with the vector; all are bytes of 32-bit floats.
 project: Final[Callable[[bytes, bytes], bytes]] = from_native(
     "vectors", "project", partial(_call_twin, "flat_index", "project_in_python")

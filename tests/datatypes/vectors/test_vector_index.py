@@ -396,7 +396,12 @@ def test_an_index_that_shares_keeps_the_very_bytes_and_finds_the_same(native: An
     for index in (copying, sharing):
         for label in range(len(vectors)):
             index.add(label, vectors[label])
-    assert sharing.vector(3) is vectors[3]
+    assert sys.getrefcount(vectors[3]) == counts[3] + 1
+    sharing.add(170, memoryview(b"x" + vectors[170] + b"y")[1:-1])
+    assert sharing.vector(170) == vectors[170]
+    for unfit in (bytearray(vectors[0]), memoryview(bytes(70000) + vectors[0])[70000:]):
+        with pytest.raises(TypeError):
+            sharing.add(0, unfit)
     expected = {label: distance for distance, label in copying.search(vectors[0], 201, 0, None)}
     found = {label: distance for distance, label in sharing.search(vectors[0], 201, -1, None)}
     assert found == pytest.approx(expected, abs=1e-6)

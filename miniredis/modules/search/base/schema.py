@@ -6,6 +6,7 @@ from enum import Enum
 from typing import Final
 from zlib import crc32
 
+from miniredis.datatypes.vectors.vector_index import IS_NATIVE
 from miniredis.modules.search.base.ast import Node
 from miniredis.modules.search.base.object_sizes import WORD_BYTES
 
@@ -29,6 +30,8 @@ STEM_SHARE: Final = 0.2
 MAX_GAIN: Final = (1 << 32) - 1
 #: Parsed queries that are kept for each index.
 MAX_TREES: Final = 256
+#: A shorter vector is copied: sharing would save less than it costs.
+MIN_SHARED_BYTES: Final = 512
 
 
 class VectorOptions:
@@ -51,6 +54,15 @@ class VectorOptions:
     def vector_bytes(self) -> int:
         """The length of a vector blob."""
         return self.dimension * ELEMENT_BYTES[self.data_type]
+
+    def is_shared(self) -> bool:
+        """Whether the index refers to the bytes of a hash instead of copying them.
+
+        It cannot if it converts them.  For COSINE, Redis divides 16-bit floats by their length and rounds them again.
+        """
+        if not IS_NATIVE or self.compression == SQ8 or self.vector_bytes() < MIN_SHARED_BYTES:
+            return False
+        return ELEMENT_BYTES[self.data_type] >= (4 if self.metric == b"COSINE" else 2)
 
 
 #: The compression of HNSW.
@@ -156,6 +168,8 @@ class Definition:
         self.by_name: dict[bytes, Field] = {}
         self.text_fields: list[Field] = []
         self.sort_fields: list[Field] = []
+        #: The vector fields whose index refers to the bytes of hashes.
+        self.shared_fields: list[Field] = []
         #: The trees of recent queries, by text and by the options that affect parsing.
         self._trees: dict[tuple[bytes, int, bool, bool, bytes], Node] = {}
 
@@ -183,13 +197,15 @@ class Definition:
         if field.is_sortable:
             field.sort_number = len(self.sort_fields)
             self.sort_fields.append(field)
+        if field.vector is not None and field.vector.is_shared():
+            self.shared_fields.append(field)
 
     def remove_fields(self, first: int) -> None:
         """Remove the fields from number `first` on, which were not indexed yet."""
         self._trees.clear()
         for field in self.fields[first:]:
             del self.by_name[field.name]
-        for fields in (self.fields, self.text_fields, self.sort_fields):
+        for fields in (self.fields, self.text_fields, self.sort_fields, self.shared_fields):
             fields[:] = [field for field in fields if field.number < first]
 
     def add_synonyms(self, group: bytes, words: list[bytes]) -> None:

@@ -45,9 +45,16 @@ class Source:
     def values(self, definition: Definition) -> list[Value]:
         """The value of each field of an index.  Raises `CannotIndex`."""
         get = self._hash.get
+        values: list[Value]
         if self._now_ms:
-            return [None if self._is_due(field.path) else get(field.path) for field in definition.fields]
-        return [get(field.path) for field in definition.fields]
+            values = [None if self._is_due(field.path) else get(field.path) for field in definition.fields]
+        else:
+            values = [get(field.path) for field in definition.fields]
+        for field in definition.shared_fields:
+            vector = values[field.number]
+            if isinstance(vector, bytes) and field.vector is not None and len(vector) == field.vector.vector_bytes():
+                values[field.number] = self._hash.lend(vector)
+        return values
 
     def _is_due(self, name: bytes) -> bool:
         return 0 <= self._hash.expiry_of(name) <= self._now_ms
@@ -317,7 +324,9 @@ def packed_vector(data_type: bytes, numbers: list[float]) -> bytes:
 
 def source_to_index(database: Database, definition: Definition, key: bytes) -> Source | None:
     """The document at a key, without side effects: a listener must not delete expired data."""
-    value = database.table.peek(key)
+    # A hash remembers that it has lent a vector, which a flat one that is only peeked at would forget.
+    lends = len(definition.shared_fields) > 0 and not definition.on_json
+    value = database.table.get(key) if lends else database.table.peek(key)
     if value is None or (database.table.expiring() > 0 and database.is_expired(key)):
         return None
     if definition.on_json:

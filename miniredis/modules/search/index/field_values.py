@@ -1,8 +1,8 @@
 """Check the values of a document's fields, and convert them to what is indexed.
 
 A value is None if the document lacks the field.  Otherwise it is the bytes of the field: `longitude,latitude` for GEO,
-well-known text for GEOSHAPE, the blob for VECTOR.  JSON documents have floats for NUMERIC, and lists of several values;
-null is an empty list, since the field is not missing.
+well-known text for GEOSHAPE, the blob for VECTOR, or a view of it in its hash.  JSON documents have floats for NUMERIC,
+and lists of several values; null is an empty list, since the field is not missing.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ class AfterNull:
         self.values = values
 
 
-Value = bytes | float | list[bytes] | list[float] | AfterNull | None
+Value = bytes | memoryview | float | list[bytes] | list[float] | AfterNull | None
 
 
 class CannotIndex(Exception):

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Any, Final
 
 from miniredis.datatypes.discarded import DISCARDED, LARGE
+from miniredis.datatypes.vectors.vector_index import Blob
 from miniredis.modules.search.analysis.document_terms import FIELD_PLACES, DocumentTerms
 from miniredis.modules.search.analysis.tokenizer import (
     STOPWORDS,
@@ -207,9 +208,11 @@ class SearchIndex:
         elif field.kind is FieldType.TAG:
             self.add_tags(field, tags_of(field, value, self.definition.on_json), draft)
         elif field.kind is FieldType.VECTOR:
-            blobs: list[bytes] = value if isinstance(value, list) else [value]  # type: ignore[assignment, list-item]
+            blobs: list[Blob] = value if isinstance(value, list) else [value]  # type: ignore[assignment, list-item]
             vectors = self.vectors[field.number]
-            self.vector_bytes += vectors.add(number, blobs) * vectors.bytes_per_vector
+            before = vectors.memory()
+            vectors.add(number, blobs)
+            self.vector_bytes += vectors.memory() - before
         elif field.kind is FieldType.GEOSHAPE:
             self._add_shapes(field, value, draft)
         elif isinstance(value, float):
@@ -236,7 +239,9 @@ class SearchIndex:
         if document is None:
             return None
         for vectors in self.vectors.values():
-            self.vector_bytes -= vectors.remove(document.number) * vectors.bytes_per_vector
+            before = vectors.memory()
+            vectors.remove(document.number)
+            self.vector_bytes += vectors.memory() - before
         self.garbage += 1
         self.garbage_bytes += size - self.documents.total_size
         return document

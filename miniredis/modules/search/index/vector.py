@@ -7,7 +7,15 @@ from array import array
 from itertools import islice
 from typing import Final
 
-from miniredis.datatypes.vectors.vector_index import IS_NATIVE, FlatIndex, Graph, VectorIndex, Vectors, vector_digest
+from miniredis.datatypes.vectors.vector_index import (
+    IS_NATIVE,
+    Blob,
+    FlatIndex,
+    Graph,
+    VectorIndex,
+    Vectors,
+    vector_digest,
+)
 from miniredis.modules.search.base.long_work import Steps
 from miniredis.modules.search.base.schema import SQ8, VectorOptions
 from miniredis.modules.search.base.sorted_runs import Merge
@@ -68,12 +76,15 @@ class VectorField:
         self.graph: Graph | None = None
         self.index: Vectors = self._new_index()
         self.has_several = has_several
-        self.bytes_per_vector: int = _bytes_per_vector(options, has_several)
+        self._bytes_per_vector: int = _bytes_per_vector(options, has_several)
         #: The document of each label; 0: none.
         self._owners = array("I", [0])
         self._free_labels = array("I")
         #: The digest of the vector of each label in the graph, by which saved links find it; 0: none.
         self.digests = array("Q", [0])
+        #: For each label: 1 if its vector is a part of a hash, which counts that memory; and how many are.
+        self._is_borrowed = bytearray(1)
+        self._borrowed: int = 0
         #: With `has_several`: the labels of each document.
         self._labels: dict[int, list[int]] = {}
         #: Otherwise: the labels that differ from the number of their document, by its page and its number.  One
@@ -85,7 +96,7 @@ class VectorField:
         self.newest: int = 0
         #: While the server starts: new vectors wait outside the index, by label, for the links of a saved graph.
         self.holds_back: bool = False
-        self.waiting: dict[int, bytes] = {}
+        self.waiting: dict[int, Blob] = {}
         #: How many vectors were added or removed, and that number when the graph was last saved.
         self.changes: int = 0
         self.saved_changes: int = 0
@@ -93,7 +104,7 @@ class VectorField:
     def _new_index(self) -> Vectors:
         options = self.options
         if options.algorithm == b"FLAT":
-            return FlatIndex(options.dimension, options.metric, self.storage)
+            return FlatIndex(options.dimension, options.metric, self.storage, options.is_shared())
         graph = self.new_graph()
         self.graph = graph
         return graph
@@ -102,13 +113,13 @@ class VectorField:
         """An empty graph with the options of the field."""
         options = self.options
         links, effort = max(min(options.m, MAX_M), 2), min(options.ef_construction, MAX_EF)
-        return VectorIndex(options.dimension, options.metric, self.storage, links, effort)
+        return VectorIndex(options.dimension, options.metric, self.storage, links, effort, options.is_shared())
 
     def label_end(self) -> int:
         """All labels are lower than this."""
         return len(self._owners)
 
-    def adopt(self, graph: Graph, digests: array[int], waiting: dict[int, bytes]) -> None:
+    def adopt(self, graph: Graph, digests: array[int], waiting: dict[int, Blob]) -> None:
         """Replace the empty graph by one that has the waiting vectors, except those that go on `waiting`."""
         self.graph = graph
         self.index = graph
@@ -131,14 +142,15 @@ class VectorField:
             pass
 
     def memory(self) -> int:
-        """The bytes of the present vectors."""
-        return (len(self._owners) - 1 - len(self._free_labels)) * self.bytes_per_vector
+        """The bytes for the present vectors, without those that are shared with hashes."""
+        count = len(self._owners) - 1 - len(self._free_labels)
+        return count * self._bytes_per_vector - self._borrowed * self.options.vector_bytes()
 
     def _stored(self, vector: bytes) -> bytes:
         """Convert a vector to the type that the index stores."""
         return array("f", struct.unpack(self._format, vector)).tobytes() if self._format else vector
 
-    def add(self, number: int, vectors: list[bytes]) -> int:
+    def add(self, number: int, vectors: list[Blob]) -> int:
         """Add the vectors of a new document; returns how many there are."""
         self.newest = number
         if self.has_several:
@@ -150,21 +162,26 @@ class VectorField:
             self._moved.setdefault(number // PAGE, {})[number] = label
         return 1
 
-    def _insert(self, number: int, vector: bytes) -> int:
+    def _insert(self, number: int, vector: Blob) -> int:
         """Store a vector under a free label and return that."""
         label = self._free_labels.pop() if len(self._free_labels) else len(self._owners)
         if label == len(self._owners):
             self._owners.append(0)
             self.digests.append(0)
+            self._is_borrowed.append(0)
+        stored = self._stored(vector) if isinstance(vector, bytes) else vector
         if self.holds_back:
-            self.waiting[label] = self._stored(vector)
+            self.waiting[label] = stored
         else:
-            self._add_to_index(label, self._stored(vector))
+            self._add_to_index(label, stored)
+        if not isinstance(vector, bytes):
+            self._is_borrowed[label] = 1
+            self._borrowed += 1
         self.changes += 1
         self._owners[label] = number
         return label
 
-    def _add_to_index(self, label: int, vector: bytes) -> None:
+    def _add_to_index(self, label: int, vector: Blob) -> None:
         self.index.add(label, vector)
         if self.graph is not None:
             self.digests[label] = vector_digest(vector)
@@ -178,12 +195,15 @@ class VectorField:
             self.changes += 1
             self._owners[label] = 0
             self.digests[label] = 0
+            self._borrowed -= self._is_borrowed[label]
+            self._is_borrowed[label] = 0
             self._free_labels.append(label)
         if len(self._free_labels) == len(self._owners) - 1 >= MIN_FREED_LABELS:
             self.index = self._new_index()
             self._owners = array("I", [0])
             self._free_labels = array("I")
             self.digests = array("Q", [0])
+            self._is_borrowed = bytearray(1)
         return len(labels)
 
     def _pop_label(self, number: int) -> list[int]:

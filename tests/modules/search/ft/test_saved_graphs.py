@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import struct
+import sys
 from collections.abc import Callable
 from hashlib import sha256
 from pathlib import Path
@@ -10,6 +11,7 @@ from random import Random
 
 import pytest
 
+from miniredis.datatypes.vectors.vector_index import IS_NATIVE
 from miniredis.modules.search.ft.graphs import graph_file, links
 from miniredis.modules.search.ft.index_access import catalog_of
 from miniredis.modules.search.index.vector import VectorField
@@ -189,3 +191,34 @@ def test_a_save_succeeds_although_the_graphs_cannot_be_written(tmp_path: Path) -
     database.stop()
     assert database.restart() == 0
     assert sorted(each.name for each in tmp_path.iterdir()) == ["dump.rdb", "dump.rdb.graphs"]
+
+
+@pytest.mark.parametrize("dimension", [128, 600])
+def test_a_long_vector_is_stored_once_also_after_changes_and_a_start(tmp_path: Path, dimension: int) -> None:
+    """A hash has the shorter vector in its pack, and the longer one in a table."""
+    server = DiskServer(tmp_path, FaultyDisk()).load()
+    client = server.connect()
+    call(client, f"FT.CREATE i SCHEMA v VECTOR HNSW 6 TYPE FLOAT32 DIM {dimension} DISTANCE_METRIC COSINE")
+    vectors = [vector(seed) * (dimension // 4) for seed in range(10)]
+    for number, each in enumerate(vectors):
+        client.call(b"HSET", b"d%d" % number, b"title", b"x" * number, b"v", each)
+    call(client, "HSET d1 more 1")
+    call(client, "HDEL d2 title")
+    call(client, "HSET d3 v short")
+    for _ in range(2):
+        call(client, "INFO memory")  # makes the hashes flat that may be
+        index = catalog_of(client.session.context).entries[b"i"].current_index
+        assert index.vector_bytes == index.vectors[0].memory() > 0
+        assert (index.vector_bytes < 9 * len(vectors[0])) == IS_NATIVE
+        for number in (0, 1, 2, 9):
+            key, query = b"d%d" % number, vectors[number]
+            words = [b"FT.SEARCH", b"i", b"*=>[KNN 1 @v $q]", b"PARAMS", b"2", b"q", query, b"DIALECT", b"2"]
+            assert key in client.call(*words, b"NOCONTENT")
+            assert query in client.call(b"HGET", key, b"v")
+            if IS_NATIVE:
+                value = server.engine.keyspace.databases[0].table.peek(key)
+                holder = value.lend(value.get(b"v")).obj
+                assert sys.getrefcount(holder) == 4  # the hash, the index, `holder` and the argument
+        assert server.persistence.stop(save=True)
+        server = DiskServer(tmp_path, FaultyDisk()).load()
+        client = server.connect()

@@ -13,7 +13,7 @@ from array import array
 from collections.abc import Iterator
 from typing import Final
 
-from miniredis.datatypes.vectors.vector_index import IS_NATIVE, NOBODY, Graph, vector_digest
+from miniredis.datatypes.vectors.vector_index import IS_NATIVE, NOBODY, Blob, Graph, vector_digest
 from miniredis.modules.search.base.long_work import Steps
 from miniredis.modules.search.index.vector import VectorField
 
@@ -50,7 +50,7 @@ class Restoring:
         self._gone = 0
         #: By label, for the vectors that have a saved node; and the other vectors.
         self._digests = array("Q", [0]) * self._end
-        self._unmatched: dict[int, bytes] = {}
+        self._unmatched: dict[int, Blob] = {}
         #: The number of vectors that got their links.
         self.kept = 0
 
