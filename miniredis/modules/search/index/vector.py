@@ -21,6 +21,7 @@ from miniredis.modules.search.base.schema import SQ8, VectorOptions
 from miniredis.modules.search.base.sorted_runs import Merge
 from miniredis.modules.search.base.split_dict import SplitDict
 from miniredis.modules.search.index.doc_table import PAGE
+from miniredis.modules.search.index.waiting_vectors import WaitingVectors
 
 STORAGE: Final = {
     b"FLOAT32": b"f32",
@@ -96,7 +97,7 @@ class VectorField:
         self.newest: int = 0
         #: While the server starts: new vectors wait outside the index, by label, for the links of a saved graph.
         self.holds_back: bool = False
-        self.waiting: dict[int, Blob] = {}
+        self.waiting = WaitingVectors()
         #: How many vectors were added or removed, and that number when the graph was last saved.
         self.changes: int = 0
         self.saved_changes: int = 0
@@ -119,7 +120,7 @@ class VectorField:
         """All labels are lower than this."""
         return len(self._owners)
 
-    def adopt(self, graph: Graph, digests: array[int], waiting: dict[int, Blob]) -> None:
+    def adopt(self, graph: Graph, digests: array[int], waiting: WaitingVectors) -> None:
         """Replace the empty graph by one that has the waiting vectors, except those that go on `waiting`."""
         self.graph = graph
         self.index = graph
@@ -129,12 +130,17 @@ class VectorField:
     def insert_waiting(self) -> Steps:
         """Insert the waiting vectors, one in each step, and hold back no more."""
         self.holds_back = False
-        for label in list(self.waiting):
-            if label in self.waiting:
-                self._add_to_index(label, self.waiting.pop(label))
+        label = 0
+        while self.waiting.count:
+            vector = self.waiting.get(label)
+            if vector is not None:
+                self.waiting.discard(label)
+                self._add_to_index(label, vector)
                 self.changes += 1
+            if vector is not None or label % MAX_AT_ONCE == 0:
                 yield
-        self.waiting = {}
+            label += 1
+        self.waiting = WaitingVectors()
 
     def _complete(self) -> None:
         """For a search before the start has ended, as by a script in the log."""
@@ -171,7 +177,7 @@ class VectorField:
             self._is_borrowed.append(0)
         stored = self._stored(vector) if isinstance(vector, bytes) else vector
         if self.holds_back:
-            self.waiting[label] = stored
+            self.waiting.add(label, stored)
         else:
             self._add_to_index(label, stored)
         if not isinstance(vector, bytes):
@@ -191,7 +197,7 @@ class VectorField:
         labels = self._labels.pop(number, []) if self.has_several else self._pop_label(number)
         for label in labels:
             if not self.index.remove(label):
-                self.waiting.pop(label, None)
+                self.waiting.discard(label)
             self.changes += 1
             self._owners[label] = 0
             self.digests[label] = 0
@@ -228,7 +234,7 @@ class VectorField:
 
     def search(self, query: bytes, count: int, ef: int, allowed: bytearray | None, allowed_count: int) -> VectorSearch:
         """Search for the `count` nearest documents; `allowed` has the `filter_bit` of each that may be returned."""
-        if self.waiting:
+        if self.waiting.count:
             self._complete()
         ef = max(ef or self.options.ef_runtime, count, MIN_EF)
         size = len(self.index)
@@ -241,7 +247,7 @@ class VectorField:
 
     def search_within(self, query: bytes, radius: float, epsilon: float) -> VectorSearch:
         """Search for the documents within a distance."""
-        if self.waiting:
+        if self.waiting.count:
             self._complete()
         epsilon = epsilon or self.options.epsilon
         scans = self.graph is None or len(self.index) <= FEW_ALLOWED

@@ -77,7 +77,7 @@ class Database:
             self.start()
         field = self.field()
         assert field.graph is not None
-        assert (len(field.graph), field.waiting, field.holds_back) == (len(self.vectors), {}, False)
+        assert (len(field.graph), field.waiting.count, field.holds_back) == (len(self.vectors), 0, False)
         walk = field.graph.begin(vector(0), 2 * COUNT, 0.0, 0.0, None)
         assert not walk.step(1000)
         assert len(walk.found(0)) == len(self.vectors)

@@ -105,7 +105,7 @@ class GraphFile:
                 yield from restoring.run()
             except ValueError as problem:
                 self._engine.log("notice", f"A saved graph of vectors is built again: {problem}")
-            self._engine.log("notice", f"Vectors with saved links: {restoring.kept}, to insert: {len(field.waiting)}")
+            self._engine.log("notice", f"Vectors with saved links: {restoring.kept}, to insert: {field.waiting.count}")
             del restoring
             yield from field.insert_waiting()
 

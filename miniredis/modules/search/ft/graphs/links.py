@@ -13,7 +13,7 @@ from array import array
 from collections.abc import Iterator
 from typing import Final
 
-from miniredis.datatypes.vectors.vector_index import IS_NATIVE, NOBODY, Blob, Graph, vector_digest
+from miniredis.datatypes.vectors.vector_index import IS_NATIVE, NOBODY, Graph, vector_digest
 from miniredis.modules.search.base.long_work import Steps
 from miniredis.modules.search.index.vector import VectorField
 
@@ -50,7 +50,7 @@ class Restoring:
         self._gone = 0
         #: By label, for the vectors that have a saved node; and the other vectors.
         self._digests = array("Q", [0]) * self._end
-        self._unmatched: dict[int, Blob] = {}
+        self._unmatched = field.waiting.copy()
         #: The number of vectors that got their links.
         self.kept = 0
 
@@ -61,7 +61,7 @@ class Restoring:
         if not self._parts:
             raise ValueError("the links are incomplete")
         yield from self._match()
-        kept = len(self._vectors) - len(self._unmatched)
+        kept = self._vectors.count - self._unmatched.count
         if not kept or self._gone * MANY_GONE > kept + self._gone:
             return
         graph = field.new_graph()
@@ -72,7 +72,7 @@ class Restoring:
         if field.changes == changes:
             field.adopt(graph, self._digests, self._unmatched)
             self.kept = kept
-            if not self._gone and not field.waiting:
+            if not self._gone and not field.waiting.count:
                 field.saved_changes = changes
 
     def _match(self) -> Steps:
@@ -80,21 +80,22 @@ class Restoring:
         by_digest: dict[int, int] = {}
         #: For a label, the previous one with an equal vector.
         previous = array("I", [NOBODY]) * self._end
-        for count, (label, vector) in enumerate(self._vectors.items()):
-            digest = vector_digest(vector)
-            previous[label] = by_digest.get(digest, NOBODY)
-            by_digest[digest] = label
-            if count % NODES_AT_ONCE == 0:
+        for label in range(self._vectors.end()):
+            vector = self._vectors.get(label)
+            if vector is not None:
+                digest = vector_digest(vector)
+                previous[label] = by_digest.get(digest, NOBODY)
+                by_digest[digest] = label
+            if label % NODES_AT_ONCE == 0:
                 yield
         saved = array("Q")
         saved.frombytes(self._parts[-1])
-        self._unmatched = self._vectors.copy()
         for count, digest in enumerate(saved):
             label = by_digest.get(digest, NOBODY)
             if label != NOBODY:
                 by_digest[digest] = previous[label]
                 self._digests[label] = digest
-                del self._unmatched[label]
+                self._unmatched.discard(label)
             elif digest:
                 label = self._end + self._gone
                 self._gone += 1
@@ -104,10 +105,10 @@ class Restoring:
 
     def _load(self, graph: Graph) -> Steps:
         vectors = self._vectors
-        any_vector = next(iter(vectors.values()))
+        any_vector = next(each for each in map(vectors.get, range(self._end)) if each is not None)
         for label in range(self._end + self._gone):
             if label >= self._end or self._digests[label]:
-                graph.load_vector(label, vectors.get(label, any_vector))
+                graph.load_vector(label, vectors.get(label) or any_vector)
             if label % NODES_AT_ONCE == 0:
                 yield
         for records in self._parts[:-1]:
@@ -115,7 +116,7 @@ class Restoring:
             yield
         # Until it is removed, a node whose vector is gone has that of a neighbour: repairs then link near nodes.
         for label in range(self._end, self._end + self._gone):
-            near = (vectors[other] for other in graph.links(label)[0] if other in vectors)
+            near = (each for each in map(vectors.get, graph.links(label)[0]) if each is not None)
             graph.load_vector(label, next(near, any_vector))
             yield
         graph.finish_loading()
