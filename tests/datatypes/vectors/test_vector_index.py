@@ -396,7 +396,7 @@ def test_an_index_that_shares_keeps_the_very_bytes_and_finds_the_same(native: An
     for index in (copying, sharing):
         for label in range(len(vectors)):
             index.add(label, vectors[label])
-    assert sys.getrefcount(vectors[3]) == counts[3] + 1
+    assert list(map(sys.getrefcount, vectors)) == [count + 1 for count in counts]
     sharing.add(170, memoryview(b"x" + vectors[170] + b"y")[1:-1])
     assert sharing.vector(170) == vectors[170]
     for unfit in (bytearray(vectors[0]), memoryview(bytes(70000) + vectors[0])[70000:]):
