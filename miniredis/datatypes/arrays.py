@@ -10,6 +10,7 @@ from collections.abc import Iterator
 from typing import Final
 
 from miniredis.datatypes.guards import GuardedBlock
+from miniredis.datatypes.records import IS_FLAT
 from miniredis.datatypes.sorted_numbers import SortedNumbers
 from miniredis.datatypes.value import Value
 
@@ -25,7 +26,7 @@ NO_CURSOR: Final = -1
 #: Memory in bytes: an element's object without its text, its entry in a dict with the offset, an empty slice with its
 #: entry in the array, an empty array.
 OBJECT_BYTES: Final = 33
-SPARSE_BYTES: Final = 63
+SPARSE_BYTES: Final = 48 if IS_FLAT else 63  # as measured in the compiled build, and without a compiler
 SLICE_BYTES: Final = 370
 ARRAY_BYTES: Final = 520
 

@@ -57,7 +57,7 @@ class Page:
         self.lengths = items_of("d", lengths, PAGE) if lengths else _ZEROS
         self.max_frequencies = items_of("d", max_frequencies, PAGE) if max_frequencies else _ZEROS
         self.sort_numbers = [items_of("d", column, PAGE) if column else None for column in columns[6:]]
-        if not math.isfinite(sum(self.lengths) + sum(self.max_frequencies)):
+        if not math.isfinite(sum(self.lengths, 0.0) + sum(self.max_frequencies, 0.0)):
             raise ValueError("a document has no valid length")
 
 
