@@ -6,8 +6,8 @@ commands: indexing a long document, scanning the existing keys for a new index, 
 
 from __future__ import annotations
 
-import marshal
 from collections import OrderedDict
+from struct import Struct
 from typing import Final
 
 from miniredis.dispatch.executor import Engine
@@ -30,6 +30,7 @@ from miniredis.modules.search.index.memory import MemoryTotal
 from miniredis.modules.search.index.search_index import SearchIndex
 from miniredis.modules.search.index.shared_values import trim_caches
 
+_NUMBER: Final = Struct("<cd")
 #: The pause between two slices of filling or cleaning an index.
 PAUSE_SECONDS: Final = 0.002
 #: The same if no client has run a command since the last slice: only a turn of the reactor.
@@ -459,11 +460,31 @@ def _shortest_prefixes(definition: Definition) -> list[bytes]:
 
 def _digest(definition: Definition, values: list[Value], score: float, language: bytes, payload: bytes | None) -> int:
     """Changes with all that a document is made of, apart from the options of its fields; 62 bits, a short integer."""
-    plain: list[object] = [(each.values,) if isinstance(each, AfterNull) else each for each in values]
     analysis = definition.analysis
     settings = (definition.synonym_digest, analysis.min_stemmed, analysis.min_phonetic, analysis.between_texts)
-    # Unlike later versions of this format, 2 does not depend on which values are the same object.
-    return crc64(marshal.dumps((plain, score, language, payload, settings), 2)) >> 2
+    parts = [b"%d %d %d %d" % settings]
+    _spell([values, score, language, payload], parts)
+    return crc64(b"".join(parts)) >> 2
+
+
+def _spell(value: object, parts: list[bytes]) -> None:
+    """Append bytes that no other value has."""
+    if isinstance(value, bytes):
+        parts.append(b"$%d:" % len(value))
+        parts.append(value)
+    elif isinstance(value, list):
+        parts.append(b"*%d:" % len(value))
+        for each in value:
+            _spell(each, parts)
+    elif value is None:
+        parts.append(b"_")
+    elif isinstance(value, memoryview):
+        _spell(value.tobytes(), parts)
+    elif isinstance(value, AfterNull):
+        parts.append(b"!")
+        _spell(value.values, parts)
+    else:
+        parts.append(_NUMBER.pack(b",", value))
 
 
 def _language(definition: Definition, source: Source) -> bytes:
