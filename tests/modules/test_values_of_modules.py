@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import json
 import tracemalloc
 from pathlib import Path
@@ -100,9 +101,9 @@ def compact(node: object) -> str:
 
 
 def allocated() -> int:
-    spare = [[number / 2, {"a": 1}] for number in range(200)]
-    del spare  # fills Python's lists of free objects, which would hide what is freed next
-    return sum([-(-trace.size // 16) * 16 for trace in tracemalloc.take_snapshot().traces])
+    gc.collect()  # empties Python's lists of free objects, which would hide what is freed
+    traces = tracemalloc.take_snapshot().traces
+    return sum([-(-each.size // 16) * 16 for each in traces if "tracemalloc" not in each.traceback[0].filename])
 
 
 NUMBERS = " ".join(map(str, range(1000, 1400)))
@@ -128,7 +129,7 @@ def test_a_value_of_a_built_in_module_counts_with_what_it_allocates(kind: str):
     for command in commands[:first]:
         assert not call(client, command).startswith(b"-")
     before = server.engine.keyspace.keys_memory()
-    spare = [[number / 2, {"a": 1}] for number in range(200)]  # takes the free objects, which are not traced
+    gc.collect()  # free objects would be used again without being traced
     tracemalloc.start()
     for command in commands[first:]:
         call(client, command)
@@ -138,7 +139,6 @@ def test_a_value_of_a_built_in_module_counts_with_what_it_allocates(kind: str):
         server.engine.keyspace.databases[0].table.discard(b"k%d" % number)
     freed = with_values - allocated()
     tracemalloc.stop()
-    del spare
     assert counted == pytest.approx(freed, rel=0.2)
 
 
