@@ -62,7 +62,7 @@ class Persistence(Rewriting):
         self.on_fatal: Callable[[str], None] = _ignore
         #: For `AofLog.answers_unwritten`.
         self.answers_unwritten: bool = True
-        #: What it means for the data that the latest `stop` could not write its snapshot; empty if it could.
+        #: The message for the user if the latest `stop` could not write its snapshot; otherwise empty.
         self.stop_failure: str = ""
         self._loaded: Loading | None = None
         self._is_reloading: bool = False

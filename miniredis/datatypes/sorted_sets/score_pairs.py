@@ -115,7 +115,7 @@ class PairsInPython:
         return self._count(score, itemgetter(0), inclusive)
 
     def count_before(self, member: bytes, inclusive: bool) -> int:
-        """The same for members.  All scores must be equal."""
+        """The number of members before `member`, with it if `inclusive`.  All scores must be equal."""
         return self._count(member, itemgetter(1), inclusive)
 
     def _between(self, start: int, stop: int) -> list[Pair]:

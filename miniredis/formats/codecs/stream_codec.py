@@ -289,7 +289,7 @@ TYPE_LISTPACKS_4: Final = 26  # Redis 8.6: message IDs of producers
 TYPE_LISTPACKS_5: Final = 27  # Redis 8.8: pending entries without a consumer
 ENTRY_HEAD: Final = 3  # flags, milliseconds, sequence
 DELETED: Final = 1
-#: So many pending entries are loaded at once in C; that costs as much as one in sixteen of them otherwise.
+#: The most pending entries that one call into C loads, so that a step of loading stays short.
 PENDING_BATCH: Final = 1024
 #: What a loader has until it reads the first.
 _NO_GROUP: Final = ConsumerGroup(0, 0)
