@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -18,11 +20,16 @@ EVENTS = [
 ]
 
 
+def without_distant_ttl(reply: bytes) -> bytes:
+    """The servers run one after the other, so the seconds until a fixed date may differ.  Short TTLs stay exact."""
+    return re.sub(rb"^:\d{10}\r\n", b":decades\r\n", reply)
+
+
 def compare(redis8_oracle: Peer, commands: list[str] | list[list[bytes]]) -> None:
     """Client 0 runs the commands, client 1 receives the events."""
     steps: list[tuple[int, str | Command]] = [*EVENTS, *[(0, command) for command in commands]]
     steps += [(0, [b"CONFIG", b"SET", b"notify-keyspace-events", b""]), (0, [b"DEBUG", b"SET-ACTIVE-EXPIRE", b"1"])]
-    redis8_oracle.compare_clients(steps)
+    redis8_oracle.compare_clients(steps, normalise={b"TTL": without_distant_ttl})
 
 
 def test_events_of_string_commands_agree_with_redis(redis8_oracle: Peer) -> None:
