@@ -18,8 +18,9 @@ from miniredis.native import from_native
 TEXTS: Final = -1
 #: The texts of one call of `add_texts` have fewer bytes.
 MAX_TEXT_BYTES: Final = 1 << 24
-#: The terms and blocks of a deleted index that are freed at once.
+#: The terms and blocks of a deleted index that are freed at once, and in each later step.
 FREED_AT_ONCE: Final = 128
+FREED_IN_A_STEP: Final = 8
 
 #: For `add_texts`: a text, the `text_number` of its field, the gain of a word and of a stem, whether its words have
 #: stems, and the positions that are left out before it.  Letters beyond ASCII must be in lower case.
@@ -198,17 +199,7 @@ class NativeIndex:
 native: Final = NativeIndex()
 
 
-class _Remains:
-    """Frees a part of a lexicon when it is freed itself, and queues the rest."""
-
-    def __init__(self, lexicon: Lexicon) -> None:
-        self._lexicon = lexicon
-
-    def __del__(self) -> None:
-        discard(self._lexicon)
-
-
 def discard(lexicon: Lexicon) -> None:
     """Free a lexicon in steps."""
     if lexicon.free_some(FREED_AT_ONCE):
-        DISCARDED.add([_Remains(lexicon)], 1)
+        DISCARDED.add_steps(lambda steps: lexicon.free_some(steps * FREED_IN_A_STEP), 1)
