@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import signal
 import socket
 import ssl
@@ -62,6 +63,15 @@ def test_python_runs_the_package_as_a_server(running: list[ServerProcess]) -> No
     server.wait_ready()
     assert server.connect()(b"CONFIG", b"GET", b"maxmemory").endswith(b"\r\n1048576\r\n")
     assert server.stop() == 0
+
+
+def test_the_server_imports_the_small_modules_before_it_is_ready(running: list[ServerProcess]) -> None:
+    server = ServerProcess([*SCRIPT, *WORDS], env=ENVIRONMENT)
+    running.append(server)
+    server.wait_ready()
+    assert server.stop() == 0
+    start = server.output.partition("Ready to accept")[0]
+    assert re.findall(r"Module '(\w+)' loaded", start) == ["bf", "timeseries", "ReJSON", "vectorset"]
 
 
 def test_the_help_of_the_package_names_the_short_command() -> None:
