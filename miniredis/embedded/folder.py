@@ -5,11 +5,12 @@
     keywords.json   the directives in use, but no passwords, for the next server if this one is killed
     settings.json   the directives that the folder remembers after the last close
     purpose         only in a temporary folder: what it is for, and its path
+    serving         exists from the start of a server to its orderly end, so it tells of a kill
     unsaved         why the last server could not save at its end, for the process that waits for that
     *.sock          see `sockets.py`
 
 Without Unix sockets, `redis.port` and `control.port` have the numbers of two loopback ports, and `secret` their
-password.  The system ends a lock with its process, so files that a killed process left mean nothing.
+password.  The system ends a lock with its process, so files that a killed process left keep nobody out.
 """
 
 from __future__ import annotations
@@ -140,6 +141,21 @@ class Folder:
     def failed_save(self) -> str:
         """Why the last server could not save at its end; empty if it could."""
         return (self.read("unsaved") or "the disk may be full") if os.path.exists(self.file("unsaved")) else ""
+
+    def note_serving(self) -> None:
+        os.close(operating_system.open_file(self.file("serving"), os.O_WRONLY | os.O_CREAT, 0o600))
+
+    def note_orderly_end(self) -> None:
+        self.remove("serving")
+
+    def was_server_killed(self) -> bool:
+        """Whether the latest server has ended without a chance to save, and no other runs."""
+        if not os.path.exists(self.file("serving")) or (lock := self.lock_server()) is None:
+            return False
+        try:
+            return os.path.exists(self.file("serving"))
+        finally:
+            os.close(lock)
 
     # -- temporary folders
 

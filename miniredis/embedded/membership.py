@@ -42,6 +42,10 @@ RENEW_S: Final = 3600
 MAX_EXIT_WAIT_S: Final = 60
 #: Why `:memory:` gets no second server.
 LOST: Final = "its server has ended, and the data with it"
+KILLED: Final = (
+    "its server was killed, so dump.rdb may be out of date; "
+    "the append-only file, unless it is turned off, has all writes that were answered"
+)
 
 
 class Membership:
@@ -60,6 +64,7 @@ class Membership:
         #: Why there is no server at present; None if there is one, or one starts.
         self.failure: OpenError | None = None
         self.is_open = False
+        self._was_open = False
         #: How many calls of `leave` end it.
         self._uses = 1
         self._lock = -1
@@ -78,7 +83,7 @@ class Membership:
                 self.socket_path = self._sockets.path(CLIENTS)
             self._connect(meanwhile)
             with no_fork:
-                self.is_open = True
+                self.is_open = self._was_open = True
                 _memberships.add(self)
                 self._start_thread()
         except BaseException as problem:
@@ -118,7 +123,7 @@ class Membership:
     def leave(self) -> None:
         """If no other process has the database open, wait until its server has saved the data and ended.
 
-        Raises `OSError` if it could not save.
+        Raises `OSError` if it could not save, or was killed before it had.
         """
         with no_fork:
             self._uses -= 1
@@ -129,7 +134,12 @@ class Membership:
             self._alarm[0].send(b"x")
         if self._thread is not None and self._thread is not threading.current_thread():
             self._thread.join()
-        self._release()
+        has_folder = self.folder.is_users_lock(self._lock)
+        try:
+            if has_folder:
+                self._replace_killed_server()
+        finally:
+            self._release()
         with suppress(OSError):  # the folder was deleted
             while self._is_stopping():
                 time.sleep(RETRY_S)
@@ -139,12 +149,27 @@ class Membership:
             with no_fork, suppress(OSError):
                 if not os.path.isdir(self.folder.private) or not self.folder.has_users():
                     self.folder.delete()
-        elif failure := self._failed_save():
-            raise OSError(failure)
+        elif has_folder:
+            with no_fork:
+                failure = self._failed_save()
+            if failure:
+                raise OSError(failure)
+
+    def _replace_killed_server(self) -> None:
+        """The thread had no time for this if the kill came just before the close.  The next server saves the data."""
+        with suppress(OpenError, OSError):
+            with no_fork:
+                is_needed = self.purpose is Purpose.STORAGE and self.failure is None and self.folder.was_server_killed()
+            if is_needed:
+                self._disconnect()
+                self._connect()
 
     def _failed_save(self) -> str:
         with suppress(OSError):
-            if cause := self.folder.failed_save():
+            cause = self.folder.failed_save()
+            if not cause and self.folder.was_server_killed() and not self.folder.has_users():
+                cause = KILLED
+            if cause:
                 return f"the last save of {self.folder.path} failed: {cause}"
         return ""
 
@@ -223,7 +248,7 @@ class Membership:
         starts = 0
         for _ in range(MAX_CONNECTS):
             directives = {**self._directives, **self.welcome.secrets}
-            report = launch(self.folder, directives, knows_secrets=self.is_open or starts > 0, sockets=self._sockets)
+            report = launch(self.folder, directives, knows_secrets=self._was_open or starts > 0, sockets=self._sockets)
             if report is not None:
                 starts += 1
                 with report:
@@ -250,7 +275,7 @@ class Membership:
         else:
             raise ConnectionRefusedError("the server does not listen yet")
         try:
-            channel.send(connection, Greeting(self._directives, secret, self.is_open, ROOT, self._linger_s))
+            channel.send(connection, Greeting(self._directives, secret, self._was_open, ROOT, self._linger_s))
             welcome = channel.receive(connection, Welcome)
             if welcome.refusal:
                 raise OpenError(self.folder.path, welcome.refusal)

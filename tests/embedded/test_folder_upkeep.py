@@ -4,15 +4,18 @@ from __future__ import annotations
 
 import os
 import shutil
+import signal
+import threading
 from pathlib import Path
 
 import pytest
 
 import miniredis
-from embedded.processes import kill_server
+from embedded.processes import eventually, kill_server, server_pid
 from miniredis.app.shell.main import main as shell
 from miniredis.embedded.folder import Folder
 from miniredis.embedded.launch import launch
+from miniredis.embedded.membership import Membership
 
 
 def stored(folder: Path) -> bytes:
@@ -110,6 +113,35 @@ def test_a_failed_last_save_is_reported_to_the_one_who_closes(
     db.close()
     assert shell([str(tmp_path / "a"), "get", "key"]) == 0
     assert capsys.readouterr().out == "2\n"
+
+
+def test_a_kill_during_the_last_save_is_reported_and_loses_nothing(tmp_path: Path) -> None:
+    db = miniredis.open(tmp_path)
+    db.client().set("key", "in the log")
+    # The save waits at this pipe, in place of its temporary file.
+    pid = server_pid(db)
+    os.mkfifo(tmp_path / f"temp-{pid}.rdb")
+
+    def kill_at_the_save() -> None:
+        eventually(lambda: "Saving the final RDB" in (tmp_path / "miniredis.log").read_text())
+        os.kill(pid, signal.SIGKILL)
+
+    killer = threading.Thread(target=kill_at_the_save)
+    killer.start()
+    with pytest.raises(OSError, match=r"last save of .* failed: its server was killed, so dump.rdb may be out of date"):
+        db.close()
+    killer.join()
+    (tmp_path / f"temp-{pid}.rdb").unlink(missing_ok=True)
+    miniredis.open(tmp_path).close()
+    assert b"in the log" in (tmp_path / "dump.rdb").read_bytes()
+
+
+def test_a_close_right_after_a_kill_still_writes_the_snapshot(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(Membership, "_watch", lambda self, alarm: None)  # as if the thread had not run yet
+    with miniredis.open(tmp_path) as db:
+        db.client().set("key", "in the log")
+        kill_server(db)
+    assert b"in the log" in (tmp_path / "dump.rdb").read_bytes()
 
 
 def test_a_restored_folder_of_another_user_is_left_alone(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

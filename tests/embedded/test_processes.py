@@ -237,7 +237,7 @@ def test_redis_loads_the_snapshot_of_the_last_close(tmp_path: Path) -> None:
 
 
 def test_an_ordinary_server_and_open_exclude_each_other_and_share_the_data(tmp_path: Path) -> None:
-    with miniredis.open(tmp_path) as db:
+    with pytest.raises(OSError, match="its server was killed"), miniredis.open(tmp_path) as db:
         db.client().set("key", "in the snapshot")
         db.client().save()
         refused = subprocess.run(

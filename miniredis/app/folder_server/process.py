@@ -122,6 +122,8 @@ class EmbeddedProcess(ServerProcess):
             self._die(cause_of(problem))
             return
         self._settings.keep()
+        with suppress(OSError):  # the disk is full
+            self._folder.note_serving()
         if self._folder.purpose() is Purpose.READING:
             refuse_writes(self.server.engine.admission, "reading", b"READONLY The database was opened read-only.")
         self.server.persistence.persistence.count_growth_from_base()
@@ -174,6 +176,8 @@ class EmbeddedProcess(ServerProcess):
     def _die(self, reason: str, status: int = 1) -> None:
         causes = self._warnings if any(reason in each for each in self._warnings) else [*self._warnings, reason]
         self._end_report("\n".join(causes).encode("utf-8", "backslashreplace"))
+        if status == 0:
+            self._note_orderly_end()
         super()._die(reason, status)
 
     def stop_steps(self) -> list[StopStep]:
@@ -182,7 +186,17 @@ class EmbeddedProcess(ServerProcess):
             ("leaving out a needless snapshot", self._stop_if_saved),
             *super().stop_steps(),
             ("reporting a failed save", self._report_failed_save),
+            ("noting the orderly end", self._note_orderly_end),
         ]
+
+    def _note_orderly_end(self) -> None:
+        with suppress(OSError):
+            if self._has_own_folder():
+                self._folder.note_orderly_end()
+
+    def _has_own_folder(self) -> bool:
+        """False if the folder was replaced.  Raises `OSError` if it is gone."""
+        return os.path.samestat(self._users_file, os.stat(self._folder.file("users.lock")))
 
     def _report_failed_save(self) -> None:
         if self._is_unused and (cause := self.server.persistence.persistence.stop_failure):
@@ -285,7 +299,7 @@ class EmbeddedProcess(ServerProcess):
 
     def _lock_out_users(self, may_linger: bool) -> bool:
         try:
-            if not os.path.samestat(self._users_file, os.stat(self._folder.file("users.lock"))):
+            if not self._has_own_folder():
                 raise FileNotFoundError
             if may_linger and self._lingers():
                 return False
