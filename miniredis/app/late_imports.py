@@ -7,12 +7,13 @@ has the gain.
 
 from __future__ import annotations
 
-import importlib.util
 import sys
 from _thread import RLock
-from collections.abc import Awaitable, Coroutine
+from collections.abc import Awaitable, Coroutine, Sequence
+from functools import partial
+from importlib.machinery import ModuleSpec, PathFinder
 from types import CoroutineType, GeneratorType, ModuleType
-from typing import Any, Final
+from typing import Any, Final, cast
 
 #: Only one thread executes a module.
 _lock: Final = RLock()
@@ -51,21 +52,44 @@ def execute(module: ModuleType) -> None:
             raise
 
 
+class _Delaying:
+    """An import hook: finds a module that is to be delayed, and loads it as a `LateModule`."""
+
+    def find_spec(self, fullname: str, path: Sequence[str] | None, target: object = None) -> ModuleSpec | None:
+        spec = PathFinder.find_spec(fullname, path) if fullname in _substitutes else None
+        if spec is not None and spec.loader is not None:
+            spec.loader, spec.loader_state = cast(Any, self), spec.loader
+        return spec
+
+    def create_module(self, spec: ModuleSpec) -> None:
+        """The import system creates an ordinary module."""
+
+    def exec_module(self, module: ModuleType) -> None:
+        spec = module.__spec__
+        assert spec is not None
+        module.__loader__ = spec.loader = spec.loader_state
+        module.__class__ = LateModule
+
+
+_hook: Final = _Delaying()
+
+
 def load_late(name: str, **substitutes: object) -> None:
     """Delay the execution of a module, unless it was imported before."""
-    if name in sys.modules:
-        return
-    spec = importlib.util.find_spec(name)  # imports the package of the module
-    if spec is None or spec.loader is None:
-        return
-    module = importlib.util.module_from_spec(spec)
-    module.__class__ = LateModule
     _substitutes[name] = substitutes
-    sys.modules[name] = module
-    package, _, own_name = name.rpartition(".")
-    if package:
-        # `from package import module` then finds the attribute.
-        setattr(sys.modules[package], own_name, module)
+    if _hook not in sys.meta_path:
+        sys.meta_path.insert(0, _hook)
+
+
+def load_at_call(name: str, *functions: str) -> None:
+    """As `load_late`, with substitutes that execute the module when they are called."""
+    load_late(name, **{function: partial(_call, name, function) for function in functions})
+
+
+def _call(name: str, function: str, /, *arguments: object, **keywords: object) -> object:
+    module = sys.modules[name]
+    execute(module)
+    return getattr(module, function)(*arguments, **keywords)
 
 
 def is_coroutine(value: object) -> bool:
@@ -76,21 +100,21 @@ def is_coroutine(value: object) -> bool:
     return isinstance(value, CoroutineType | GeneratorType | Coroutine)
 
 
-def get_module(name: str) -> object:
-    """Substitute for twisted.python.modules.getModule(), which only the search for plugins calls."""
-    modules: Any = sys.modules["twisted.python.modules"]
-    execute(modules)
-    return modules.getModule(name)
-
-
 def load_unused_late() -> None:
     """Delay the modules that a server seldom uses.  Call this before Twisted is imported; later it has no effect."""
-    load_late("http.cookiejar")
+    for name in ("http.cookiejar", "pickle", "twisted.persisted.sob"):
+        load_late(name)
     # Twisted uses the two classes in annotations only.
     load_late("asyncio", iscoroutine=is_coroutine, Future=Awaitable, AbstractEventLoop=object)
-    load_late("twisted.python.modules", getModule=get_module)
+    if sys.implementation.name == "cpython":
+        load_late("platform", python_implementation=lambda: "CPython")
+    load_at_call("html", "escape")
+    load_at_call("twisted.logger._json", "eventAsJSON", "eventFromJSON", "eventsFromJSONLogFile", "jsonFileLogObserver")
+    load_at_call("twisted.python.modules", "getModule")
 
 
 def end_substitutes() -> None:
     """Give all later imports the real names.  Call this after Twisted was imported."""
     _substitutes.clear()
+    if _hook in sys.meta_path:
+        sys.meta_path.remove(_hook)

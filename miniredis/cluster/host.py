@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from random import Random
 
+from miniredis.cluster.protocol.client_address import ClientAddress
 from miniredis.cluster.protocol.environment import Environment, Settings
-from miniredis.cluster.protocol.messages import ClientAddress
 from miniredis.cluster.protocol.node import FAIL, PFAIL, ClusterNode, Link
 from miniredis.cluster.protocol.view import ClusterView
 from miniredis.dispatch.clients.connection import ClientConnection

@@ -1,4 +1,4 @@
-"""Which modules an idle server does not import, and that delayed modules are executed when they are used.
+"""Which modules idle servers do not import, and that delayed modules are executed when they are used.
 
 Everything runs in new processes, where nothing was imported before.
 """
@@ -12,6 +12,8 @@ from pathlib import Path
 
 import pytest
 
+import miniredis
+
 #: Each of these costs memory and time at every start.
 UNUSED = (
     "OpenSSL",
@@ -20,12 +22,15 @@ UNUSED = (
     "cryptography",
     "difflib",
     "email",
+    "html",
     "http.client",
     "http.cookiejar",
     "importlib.metadata",
     "importlib.resources",
     "lupa",
     "numpy",
+    "pickle",
+    "platform",
     "prometheus_client",
     "secrets",
     "shapely",
@@ -34,11 +39,13 @@ UNUSED = (
     "tempfile",
     "tomllib",
     "unittest",
+    "uuid",
     "xxhash",
     "miniredis.app.programs.gencert",
     "miniredis.benchmark",
     "miniredis.client",
     "miniredis.cluster.bus.bus",
+    "miniredis.cluster.protocol.messages",
     "miniredis.cluster.protocol.participant",
     "miniredis.cluster.migration.slot_migration",
     "miniredis.modules.search",
@@ -51,6 +58,7 @@ UNUSED = (
     "twisted.internet.endpoints",
     "twisted.internet.ssl",
     "twisted.python.modules",
+    "twisted.python.usage",
     "twisted.web",
 )
 
@@ -79,6 +87,32 @@ def test_an_idle_server_does_not_import_what_it_does_not_need(tmp_path: Path) ->
     assert process.returncode == 0
     assert "miniredis.app.service" in imported
     assert sorted(imported.intersection(UNUSED)) == []
+
+
+LISTING = """
+import atexit, sys
+@atexit.register
+def list_modules():
+    with open("imported", "w") as file:
+        print(*[name for name, module in sys.modules.items() if type(module).__name__ != "LateModule"], file=file)
+"""
+#: A short program would pay for these too, at each start.
+UNUSED_IN_A_FOLDER = ("redis", "miniredis.modules.bloom", "miniredis.modules.json", "miniredis.modules.timeseries")
+
+
+def test_the_server_of_a_folder_does_not_import_what_it_does_not_need(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (tmp_path / "sitecustomize.py").write_text(LISTING)
+    # The server gets the module path of this process, with its first entry at the end.
+    monkeypatch.setattr(sys, "path", [sys.path[0], str(tmp_path), *sys.path[1:]])
+    for name in set(os.environ) - set(ENVIRONMENT):
+        monkeypatch.delenv(name)
+    with miniredis.open(tmp_path / "data") as db:
+        assert db.client().set("key", 1)
+    imported = set((tmp_path / "data" / "imported").read_text().split())
+    assert "miniredis.app.folder_server.process" in imported
+    assert sorted(imported.intersection(UNUSED + UNUSED_IN_A_FOLDER)) == []
 
 
 PREPARE = """
@@ -125,6 +159,13 @@ loop.close()
 from twisted import plugin
 assert is_late("twisted.python.modules")
 assert plugin.getModule("twisted.plugins").name == "twisted.plugins"
+""",
+    "functions that execute their module": """
+from twisted import logger
+from twisted.python.compat import platform
+assert is_late("twisted.logger._json") and is_late("platform")
+assert logger.eventFromJSON(eventText=logger.eventAsJSON({"a": 1})) == {"a": 1}
+assert platform.python_version_tuple()[0] == "3" and platform.python_implementation() == "CPython"
 """,
     "all names": """
 from http.cookiejar import *

@@ -14,7 +14,8 @@ from twisted.python import usage
 
 from miniredis import REDIS_VERSION, __version__
 from miniredis.app.programs.help import SENTINEL_LINES
-from miniredis.app.programs.options import Options, find_files, start_or_exit
+from miniredis.app.programs.options import find_files, start_or_exit
+from miniredis.app.tap import Options
 from miniredis.sentinel.options import GLOBAL_OPTIONS, PRIMARY_OPTIONS
 
 

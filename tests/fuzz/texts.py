@@ -14,18 +14,8 @@ from miniredis.cluster.bus import binary_codec
 from miniredis.cluster.bus.codec import BadFrame, Decoder, encode
 from miniredis.cluster.bus.framing import Frames, is_binary
 from miniredis.cluster.bus.seal import NotAuthentic, Seal
-from miniredis.cluster.protocol.messages import (
-    NO_AGE,
-    ClientAddress,
-    Fail,
-    Gossip,
-    Header,
-    Message,
-    Ping,
-    Publish,
-    Update,
-    Vote,
-)
+from miniredis.cluster.protocol.client_address import ClientAddress
+from miniredis.cluster.protocol.messages import NO_AGE, Fail, Gossip, Header, Message, Ping, Publish, Update, Vote
 from miniredis.cluster.protocol.nodes_file import BadNodesFile, load, own_id, render
 from miniredis.cluster.protocol.view import ClusterView
 from miniredis.config.config import Config

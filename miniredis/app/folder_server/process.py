@@ -39,6 +39,7 @@ MAX_LOG_BYTES: Final = 1 << 20
 #: The last close rewrites an append-only file that has at least so many bytes, and so many times those of the data.
 SHRINK_FROM_BYTES: Final = 1 << 20
 SHRINK_FROM_FACTOR: Final = 2
+RELEASE_PAGES_AFTER_S: Final = 1.0
 
 
 class EmbeddedProcess(ServerProcess):
@@ -135,6 +136,10 @@ class EmbeddedProcess(ServerProcess):
         told = [" ".join(text.splitlines()) for text in self._warnings[self._warnings_before_load :]]
         lines = [WARNING + text.encode("utf-8", "backslashreplace") for text in told]
         self._end_report(b"\n".join([*lines, READY, b""]))
+
+    def _release_code_pages(self) -> None:
+        """Not at once: a short program would pay for it, and for the page faults that follow, and gain nothing."""
+        self.reactor.callLater(RELEASE_PAGES_AFTER_S, super()._release_code_pages)
 
     def _accept_clients(self, listening: socket.socket) -> None:
         self.server.add_port(lambda sessions: UnixSessionPort(self.reactor, sessions, listening))

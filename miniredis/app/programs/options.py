@@ -8,12 +8,9 @@ import sys
 from collections.abc import Sequence
 from typing import NoReturn
 
-from twisted.python import usage
-
 from miniredis import REDIS_VERSION, operating_system
-from miniredis.app.launcher import Launcher, Twistd, stays_in_foreground
+from miniredis.app.launcher import Launcher
 from miniredis.app.programs.help import hint_for, print_help, version_for
-from miniredis.app.reactor import install_reactor
 from miniredis.config.arguments import Invocation, UsageError, parse_arguments
 from miniredis.config.config import Config
 from miniredis.config.reader import ConfigError
@@ -136,58 +133,3 @@ def fatal(problem: ConfigError) -> NoReturn:
     if hint:
         sys.stderr.write(hint + "\n")
     raise SystemExit(1)
-
-
-class Options(usage.Options):
-    """The options of `twistd miniredis`.  twistd's own options come before the word `miniredis` and take precedence."""
-
-    synopsis = "[/path/to/redis.conf] [--directive word ...] ... [-]"
-
-    start: Start | None = None
-
-    def parseOptions(self, options: Sequence[str] | None = None) -> None:
-        """Parse the arguments as redis-server does; getopt allows only one value per option, and abbreviations."""
-        began = os.getcwd()
-        start = start_or_exit(sys.argv[1:] if options is None else options, "twistd -n miniredis")
-        self.start = start
-        if self.parent is not None:
-            self._apply_twistd_options(start, self.parent, began)
-            start.launcher = Twistd(self.parent)
-            install_reactor()  # twistd has handled its --reactor by now, and has not yet installed the default
-
-    def _apply_twistd_options(self, start: Start, twistd: usage.Options, began: str) -> None:
-        """Use twistd's own options where both have one, and add a warning for each directive that has no effect.
-
-        `began` is the folder in which twistd was started: its paths are relative to that folder, even if `dir` is
-        another one.
-        """
-        config = start.config
-        if twistd.get("nodaemon") and config.flag("daemonize"):
-            start.warnings.append("daemonize yes has no effect: twistd stays in the foreground.")
-        if not stays_in_foreground(twistd) and not config.flag("daemonize"):
-            start.warnings.append("daemonize no has no effect: twistd goes to the background without -n.")
-        path = config.string("pidfile")
-        given = twistd.get("pidfile") or ""
-        if path and given == "twistd.pid":
-            twistd["pidfile"] = os.path.abspath(path)
-        elif given:
-            twistd["pidfile"] = os.path.join(began, given)
-            if path and os.path.abspath(path) != twistd["pidfile"]:
-                start.warnings.append(f"pidfile {path} has no effect: twistd uses {given}.")
-        given = twistd.get("logfile") or ""
-        if given:
-            path = "" if given == "-" else os.path.join(began, given)
-            if start.log_path and os.path.abspath(start.log_path) != path:
-                start.warnings.append(f"logfile {start.log_path} has no effect: twistd uses {given}.")
-            start.log_path = path
-        if twistd.get("syslog"):
-            config.assign("syslog-enabled", b"yes")
-        if not (stays_in_foreground(twistd) or start.log_path or config.flag("syslog-enabled")):
-            folders = [folder for folder in (began, os.getcwd()) if os.access(folder, os.W_OK)]
-            start.log_path = os.path.join(folders[0], "twistd.log") if folders else ""
-
-    @property
-    def config(self) -> Config:
-        """The configuration, once parsed."""
-        assert self.start is not None
-        return self.start.config

@@ -17,10 +17,9 @@ from struct import Struct, unpack_from
 from typing import Final, NamedTuple
 
 from miniredis.cluster.bus.codec import MAX_KEPT, BadFrame
+from miniredis.cluster.protocol.client_address import SAME_AS_NODES, ClientAddress
 from miniredis.cluster.protocol.messages import (
     NO_AGE,
-    SAME_AS_NODES,
-    ClientAddress,
     Fail,
     Gossip,
     Header,

@@ -13,11 +13,10 @@ from binascii import a2b_base64, b2a_base64
 from functools import lru_cache
 from typing import Final
 
+from miniredis.cluster.protocol.client_address import SAME_AS_NODES, ClientAddress
 from miniredis.cluster.protocol.messages import (
     MAX_PUBLISHED,
     NO_AGE,
-    SAME_AS_NODES,
-    ClientAddress,
     Fail,
     Gossip,
     Header,

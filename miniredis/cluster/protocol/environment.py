@@ -9,7 +9,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from random import Random
 
-from miniredis.cluster.protocol.messages import SAME_AS_NODES, ClientAddress
+from miniredis.cluster.protocol.client_address import SAME_AS_NODES, ClientAddress
 from miniredis.cluster.protocol.node import ClusterNode, Link
 
 

@@ -7,8 +7,9 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 from enum import IntEnum
-from typing import Final, NamedTuple
+from typing import Final
 
+from miniredis.cluster.protocol.client_address import SAME_AS_NODES, ClientAddress
 from miniredis.cluster.protocol.ranges import Ranges
 
 NO_AGE: Final = -1
@@ -22,18 +23,6 @@ class PingKind(IntEnum):
     PING = 0
     PONG = 1
     MEET = 2
-
-
-class ClientAddress(NamedTuple):
-    """The address of a node for clients, if it differs from the one for nodes; empty or 0: the same."""
-
-    ipv4: bytes = b""
-    ipv6: bytes = b""
-    port: int = 0
-    tls_port: int = 0
-
-
-SAME_AS_NODES: Final = ClientAddress()
 
 
 @dataclass(slots=True, frozen=False)

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
-from miniredis.cluster.protocol.messages import SAME_AS_NODES, Message
+from miniredis.cluster.protocol.client_address import SAME_AS_NODES
 from miniredis.cluster.protocol.ranges import Ranges, ranges_of
+
+if TYPE_CHECKING:  # each server imports this module, but only the nodes of a cluster send messages
+    from miniredis.cluster.protocol.messages import Message
 
 # Flags of a node; the numbers are those of Redis's bus.
 PRIMARY: Final = 1

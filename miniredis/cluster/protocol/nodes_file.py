@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterable
 from typing import Final
 
-from miniredis.cluster.protocol.messages import ClientAddress
+from miniredis.cluster.protocol.client_address import ClientAddress
 from miniredis.cluster.protocol.node import FAIL, FLAG_NAMES, MYSELF, PFAIL, PRIMARY, REPLICA, ClusterNode
 from miniredis.cluster.protocol.ranges import format_range, parse_range, parse_slot
 from miniredis.cluster.protocol.view import ClusterView

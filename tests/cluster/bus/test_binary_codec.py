@@ -12,9 +12,9 @@ from miniredis.cluster.bus import binary_codec
 from miniredis.cluster.bus.binary_codec import UNKNOWN, Dialect, bitmap_of, decode, encode, ranges_in
 from miniredis.cluster.bus.codec import BadFrame
 from miniredis.cluster.bus.framing import MAX_SEALED_LINE, Frames
+from miniredis.cluster.protocol.client_address import ClientAddress
 from miniredis.cluster.protocol.messages import (
     NO_AGE,
-    ClientAddress,
     Fail,
     Gossip,
     Header,

@@ -9,9 +9,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from miniredis.cluster.bus.codec import MAX_LINE, PIECE, BadFrame, Decoder, encode, sender_of
+from miniredis.cluster.protocol.client_address import ClientAddress
 from miniredis.cluster.protocol.messages import (
     NO_AGE,
-    ClientAddress,
     Fail,
     Gossip,
     Header,
