@@ -417,12 +417,12 @@ class Engine(Server):
             command.failed += 1
             self.stats.count_error(problem.message)
             self.failed_writes.after_refusal(session.context, command, argv, problem, effects.dirty != dirty)
-            reply = problem
+            reply = problem.without_frames()
         except Exception as defect:
             command.failed += 1
             reply = self.failed_writes.after_exception(
                 session.context, command, argv, defect, is_dirty=effects.dirty != dirty
-            )
+            ).without_frames()
         timer.stop(session, command, argv, started_ns, reply)
         if effects.active:
             self.delivery.deliver(session, argv, effects.dirty != dirty)

@@ -20,6 +20,13 @@ class ReplyError(Exception):
     def code(self) -> bytes:
         return self.message.split(b" ", 1)[0]
 
+    def without_frames(self) -> ReplyError:
+        """For a caller that keeps the error: its frames would keep values alive, until the cycle is collected."""
+        self.__traceback__ = None
+        self.__context__ = None
+        self.__cause__ = None
+        return self
+
 
 class ProtocolError(Exception):
     """The input is not valid RESP: `message` is sent and the connection is closed."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Callable
 from pathlib import Path
 from random import Random
@@ -243,3 +244,15 @@ def test_a_change_that_was_not_logged_leads_to_a_full_sync_and_a_rewrite(tmp_pat
     stored.wait_for_child()
     assert stored.persistence.stop(False)
     assert DiskServer(tmp_path, save="1 1").load().digest() == stored.digest()
+
+
+@pytest.mark.interpreted
+def test_a_refusal_keeps_no_value_alive() -> None:
+    server = MemoryServer()
+    client = server.connect()
+    client.call(b"RPUSH", b"list", bytes(10_000))
+    value = server.engine.keyspace.databases[0].lookup(b"list")
+    references = sys.getrefcount(value)
+    for words in (b"ARGET list 0", b"HSET list field value"):
+        assert client.call(*words.split()).startswith(b"-WRONGTYPE")
+        assert sys.getrefcount(value) == references
