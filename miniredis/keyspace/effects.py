@@ -153,8 +153,7 @@ class Effects:
             self._alert_follower()
 
     def _follows(self, db_index: int, key: bytes) -> bool:
-        followed = self.followed
-        if followed is None or db_index != 0:
+        if (followed := self.followed) is None or db_index != 0:
             return False
         return (len(key) == 0 or followed.initials[key[0]] != 0) and followed.covers(key)
 

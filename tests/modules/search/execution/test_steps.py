@@ -78,6 +78,7 @@ def test_steps_find_the_same_as_one_long_step(monkeypatch: pytest.MonkeyPatch, i
     assert count is None or len(whole) == count
     monkeypatch.undo()
     monkeypatch.setattr("miniredis.modules.search.execution.matches.WORK_AT_ONCE", 50)
+    monkeypatch.setattr("miniredis.modules.search.execution.matcher.WORK_AT_ONCE", 500)
     in_steps, pauses = found(index, query)
     assert [key for key, _ in in_steps] == [key for key, _ in whole]
     assert [score for _, score in in_steps] == pytest.approx([score for _, score in whole])
