@@ -6,6 +6,7 @@ import os
 import shutil
 import signal
 import threading
+from contextlib import suppress
 from pathlib import Path
 
 import pytest
@@ -13,6 +14,7 @@ import pytest
 import miniredis
 from embedded.processes import eventually, kill_server, server_pid
 from miniredis.app.shell.main import main as shell
+from miniredis.embedded.channel import Launch
 from miniredis.embedded.folder import Folder
 from miniredis.embedded.launch import launch
 from miniredis.embedded.membership import Membership
@@ -45,6 +47,22 @@ def test_damaged_settings_are_named(tmp_path: Path, text: str) -> None:
         remembered(folder)
     folder.write("settings.json", '{"databases": [["3"]], "loadmodule": [["other"]]}')
     assert remembered(folder) == {"databases": [["3"]]}
+
+
+def test_torn_settings_or_a_flipped_bit_never_give_other_values(tmp_path: Path) -> None:
+    from miniredis.app.folder_server.settings import Settings, Unusable, remembered
+
+    folder, wanted = Folder(str(tmp_path)), {"maxmemory": [["9000000"]], "appendfilename": [["my.aof"]]}
+    folder.create()
+    Settings(folder, Launch(wanted, [])).keep()
+    assert remembered(folder) == wanted
+    path = Path(folder.file("settings.json"))
+    whole = path.read_bytes()
+    for at in range(len(whole)):
+        for damaged in (whole[:at], whole[:at] + bytes([whole[at] ^ 1 << at % 8]) + whole[at + 1 :]):
+            path.write_bytes(damaged)
+            with suppress(Unusable):
+                assert remembered(folder) == wanted
 
 
 def test_deleted_data_leaves_the_disk_at_the_last_close(tmp_path: Path) -> None:

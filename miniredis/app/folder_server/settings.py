@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import json
 import os
+from binascii import crc32
 from collections.abc import Iterable
 from contextlib import suppress
 from typing import Final
@@ -34,6 +35,8 @@ SECRET_BYTES: Final = 24
 #: since a folder may come from somebody else.
 REMEMBERED: Final = ("databases", "dbfilename", "appendfilename", "appenddirname", "maxmemory", "maxmemory-policy")
 SETTINGS_FILE: Final = "settings.json"
+#: The entry of that file that covers the others.  A file that was written by hand needs none.
+CHECKSUM: Final = "checksum"
 #: Keeps the loopback ports' password, and the files of running processes, out of a repository.
 GIT_IGNORE: Final = f"*\n!{SETTINGS_FILE}\n"
 
@@ -112,7 +115,7 @@ class Settings:
         lasting = self._remembered | {name: lines for name, lines in kept.items() if name in REMEMBERED}
         if lasting != self._remembered:
             with suppress(OSError):
-                self.folder.write(SETTINGS_FILE, json.dumps(lasting), is_lasting=True)
+                self.folder.write(SETTINGS_FILE, json.dumps({**lasting, CHECKSUM: _checksum(lasting)}), is_lasting=True)
                 self._remembered = lasting
 
 
@@ -122,7 +125,10 @@ def remembered(folder: Folder) -> Directives:
     if not os.path.exists(path):
         return {}
     try:
-        found = {name: lines for name, lines in json.loads(folder.read(SETTINGS_FILE)).items() if name in REMEMBERED}
+        stored = json.loads(folder.read(SETTINGS_FILE))
+        if CHECKSUM in stored and stored.pop(CHECKSUM) != _checksum(stored):
+            raise Unusable("its checksum is wrong")
+        found = {name: lines for name, lines in stored.items() if name in REMEMBERED}
         _configuration(found)
     except (ValueError, TypeError, AttributeError, RecursionError, Unusable) as problem:
         raise Unusable(
@@ -130,6 +136,11 @@ def remembered(folder: Folder) -> Directives:
             + ", ".join(name.replace("-", "_") for name in REMEMBERED)
         ) from problem
     return found
+
+
+def _checksum(directives: Directives) -> list[list[str]]:
+    """In the form of a directive, which is what other readers of the file expect."""
+    return [[f"{crc32(json.dumps(directives, sort_keys=True).encode()):08x}"]]
 
 
 def _configuration(directives: Directives) -> Config:
