@@ -129,3 +129,14 @@ def test_a_server_in_a_thread_serves_many_clients_saves_rewrites_and_feeds_a_rep
         [sys.executable, "-c", IN_A_THREAD], env=environment, capture_output=True, text=True, timeout=100, check=False
     )
     assert (done.stdout, done.stderr) == (f"{CLIENTS} ok\n", "")
+
+
+@pytest.mark.nightly
+@pytest.mark.timeout(600)
+def test_folders_of_open(tmp_path: Path) -> None:
+    environment = simulated("kqueue", tmp_path / "syncs")
+    environment["PYTHONPATH"] += os.pathsep + str(ROOT / "tests")
+    command = [sys.executable, "-P", "-m", "embedded.stories", tmp_path]
+    done = subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
+    assert (done.returncode, done.stderr) == (0, "")
+    assert set((tmp_path / "syncs").read_text().split()) == {"F_FULLFSYNC"}

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from contextlib import suppress
+from itertools import count
 from pathlib import Path
 
 import pytest
 
 from miniredis.persistence.forkless_writer import PIECE_BYTES
-from persistence.harness import DiskServer, FaultyDisk
+from persistence.harness import Crash, CrashingDisk, DiskServer, FaultyDisk
 
 
 class Words:
@@ -17,8 +19,8 @@ class Words:
     suffix = ".words"
     magic = b"words 1\n"
 
-    def __init__(self, folder: Path, **options: str) -> None:
-        self.disk = FaultyDisk()
+    def __init__(self, folder: Path, disk: FaultyDisk | None = None, **options: str) -> None:
+        self.disk = disk or FaultyDisk()
         self.server = DiskServer(folder, self.disk, forkless_policy="prefer-forkless", **options).load()
         self.server.engine.storage.index_files.append(self)
         self.files = self.server.persistence.snapshots.index_files
@@ -81,6 +83,22 @@ def test_an_unfinished_file_leaves_the_old_one_alone(tmp_path: Path, operation: 
     assert words.saves == 1
     assert [each.name for each in tmp_path.iterdir()] == ["dump.rdb.words"]
     assert words.files.read(words) is not None
+
+
+def test_a_crash_at_any_step_leaves_a_whole_file_and_the_next_start_removes_the_rest(tmp_path: Path) -> None:
+    Words(tmp_path).files.save()
+    for step in count(1):
+        words = Words(tmp_path, CrashingDisk(1 << 30))
+        words.disk.last = words.disk.operations + step
+        with suppress(Crash):
+            words.files.save()
+        words.disk.close_all()
+        again = Words(tmp_path)
+        assert again.files.read(again) == bytes(PIECE_BYTES) + b"end"
+        assert [each.name for each in tmp_path.iterdir()] == ["dump.rdb.words"]
+        if words.saves:
+            break
+    assert step > 5
 
 
 @pytest.mark.parametrize("place", [0, 100, -1])

@@ -16,6 +16,7 @@ import pytest
 import redis
 
 import miniredis
+from embedded.stories import STORIES
 from miniredis import operating_system
 from miniredis.app.programs import gencert
 from windows.on_windows.conftest import Program, until
@@ -198,3 +199,9 @@ def test_a_closed_database_opens_again(tmp_path: Path, monkeypatch: pytest.Monke
         assert opened.client().set("greeting", "hello")
     with miniredis.open(tmp_path / "data") as opened:
         assert opened.client().get("greeting") == b"hello"
+
+
+@pytest.mark.timeout(600)
+@pytest.mark.parametrize("story", STORIES)
+def test_a_folder_of_open(story: Callable[[Path], None], tmp_path: Path) -> None:
+    story(tmp_path)
