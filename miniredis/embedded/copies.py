@@ -11,7 +11,7 @@ from contextlib import ExitStack, suppress
 from typing import BinaryIO, Final
 
 from miniredis import operating_system
-from miniredis.embedded.folder import PRIVATE_FOLDER, Folder
+from miniredis.embedded.folder import PRIVATE_FOLDER, SYNCED_NOTE, Folder
 from miniredis.embedded.keywords import Directives
 
 SNAPSHOT: Final = "dump.rdb"
@@ -25,6 +25,9 @@ INCREMENT: Final = re.compile(r"\.(\d+)\.incr\.aof\Z")
 def copy_data(source: str, target: str, directives: Directives) -> None:
     """Copy what a start would load; the copy is like the folder after a kill.  Raises `OSError`."""
     directives = {**_copy_settings(source, target), **directives}
+    with suppress(OSError):  # without it, a gap in the log is only reported
+        if note := Folder(source).read(SYNCED_NOTE):
+            Folder(target).write(SYNCED_NOTE, note)
     snapshot = _name(directives, "dbfilename", SNAPSHOT)
     single = [
         snapshot,

@@ -4,6 +4,7 @@
     server.lock     held by the server; the process that gets it starts a server, and passes the lock on
     keywords.json   the directives in use, but no passwords, for the next server if this one is killed
     settings.json   the directives that the folder remembers after the last close
+    synced          how far the log is synced, for the start after a power cut
     purpose         only in a temporary folder: what it is for, and its path
     serving         exists from the start of a server to its orderly end, so it tells of a kill
     unsaved         why the last server could not save at its end, for the process that waits for that
@@ -28,6 +29,7 @@ from miniredis.operating_system import LockMode, sharing
 
 PRIVATE_FOLDER: Final = ".miniredis"
 LOG_FILE: Final = "miniredis.log"
+SYNCED_NOTE: Final = "synced"
 #: What a folder with data has, unless it has other names for them.
 DATA_FILES: Final = ("dump.rdb", "appendonlydir", "appendonly.aof")
 

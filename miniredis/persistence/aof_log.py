@@ -33,6 +33,8 @@ COVER_BYTES: Final = 2048
 #: The rest gets a checksum when there are no writes, as long as all checksums are at most 1/25 of the file.
 MAX_CHECKSUMS: Final = 25
 DISPLACED: Final = "another program has replaced, changed or deleted its files"
+#: The path of a file, the end of its last checksum, and its size.
+LogEnd = tuple[str, int, int]
 
 
 class AofLog(LogBuffer):
@@ -65,6 +67,8 @@ class AofLog(LogBuffer):
         #: Whether to call `check_file` before each write whose reply promises that it is kept.
         self.checks_file: bool = False
         self.is_displaced: bool = False
+        #: The `end` at the start of the last successful sync.
+        self.synced_end: LogEnd | None = None
         self._crc: int = 0
         self._uncovered: int = 0
         self._checksum_bytes: int = 0  # approximate bytes of checksums in the file
@@ -126,6 +130,9 @@ class AofLog(LogBuffer):
         if self.annotation:
             self.annotate(self.annotation)
 
+    def end(self) -> LogEnd:
+        return self.path, self.size - self._uncovered, self.size
+
     def write_out(self, with_checksum: bool = False) -> None:
         """Write all collected commands to the file.  Raises OSError if that fails."""
         if not self._write(with_checksum):
@@ -143,6 +150,7 @@ class AofLog(LogBuffer):
             self._sync_failed(problem, self.path)
             return False
         self._synced = self._written
+        self.synced_end = self.end()
         self.release(self.appended)
         return True
 
@@ -363,6 +371,7 @@ class AofLog(LogBuffer):
         written = self._written
         descriptor = self.descriptor
         path = self.path
+        end = self.end()
         disk = self.disk
 
         def sync() -> None:
@@ -371,6 +380,7 @@ class AofLog(LogBuffer):
         def done(problem: OSError | None) -> None:
             self._is_syncing = False
             if problem is None:
+                self.synced_end = end
                 self._sync_done(written)
             else:
                 self._sync_failed(problem, path)

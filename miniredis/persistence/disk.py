@@ -99,6 +99,13 @@ class Disk:
             operating_system.try_lock(descriptor)
         return descriptor
 
+    def sync_path(self, path: str) -> None:
+        descriptor = operating_system.open_file(path, os.O_WRONLY)
+        try:
+            self.sync(descriptor)
+        finally:
+            self.close(descriptor)
+
     def free_name(self, path: str) -> str:
         """The first unused name `PATH.unread-NUMBER`."""
         number = 1

@@ -236,8 +236,12 @@ class Rewriting:
         # The old file may still grow until the new one is in use, so this is its minimum size.
         manifest = self.files.with_increment(entry, log.size)
         write = self.files.writing(manifest)
+        old = log.path
 
         def work() -> None:
+            # After a power cut the file must have that size.  The log's own sync reports a failure.
+            with suppress(OSError):
+                self.disk.sync_path(old)
             self.disk.close(self.disk.open_append(path))
             # Even if this fails, the manifest may have been replaced; it then ends with an empty file.
             write()

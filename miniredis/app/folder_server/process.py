@@ -14,6 +14,7 @@ from twisted.logger import ILogObserver, LogEvent, globalLogPublisher
 from miniredis.app.folder_server.install import InstallWatch
 from miniredis.app.folder_server.linger import Linger
 from miniredis.app.folder_server.members import Members
+from miniredis.app.folder_server.power_cut import PowerCuts
 from miniredis.app.folder_server.settings import Settings
 from miniredis.app.folder_server.socket_watch import SocketWatch
 from miniredis.app.platform import build_warning
@@ -68,6 +69,7 @@ class EmbeddedProcess(ServerProcess):
         self._has_tried_shrinking = False
         self._members: Members | None = None
         self._linger = Linger(self._folder, lambda: self.server.engine.time.monotonic_ns() / 1e9)
+        self._power_cuts = PowerCuts(self._folder, self.server.persistence.persistence)
         self._install = InstallWatch(lambda: reactor.callFromThread(self._make_way))
         #: The file of the users' lock, to notice if the folder is replaced.
         self._users_file = os.stat(self._folder.file("users.lock"))
@@ -79,7 +81,7 @@ class EmbeddedProcess(ServerProcess):
         self.server.upkeep.rounds.insert(0, self._stop_if_unused)
         self.server.persistence.persistence.answers_unwritten = False
         self.server.persistence.persistence.on_demand.is_wanted = True
-        self.server.upkeep.rounds += [self._make_way, self._watch_sockets]
+        self.server.upkeep.rounds += [self._make_way, self._watch_sockets, self._power_cuts.keep_note]
         self._serve_others = self.server.engine.process.while_busy
         self.server.engine.process.while_busy = self._while_busy
 
@@ -94,6 +96,7 @@ class EmbeddedProcess(ServerProcess):
     def startService(self) -> None:
         self._warnings_before_load = len(self._warnings)
         try:
+            self._power_cuts.repair()
             super().startService()
         except SystemExit:
             self._die("")
@@ -125,6 +128,7 @@ class EmbeddedProcess(ServerProcess):
         self._settings.keep()
         with suppress(OSError):  # the disk is full
             self._folder.note_serving()
+        self._power_cuts.keep_note()
         if self._folder.purpose() is Purpose.READING:
             refuse_writes(self.server.engine.admission, "reading", b"READONLY The database was opened read-only.")
         self.server.persistence.persistence.count_growth_from_base()
@@ -190,6 +194,7 @@ class EmbeddedProcess(ServerProcess):
             ("writing the key map", self._write_key_map),
             ("leaving out a needless snapshot", self._stop_if_saved),
             *super().stop_steps(),
+            ("noting that the log is synced", self._power_cuts.keep_note),
             ("reporting a failed save", self._report_failed_save),
             ("noting the orderly end", self._note_orderly_end),
         ]
