@@ -77,4 +77,21 @@ read_string(Input *input, Text *text, char *buffer, size_t most)
     return first != 0xC3 || (number > 0 && lzf_unpack(input->at - packed, packed, (unsigned char *)buffer, number));
 }
 
+/* Pass over a string without decoding it. */
+static inline int
+skip_string(Input *input)
+{
+    uint64_t packed, size;
+    const int first = input->at < input->end ? *input->at : 0;
+    input->at += first >= 0xC0 && first <= 0xC3;
+    if (first >= 0xC0 && first <= 0xC2)
+        packed = 1 << (first - 0xC0);
+    else if (!read_length(input, &packed) || (first == 0xC3 && !read_length(input, &size)))
+        return 0;
+    if (packed > (uint64_t)(input->end - input->at))
+        return 0;
+    input->at += packed;
+    return 1;
+}
+
 #endif

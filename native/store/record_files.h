@@ -14,8 +14,9 @@
 #include "record_table.h"
 
 enum {
-    RDB_STRING = 0, RDB_SET = 2, RDB_HASH = 4, RDB_MODULE = 7, RDB_HASH_LISTPACK = 16, RDB_QUICKLIST = 18, RDB_SET_LISTPACK = 20,
-    RDB_STREAM = STREAM_FORM, RDB_STREAM_3 = 21, RDB_HASH_EXPIRY = 24, RDB_IDLE = 248, RDB_FREQUENCY = 249, RDB_EXPIRY_MS = 252,
+    RDB_STRING = 0, RDB_SET = 2, RDB_HASH = 4, RDB_MODULE = 7, RDB_INTSET = 11, RDB_HASH_LISTPACK = 16,
+    RDB_ZSET_LISTPACK = 17, RDB_QUICKLIST = 18, RDB_SET_LISTPACK = 20, RDB_STREAM = STREAM_FORM, RDB_STREAM_3 = 21,
+    RDB_HASH_EXPIRY = 24, RDB_IDLE = 248, RDB_FREQUENCY = 249, RDB_EXPIRY_MS = 252,
 };
 
 #define FORM_CONVERTED 64
@@ -23,6 +24,7 @@ enum {
 #define STREAM_3_VERSION 11
 #define QUICKLIST_PACKED 2
 #define MOST_STRINGS 1024 /* of a plain set or hash that may have a flat form */
+#define KEYS_AHEAD 16     /* whose slots are prefetched together */
 #define LFU_START 5       /* as in miniredis/keyspace/usage.py */
 
 /* The meaning of stamps: `StampRules` of records.py. */
@@ -234,6 +236,27 @@ read_prefixes(Input *input, const StampRules *rules, Contents *contents)
             return code < FORM_CONVERTED ? (int)code : -1;
     }
     return -1;
+}
+
+/* Prefetch the slots of the next keys, as long as their values are single strings.  Keys come in a random order, so a
+ * large table would otherwise wait for memory during a third of its loading. */
+static void
+prefetch_keys_ahead(const Table *table, Input input, const StampRules *rules)
+{
+    char buffer[RECORD_KEY_LIMIT];
+    uint32_t positions[KEYS_AHEAD];
+    size_t count = 0;
+    Contents contents;
+    Text key;
+    while (count < KEYS_AHEAD) {
+        const int code = read_prefixes(&input, rules, &contents);
+        const int is_one_string = code == RDB_STRING || code == RDB_INTSET || code == RDB_HASH_LISTPACK
+                                  || code == RDB_ZSET_LISTPACK || code == RDB_SET_LISTPACK;
+        if (!is_one_string || !read_string(&input, &key, buffer, sizeof buffer) || !skip_string(&input))
+            break;
+        positions[count++] = table_position(key);
+    }
+    table_prefetch(table, positions, count);
 }
 
 /* Load the next key: 1, or 0 if it is left to Python, or -1.  `volatile_keys` may be NULL. */

@@ -644,8 +644,13 @@ METHOD(load)
     start = (const unsigned char *)PyBytes_AS_STRING(args[0]);
     input = (Input){start + position, start + Py_SIZE(args[0])};
     volatile_keys = args[6] == Py_None ? NULL : (Table *)args[6];
-    for (; keys < most && (outcome = load_record(table, volatile_keys, &input, args[3], least_ms, &rules)) > 0; keys++)
+    for (; keys < most; keys++) {
+        if (keys % KEYS_AHEAD == 1) /* not before a first key has shown that these are loaded here */
+            prefetch_keys_ahead(table, input, &rules);
+        if ((outcome = load_record(table, volatile_keys, &input, args[3], least_ms, &rules)) <= 0)
+            break;
         position = input.at - start;
+    }
     return outcome < 0 ? NULL : Py_BuildValue("LL", (long long)position, (long long)keys);
 }
 
