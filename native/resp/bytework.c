@@ -16,6 +16,7 @@
 #endif
 
 #include "../common/double_text.h"
+#include "../common/prefetch.h"
 
 #define MAX_DEPTH 32
 #define PREFETCHED_BYTES 1024
@@ -611,7 +612,7 @@ put_request(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
         /* A large backlog is not in the processor's cache: prefetch the room for a later request. */
         Py_ssize_t ahead;
         for (ahead = 0; ahead < size && ahead < PREFETCHED_BYTES; ahead += 64)
-            __builtin_prefetch((void *)((uintptr_t)to + PREFETCHED_BYTES + ahead), 1);
+            prefetch_to_write((void *)((uintptr_t)to + PREFETCHED_BYTES + ahead));
 #endif
         put_words(to, args[2]);
     }

@@ -5,6 +5,8 @@
  * here as used.
  */
 
+#include "../common/prefetch.h"
+
 #define KEPT_SIZES 256         /* larger blocks are not kept */
 #define KEPT_BYTES (1 << 20)   /* when so much is kept, all is freed: the sizes in use may have changed */
 
@@ -43,7 +45,7 @@ allocate_kept(void *context, void *old, size_t old_size, size_t size)
         return NULL;
     if (old == NULL && size < KEPT_SIZES && (block = kept->by_size[size]) != NULL) {
         kept->by_size[size] = block->next;
-        __builtin_prefetch(block->next, 1);
+        prefetch_to_write(block->next);
         kept->bytes -= size;
         return block;
     }

@@ -9,6 +9,7 @@
 #ifndef MINIREDIS_INVERSION_H
 #define MINIREDIS_INVERSION_H
 
+#include "../common/prefetch.h"
 #include "lexicon.h"
 
 #define MAX_FIELDS 128
@@ -78,7 +79,7 @@ add_word(Inversion *inversion, const Text *text, const char *start, const char *
     word->text = text;
     if (hash_term(TEXTS, start, end - start, &word->hash) < 0)
         return -1;
-    __builtin_prefetch(bucket_of(inversion->lexicon, word->hash));
+    prefetch_to_read(bucket_of(inversion->lexicon, word->hash));
     return 0;
 }
 
@@ -120,7 +121,7 @@ note_occurrence(Inversion *inversion, Postings *postings, const Text *text, uint
     postings->place = inversion->term_count++;
     inversion->terms[postings->place] = (DocumentTerm){(Postings *)Py_NewRef(postings), added, added};
     if (postings->list.tail.data != NULL)
-        __builtin_prefetch(postings->list.tail.data + postings->list.tail.size, 1);
+        prefetch_to_write(postings->list.tail.data + postings->list.tail.size);
 }
 
 /* Sets `*found` to the postings of a word, or to NULL for a stop word. */
@@ -182,8 +183,8 @@ find_terms(Inversion *inversion)
     for (word = inversion->words; word < end; word++) {
         const Postings *first = *bucket_of(inversion->lexicon, word->hash);
         if (first != NULL) {
-            __builtin_prefetch(&first->next);
-            __builtin_prefetch(first->term);
+            prefetch_to_read(&first->next);
+            prefetch_to_read(first->term);
         }
     }
     for (word = inversion->words; word < end; word++) {

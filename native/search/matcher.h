@@ -3,6 +3,7 @@
 #ifndef MINIREDIS_MATCHER_H
 #define MINIREDIS_MATCHER_H
 
+#include "../common/prefetch.h"
 #include "matching.h"
 
 /* PAGE in doc_table.py. */
@@ -90,7 +91,7 @@ read_plan(Part *part, PyObject *plan, int depth)
         if (!Py_IS_TYPE(content, &PostingsType))
             return bad_plan();
         part->postings = (Postings *)Py_NewRef(content);
-        __builtin_prefetch(block_at(&part->postings->list, 0)->data);
+        prefetch_to_read(block_at(&part->postings->list, 0)->data);
         return 0;
     }
     if (part->kind == MARKED) {

@@ -16,6 +16,8 @@
 #ifndef MINIREDIS_POSTING_LISTS_H
 #define MINIREDIS_POSTING_LISTS_H
 
+#include "../common/prefetch.h"
+
 #define BLOCK_BYTES 192
 #define MAX_NUMBER_BYTES 10
 /* The blocks that one step of cleaning reads. */
@@ -321,7 +323,7 @@ seek_posting(Cursor *cursor, PostingList *list, uint32_t target, int64_t *work)
             return 0;
         open_block(cursor, list, block_reaching(list, cursor->last ? cursor->block + 1 : 0, target));
         if (cursor->block < list->block_count)
-            __builtin_prefetch(block_at(list, cursor->block + 1)->data);
+            prefetch_to_read(block_at(list, cursor->block + 1)->data);
     }
     start = cursor->at;
     if (cursor->number < target)

@@ -25,6 +25,7 @@ append_new(PyObject *list, PyObject *item)
     return result;
 }
 
+#include "../common/prefetch.h"
 #include "inversion.h"
 #include "matcher.h"
 #include "saved_lists.h"
@@ -233,7 +234,7 @@ lexicon_release(Lexicon *self, PyObject *const *args, Py_ssize_t nargs)
             PyErr_SetString(PyExc_LookupError, "no term has this ID");
             return NULL;
         }
-        __builtin_prefetch(&self->by_id[id]->living, 1);
+        prefetch_to_write(&self->by_id[id]->living);
     }
     if ((emptied = PyList_New(0)) == NULL)
         return NULL;

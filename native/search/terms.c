@@ -9,6 +9,8 @@
 #define PY_SSIZE_T_CLEAN
 #include <Python.h>
 
+#include "../common/prefetch.h"
+
 /* The highest edit distance, and the places of a row of distances for it. */
 #define MAX_DISTANCE 15
 #define ROW (2 * MAX_DISTANCE + 1)
@@ -233,7 +235,7 @@ alike(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
             Skip skip = {0, 0};
             Py_ssize_t next;
             for (next = at + 1; next <= at + FIRST_STEP && next < PyList_GET_SIZE(args[0]); next++)
-                __builtin_prefetch(PyList_GET_ITEM(args[0], next));
+                prefetch_to_read(PyList_GET_ITEM(args[0], next));
             matches = is_alike(&wanted, term, &computed, &skip);
             if (skip.next)
                 at = last_skipped(args[0], at, skip);

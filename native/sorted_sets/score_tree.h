@@ -27,6 +27,7 @@
 
 #include "score_pairs.h"
 
+#include "../common/prefetch.h"
 #include "../store/record_index.h"
 
 #if Py_HASH_CUTOFF > 0
@@ -41,12 +42,6 @@
 #define TREE_LEAF_STEP 64     /* a leaf grows by so many bytes */
 #define TREE_MALLOC_BYTES 8   /* what the allocator adds to a block */
 #define TREE_OBJECT_BYTES 48  /* of a `bytes` object, with its allocation */
-
-#if defined(__GNUC__)
-#define TREE_FETCH(address) __builtin_prefetch(address)
-#else
-#define TREE_FETCH(address) ((void)(address))
-#endif
 
 typedef struct Branch Branch;
 
@@ -182,12 +177,9 @@ tree_fetch_slots(const Tree *tree, const uint32_t *positions, int count)
     const Index *index = &tree->index;
     int at;
     for (at = 0; at < count; at++)
-        TREE_FETCH(&index->segments[index_place(index, positions[at])]);
-    for (at = 0; at < count; at++) {
-        const size_t place = index_place(index, positions[at]);
-        if (index->segments[place].count > 0)
-            TREE_FETCH(index->segments[place].slots + index_guess(index, place, positions[at]));
-    }
+        prefetch_to_read(&index->segments[index_place(index, positions[at])]);
+    for (at = 0; at < count; at++)
+        index_prefetch(index, positions[at]);
 }
 
 /* The positions of the pairs from `start` to before `stop`, whose slots are about to change. */
@@ -213,8 +205,8 @@ tree_find(const Tree *tree, uint32_t position, Text member)
     for (; rank < segment->count && segment->slots[rank].position == position; rank++) {
         Leaf *leaf = tree->leaves[segment->slots[rank].ref].leaf;
         const uint8_t *found = leaf->tags, *end;
-        TREE_FETCH(&leaf->starts[TREE_LEAF_PAIRS / 8]);
-        TREE_FETCH(&leaf->starts[TREE_LEAF_PAIRS * 5 / 8]);
+        prefetch_to_read(&leaf->starts[TREE_LEAF_PAIRS / 8]);
+        prefetch_to_read(&leaf->starts[TREE_LEAF_PAIRS * 5 / 8]);
         for (end = found + leaf->node.count; (found = memchr(found, tag, (size_t)(end - found))) != NULL; found++)
             if (leaf_has(leaf, (int)(found - leaf->tags), member))
                 return (Spot){leaf, (int)(found - leaf->tags)};
@@ -263,7 +255,7 @@ node_fetch(const Node *node)
 {
     uintptr_t offset;
     for (offset = 0; offset < TREE_FETCHED_BYTES; offset += 64)
-        TREE_FETCH((const void *)((uintptr_t)node + offset));
+        prefetch_to_read((const void *)((uintptr_t)node + offset));
 }
 
 /* The place after the last pair that is before the bound. */

@@ -6,6 +6,7 @@
 #include <Python.h>
 #include <stddef.h>
 
+#include "../common/prefetch.h"
 #include "score_tree.h"
 
 #include "../formats/rdb_reading.h"
@@ -212,7 +213,7 @@ pairs_fetch_leaves(const Tree *tree, const uint32_t *positions, int count)
         const char *leaf = slot == NULL ? NULL : (const char *)tree->leaves[slot->ref].leaf;
         size_t offset;
         for (offset = 0; leaf != NULL && offset < sizeof(Leaf); offset += 64)
-            TREE_FETCH(leaf + offset);
+            prefetch_to_read(leaf + offset);
     }
 }
 

@@ -24,10 +24,13 @@
 #ifndef MINIREDIS_RECORD_INDEX_H
 #define MINIREDIS_RECORD_INDEX_H
 
+#include "../common/prefetch.h"
+
 #define INDEX_END ((uint64_t)1 << 32) /* the position after the last */
 #define INDEX_SPLIT_LOAD 64           /* the average length of segments at which one is split */
 #define INDEX_MERGE_LOAD 24           /* and at which two are merged */
 #define INDEX_STEP 8                  /* a segment grows by so many slots */
+#define INDEX_NEAR 7                  /* nearly all slots are within so many of their guess */
 #define INDEX_UNEVEN 256              /* a longer segment got its keys in order, so interpolation would mislead */
 
 typedef struct {
@@ -73,6 +76,20 @@ index_guess(const Index *index, size_t place, uint32_t position)
 {
     const int bits = index->shift + (place >= index->border);
     return (uint32_t)((position & (((uint64_t)1 << bits) - 1)) * index->segments[place].count >> bits);
+}
+
+/* Prefetch the slots near the guess for a position.  A guess is off by a few, which is often another cache line. */
+static inline void
+index_prefetch(const Index *index, uint32_t position)
+{
+    const size_t place = index_place(index, position);
+    const Segment *segment = &index->segments[place];
+    const uint32_t rank = index_guess(index, place, position);
+    if (segment->count == 0)
+        return;
+    prefetch_to_read(segment->slots + (rank < INDEX_NEAR ? 0 : rank - INDEX_NEAR));
+    prefetch_to_read(segment->slots + rank);
+    prefetch_to_read(segment->slots + (rank + INDEX_NEAR < segment->count ? rank + INDEX_NEAR : segment->count - 1));
 }
 
 /* The rank of the first slot of a segment that has at least this position. */

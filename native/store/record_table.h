@@ -17,6 +17,7 @@
 #ifndef MINIREDIS_RECORD_TABLE_H
 #define MINIREDIS_RECORD_TABLE_H
 
+#include "../common/prefetch.h"
 #include "record_chunks.h"
 #include "record_index.h"
 
@@ -471,19 +472,16 @@ table_prefetch(const Table *table, const uint32_t *positions, size_t count)
 {
     const Index *index = &table->index;
     size_t at;
-    for (at = 0; at < count; at++) {
-        const size_t place = index_place(index, positions[at]);
-        if (index->segments[place].count > 0)
-            __builtin_prefetch(index->segments[place].slots + index_guess(index, place, positions[at]));
-    }
+    for (at = 0; at < count; at++)
+        index_prefetch(index, positions[at]);
     for (at = 0; at < count; at++) {
         const size_t place = index_place(index, positions[at]);
         const Segment *segment = &index->segments[place];
         const uint32_t rank = index_rank(index, place, positions[at]);
         if (rank < segment->count && segment->slots[rank].position == positions[at]) {
             const char *record = (const char *)table_record(table, &segment->slots[rank]);
-            __builtin_prefetch(record);
-            __builtin_prefetch(record + table->chunks.chunks[segment->slots[rank].ref / CHUNK_RECORDS].record_size - 1);
+            prefetch_to_read(record);
+            prefetch_to_read(record + table->chunks.chunks[segment->slots[rank].ref / CHUNK_RECORDS].record_size - 1);
         }
     }
 }
@@ -494,7 +492,7 @@ table_walk_next(const Table *table, Walk *walk)
 {
     const Slot *slot = walk_next(walk);
     if (slot != NULL && walk->rank + 6 < walk->index->segments[walk->place].count)
-        __builtin_prefetch(table_record(table, slot + 7));
+        prefetch_to_read(table_record(table, slot + 7));
     return slot;
 }
 

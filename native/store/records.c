@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "../common/prefetch.h"
 #include "record_files.h"
 
 enum { ADDED = 0, REPLACED_BYTES = -1, REPLACED_OBJECT = -2, IS_DUE = -3 };
@@ -681,16 +682,16 @@ draw_records(const Table *table, uint64_t *state, int only_expiring, const Recor
         if (only_expiring) {
             const Chunk *chunk = &all->chunks[all->heap[draw_below(state, all->heap_count)]];
             if (rank < chunk->count)
-                __builtin_prefetch(drawn[at++] = chunk_record(chunk, rank));
+                prefetch_to_read(drawn[at++] = chunk_record(chunk, rank));
         }
         else {
             const Segment *segment = &index->segments[draw_below(state, index->places)];
             if (rank < segment->count)
-                __builtin_prefetch(slots[at++] = &segment->slots[rank]);
+                prefetch_to_read(slots[at++] = &segment->slots[rank]);
         }
     }
     for (at = 0; at < count && !only_expiring; at++)
-        __builtin_prefetch(drawn[at] = table_record(table, slots[at]));
+        prefetch_to_read(drawn[at] = table_record(table, slots[at]));
 }
 
 METHOD(sample)

@@ -17,6 +17,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "../common/prefetch.h"
 #include "vector_kernels.h"
 
 enum { COSINE, L2, IP };
@@ -370,7 +371,7 @@ prefetch(const Graph *graph, uint32_t label)
     const char *vector = vector_of(graph, node_at(graph, label));
     size_t at, bytes = graph->vector_bytes < 1024 ? graph->vector_bytes : 1024;
     for (at = 0; at < bytes; at += 64)
-        __builtin_prefetch(vector + at);
+        prefetch_to_read(vector + at);
 }
 
 static void
@@ -456,7 +457,7 @@ continue_level(Graph *graph, const Point *point, size_t width, int level, Filter
                 if (graph->visited[links[at]] != graph->epoch) {
                     graph->visited[links[at]] = graph->epoch;
                     fresh[new_links++] = links[at];
-                    __builtin_prefetch(node_at(graph, links[at]));
+                    prefetch_to_read(node_at(graph, links[at]));
                 }
             for (each = 0; each < new_links && each < 4; each++)
                 prefetch(graph, fresh[each]);

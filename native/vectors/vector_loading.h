@@ -13,6 +13,7 @@
  * both ways, the graph `is_loading`, and refuses searches and changes.
  */
 
+#include "../common/prefetch.h"
 #include "vector_forms.h"
 
 static PyObject *
@@ -141,7 +142,7 @@ are_links_valid(Graph *graph, uint32_t label, int level, int64_t *balance)
             return 0;
         graph->visited[links[at]] = graph->epoch;
         if (links[at] > label && graph->blocks[links[at] >> graph->block_bits] != NULL)
-            __builtin_prefetch(node_at(graph, links[at])->links);
+            prefetch_to_read(node_at(graph, links[at])->links);
         *balance += links[at] > label ? 1 : -1;
     }
     for (at = 1; at <= links[0]; at++)
