@@ -12,6 +12,7 @@ from typing import Any, Final
 
 from miniredis.native import from_native, native_module
 from miniredis.resp.numbers import format_double
+from miniredis.resp.replies import Status
 
 #: Replies that are nested deeper are encoded by encoder.py.
 MAX_DEPTH: Final = 32
@@ -47,18 +48,23 @@ def fill_in_python(target: bytes | bytearray, at: int, data: bytes, start: int, 
     memoryview(target)[at : at + count] = data[start : start + count]
 
 
-def encode_plain_in_python(reply: object, resp: int) -> bytes | None:
-    """Encode a reply of bytes, numbers, None and lists of these; None if it holds anything else."""
+def encode_plain_in_python(reply: object, resp: int, status_class: type[Status] | None = None) -> bytes | None:
+    """Encode a reply of bytes, numbers, Booleans, None and lists of these; None if it holds anything else.
+
+    It may also hold simple strings of one line if their class is given, which C cannot know otherwise.
+    """
     parts: list[bytes] = []
-    return b"".join(parts) if _append_plain(parts, reply, resp, 0) else None
+    return b"".join(parts) if _append_plain(parts, reply, resp, status_class is not None, 0) else None
 
 
-def _append_plain(parts: list[bytes], reply: object, resp: int, depth: int) -> bool:
+def _append_plain(parts: list[bytes], reply: object, resp: int, takes_status: bool, depth: int) -> bool:
     if isinstance(reply, bytes):
         parts.append(encode_bulk_in_python(reply))
     elif reply is None:
         parts.append(b"_\r\n" if resp == 3 else b"$-1\r\n")
-    elif isinstance(reply, int) and not isinstance(reply, bool):
+    elif isinstance(reply, bool):
+        parts.append((b"#t\r\n" if reply else b"#f\r\n") if resp == 3 else b":%d\r\n" % reply)
+    elif isinstance(reply, int):
         if not -(1 << 63) <= reply < 1 << 63:
             return False
         parts.append(b":%d\r\n" % reply)
@@ -68,8 +74,10 @@ def _append_plain(parts: list[bytes], reply: object, resp: int, depth: int) -> b
     elif isinstance(reply, list) and depth < MAX_DEPTH:
         parts.append(b"*%d\r\n" % len(reply))
         for item in reply:
-            if not _append_plain(parts, item, resp, depth + 1):
+            if not _append_plain(parts, item, resp, takes_status, depth + 1):
                 return False
+    elif takes_status and isinstance(reply, Status) and not any(letter in reply.text for letter in b"\r\n\0"):
+        parts.append(b"+" + reply.text + b"\r\n")
     else:
         return False
     return True
@@ -128,9 +136,7 @@ free_spare_requests: Final[Callable[[], object]] = from_native(
 )
 make_room: Final[Callable[[int], bytes | bytearray]] = from_native("bytework", "make_room", make_room_in_python)
 fill: Final[Callable[[bytes | bytearray, int, bytes, int, int], None]] = from_native("bytework", "fill", fill_in_python)
-encode_plain: Final[Callable[[object, int], bytes | None]] = from_native(
-    "bytework", "encode_plain", encode_plain_in_python
-)
+encode_plain: Final[Callable[..., bytes | None]] = from_native("bytework", "encode_plain", encode_plain_in_python)
 encode_bulk: Final[Callable[[bytes], bytes]] = from_native("bytework", "encode_bulk", encode_bulk_in_python)
 put_request: Final[Callable[[Any, int, list[bytes]], int]] = from_native(
     "bytework", "put_request", put_request_in_python

@@ -97,7 +97,7 @@ def append_reply(out: list[bytes], reply: object, resp: int) -> None:
         append_integer(out, reply)
     elif isinstance(reply, list):
         if IS_NATIVE:
-            data = encode_plain(reply, resp)
+            data = encode_plain(reply, resp, Status)
             if data is not None:
                 out.append(data)
                 return
@@ -121,7 +121,7 @@ def append_reply(out: list[bytes], reply: object, resp: int) -> None:
 def append_items(out: list[bytes], header: bytes, items: list[object], resp: int) -> None:
     out.append(header)
     if IS_NATIVE:
-        data = encode_plain(items, resp)
+        data = encode_plain(items, resp, Status)
         if data is not None:
             out.append(data[data.index(b"\n") + 1 :])  # without the header of an array
             return

@@ -16,6 +16,7 @@
 #endif
 
 #include "../common/double_text.h"
+#include "../common/fields.h"
 #include "../common/prefetch.h"
 
 #define MAX_DEPTH 32
@@ -399,9 +400,34 @@ receive_into(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
 /* The maximum length of a double as text, with sign, point and exponent. */
 #define DOUBLE_ROOM 26
 
+FIELD(text);
+
+/* The size of a simple string, as `reply_size` returns it. */
+static Py_ssize_t
+status_size(PyObject *status)
+{
+    PyObject *text;
+    if (!get_field(status, &text_field, &PyBytes_Type, &text))
+        return -2;
+    return strcspn(PyBytes_AS_STRING(text), "\r\n") == (size_t)PyBytes_GET_SIZE(text) ? PyBytes_GET_SIZE(text) + 3 : -1;
+}
+
+static char *
+put_status(char *to, PyObject *status)
+{
+    PyObject *text;
+    if (!get_field(status, &text_field, &PyBytes_Type, &text))
+        return NULL;
+    *to++ = '+';
+    memcpy(to, PyBytes_AS_STRING(text), (size_t)PyBytes_GET_SIZE(text));
+    to += PyBytes_GET_SIZE(text);
+    memcpy(to, "\r\n", 2);
+    return to + 2;
+}
+
 /* The maximum size of `item` as a reply; -1 if Python must encode it, -2 with an exception. */
 static Py_ssize_t
-reply_size(PyObject *item, int depth)
+reply_size(PyObject *item, PyObject *status_class, int depth)
 {
     if (PyBytes_CheckExact(item)) {
         Py_ssize_t length = PyBytes_GET_SIZE(item);
@@ -425,14 +451,16 @@ reply_size(PyObject *item, int depth)
         Py_ssize_t count = PyList_GET_SIZE(item), index;
         Py_ssize_t total = count_digits((unsigned long long)count) + 3;
         for (index = 0; index < count; index++) {
-            Py_ssize_t size = reply_size(PyList_GET_ITEM(item, index), depth + 1);
+            Py_ssize_t size = reply_size(PyList_GET_ITEM(item, index), status_class, depth + 1);
             if (size < 0)
                 return size;
             total += size;
         }
         return total;
     }
-    return -1;
+    if (PyBool_Check(item))
+        return 4;
+    return (PyObject *)Py_TYPE(item) == status_class ? status_size(item) : -1;
 }
 
 /* Encode `item` and return the position after it; NULL if Python must encode it, or with an exception. */
@@ -476,16 +504,21 @@ put_reply(char *to, PyObject *item, int is_resp3)
         *to++ = '\n';
         return to;
     }
-    {
+    if (PyList_CheckExact(item)) {
         Py_ssize_t count = PyList_GET_SIZE(item), index;
         to = put_header(to, '*', (unsigned long long)count);
         for (index = 0; to != NULL && index < count; index++)
             to = put_reply(to, PyList_GET_ITEM(item, index), is_resp3);
         return to;
     }
+    if (PyBool_Check(item)) {
+        memcpy(to, item == Py_True ? (is_resp3 ? "#t\r\n" : ":1\r\n") : (is_resp3 ? "#f\r\n" : ":0\r\n"), 4);
+        return to + 4;
+    }
+    return put_status(to, item);
 }
 
-/* encode_plain(reply: object, resp: int) -> bytes | None */
+/* encode_plain(reply: object, resp: int, status_class: type[Status] | None = None) -> bytes | None */
 static PyObject *
 encode_plain(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
 {
@@ -493,14 +526,14 @@ encode_plain(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
     PyObject *data;
     char *end;
     long resp;
-    if (nargs != 2) {
-        PyErr_SetString(PyExc_TypeError, "encode_plain(reply, resp)");
+    if (nargs != 2 && nargs != 3) {
+        PyErr_SetString(PyExc_TypeError, "encode_plain(reply, resp[, status_class])");
         return NULL;
     }
     resp = PyLong_AsLong(args[1]);
     if (resp == -1 && PyErr_Occurred())
         return NULL;
-    size = reply_size(args[0], 0);
+    size = reply_size(args[0], nargs == 3 ? args[2] : NULL, 0);
     if (size == -2)
         return NULL;
     if (size < 0)

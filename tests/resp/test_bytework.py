@@ -24,6 +24,7 @@ from miniredis.resp.bytework import (
 from miniredis.resp.decoder import RequestDecoder
 from miniredis.resp.encoder import append_bulk, append_reply, encode_command
 from miniredis.resp.errors import ProtocolError
+from miniredis.resp.replies import Status
 from native_build import build_native
 
 
@@ -37,13 +38,15 @@ texts = st.binary(max_size=40) | st.binary(min_size=250, max_size=260)
 decimals = st.decimals(-100_000, 100_000, places=3).map(float) | st.sampled_from([0.0, -0.0, 1e18, 1e19, 2.0**62])
 doubles = st.floats() | integers.map(float) | decimals
 plain = st.recursive(st.none() | integers | texts | doubles, lambda inner: st.lists(inner, max_size=6), max_leaves=20)
-replies = plain | st.booleans() | st.lists(st.booleans() | texts, max_size=3)
+statuses = (st.sampled_from([b"", b"OK", b"a\rb", b"a\n", b"\0\n"]) | texts).map(Status)
+replies = plain | st.booleans() | st.lists(st.booleans() | statuses | texts, max_size=3)
 
 
 @given(reply=replies, resp=st.sampled_from([2, 3]))
 def test_replies_are_encoded_equally_in_c_and_python(native: ModuleType, reply: object, resp: int) -> None:
-    in_python = encode_plain_in_python(reply, resp)
-    in_c = native.encode_plain(reply, resp)
+    assert native.encode_plain(reply, resp) == encode_plain_in_python(reply, resp)
+    in_python = encode_plain_in_python(reply, resp, Status)
+    in_c = native.encode_plain(reply, resp, Status)
     assert in_c == in_python
     for is_native in (False, True):
         out: list[bytes] = []
