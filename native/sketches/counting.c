@@ -91,9 +91,12 @@ count_min_add(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
     int64_t count;
     uint64_t total, most, least = UINT64_MAX;
     if (!demand(nargs == 3, "count_min_add(sketch, item, count)") || !open_count_min(args[0], args[1], &counters, &rows)
-        || !to_integer(args[2], &count) || !get_field(args[0], &total_field, &PyLong_Type, &known_total))
+        || !to_integer(args[2], &count) || (known_total = new_field(args[0], &total_field)) == NULL)
         return NULL;
     total = PyLong_AsUnsignedLongLongMask(known_total);
+    Py_DECREF(known_total);
+    if (total == UINT64_MAX && PyErr_Occurred())
+        return NULL;
     if (!stays_in_range(total, count, INT64_MAX))
         return PyLong_FromLong(-1);
     most = largest_counter(counters);

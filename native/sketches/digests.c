@@ -237,11 +237,11 @@ static PyObject *
 digest_add(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
 {
     Digest digest;
-    PyObject *waiting;
-    int64_t capacity;
+    int64_t capacity, weight;
     double value;
     if (!demand(nargs == 3 && PyFloat_Check(args[1]) && PyLong_Check(args[2]), "digest_add(digest, value, weight)")
-        || !open_centroids(args[0], &digest) || !get_integer(args[0], &capacity_field, &capacity))
+        || !to_integer(args[2], &weight) || !open_centroids(args[0], &digest)
+        || !get_integer(args[0], &capacity_field, &capacity))
         return NULL;
     if (digest.count >= capacity - 1 && (!compress(args[0]) || !open_centroids(args[0], &digest)))
         return NULL;
@@ -250,8 +250,7 @@ digest_add(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
         || (value < digest.lowest && !set_field(args[0], &lowest_field, Py_NewRef(args[1])))
         || (value > digest.highest && !set_field(args[0], &highest_field, Py_NewRef(args[1])))
         || PyList_Append(digest.means, args[1]) < 0 || PyList_Append(digest.weights, args[2]) < 0
-        || !get_field(args[0], &waiting_weight_field, &PyLong_Type, &waiting)
-        || !set_field(args[0], &waiting_weight_field, PyNumber_Add(waiting, args[2])))
+        || !add_to_field(args[0], &waiting_weight_field, weight))
         return NULL;
     Py_RETURN_NONE;
 }

@@ -246,6 +246,7 @@ def test_damaged_filters_are_refused(value: BloomFilter | CuckooFilter):
         type(value).from_head(value.head(), 1)
 
 
+@pytest.mark.interpreted
 def test_a_bloom_filter_stops_growing_at_its_maximum_of_subfilters(monkeypatch: pytest.MonkeyPatch):
     monkeypatch.setattr(bloom_filter, "MAX_LINKS", 20)
     value = BloomFilter(1, 0.5, 1)

@@ -256,6 +256,7 @@ def test_a_t_digest_that_doubles_with_each_merge_stays_restorable_until_it_is_re
     assert_restorable(client, b"X:td", "weights above 2 ** 53")
 
 
+@pytest.mark.interpreted
 def test_a_t_digest_sorts_many_equal_values_without_quadratic_work(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("miniredis.modules.sketches.digest._quicksort", None)
     digest = Digest(1 << 20)

@@ -116,6 +116,7 @@ def test_a_short_document_has_a_flat_form_after_a_change() -> None:
 
 
 @pytest.mark.parametrize("seed", range(4))
+@pytest.mark.interpreted
 def test_the_parts_of_a_text_are_short_and_make_up_the_whole(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("miniredis.modules.json.text.PART_BYTES", 200)
     monkeypatch.setattr("miniredis.modules.json.text.PART_CHILDREN", 5)

@@ -22,10 +22,10 @@ COMPILED = """
     replication.backlog replication.replica replication.stream
     modules.by_release modules.values
     modules.json.commands modules.json.documents modules.json.path modules.json.reading modules.json.updates
-    modules.json.sizes modules.json.value
-    modules.bloom.*commands modules.bloom.filters modules.bloom.settings
-    modules.sketches.counting_commands modules.sketches.digest_commands modules.sketches.keys
-    modules.sketches.top_k_commands modules.vectors.arguments modules.vectors.commands modules.vectors.reading
+    modules.json.arrays modules.json.inspection modules.json.replies modules.json.sizes modules.json.text
+    modules.json.value modules.bloom.* modules.sketches.*
+    modules.vectors.arguments modules.vectors.commands modules.vectors.elements modules.vectors.reading
+    modules.vectors.value
     modules.timeseries.label_options modules.timeseries.label_queries modules.timeseries.options
     modules.timeseries.reading modules.timeseries.rule_commands modules.timeseries.commands
     modules.timeseries.blocks modules.timeseries.compaction modules.timeseries.label_index
@@ -50,7 +50,7 @@ INTERPRETED = """
     datatypes.vectors.flat_index datatypes.vectors.hnsw datatypes.vectors.vector_numbers
     dispatch.acl.acl_log dispatch.acl.acl_rules dispatch.load_delay dispatch.stats.hot_keys
     formats.codecs.bitmap_loader formats.manifest formats.module_aux formats.compact.ziplist formats.compact.zipmap
-    modules.search.base.display_values modules.search.execution.score_explanation
+    modules.bloom.first_release modules.search.base.display_values modules.search.execution.score_explanation
     modules.search.expr.calendar modules.search.query.explain modules.search.index.geoshape
 """.split()  # noqa: SIM905
 #: All functions of these modules are hot: they need a replica or a cluster, which the profile does not have.

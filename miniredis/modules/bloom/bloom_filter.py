@@ -11,7 +11,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from math import ceil, log
 from struct import Struct, error
-from typing import Final
+from typing import ClassVar, Final
+
+from mypy_extensions import mypyc_attr
 
 from miniredis.datatypes.murmur import MASK_32, MASK_64, MULTIPLIER_64, hash32, hash64
 from miniredis.formats.errors import FormatError
@@ -29,8 +31,8 @@ MAX_GROWTH: Final = MASK_32
 FILTER_BYTES: Final = 32
 LINK_BYTES: Final = 64
 #: The objects of a filter, and of a link, without the bits.
-FILTER_MEMORY: Final = 200
-LINK_MEMORY: Final = 260
+FILTER_MEMORY: Final = 160
+LINK_MEMORY: Final = 210
 
 #: The bits of `options`.
 NOT_ROUNDED: Final = 1
@@ -52,6 +54,7 @@ def bytes_needed(capacity: int, error_rate: float) -> int:
     return -(-bits // 64) * 8
 
 
+@mypyc_attr(acyclic=True)
 class SubFilter:
     """One plain Bloom filter."""
 
@@ -102,14 +105,15 @@ class FilterFull(Exception):
         self.at_bound = at_bound
 
 
+@mypyc_attr(acyclic=True)
 class BloomFilter(SteppedValue):
     """A scalable Bloom filter; the module docstring describes it."""
 
-    TYPE = "MBbloom--"
-    CHANGES_ON_READ = False
-    MAX_COPIED_BYTES = 2 << 20
-    ENCODING = 4
-    OLDEST_ENCODING = 0
+    TYPE: ClassVar[str] = "MBbloom--"
+    CHANGES_ON_READ: ClassVar[bool] = False
+    MAX_COPIED_BYTES: ClassVar[int] = 2 << 20
+    ENCODING: ClassVar[int] = 4
+    OLDEST_ENCODING: ClassVar[int] = 0
 
     __slots__ = ("growth", "links", "options")
 
@@ -171,20 +175,17 @@ class BloomFilter(SteppedValue):
         return self._append(capacity, error_rate)
 
     def bit_bytes(self) -> int:
-        return sum([len(link.bits) for link in self.links])
+        return sum(len(link.bits) for link in self.links)
 
     def capacity(self) -> int:
-        return sum([link.capacity for link in self.links])
+        return sum(link.capacity for link in self.links)
 
     def count(self) -> int:
         """The number of items that were new when they were added."""
-        return sum([link.items for link in self.links])
+        return sum(link.items for link in self.links)
 
     def memory(self) -> int:
-        total = FILTER_MEMORY
-        for link in self.links:  # this runs after each use, and a loop is the fastest
-            total += len(link.bits) + LINK_MEMORY
-        return total
+        return FILTER_MEMORY + self.bit_bytes() + LINK_MEMORY * len(self.links)
 
     def shown_memory(self) -> int:
         """The size that BF.INFO shows, as Redis computes it."""
@@ -255,8 +256,8 @@ class BloomFilter(SteppedValue):
     def blank(cls, options: int, growth: int) -> BloomFilter:
         if options & ~KNOWN_OPTIONS:
             raise FormatError("a Bloom filter with unknown options")
-        found = cls.__new__(cls)
-        found.options, found.growth, found.links = options, min(growth, MAX_GROWTH), []
+        found = cls(1, 0.5, growth)
+        found.options, found.links = options, []
         return found
 
     def take_link(

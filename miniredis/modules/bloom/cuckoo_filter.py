@@ -10,7 +10,9 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from struct import Struct, error
-from typing import Final
+from typing import ClassVar, Final
+
+from mypy_extensions import mypyc_attr
 
 from miniredis.datatypes.murmur import MASK_64, MULTIPLIER_32, hash64
 from miniredis.formats.errors import FormatError
@@ -22,7 +24,7 @@ from miniredis.native import from_native
 FILTER_BYTES: Final = 40
 LAYER_BYTES: Final = 16
 #: The objects of a filter, and of a layer, without the slots.
-FILTER_MEMORY: Final = 270
+FILTER_MEMORY: Final = 200
 LAYER_MEMORY: Final = 80
 MAX_LAYERS: Final = 1000
 #: When deletions exceed this share of the items, the layers are compacted.
@@ -42,14 +44,15 @@ def other_place(place: int, mark: int) -> int:
     return (place ^ mark * MULTIPLIER_32) & MASK_64
 
 
+@mypyc_attr(acyclic=True)
 class CuckooFilter(SteppedValue):
     """A cuckoo filter; the module docstring describes it.  With `expansion` 0 it does not grow."""
 
-    TYPE = "MBbloomCF"
-    CHANGES_ON_READ = False
-    MAX_COPIED_BYTES = 2 << 20
-    ENCODING = 4
-    OLDEST_ENCODING = 0
+    TYPE: ClassVar[str] = "MBbloomCF"
+    CHANGES_ON_READ: ClassVar[bool] = False
+    MAX_COPIED_BYTES: ClassVar[int] = 2 << 20
+    ENCODING: ClassVar[int] = 4
+    OLDEST_ENCODING: ClassVar[int] = 0
 
     __slots__ = ("bucket_size", "buckets", "deleted", "expansion", "items", "layers", "max_iterations")
 
@@ -184,7 +187,8 @@ class CuckooFilter(SteppedValue):
         older = self.layers[:number]
         size = self.bucket_size
         all_moved = True
-        for at, mark in enumerate(layer):
+        for at in range(len(layer)):
+            mark = layer[at]
             if mark:
                 # Older layers have the same number of buckets or fewer, so the bucket number replaces the hash.
                 if any(self._put(each, at // size, mark) for each in older):
@@ -196,13 +200,10 @@ class CuckooFilter(SteppedValue):
         return all_moved
 
     def slot_bytes(self) -> int:
-        return sum(map(len, self.layers))
+        return sum(len(layer) for layer in self.layers)
 
     def memory(self) -> int:
-        total = FILTER_MEMORY
-        for layer in self.layers:  # this runs after each change, and a loop is the fastest
-            total += len(layer) + LAYER_MEMORY
-        return total
+        return FILTER_MEMORY + self.slot_bytes() + LAYER_MEMORY * len(self.layers)
 
     def shown_memory(self) -> int:
         """The size that CF.INFO shows, as Redis computes it."""
@@ -233,9 +234,8 @@ class CuckooFilter(SteppedValue):
             raise FormatError("a cuckoo filter without buckets")
         if not 1 <= max_iterations <= MAX_ITERATIONS or expansion > MAX_EXPANSION:
             raise FormatError("a cuckoo filter with iterations or an expansion out of range")
-        found = cls.__new__(cls)
-        found.bucket_size, found.max_iterations, found.expansion = bucket_size, max_iterations, expansion
-        found.layers = []
+        found = cls(1, bucket_size, max_iterations, expansion)
+        found.expansion, found.layers = expansion, []
         return found
 
     def take_counts(self, items: int, deleted: int) -> None:

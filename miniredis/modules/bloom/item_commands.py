@@ -25,9 +25,6 @@ from miniredis.resp.errors import ReplyError, error, wrong_type
 item_commands = CommandGroup("module")
 
 EXPANSIONS_DIRECTIVE: Final = CUCKOO_EXPANSIONS.name
-# Compiled code reads its own constants directly, but looks up an imported class each time.
-BLOOM: Final[type[BloomFilter]] = BloomFilter
-CUCKOO: Final[type[CuckooFilter]] = CuckooFilter
 
 bloom_has: Final[Callable[[BloomFilter, bytes], bool]] = from_native("membership", "bloom_has", BloomFilter.has)
 bloom_add_if_room: Final[Callable[[BloomFilter, bytes], bool | None]] = from_native(
@@ -51,12 +48,12 @@ def add_to_bloom(
     is_new = found is None
     if found is None:
         found = (settings or BloomSettings(ctx)).make(ctx, key)
-    if not isinstance(found, BLOOM):
+    if not isinstance(found, BloomFilter):
         raise wrong_type()
     replies: list[object] = []
     added: list[bytes] = []
     for item in items:
-        is_added = bloom_add_if_room(found, item) if type(found) is BLOOM else None
+        is_added = bloom_add_if_room(found, item) if type(found) is BloomFilter else None
         if is_added is None:
             try:
                 is_added = found.add(item, most_bytes(ctx))
@@ -75,9 +72,9 @@ def add_to_bloom(
 
 
 def _is_in_bloom(found: object, item: bytes) -> bool:
-    if not isinstance(found, BLOOM):
+    if not isinstance(found, BloomFilter):
         return False
-    return bloom_has(found, item) if type(found) is BLOOM else found.has(item)
+    return bloom_has(found, item) if type(found) is BloomFilter else found.has(item)
 
 
 @item_commands.command(
@@ -91,7 +88,7 @@ def _is_in_bloom(found: object, item: bytes) -> bool:
 )
 def bf_add(ctx: Context, argv: list[bytes]) -> object:
     found = ctx.db.lookup_write(argv[1])
-    is_added = bloom_add_if_room(found, argv[2]) if type(found) is BLOOM else None
+    is_added = bloom_add_if_room(found, argv[2]) if type(found) is BloomFilter else None
     if is_added is None:
         reply = add_to_bloom(ctx, argv[1], found, [argv[2]], None)[0]
         if isinstance(reply, ReplyError):
@@ -151,7 +148,7 @@ def add_to_cuckoo(
     ctx: Context, key: bytes, items: list[bytes], settings: CuckooSettings | None, *, only_new: bool
 ) -> list[int]:
     """Add items and return a number for each: 1 for added, 0 for already present, -1 for no room."""
-    found = write_value(ctx, key, CUCKOO)
+    found = write_value(ctx, key, CuckooFilter)
     is_new = found is None
     if found is None:
         found = (settings or CuckooSettings(ctx)).make(ctx, key)
@@ -163,7 +160,7 @@ def add_to_cuckoo(
         if only_new and _count_in_cuckoo(found, item) > 0:
             replies.append(0)
             continue
-        is_added = (type(found) is CUCKOO and cuckoo_add_if_room(found, item)) or found.add(item, most_bytes(ctx))
+        is_added = (type(found) is CuckooFilter and cuckoo_add_if_room(found, item)) or found.add(item, most_bytes(ctx))
         if not is_added and isinstance(found, OldCuckooFilter) and ctx.client.is_replaying:
             found.add_in_new_layer(item)
             is_added = True
@@ -185,9 +182,9 @@ def _add_one(ctx: Context, argv: list[bytes], *, only_new: bool) -> bool:
 
 
 def _count_in_cuckoo(found: object, item: bytes) -> int:
-    if not isinstance(found, CUCKOO):
+    if not isinstance(found, CuckooFilter):
         return 0
-    return cuckoo_count(found, item) if type(found) is CUCKOO else found.count(item)
+    return cuckoo_count(found, item) if type(found) is CuckooFilter else found.count(item)
 
 
 @item_commands.command(
@@ -267,9 +264,9 @@ def cf_count(ctx: Context, argv: list[bytes]) -> object:
 )
 def cf_del(ctx: Context, argv: list[bytes]) -> object:
     found = ctx.db.lookup_write(argv[1])
-    if not isinstance(found, CUCKOO):
+    if not isinstance(found, CuckooFilter):
         raise ReplyError(b"Not found")
-    is_single = type(found) is CUCKOO and len(found.layers) == 1  # so it is not compacted
+    is_single = type(found) is CuckooFilter and len(found.layers) == 1  # so it is not compacted
     removed = cuckoo_remove_mark(found, argv[2]) if is_single else found.remove(argv[2])
     if removed:
         ctx.changed(NOTIFY_MODULE, b"cf.del", argv[1])

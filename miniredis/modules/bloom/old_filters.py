@@ -8,7 +8,9 @@ from __future__ import annotations
 
 from hashlib import blake2b
 from math import ceil, log
-from typing import Final
+from typing import ClassVar, Final
+
+from mypy_extensions import mypyc_attr
 
 from miniredis.formats.errors import FormatError
 from miniredis.formats.module_items import MODULE_END
@@ -25,6 +27,7 @@ MAX_LAYERS: Final = 64
 MAX_CAPACITY: Final = 1 << 40
 
 
+@mypyc_attr(acyclic=True)
 class OldLink(SubFilter):
     """Uses enhanced double hashing (Dillinger and Manolios, 2004), in which the step grows too."""
 
@@ -53,11 +56,12 @@ def old_bytes_needed(capacity: int, error_rate: float) -> int:
     return max(ceil(ceil(capacity * -log(error_rate) / (LN2 * LN2)) / 8), 1)
 
 
+@mypyc_attr(acyclic=True)
 class OldBloomFilter(BloomFilter):
     """A Bloom filter of miniredis 0.1; the module docstring says why it remains."""
 
-    ENCODING = OLD_ENCODING
-    OLDEST_ENCODING = OLD_ENCODING
+    ENCODING: ClassVar[int] = OLD_ENCODING
+    OLDEST_ENCODING: ClassVar[int] = OLD_ENCODING
 
     def _hashed(self, item: bytes) -> tuple[int, int]:
         digest = blake2b(item, digest_size=16).digest()
@@ -125,11 +129,12 @@ class OldBloomFilter(BloomFilter):
     error: float
 
 
+@mypyc_attr(acyclic=True)
 class OldCuckooFilter(CuckooFilter):
     """A cuckoo filter of miniredis 0.1; the module docstring says why it remains."""
 
-    ENCODING = OLD_ENCODING
-    OLDEST_ENCODING = OLD_ENCODING
+    ENCODING: ClassVar[int] = OLD_ENCODING
+    OLDEST_ENCODING: ClassVar[int] = OLD_ENCODING
 
     #: Counts the moves of fingerprints, and so chooses the next one to move.
     moves = 0

@@ -7,7 +7,9 @@ from __future__ import annotations
 
 from array import array
 from collections.abc import Callable, Iterator
-from typing import Final
+from typing import ClassVar, Final
+
+from mypy_extensions import mypyc_attr
 
 from miniredis.datatypes.murmur import hash32
 from miniredis.formats.errors import FormatError
@@ -27,14 +29,15 @@ MAX_BYTES: Final = 1 << 30
 TYPE_CODES: Final = {array(code).itemsize: code for code in "QLIHB"}
 
 
+@mypyc_attr(acyclic=True)
 class CountMinSketch(SteppedValue):
     """A count-min sketch with counters of four bytes, in the format of all versions of Redis."""
 
-    TYPE = "CMSk-TYPE"
-    ENCODING = 0
-    OLDEST_ENCODING = 0
-    CHANGES_ON_READ = False
-    MAX_COPIED_BYTES = 2 << 20
+    TYPE: ClassVar[str] = "CMSk-TYPE"
+    ENCODING: ClassVar[int] = 0
+    OLDEST_ENCODING: ClassVar[int] = 0
+    CHANGES_ON_READ: ClassVar[bool] = False
+    MAX_COPIED_BYTES: ClassVar[int] = 2 << 20
 
     __slots__ = ("counters", "depth", "total", "width")
 
@@ -42,7 +45,7 @@ class CountMinSketch(SteppedValue):
         self.width = width
         self.depth = depth
         self.total = 0
-        self.counters = array(TYPE_CODES[counter_bytes], bytes(width * depth * counter_bytes))
+        self.counters = array(TYPE_CODES[counter_bytes], [0]) * (width * depth)
 
     def most(self) -> int:
         """The largest value of a counter."""
@@ -95,7 +98,7 @@ class CountMinSketch(SteppedValue):
         return True
 
     def memory(self) -> int:
-        return SKETCH_MEMORY + self.counters.__sizeof__()  # `getsizeof` is slow, and this runs after each use
+        return SKETCH_MEMORY + self.width * self.depth * self.counters.itemsize
 
     def copy(self) -> CountMinSketch:
         twin = type(self)(1, 1)
@@ -125,11 +128,12 @@ class CountMinSketch(SteppedValue):
         return found
 
 
+@mypyc_attr(acyclic=True)
 class SizedSketch(CountMinSketch):
     """A count-min sketch with counters of another size, in the format that Redis has since 8.12."""
 
-    ENCODING = 1
-    OLDEST_ENCODING = 1
+    ENCODING: ClassVar[int] = 1
+    OLDEST_ENCODING: ClassVar[int] = 1
 
     def save_in_steps(self, items: ItemWriter) -> Iterator[None]:
         items.unsigned(self.width)

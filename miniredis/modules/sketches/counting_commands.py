@@ -34,10 +34,6 @@ BAD_INCREMENT: Final = (
 )
 #: A seed has the bits of one `Random.random`, which takes a fifth of the time of `getrandbits`.
 SEEDS: Final = float(1 << 53)
-# Compiled code reads its own constants directly, but looks up an imported class each time.
-COUNT_MIN: Final[type[CountMinSketch]] = CountMinSketch
-TOP_K: Final[type[TopK]] = TopK
-DIGEST: Final[type[Digest]] = Digest
 
 count_min_add: Final[Callable[[CountMinSketch, bytes, int], int]] = from_native(
     "counting", "count_min_add", CountMinSketch.add
@@ -73,7 +69,7 @@ def _increment(text: bytes) -> int:
 def cms_incrby(ctx: Context, argv: list[bytes]) -> object:
     if len(argv) % 2:
         raise wrong_number_of_arguments(b"cms.incrby")
-    sketch = sketch_to_change(ctx, argv[1], COUNT_MIN, COUNT_MIN_MISSING)
+    sketch = sketch_to_change(ctx, argv[1], CountMinSketch, COUNT_MIN_MISSING)
     for at in range(5, len(argv), 2):  # an invalid number must be refused before the first change
         _increment(argv[at])
     replies: list[object] = []
@@ -99,7 +95,7 @@ def cms_incrby(ctx: Context, argv: list[bytes]) -> object:
     acl="only cms read",
 )
 def cms_query(ctx: Context, argv: list[bytes]) -> object:
-    sketch = sketch_to_read(ctx, argv[1], COUNT_MIN, COUNT_MIN_MISSING)
+    sketch = sketch_to_read(ctx, argv[1], CountMinSketch, COUNT_MIN_MISSING)
     return [count_min_count(sketch, item) for item in argv[2:]]
 
 
@@ -108,7 +104,7 @@ def cms_query(ctx: Context, argv: list[bytes]) -> object:
 
 def count_in_top_k(ctx: Context, key: bytes, words: list[bytes], seed: int, *, has_counts: bool) -> list[object]:
     """Count items; if random numbers were used, the replicated command contains their seed."""
-    sketch = sketch_to_change(ctx, key, TOP_K, TOP_K_MISSING)
+    sketch = sketch_to_change(ctx, key, TopK, TOP_K_MISSING)
     items = words
     counts: list[int] | None = None
     if has_counts:
@@ -180,7 +176,7 @@ def topk_incrby(ctx: Context, argv: list[bytes]) -> object:
     acl="only topk read",
 )
 def topk_query(ctx: Context, argv: list[bytes]) -> object:
-    sketch = sketch_to_read(ctx, argv[1], TOP_K, TOP_K_MISSING)
+    sketch = sketch_to_read(ctx, argv[1], TopK, TOP_K_MISSING)
     return [top_k_has(sketch, item) for item in argv[2:]]
 
 
@@ -221,7 +217,7 @@ def parse_numbers(words: list[bytes], name: bytes) -> list[float]:
     acl="only tdigest write",
 )
 def tdigest_add(ctx: Context, argv: list[bytes]) -> object:
-    digest = sketch_to_change(ctx, argv[1], DIGEST, DIGEST_MISSING)
+    digest = sketch_to_change(ctx, argv[1], Digest, DIGEST_MISSING)
     if len(argv) == 3:
         digest_add(digest, _observation(argv[2]), 1)
     else:
@@ -242,7 +238,7 @@ def tdigest_add(ctx: Context, argv: list[bytes]) -> object:
     acl="only tdigest read fast",
 )
 def tdigest_quantile(ctx: Context, argv: list[bytes]) -> object:
-    digest = sketch_to_read(ctx, argv[1], DIGEST, DIGEST_MISSING)
+    digest = sketch_to_read(ctx, argv[1], Digest, DIGEST_MISSING)
     shares = parse_numbers(argv[2:], b"quantile")
     if any(not 0 <= share <= 1 for share in shares):
         raise digest_error(b"quantile should be in [0,1]")
@@ -267,5 +263,5 @@ def tdigest_quantile(ctx: Context, argv: list[bytes]) -> object:
     acl="only tdigest read fast",
 )
 def tdigest_cdf(ctx: Context, argv: list[bytes]) -> object:
-    digest = sketch_to_read(ctx, argv[1], DIGEST, DIGEST_MISSING)
+    digest = sketch_to_read(ctx, argv[1], Digest, DIGEST_MISSING)
     return [digest_share_below(digest, value) for value in parse_numbers(argv[2:], b"cdf")]

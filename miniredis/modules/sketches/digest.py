@@ -9,7 +9,9 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from math import ceil, floor, inf, isclose, log, nan, pi
-from typing import Final
+from typing import ClassVar, Final
+
+from mypy_extensions import mypyc_attr
 
 from miniredis.formats.errors import FormatError
 from miniredis.modules.items import MAX_LOADED_COUNT, STEP_ELEMENTS, ItemReader, ItemWriter
@@ -21,19 +23,21 @@ LARGEST: Final = float.fromhex("0x1.fffffffffffffp+1023")
 MAX_COMPRESSION: Final = 1 << 32
 FIXED_BYTES: Final = 8
 NODE_BYTES: Final = 16
-#: The objects of a digest without its lists, and of a number.
+#: The objects of an empty digest; a number; a mean with its places in both lists, which keep room for growing.
 DIGEST_MEMORY: Final = 332
 NUMBER_MEMORY: Final = 32
+NODE_MEMORY: Final = NUMBER_MEMORY + 18
 #: The quicksort of Redis takes quadratic time for equal means; it is used only for so many times the same mean.
 MAX_EQUAL: Final = 1000
 
 
+@mypyc_attr(acyclic=True)
 class Digest(SteppedValue):
     """A t-digest; the module docstring describes it."""
 
-    TYPE = "TDIS-TYPE"
-    ENCODING = 0
-    OLDEST_ENCODING = 0
+    TYPE: ClassVar[str] = "TDIS-TYPE"
+    ENCODING: ClassVar[int] = 0
+    OLDEST_ENCODING: ClassVar[int] = 0
 
     __slots__ = (
         "capacity",
@@ -218,9 +222,8 @@ class Digest(SteppedValue):
     # -- copying and saving
 
     def memory(self) -> int:
-        lists = self.means.__sizeof__() + self.weights.__sizeof__()  # `getsizeof` is slow, and this runs after each use
         large_weights = self.merged // 2 if self.merged_weight > 256 * self.merged else 0  # Python shares small ones
-        return DIGEST_MEMORY + lists + NUMBER_MEMORY * (len(self.means) + large_weights)
+        return DIGEST_MEMORY + NODE_MEMORY * len(self.means) + NUMBER_MEMORY * large_weights
 
     def shown_memory(self) -> int:
         """The size that TDIGEST.INFO shows: Redis allocates all nodes at once."""

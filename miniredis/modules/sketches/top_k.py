@@ -10,7 +10,9 @@ from collections.abc import Callable, Iterator
 from functools import lru_cache
 from operator import itemgetter
 from struct import Struct
-from typing import Final
+from typing import ClassVar, Final
+
+from mypy_extensions import mypyc_attr
 
 from miniredis.datatypes.murmur import MASK_32, MASK_64, hash32
 from miniredis.formats.errors import FormatError
@@ -25,7 +27,7 @@ CELL_BYTES: Final = 8
 ENTRY: Final = Struct("<IIQI4x")
 ENTRY_BYTES: Final = ENTRY.size
 #: The memory of a sketch without its cells and its heap; of an entry of the heap; of an item without its text.
-SKETCH_MEMORY: Final = 2750
+SKETCH_MEMORY: Final = 2570
 ENTRY_MEMORY: Final = 16
 ITEM_MEMORY: Final = 40
 #: A counter that is less likely to decay never does: the random numbers have 53 bits.
@@ -64,13 +66,14 @@ def _powers_of(decay: float) -> array[float]:
     return array("d", [decay**power for power in range(DECAYS)])
 
 
+@mypyc_attr(acyclic=True)
 class TopK(SteppedValue):
     """A top-k sketch; the module docstring describes it."""
 
-    TYPE = "TopK-TYPE"
-    CHANGES_ON_READ = False
-    ENCODING = 0
-    OLDEST_ENCODING = 0
+    TYPE: ClassVar[str] = "TopK-TYPE"
+    CHANGES_ON_READ: ClassVar[bool] = False
+    ENCODING: ClassVar[int] = 0
+    OLDEST_ENCODING: ClassVar[int] = 0
 
     __slots__ = ("cells", "decay", "decays", "depth", "heap", "items", "most", "text_bytes", "width")
 

@@ -20,7 +20,7 @@ from miniredis.modules.timeseries.series_data import SeriesData
 from miniredis.resp.errors import ReplyError, error
 from miniredis.resp.numbers import INT64_MAX
 
-SERIES_BYTES: Final = 850
+SERIES_BYTES: Final = 580
 RULE_BYTES: Final = 200
 #: Samples older than the retention are removed when they are more than this and more than a quarter of all.
 MAX_HIDDEN: Final = 256

@@ -13,6 +13,8 @@ from miniredis.modules.values import ModuleValue
 DEFAULT_CHUNK: Final = 4096
 #: An uncompressed series is only saved that way.  In memory it has small chunks, so that late samples are cheap.
 SMALL_CHUNK: Final = 512
+#: The smallest table of a dict, and what a label takes beside its texts.
+LABEL_TABLE_BYTES: Final = 120
 LABEL_BYTES: Final = 110
 
 
@@ -50,7 +52,7 @@ class SeriesData(ModuleValue):
         if self.labels is not self._measured_labels:
             self._measured_labels = self.labels
             self._label_bytes = sum([len(name) + len(value) + LABEL_BYTES for name, value in self.labels.items()])
-        return self._label_bytes
+        return self._label_bytes + LABEL_TABLE_BYTES if self._label_bytes else 0
 
     def last_ms(self) -> int:
         return self.blocks.last_ms

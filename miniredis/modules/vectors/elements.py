@@ -11,6 +11,8 @@ from collections.abc import Iterator
 from itertools import count
 from typing import Final
 
+from mypy_extensions import mypyc_attr
+
 from miniredis.datatypes.table import Table
 from miniredis.datatypes.vectors.vector_index import Graph, VectorIndex, project
 from miniredis.modules.values import ModuleValue
@@ -30,6 +32,8 @@ MAX_FILTERS: Final = 8
 SET_BYTES: Final = 648
 #: The object of a label.
 LABEL_BYTES: Final = 32
+#: An item of a list, with the room that the list keeps for growing.
+SLOT_BYTES: Final = 9
 
 _uids: Final = count()
 
@@ -53,6 +57,7 @@ class Decisions:
             self.known[label >> 3] &= 255 - (1 << (label & 7))
 
 
+@mypyc_attr(acyclic=True)
 class VectorElements(ModuleValue):
     """The elements with their vectors, attributes and cached filter results."""
 
@@ -77,11 +82,11 @@ class VectorElements(ModuleValue):
 
     def memory(self) -> int:
         """Takes constant time.  The room of removed elements stays, for the next ones, and counts."""
-        # This runs after each use, and `getsizeof` takes several times as long as `__sizeof__`.
-        containers = self._elements.__sizeof__() + self._free.__sizeof__() + self.attributes.__sizeof__()
-        caches = self._sorted.__sizeof__() + len(self._decisions) * len(self._elements) // 4
-        objects = self._text_bytes + LABEL_BYTES * len(self._elements) + len(self.projection)
-        return SET_BYTES + self.index.memory() + self._labels.memory() + containers + caches + objects
+        labels = len(self._elements)
+        slots = labels + len(self._free) + (0 if self._sorted is None else len(self._sorted))
+        objects = self._text_bytes + LABEL_BYTES * labels + len(self.projection) + len(self._decisions) * labels // 4
+        tables = self._labels.memory() + self.attributes.__sizeof__()  # `getsizeof` takes several times as long
+        return SET_BYTES + self.index.memory() + tables + SLOT_BYTES * slots + objects
 
     # -- elements
 

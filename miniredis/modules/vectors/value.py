@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import ClassVar
 
+from mypy_extensions import mypyc_attr
+
 from miniredis.datatypes.value import Value
 from miniredis.datatypes.vectors.vector_index import packed_node
 from miniredis.formats.digest import digest_mix, digest_xor
@@ -14,6 +16,7 @@ from miniredis.modules.vectors.elements import VectorElements
 from miniredis.modules.vectors.serialization import SetLoader, write_set
 
 
+@mypyc_attr(acyclic=True)
 class VectorSet(VectorElements):
     TYPE: ClassVar[str] = "vectorset"
     ENCODING: ClassVar[int] = 0
