@@ -4,6 +4,8 @@
 
 #include <string.h>
 
+#include "digits.h"
+
 /* -- integers */
 
 /* Most integers that become objects are lengths, offsets and counts; Python keeps only those up to 256. */
@@ -35,6 +37,15 @@ box_tagged(CPyTagged number)
     if (CPyTagged_CheckShort(number) && number >> 1 < KEPT_INTEGERS)
         return box_int64((long long)(number >> 1));
     return CPyTagged_StealAsObject(number);
+}
+
+PyObject *
+integer_text(CPyTagged number)
+{
+    char text[INTEGER_TEXT];
+    if (CPyTagged_CheckLong(number))
+        return CPyTagged_AsciiBytes(number);
+    return PyBytes_FromStringAndSize(text, put_signed(text, CPyTagged_ShortAsSsize_t(number)) - text);
 }
 
 static inline int
@@ -148,23 +159,60 @@ add_in_place(PyObject *left, PyObject *right)
 
 /* -- byte strings */
 
-/* Whether a text has no byte from `first` to `last`. */
-static inline int
-lacks_letters(PyObject *text, char first, char last)
+/* The text with the other case for the letters from `first` to `last`.  Options mostly need no change. */
+static inline PyObject *
+change_case(PyObject *text, char first, char last)
 {
-    for (Py_ssize_t at = 0; at < PyBytes_GET_SIZE(text); at++)
-        if (PyBytes_AS_STRING(text)[at] >= first && PyBytes_AS_STRING(text)[at] <= last)
-            return 0;
-    return 1;
+    const char *const old = PyBytes_AS_STRING(text);
+    const Py_ssize_t size = PyBytes_GET_SIZE(text);
+    Py_ssize_t at = 0;
+    PyObject *changed;
+    while (at < size && (old[at] < first || old[at] > last))
+        at++;
+    if (at == size)
+        return Py_NewRef(text);
+    changed = PyBytes_FromStringAndSize(NULL, size);
+    for (at = 0; changed != NULL && at < size; at++)
+        PyBytes_AS_STRING(changed)[at] = old[at] < first || old[at] > last ? old[at] : old[at] ^ ('a' ^ 'A');
+    return changed;
 }
 
 /* For bytes in bytes, Python first tries to read the item as an integer, and creates an error that it throws away. */
 int
 contains(PyObject *container, PyObject *item)
 {
-    if (!PyBytes_CheckExact(container) || !PyBytes_CheckExact(item) || PyBytes_GET_SIZE(item) != 1)
+    Py_ssize_t byte = -1;
+    if (PyBytes_CheckExact(container))
+        byte = PyBytes_CheckExact(item) && Py_SIZE(item) == 1 ? (unsigned char)*PyBytes_AS_STRING(item) : index_below(item, 256);
+    if (byte < 0)
         return PySequence_Contains(container, item);
-    return memchr(PyBytes_AS_STRING(container), PyBytes_AS_STRING(item)[0], (size_t)PyBytes_GET_SIZE(container)) != NULL;
+    return memchr(PyBytes_AS_STRING(container), (int)byte, (size_t)PyBytes_GET_SIZE(container)) != NULL;
+}
+
+/* From this size on, Python lets other threads run while it copies. */
+#define JOINED_BYTES 1048576
+
+/* For several pieces without a separator; Python would acquire and release a buffer for each. */
+PyObject *
+join_bytes(PyObject *separator, PyObject *pieces)
+{
+    Py_ssize_t size = 0, at;
+    PyObject *joined;
+    if (!PyBytes_CheckExact(separator) || Py_SIZE(separator) > 0 || !PyList_CheckExact(pieces) || Py_SIZE(pieces) < 2)
+        return CPyBytes_Join(separator, pieces);
+    for (at = 0; at < Py_SIZE(pieces); at++) {
+        PyObject *const piece = PyList_GET_ITEM(pieces, at);
+        if (!PyBytes_CheckExact(piece) || Py_SIZE(piece) >= JOINED_BYTES - size)
+            return CPyBytes_Join(separator, pieces);
+        size += Py_SIZE(piece);
+    }
+    joined = PyBytes_FromStringAndSize(NULL, size);
+    for (at = size = 0; joined != NULL && at < Py_SIZE(pieces); at++) {
+        PyObject *const piece = PyList_GET_ITEM(pieces, at);
+        memcpy(PyBytes_AS_STRING(joined) + size, PyBytes_AS_STRING(piece), (size_t)Py_SIZE(piece));
+        size += Py_SIZE(piece);
+    }
+    return joined;
 }
 
 /* -- calls */
@@ -207,13 +255,16 @@ plain_number(PyObject *text)
     return number;
 }
 
-/* Computes int(bytes), bytes(bytearray) and bytearray() itself.  Inlined, it would slow down `call_object`. */
+/* Computes the usual calls of int, bytes and bytearray itself.  Inlined, it would slow down `call_object`. */
 static CPy_NOINLINE PyObject *
 call_other(PyObject *callable, PyObject *const *args, size_t flagged_count, PyObject *names)
 {
     if (callable == (PyObject *)&PyByteArray_Type && names == NULL && PyVectorcall_NARGS(flagged_count) == 0)
         return PyByteArray_FromStringAndSize(NULL, 0);
     if (names == NULL && PyVectorcall_NARGS(flagged_count) == 1) {
+        if ((callable == (PyObject *)&PyBytes_Type && PyBytes_CheckExact(args[0]))
+            || (callable == (PyObject *)&PyLong_Type && PyLong_CheckExact(args[0])))
+            return Py_NewRef(args[0]);
         if (callable == (PyObject *)&PyBytes_Type && PyByteArray_CheckExact(args[0]))
             return PyBytes_FromStringAndSize(PyByteArray_AS_STRING(args[0]), PyByteArray_GET_SIZE(args[0]));
         if (callable == (PyObject *)&PyLong_Type && PyBytes_CheckExact(args[0])) {
@@ -225,12 +276,16 @@ call_other(PyObject *callable, PyObject *const *args, size_t flagged_count, PyOb
     return PyObject_Vectorcall(callable, args, flagged_count, names);
 }
 
-/* Calls a function in C without the interpreter's checks. */
+/* Calls a function in C, or a method in C that is taken from its class, without the interpreter's checks. */
 PyObject *
 call_object(PyObject *callable, PyObject *const *args, size_t flagged_count, PyObject *names)
 {
     const Py_ssize_t count = PyVectorcall_NARGS(flagged_count);
     const PyCFunctionObject *function = (PyCFunctionObject *)callable;
+    const PyMethodDescrObject *method = (PyMethodDescrObject *)callable;
+    if (names == NULL && Py_IS_TYPE(callable, &PyMethodDescr_Type) && count > 0
+        && Py_IS_TYPE(args[0], PyDescr_TYPE(method)) && takes_directly(method->d_method, count - 1))
+        return call_definition(method->d_method, args[0], args + 1, count - 1);
     if (names == NULL && PyCFunction_CheckExact(callable) && takes_directly(function->m_ml, count))
         return call_definition(function->m_ml, function->m_self, args, count);
     return call_other(callable, args, flagged_count, names);
@@ -323,11 +378,10 @@ call_method(PyObject *name, PyObject *const *args, size_t flagged_count, PyObjec
         KnownMethod *const known = &methods[mixed / (UINT32_MAX / KNOWN_METHODS + 1)];
         if (known->name != name || known->type != type)
             learn_method(known, type, name);
-        /* Options mostly arrive in the case that the command asks for. */
-        if (count == 1
-            && ((known->own == BYTES_UPPER && lacks_letters(args[0], 'a', 'z'))
-                || (known->own == BYTES_LOWER && lacks_letters(args[0], 'A', 'Z'))))
-            return Py_NewRef(args[0]);
+        if (count == 1 && known->own == BYTES_UPPER)
+            return change_case(args[0], 'a', 'z');
+        if (count == 1 && known->own == BYTES_LOWER)
+            return change_case(args[0], 'A', 'Z');
         if (known->own == BYTES_FIND) {
             const Py_ssize_t place = find_bytes(args, count);
             if (place >= -1)

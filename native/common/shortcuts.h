@@ -12,27 +12,46 @@
 bool is_less_if_long(CPyTagged left, CPyTagged right);
 PyObject *box_int64(long long number);
 PyObject *box_tagged(CPyTagged number);
+PyObject *integer_text(CPyTagged number);
 PyObject *get_item(PyObject *container, PyObject *key);
 int set_item(PyObject *container, PyObject *key, PyObject *value);
 int delete_item(PyObject *container, PyObject *key);
 PyObject *add_in_place(PyObject *left, PyObject *right);
 int contains(PyObject *container, PyObject *item);
+PyObject *join_bytes(PyObject *separator, PyObject *pieces);
 PyObject *call_object(PyObject *callable, PyObject *const *args, size_t flagged_count, PyObject *names);
 PyObject *call_method(PyObject *name, PyObject *const *args, size_t flagged_count, PyObject *names);
 
 #define CPyTagged_IsLt_ is_less_if_long
 #define PyLong_FromLongLong box_int64
 #define CPyTagged_StealAsObject box_tagged
+#define CPyTagged_AsciiBytes integer_text
 #define PyObject_GetItem get_item
 #define PyObject_SetItem set_item
 #define PyObject_DelItem delete_item
 #define PyNumber_InPlaceAdd add_in_place
 #define PySequence_Contains contains
+#define CPyBytes_Join join_bytes
 #define PyObject_Vectorcall call_object
 #define PyObject_VectorcallMethod call_method
 
 /* Inline code gains only where it is optimised, and would make the other units slow to compile. */
 #ifdef HOT_UNIT
+
+/* -- integers */
+
+/* mypyc leaves a factor that is negative or has over 30 bits, such as a Unix time, to Python. */
+static inline CPyTagged
+multiply(CPyTagged left, CPyTagged right)
+{
+    Py_ssize_t product;
+    if (CPyTagged_CheckShort(left | right)
+        && !__builtin_mul_overflow((Py_ssize_t)left, CPyTagged_ShortAsSsize_t(right), &product))
+        return (CPyTagged)product;
+    return CPyTagged_Multiply_(left, right);
+}
+
+#define CPyTagged_Multiply multiply
 
 /* -- lists */
 

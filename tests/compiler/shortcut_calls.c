@@ -64,6 +64,18 @@ box(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
 }
 
 static PyObject *
+text(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
+{
+    return CPyTagged_AsciiBytes(CPyTagged_BorrowFromObject(args[0]));
+}
+
+static PyObject *
+join(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
+{
+    return CPyBytes_Join(args[0], args[1]);
+}
+
+static PyObject *
 has(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
 {
     const int found = PySequence_Contains(args[0], args[1]);
@@ -82,11 +94,18 @@ is_less(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
     return PyBool_FromLong(CPyTagged_IsLt_(CPyTagged_BorrowFromObject(args[0]), CPyTagged_BorrowFromObject(args[1])));
 }
 
+static PyObject *
+times(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
+{
+    return CPyTagged_StealAsObject(
+        CPyTagged_Multiply(CPyTagged_BorrowFromObject(args[0]), CPyTagged_BorrowFromObject(args[1])));
+}
+
 #define ENTRY(name) {#name, (PyCFunction)(void (*)(void))name, METH_FASTCALL, NULL}
 
 static PyMethodDef methods[] = {
     ENTRY(call), ENTRY(method), ENTRY(items), ENTRY(item), ENTRY(append), ENTRY(is_less), ENTRY(has),
-    ENTRY(put), ENTRY(delete), ENTRY(add), ENTRY(box), {0},
+    ENTRY(put), ENTRY(delete), ENTRY(add), ENTRY(box), ENTRY(text), ENTRY(join), ENTRY(times), {0},
 };
 static struct PyModuleDef module = {PyModuleDef_HEAD_INIT, "shortcut_calls", NULL, -1, methods};
 

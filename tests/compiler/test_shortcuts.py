@@ -68,8 +68,12 @@ def test_functions_and_conversions(calls: ModuleType) -> None:
         max,
         sys.getdefaultencoding,
         lambda *words: words,
+        bytes.isdigit,
+        bytes.strip,
+        list.count,
     ]
     texts = [b"", b"007", b"-1", b" 1", b"1_0", b"9" * 18, b"9" * 19, b"1x", bytearray(b"12"), bytearray(), 3]
+    texts += [True, Shouting(b"1")]
     for function, arguments in product(functions, [(), *zip(texts), (7, 2), ([1, 5], 2), (b"11", 2)]):
         assert outcome(calls.call, function, *arguments) == outcome(function, *arguments)
 
@@ -137,11 +141,20 @@ def test_integers_become_objects(calls: ModuleType) -> None:
     edges = [*(10**power for power in range(19)), 1 << 11, 1 << 62, (1 << 63) - 2]
     for number in [*range(3000), *(sign * edge + step for edge in edges for sign in (1, -1) for step in (-1, 0, 1))]:
         assert calls.box(number) == (number, number)
+        assert calls.text(number) == b"%d" % number
 
 
 def test_items_are_found_in_containers(calls: ModuleType) -> None:
-    for container, item in product([b"", b"a\0b", bytearray(b"a"), [b"a"]], [b"", b"a", b"\0", b"c", b"a\0", 97, "a"]):
+    items = [b"", b"a", b"\0", b"\xff", b"c", b"a\0", 0, 97, 255, 256, 353, -1, "a"]
+    for container, item in product([b"", b"a\0b\xff", bytearray(b"a"), [b"a"]], items):
         assert outcome(calls.has, container, item) == outcome(operator.contains, container, item)
+
+
+def test_pieces_are_joined(calls: ModuleType) -> None:
+    pieces = [b"", b"a", b"bc\0", bytes(700_000), bytearray(b"d"), Shouting(b"e"), "f"]
+    for separator, count, make in product([b"", b", "], range(3), [list, tuple]):
+        for chosen in map(make, product(pieces, repeat=count)):
+            assert outcome(calls.join, separator, chosen) == outcome(separator.join, chosen)
 
 
 def test_the_case_of_letters(calls: ModuleType) -> None:
@@ -150,9 +163,9 @@ def test_the_case_of_letters(calls: ModuleType) -> None:
         assert calls.method(name, text) == getattr(text, name)()
 
 
-def test_comparisons(calls: ModuleType) -> None:
-    numbers = [
-        sign * size + step for sign in (1, -1) for size in (0, 1 << 62, 1 << 63, 1 << 128) for step in (-1, 0, 1)
-    ]
+def test_comparisons_and_products(calls: ModuleType) -> None:
+    sizes = (0, 1000, 1 << 31, 1 << 61, 1 << 62, 1 << 63, 1 << 128)
+    numbers = [sign * size + step for sign in (1, -1) for size in sizes for step in (-2, -1, 0, 1)]
     for left, right in product(numbers, repeat=2):
         assert calls.is_less(left, right) == (left < right)
+        assert calls.times(left, right) == left * right

@@ -34,7 +34,7 @@ REASON_FILE = Path("miniredis", "not_compiled.txt")
 FLAGS = compiler_flags(sys.platform)
 IS_WINDOWS = sys.platform == "win32"
 RARE = Path("native", "common", "rare.h")
-SHORTCUTS = [RARE.with_name(name) for name in ("shortcuts.h", "shortcut_calls.h")]
+SHORTCUTS = [RARE.with_name(name) for name in ("shortcuts.h", "shortcut_calls.h", "digits.h")]
 #: Warnings about generated code help nobody, but a missing declaration would give wrong code.
 GENERATED_FLAGS = ["-Wno-all", "-Wno-cpp", "-Werror=implicit-function-declaration", "-include", str(RARE)]
 
