@@ -11,7 +11,7 @@ from collections.abc import Callable
 from typing import Any, Final
 
 from miniredis.native import from_native, native_module
-from miniredis.resp.numbers import format_double
+from miniredis.resp.numbers import format_double_in_python
 from miniredis.resp.replies import Status
 
 #: Replies that are nested deeper are encoded by encoder.py.
@@ -69,7 +69,7 @@ def _append_plain(parts: list[bytes], reply: object, resp: int, takes_status: bo
             return False
         parts.append(b":%d\r\n" % reply)
     elif isinstance(reply, float):
-        digits = format_double(reply)
+        digits = format_double_in_python(reply)
         parts.append(b"," + digits + b"\r\n" if resp == 3 else encode_bulk_in_python(digits))
     elif isinstance(reply, list) and depth < MAX_DEPTH:
         parts.append(b"*%d\r\n" % len(reply))

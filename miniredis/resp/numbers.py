@@ -24,6 +24,7 @@ _HEX: Final = re.compile(rb"([+-]?)0[xX](?=\.?[0-9a-fA-F])([0-9a-fA-F]*)(?:\.([0
 _INFINITY: Final = re.compile(rb"([+-]?)inf(?:inity)?", re.IGNORECASE)
 _UNSIGNED: Final = re.compile(rb"[ \t\n\v\f\r]*\+?([0-9]+)")
 _NONZERO_DIGIT: Final = re.compile(rb"[1-9a-fA-F]")
+_NUMBER_STARTS: Final = b"0123456789+-.iI"
 
 #: A double represents every whole number with up to this many digits exactly.
 _EXACT_DIGITS: Final = 15
@@ -116,6 +117,8 @@ def parse_double(text: bytes) -> float | None:
         plain = _parse_decimal(text)
         if plain is not None:
             return plain
+    if length == 0 or text[0] not in _NUMBER_STARTS:
+        return None
     if text == b"-inf" or text == b"+inf":  # the usual bounds of ranges
         return -inf if text == b"-inf" else inf
     if _DECIMAL.fullmatch(text) is not None:
@@ -154,7 +157,7 @@ def _spells_zero(text: bytes) -> bool:
     return _NONZERO_DIGIT.search(found[2] + (found[3] or b"")) is None
 
 
-def format_double(value: float) -> bytes:
+def format_double_in_python(value: float) -> bytes:
     """Format a double as Redis 8 does: the fewest digits that parse to the same value; also `inf`, `-inf`, `nan`, `-0`.
 
     Values with at most six decimals and values between 0.001 and 10000 have no exponent.
@@ -167,6 +170,9 @@ def format_double(value: float) -> bytes:
     if "e" not in text and (len(text) - text.find(".") <= 7 or 0.001 <= value < 10000 or -10000 < value <= -0.001):
         return b"-0" if value == 0 else text.encode()
     return _with_exponent(text)
+
+
+format_double: Final[Callable[[float], bytes]] = from_native("decimals", "format_double", format_double_in_python)
 
 
 def shortest_digits(value: float) -> bytes:

@@ -4,6 +4,7 @@
 #define MINIREDIS_DOUBLE_TEXT_H
 
 #include <math.h>
+#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -91,11 +92,42 @@ put_short_decimal(char *to, double value)
     return to;
 }
 
+/* Write a number that is not whole as Python does; NULL unless its fraction fits 60 bits, which it does from 2**-7 on.
+ *
+ * This is the free-format algorithm of Steele and White: digits are generated until the text, or the text with a greater
+ * last digit, is nearer to the value than `margin`, half the distance to the next double.  (Below a power of two that
+ * distance is smaller, but such a value ends after seven digits.)  All numbers are multiples of 1 / `one`.
+ */
+static char *
+put_long_decimal(char *to, double value)
+{
+    uint64_t scaled, one, rest, margin = 1;
+    int exponent, bits, digit;
+    if (!(fabs(value) >= 0x1p-7 && fabs(value) < 0x1p52))
+        return NULL;
+    scaled = (uint64_t)(frexp(fabs(value), &exponent) * 0x1p54);
+    bits = 54 - exponent;
+    one = (uint64_t)1 << bits;
+    if (value < 0)
+        *to++ = '-';
+    to = put_digits(to, scaled >> bits);
+    *to++ = '.';
+    for (rest = scaled & (one - 1);; *to++ = (char)('0' + digit)) {
+        digit = (int)(rest * 10 >> bits);
+        rest = rest * 10 & (one - 1);
+        margin *= 10;
+        if (rest < margin || one - rest < margin)
+            break;
+    }
+    *to++ = (char)('0' + digit + (2 * rest + (digit & 1) > one)); /* the nearer one; ties to even */
+    return to;
+}
+
 /* Return the length of the text, which may not be zero-terminated; -1 with an exception. */
 static int
 double_text(double value, char *text)
 {
-    char *python, *end;
+    char python[DOUBLE_TEXT], *end;
     int length;
     if (value >= -LARGEST_WHOLE && value <= LARGEST_WHOLE && value == (double)(long long)value
         && (value != 0 || !signbit(value)))
@@ -103,19 +135,21 @@ double_text(double value, char *text)
     end = put_short_decimal(text, value);
     if (end != NULL)
         return (int)(end - text);
-    python = PyOS_double_to_string(value, 'r', 0, Py_DTSF_ADD_DOT_0, NULL);
-    if (python == NULL)
-        return -1;
-    length = (int)strlen(python);
     if (value == 0)
-        length = snprintf(text, DOUBLE_TEXT, "-0");
-    else if (!strchr(python, 'e')
-             && (!strchr(python, '.') || length - (strchr(python, '.') - python) <= 7
-                 || (fabs(value) >= 0.001 && fabs(value) < 10000)))
-        memcpy(text, python, length);
-    else
-        length = text_with_exponent(python, text);
-    PyMem_Free(python);
+        return snprintf(text, DOUBLE_TEXT, "-0");
+    if ((end = put_long_decimal(python, value)) != NULL)
+        *end = '\0';
+    else if ((end = PyOS_double_to_string(value, 'r', 0, Py_DTSF_ADD_DOT_0, NULL)) == NULL)
+        return -1;
+    else {
+        strcpy(python, end);
+        PyMem_Free(end);
+    }
+    length = (int)strlen(python);
+    if (strchr(python, 'e')
+        || (strchr(python, '.') && length - (strchr(python, '.') - python) > 7 && (fabs(value) < 0.001 || fabs(value) >= 10000)))
+        return text_with_exponent(python, text);
+    memcpy(text, python, length);
     return length;
 }
 

@@ -1,6 +1,6 @@
 /* Parses and adds plain decimal numbers, such as -12.50, with integers of 128 bits.  miniredis/resp/numbers.py has the
  * general functions, documents the formats, and is used for every text for which these return None.  The tests compare
- * both.
+ * both.  `format_double` has a twin there.
  *
  * A decimal is digits / 10**places.  One division with a remainder gives more bits of the quotient than a double or a
  * long double has, so it can be rounded exactly, ties to even.  Without such integers, the functions return None.
@@ -11,7 +11,7 @@
 #include <math.h>
 #include <stdint.h>
 
-#include "../common/digits.h"
+#include "../common/double_text.h"
 
 #define DOUBLE_BITS 53
 #define LONG_DOUBLE_BITS 64
@@ -175,7 +175,18 @@ add_decimals(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
     return end == NULL ? Py_NewRef(Py_None) : PyBytes_FromStringAndSize(text, end - text);
 }
 
+/* format_double(value: float) -> bytes */
+static PyObject *
+format_double(PyObject *module, PyObject *number)
+{
+    char text[DOUBLE_TEXT];
+    const double value = PyFloat_AsDouble(number);
+    const int length = value == -1 && PyErr_Occurred() ? -1 : double_text(value, text);
+    return length < 0 ? NULL : PyBytes_FromStringAndSize(text, length);
+}
+
 static PyMethodDef methods[] = {
+    {"format_double", format_double, METH_O, NULL},
     {"parse_decimal", parse_decimal, METH_O, NULL},
     {"add_decimals", (PyCFunction)(void (*)(void))add_decimals, METH_FASTCALL, NULL},
     {NULL, NULL, 0, NULL},

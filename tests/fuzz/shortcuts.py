@@ -21,7 +21,13 @@ from miniredis.datatypes.strings.hyperloglog import (
 from miniredis.engine_commands.info_lines import info_line, info_lines
 from miniredis.formats.compact import intset, listpack
 from miniredis.resp.encoder import encode_command, encode_reply
-from miniredis.resp.numbers import add_long_double, add_plain_decimals, format_double, parse_double, round_double
+from miniredis.resp.numbers import (
+    add_long_double,
+    add_plain_decimals,
+    format_double_in_python,
+    parse_double,
+    round_double,
+)
 
 
 def run_decimals(data: bytes) -> None:
@@ -31,7 +37,7 @@ def run_decimals(data: bytes) -> None:
     value = parse_double(first)
     if value is not None:
         assert value == round_double(first)
-        assert encode_reply([value], 2) == encode_command([format_double(value)])
+        assert encode_reply([value], 2) == encode_command([format_double_in_python(value)])
     entry_id = parse_id(second, 0)
     assert entry_id < 0 or parse_id(format_id(entry_id), 0) == entry_id
 

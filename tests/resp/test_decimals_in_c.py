@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from math import inf, nan, nextafter
 from random import Random
 from types import ModuleType
 
@@ -32,6 +33,18 @@ def test_decimals_are_rounded_to_the_nearest_double(native: ModuleType) -> None:
     parsed = [(text, value) for text in texts if (value := native.parse_decimal(text)) is not None]
     assert len(parsed) > 0.8 * len(texts)
     assert [text for text, value in parsed if repr(value) != repr(float(text))] == []
+
+
+def test_doubles_get_their_shortest_digits(native: ModuleType) -> None:
+    random = Random(4)
+    powers = [2.0**power for power in range(-12, 56)] + [10.0**power for power in range(-5, 18)]
+    values = [0.0, inf, nan, 5e-324, *powers, *(nextafter(power, side) for power in powers for side in (0, inf))]
+    values += [2.0**power + eighths / 8 for power in range(44, 52) for eighths in range(8)]  # ties of the last digit
+    for _ in range(examples(10_000)):
+        value = random.random() * random.choice(powers)
+        values += [value, round(value, random.randrange(17))]
+    values += [-value for value in values]
+    assert [value for value in values if native.format_double(value) != numbers.format_double_in_python(value)] == []
 
 
 def test_sums_have_the_digits_of_long_doubles(native: ModuleType) -> None:
