@@ -13,7 +13,6 @@ A form below `CONVERTED` is an RDB type code, and the rest is what Redis stores 
 from __future__ import annotations
 
 from collections.abc import Callable
-from sys import getsizeof
 from typing import Any, Final
 
 from miniredis.datatypes.value import Value
@@ -69,7 +68,7 @@ class FlatForms:
     def stored_form(self, value: object, may_flatten: bool) -> object:
         """The flat form of a value that was used, if it may and can have one; else the bytes that it takes."""
         if not isinstance(value, Value):
-            return getsizeof(value) + _ALLOCATION_BYTES
+            return value.__sizeof__() + _ALLOCATION_BYTES
         try:
             if self.measures and type(value) in self.measures:
                 return max(self.measures[type(value)](value), 0)

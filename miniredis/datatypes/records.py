@@ -98,7 +98,10 @@ class RecordsInPython:
         return self.peek(key) is not None
 
     def put(self, key: bytes, value: object, expiry_ms: int | None, now_ms: int | None, stamp: int | None) -> int:
-        """Store a value, and the expiry and stamp unless they are None; nothing if the key expires by `now_ms`."""
+        """Store a value, and the expiry and stamp unless they are None; nothing if the key expires by `now_ms`.
+
+        An existing key that keeps its expiry also keeps its stamp.
+        """
         if now_ms is not None and self._expiries and 0 <= self._expiries.get(key, -1) <= now_ms:
             return IS_DUE
         place = self._place(key)
@@ -118,7 +121,7 @@ class RecordsInPython:
             self._open[key] = value
         if expiry_ms is not None and (expiry_ms >= 0 or self._expiries):
             self.set_expiry(key, expiry_ms)
-        if stamp is not None:
+        if stamp is not None and (old is None or expiry_ms is not None):
             self._stamps[key] = stamp
         return ADDED if old is None else REPLACED_BYTES if type(old) is bytes else REPLACED_OBJECT
 

@@ -129,7 +129,7 @@ class Table:
         return self.put(key, value, None, None, None)
 
     def put(self, key: bytes, value: object, expiry_ms: object, now_ms: object, stamp: object) -> i64:
-        """Like `store`, with an expiry and a stamp unless they are None; only IS_DUE if the key expires by `now_ms`."""
+        """Like `store`, with an expiry and a stamp as in `RecordsInPython.put`; only IS_DUE if due by `now_ms`."""
         if self.guards is not None:
             self._before_change(key)
         outcome: i64 = records_put(self._records, key, value, expiry_ms, now_ms, stamp)

@@ -216,7 +216,7 @@ class Database:
     def _put(self, key: bytes, value: object, expiry_ms: object, now_ms: object) -> i64:
         """Store a value as `Table.put` does; with an expiry, overwriting a key is a use of it."""
         access = self.access
-        stamps = access is not None and expiry_ms is not None and access.stamps_uses()
+        stamps = access is not None and access.stamps_uses()
         outcome = self.table.put(key, value, expiry_ms, now_ms, self._now() if stamps else None)
         if outcome == IS_DUE:
             return outcome

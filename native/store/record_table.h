@@ -6,7 +6,7 @@
  *
  * Invariants:
  * - Each record has one slot, with the position of its key and its ref.
- * - A record of KIND_OPEN has the number of the entry of `open` that has its ref.
+ * - A record of KIND_OPEN has the number of the entry of `open` that has its ref and its position.
  * - `counted` is the sum of what is counted for objects: long keys, values of KIND_OBJECT and open values.
  * - `is_busy` is set while Python code runs in the middle of an operation; the table cannot be used then.
  *
@@ -33,7 +33,7 @@ typedef struct {
     PyObject *object;
     PyObject *flat; /* what it was opened from, or NULL */
     int64_t counted;
-    uint32_t ref;
+    uint32_t ref, position;
 } Open;
 
 typedef struct {
@@ -116,9 +116,10 @@ table_drop_record(Table *table, uint32_t ref)
     const uint32_t moved = chunks_remove(&table->chunks, ref);
     if (moved != ref) {
         const Record *record = chunks_record(&table->chunks, ref);
-        index_slot_of(&table->index, table_position(record_key(record)), moved)->ref = ref;
-        if (record->kind == KIND_OPEN)
-            table_open_entry(table, record)->ref = ref;
+        Open *open = record->kind == KIND_OPEN ? table_open_entry(table, record) : NULL;
+        index_slot_of(&table->index, open != NULL ? open->position : table_position(record_key(record)), moved)->ref = ref;
+        if (open != NULL)
+            open->ref = ref;
     }
 }
 
@@ -160,10 +161,10 @@ table_add(Table *table, uint32_t position, Text key, PyObject *object, const Con
     return ref;
 }
 
-/* Replace the contents of a record, which may be taken from itself, and return its ref then.  `slot` may be NULL.
+/* Replace the contents of a record, which may be taken from itself, and return its ref then.
  * The caller sees to the objects of the old and the new value. */
 static int64_t
-table_rewrite(Table *table, uint32_t ref, Slot *slot, const Contents *contents)
+table_rewrite(Table *table, uint32_t ref, uint32_t position, const Contents *contents)
 {
     Record *old = chunks_record(&table->chunks, ref);
     const Record head = head_for(old->key_size, contents);
@@ -194,9 +195,7 @@ table_rewrite(Table *table, uint32_t ref, Slot *slot, const Contents *contents)
             return -1;
         record = chunks_record(&table->chunks, (uint32_t)added);
         record_fill(record, record_key_at(old), contents);
-        if (slot == NULL)
-            slot = index_slot_of(&table->index, table_position(record_key(record)), ref);
-        slot->ref = (uint32_t)added;
+        index_slot_of(&table->index, position, ref)->ref = (uint32_t)added;
         table_drop_record(table, ref);
     }
     table->unusual += record_is_unusual(record) - was_unusual;
@@ -216,9 +215,11 @@ table_relabel(Table *table, Slot *slot, int64_t expiry_ms, int64_t stamp)
 {
     Record *record = table_record(table, slot);
     Contents contents = record_contents(record);
+    if (contents.expiry_ms == expiry_ms && contents.stamp == stamp)
+        return 0;
     contents.expiry_ms = expiry_ms;
     contents.stamp = stamp;
-    if (table_rewrite(table, slot->ref, slot, &contents) < 0)
+    if (table_rewrite(table, slot->ref, slot->position, &contents) < 0)
         return -1;
     if (contents.kind == KIND_OPEN)
         table_open_entry(table, table_record(table, slot))->ref = slot->ref;
@@ -287,7 +288,7 @@ table_close(Table *table, uint32_t number, int may_flatten)
         record->kind = KIND_FLAT;
         table->unusual -= !record_is_unusual(record);
     }
-    else if ((held.counted == -1 && PyErr_Occurred()) || table_rewrite(table, open.ref, NULL, &contents) < 0) {
+    else if ((held.counted == -1 && PyErr_Occurred()) || table_rewrite(table, open.ref, open.position, &contents) < 0) {
         Py_DECREF(form);
         return -1;
     }
@@ -357,7 +358,7 @@ static inline PyObject *
 table_open(Table *table, const Slot *slot)
 {
     Record *record = table_record(table, slot);
-    Open open = {NULL, NULL, 0, slot->ref};
+    Open open = {NULL, NULL, 0, slot->ref, slot->position};
     if (record->kind == KIND_BYTES || record->kind == KIND_OPEN || table->openers == NULL
         || (record->kind == KIND_OBJECT && PyBytes_CheckExact(record_held(record).object)))
         return table_value(table, record);
@@ -395,8 +396,8 @@ table_owned(const Table *table, const Record *record)
     if (record->kind == KIND_OPEN)
         return (Owned){*table_open_entry(table, record), table_open_entry(table, record) - table->open};
     if (record->kind == KIND_OBJECT)
-        return (Owned){{record_held(record).object, NULL, record_held(record).counted, 0}, -1};
-    return (Owned){{NULL, NULL, 0, 0}, -1};
+        return (Owned){{record_held(record).object, NULL, record_held(record).counted, 0, 0}, -1};
+    return (Owned){{NULL, NULL, 0, 0, 0}, -1};
 }
 
 /* Give up a value that is in no record any more. */
@@ -416,7 +417,7 @@ table_disown(Table *table, Owned owned)
 static int
 table_store(Table *table, Slot *slot, uint32_t position, PyObject *key, PyObject *value, int64_t expiry_ms, int64_t stamp)
 {
-    const Owned before = slot == NULL ? (Owned){{NULL, NULL, 0, 0}, -1} : table_owned(table, table_record(table, slot));
+    const Owned before = slot == NULL ? (Owned){{NULL, NULL, 0, 0, 0}, -1} : table_owned(table, table_record(table, slot));
     const int is_bytes = PyBytes_CheckExact(value);
     Contents contents = {KIND_BYTES, {NULL, 0}, expiry_ms, stamp};
     Held held = {value, is_bytes ? Py_SIZE(value) + BYTES_OVERHEAD : 0};
@@ -436,14 +437,14 @@ table_store(Table *table, Slot *slot, uint32_t position, PyObject *key, PyObject
         contents.kind = KIND_OPEN;
         contents.value = (Text){(const char *)&number, sizeof number};
     }
-    ref = slot == NULL ? table_add(table, position, text_of(key), key, &contents) : table_rewrite(table, slot->ref, slot, &contents);
+    ref = slot == NULL ? table_add(table, position, text_of(key), key, &contents) : table_rewrite(table, slot->ref, slot->position, &contents);
     if (ref < 0)
         return -1;
     if (contents.kind != KIND_BYTES) {
         Py_INCREF(value);
         table->counted += held.counted;
         if (contents.kind == KIND_OPEN)
-            table->open[table->open_count++] = (Open){value, NULL, 0, (uint32_t)ref};
+            table->open[table->open_count++] = (Open){value, NULL, 0, (uint32_t)ref, position};
     }
     table_disown(table, before);
     return 0;

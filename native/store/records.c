@@ -205,6 +205,7 @@ put_value(Table *table, PyObject *key, PyObject *value, PyObject *expiry, PyObje
         const Record *record = table_record(table, slot);
         expiry_ms = record_expiry(record);
         new_stamp = record_stamp(record);
+        stamp = expiry == Py_None ? Py_None : stamp;
         outcome = is_string(record) ? REPLACED_BYTES : REPLACED_OBJECT;
         if (expiry_ms >= 0 && now != Py_None) {
             if (parse_number(now, &now_ms) < 0)
