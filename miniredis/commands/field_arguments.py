@@ -29,10 +29,10 @@ def absolute_ms(ctx: Context, argument: bytes, unit_ms: int, relative: bool, com
     given = parse_int(argument)
     if given < 0:
         raise error(b"invalid expire time, must be >= 0")
-    base_ms = ctx.now_ms if relative else 0
-    if given * unit_ms > INT64_MAX - base_ms:
+    when_ms = given * unit_ms + (ctx.now_ms if relative else 0)
+    if when_ms > INT64_MAX:
         raise invalid_expire(command)
-    return given * unit_ms + base_ms
+    return when_ms
 
 
 def _misplaced(word: bytes) -> ReplyError:

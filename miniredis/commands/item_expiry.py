@@ -88,7 +88,7 @@ class ExpiryCommands:
 
     def replay_expiry(self, ctx: Context, key: bytes, items: list[bytes], at_ms: int) -> None:
         """Replay that these items have this expiry now.  The removal of expiries is replayed as it was received."""
-        if at_ms != NO_EXPIRY:
+        if at_ms != NO_EXPIRY and ctx.effects.replaying:
             command = self._kind.letter.upper() + b"PEXPIREAT"
             ctx.replay_as([command, key, b"%d" % at_ms, self._keyword, b"%d" % len(items), *items])
 

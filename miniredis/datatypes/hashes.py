@@ -15,6 +15,7 @@ from typing import Final, cast
 
 from mypy_extensions import i64, mypyc_attr
 
+from miniredis.datatypes.draws import draw_any, draw_different
 from miniredis.datatypes.field_expiry import NO_EXPIRY, FieldExpiry, earliest_first
 from miniredis.datatypes.flat_forms import CONVERTED, FLAT_LIMIT, HASH_LISTPACK
 from miniredis.datatypes.item_packs import (
@@ -33,6 +34,7 @@ from miniredis.datatypes.item_packs import (
     items_has,
     items_put,
     items_set_expiry,
+    items_widen,
     pack_of,
     with_form,
 )
@@ -43,7 +45,6 @@ from miniredis.datatypes.value import Collection
 
 HASH_CONVERTED: Final = HASH_LISTPACK + CONVERTED
 _EMPTY: Final = pack_of(HASH_LISTPACK, [])
-_EMPTY_EXPIRING: Final = pack_of(EXPIRING, [])
 _OBJECT_BYTES: Final = 120  # the object, and the header and rounding of its `bytes`
 _UNKNOWN: Final = -2
 
@@ -304,9 +305,9 @@ class HashValue(Collection):
             return cast("list[bytes]", table.sample(random, count, is_unique, with_values))
         found = self.fields()
         if not is_unique:
-            found = random.choices(found, k=count)
+            found = draw_any(random, found, count)
         elif count < size:
-            found = random.sample(found, count)
+            found = draw_different(random, found, count)
         elif with_values:
             return self.items()
         if not with_values:
@@ -341,10 +342,9 @@ class HashValue(Collection):
     def make_room_for_expiries(self) -> None:
         """Convert the encoding as Redis does before it sets expiries, even if none of the fields exists."""
         pack = self._pack
-        if pack is _EMPTY:
-            self._pack = _EMPTY_EXPIRING
-        elif pack[0] < EXPIRING:
-            self._repack(EXPIRING if pack[0] == HASH_LISTPACK else EXPIRING_CONVERTED, {})
+        if pack[0] < EXPIRING:
+            self._pack = items_widen(pack, EXPIRING if pack[0] == HASH_LISTPACK else EXPIRING_CONVERTED)
+            self._earliest_ms = _UNKNOWN
 
     def set_expiry(self, field: bytes, at_ms: int) -> None:
         """Set the expiry of an existing field.  The encoding of a small hash becomes listpackex."""
@@ -394,7 +394,7 @@ class HashValue(Collection):
         """Undo `hide_due`: the primary sent a write, or the replica was promoted."""
         expiry = self._expiry
         if expiry is not None and self._table is None:
-            self._repack(self._pack[0], expiry.times())
+            self._repack(expiry.times())
             self._expiry = None
         elif expiry is not None and expiry.hidden:
             expiry.show_hidden()
@@ -422,13 +422,13 @@ class HashValue(Collection):
             del found[2::3]
         return found
 
-    def _repack(self, form: int, times: dict[bytes, int]) -> None:
+    def _repack(self, times: dict[bytes, int]) -> None:
         """Pack the fields with these expiries."""
         items = self._packed_items()
         elements: list[bytes] = []
         for at in range(0, len(items), 2):
             elements += [items[at], items[at + 1], b"%d" % times[items[at]] if items[at] in times else b"-1"]
-        self._pack = pack_of(form, elements)
+        self._pack = pack_of(self._pack[0], elements)
         self._earliest_ms = _UNKNOWN
 
     def _separate_expiries(self) -> FieldExpiry:

@@ -129,6 +129,12 @@ def items_earliest_in_python(pack: bytes) -> int:
     return min([int(text) for text in elements_of(pack)[2::3] if text != b"-1"], default=-1)
 
 
+def items_widen_in_python(pack: bytes, form: int) -> bytes:
+    """The pack of a hash without expiries, in a form that has them."""
+    found = elements_of(pack)
+    return pack_of(form, [element for at in range(0, len(found), 2) for element in (found[at], found[at + 1], b"-1")])
+
+
 def items_choose_in_python(pack: bytes, names: list[bytes], wanted: bool) -> list[bytes]:
     """Those of `names` that are in the pack, or if `wanted` is false, those that are not."""
     here = set(elements_of(pack)[:: entry_width(pack)])
@@ -159,3 +165,4 @@ items_put: Final[Callable[[bytes, bytes, bytes], bytes]] = from_native("item_pac
 items_set_expiry: Final[Callable[[bytes, bytes, int], bytes]] = from_native(
     "item_packs", "items_set_expiry", items_set_expiry_in_python
 )
+items_widen: Final[Callable[[bytes, int], bytes]] = from_native("item_packs", "items_widen", items_widen_in_python)

@@ -226,6 +226,35 @@ items_earliest(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
     return PyLong_FromLongLong(earliest);
 }
 
+/* items_widen(pack, form) -> bytes */
+static PyObject *
+items_widen(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
+{
+    unsigned char none[MAX_ELEMENT_HEAD], *to;
+    const size_t none_size = put_element_number(none, -1) - none;
+    Pack pack;
+    Place at, after;
+    PyObject *made;
+    Py_ssize_t left;
+    long form;
+    if (pack_open(&pack, args, nargs, 2) < 0 || ((form = PyLong_AsLong(args[1])) == -1 && PyErr_Occurred()))
+        return NULL;
+    left = pack.count / 2;
+    if ((made = pack_new((int)form, pack.end - pack.first + left * none_size, 3 * left)) == NULL)
+        return NULL;
+    to = (unsigned char *)PyBytes_AS_STRING(made) + PACK_HEADER;
+    for (at = pack.first; left > 0 && (after = items_skip(&pack, at, 2)) != NULL; left--, at = after) {
+        memcpy(to, at, after - at);
+        to += after - at;
+        memcpy(to, none, none_size);
+        to += none_size;
+    }
+    if (left == 0 && at == pack.end)
+        return made;
+    Py_DECREF(made);
+    return pack_damaged();
+}
+
 /* -- many names at once */
 
 /* A hash table of the names in a pack, with linear probing; at most half of its slots are used. */
@@ -387,6 +416,7 @@ static PyMethodDef methods[] = {
     PACK_METHOD(items_has),
     PACK_METHOD(items_put),
     PACK_METHOD(items_set_expiry),
+    PACK_METHOD(items_widen),
     {NULL, NULL, 0, NULL},
 };
 

@@ -63,6 +63,8 @@ def test_edits_of_a_pack_agree_with_a_dict(packs, form):
         assert call("items_choose", pack, [name, value], False) == [each for each in (name, value) if each not in model]
         if width > 1:
             assert call("items_get", pack, value) == model.get(value, [None] * 2)[1]
+        if width == 2:
+            assert entry_width(call("items_widen", pack, EXPIRING)) == 3
         if width > 2:
             assert call("items_expiry", pack, value) == int(model.get(value, [-1] * 3)[2])
             assert call("items_earliest", pack) == min({int(each[2]) for each in model.values()} - {-1}, default=-1)

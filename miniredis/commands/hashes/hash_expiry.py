@@ -137,7 +137,6 @@ def hsetex(ctx: Context, argv: list[bytes]) -> object:
             value.delete(pairs[index])
     store_hash(ctx, key, value, is_new)
     fields_changed(ctx, key, b"hset", fields)
-    replayed = [b"HSETEX", key]
     if when_ms != NO_EXPIRY:
         if removes:
             HASH_EXPIRY.remove_past(ctx, key, value, fields)
@@ -146,10 +145,9 @@ def hsetex(ctx: Context, argv: list[bytes]) -> object:
         ctx.notify(NOTIFY_HASH, b"hexpire", key)
         if ctx.effects.names_fields:
             ctx.effects.name_fields(fields)
-        replayed += [b"PXAT", b"%d" % when_ms]
-    elif options.leaves:
-        replayed.append(b"KEEPTTL")
-    ctx.replay_as([*replayed, b"FIELDS", b"%d" % len(fields), *pairs])
+    if ctx.effects.replaying:
+        expiry = [b"PXAT", b"%d" % when_ms] if when_ms != NO_EXPIRY else [b"KEEPTTL"] if options.leaves else []
+        ctx.replay_as([b"HSETEX", key, *expiry, b"FIELDS", b"%d" % len(fields), *pairs])
     return 1
 
 

@@ -1,0 +1,21 @@
+"""Random choices from a list; several times as fast as those of `Random`, which are not compiled."""
+
+from __future__ import annotations
+
+from random import Random
+from typing import TypeVar
+
+T = TypeVar("T")
+
+
+def draw_any(random: Random, items: list[T], count: int) -> list[T]:
+    """`count` of the items, which may repeat."""
+    return [items[int(random.random() * len(items))] for _ in range(count)]
+
+
+def draw_different(random: Random, items: list[T], count: int) -> list[T]:
+    """`count` different items, by the first steps of a Fisher-Yates shuffle; changes the order of `items`."""
+    for at in range(count):
+        other = at + int(random.random() * (len(items) - at))
+        items[at], items[other] = items[other], items[at]
+    return items[:count]
