@@ -5,7 +5,6 @@ from __future__ import annotations
 from typing import Final
 
 from miniredis.resp.errors import (
-    ReplyError,
     error,
     not_a_float,
     not_an_integer,
@@ -42,11 +41,11 @@ def parse_int32(argument: bytes) -> int:
     return value
 
 
-def parse_count(argument: bytes, problem: ReplyError) -> int:
-    """Parse a positive number; raises `problem` if it is not one."""
+def parse_count(argument: bytes, name: bytes) -> int:
+    """Parse a positive number; `name` is for the error."""
     count = parse_int64(argument)
     if count is None or count < 1:
-        raise problem
+        raise error(name + b" should be greater than 0")
     return count
 
 
@@ -97,7 +96,7 @@ def parse_multiple_pop(argv: list[bytes], at: int, start: bytes, end: bytes) -> 
 
     Returns the keys, whether to pop from the start, and the count.  `start` and `end` are in lower case.
     """
-    side = at + 1 + parse_count(argv[at], error(b"numkeys should be greater than 0"))
+    side = at + 1 + parse_count(argv[at], b"numkeys")
     if side >= len(argv):
         raise syntax_error()
     word = argv[side].lower()
@@ -108,7 +107,7 @@ def parse_multiple_pop(argv: list[bytes], at: int, start: bytes, end: bytes) -> 
     while index < len(argv):
         if count > 0 or argv[index].lower() != b"count" or index + 1 >= len(argv):
             raise syntax_error()
-        count = parse_count(argv[index + 1], error(b"count should be greater than 0"))
+        count = parse_count(argv[index + 1], b"count")
         index += 2
     return argv[at + 1 : side], word == start, max(count, 1)
 

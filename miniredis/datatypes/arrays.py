@@ -6,7 +6,7 @@ few is a dict.  A sorted set of the existing slices lets a range skip gaps: its 
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable
 from typing import Final
 
 from miniredis.datatypes.guards import GuardedBlock
@@ -44,6 +44,8 @@ class Slice(GuardedBlock):
         self.count: int = 0
         #: The most elements that `sparse` has had.  A dict does not shrink, so it is made again at half of them.
         self._peak: int = 0
+        #: No element has a higher offset.
+        self._top: int = 0
         self.sparse: dict[int, bytes] | None = {}
         self.dense: list[bytes | None] | None = None
 
@@ -68,6 +70,7 @@ class Slice(GuardedBlock):
             sparse[offset] = element
         if before is None:
             self.count += 1
+            self._top = max(self._top, offset)
             self._peak = max(self._peak, self.count)
             if dense is None and self.count >= DENSE_COUNT:
                 self._make_dense()
@@ -97,14 +100,11 @@ class Slice(GuardedBlock):
 
     def highest(self) -> int:
         """The highest offset in use; there must be one."""
-        dense = self.dense
-        if dense is None:
-            assert self.sparse is not None
-            return max(self.sparse)
-        offset = SLICE_SIZE - 1
-        while dense[offset] is None:
-            offset -= 1
-        return offset
+        if self.sparse is not None and self._top not in self.sparse:
+            self._top = max(self.sparse)
+        while self.get(self._top) is None:
+            self._top -= 1
+        return self._top
 
     def _make_dense(self) -> None:
         assert self.sparse is not None
@@ -117,14 +117,13 @@ class Slice(GuardedBlock):
     def items(self, first: int, last: int) -> list[tuple[int, bytes]]:
         """Offsets and elements from `first` to `last`, in ascending order."""
         found: list[tuple[int, bytes]] = []
-        dense = self.dense
-        if dense is not None:
+        last = min(last, self._top)
+        if self.sparse is None or last - first < 2 * self.count:
             for offset in range(first, last + 1):
-                element = dense[offset]
+                element = self.get(offset)
                 if element is not None:
                     found.append((offset, element))
             return found
-        assert self.sparse is not None
         for offset in sorted(self.sparse):
             if first <= offset <= last:
                 found.append((offset, self.sparse[offset]))
@@ -136,7 +135,7 @@ class Slice(GuardedBlock):
 
     def copy(self) -> Slice:
         twin = Slice()
-        twin.count, twin._peak = self.count, self._peak
+        twin.count, twin._peak, twin._top = self.count, self._peak, self._top
         twin.sparse = None if self.sparse is None else self.sparse.copy()
         twin.dense = None if self.dense is None else self.dense.copy()
         return twin
@@ -234,9 +233,12 @@ class ArrayValue(Value):
                     removed += 1
         return removed
 
-    def slices_between(self, start: int, end: int) -> Iterator[int]:
+    def slices_between(self, start: int, end: int) -> Iterable[int]:
         """Numbers of the slices in a range, in its direction, for `items_of`; the array must not change meanwhile."""
-        return self._order.between(start >> SLICE_BITS, end >> SLICE_BITS)
+        first, last = start >> SLICE_BITS, end >> SLICE_BITS
+        if first == last:
+            return [first] if first in self._slices else []
+        return self._order.between(first, last)
 
     def slice(self, number: int) -> Slice:
         return self._slices[number]
@@ -265,7 +267,7 @@ class ArrayValue(Value):
 
         The second number is 0 while the top directory can hold all slices itself.
         """
-        highest = max(self._slices)
+        highest = self._order.highest()
         if highest < DIRECTORY_SLICES:
             return 1 << highest.bit_length(), 0
         directories = len({number // DIRECTORY_SLICES for number in self._slices})

@@ -14,6 +14,7 @@ from typing import Final, cast
 
 from mypy_extensions import i64, mypyc_attr
 
+from miniredis.datatypes.draws import draw_any, draw_different
 from miniredis.datatypes.flat_forms import CONVERTED, FLAT_LIMIT, INTSET, SET_LISTPACK
 from miniredis.datatypes.intsets import (
     EMPTY_INTSET,
@@ -241,8 +242,8 @@ class SetValue(Collection):
             return cast("list[bytes]", self._table.sample(random, count, is_unique, has_values=False))
         found = self.members()
         if not is_unique:
-            return random.choices(found, k=count)
-        return found if count >= size else random.sample(found, count)
+            return draw_any(random, found, count)
+        return found if count >= size else draw_different(random, found, count)
 
     # Changes of encoding.
 
@@ -281,6 +282,8 @@ class SetValue(Collection):
 
 def smallest_first(sets: list[SetValue]) -> list[SetValue]:
     """Sort sets by size; sets of equal size keep their order."""
+    if len(sets) < 2:
+        return sets.copy()
     if len(sets) == 2:
         return [sets[0], sets[1]] if sets[0].size() <= sets[1].size() else [sets[1], sets[0]]
     return sorted(sets, key=SetValue.size)

@@ -70,7 +70,7 @@ from miniredis.resp.errors import (
     transaction_refused,
     wrong_number_of_arguments,
 )
-from miniredis.resp.replies import EncodedItems, MapReply, NullArray, Preencoded, SetReply, Verbatim
+from miniredis.resp.replies import EncodedItems, MapReply, NullArray, Preencoded, SetReply, Status, Verbatim
 
 #: Upper limit for the bytes that a bulk string's header and line end add.
 HEADER_BYTES: Final = 24
@@ -347,7 +347,9 @@ class Engine(Server):
                 self.replying.append_and_log(session, argv, reply)
             elif isinstance(reply, int):
                 append_integer(out, reply)
-            elif isinstance(reply, (EncodedItems, MapReply, SetReply, NullArray, Verbatim)) or isinstance(reply, float):  # noqa: SIM101
+            elif isinstance(reply, (EncodedItems, MapReply, SetReply, NullArray, Verbatim, Status)):  # noqa: SIM114
+                self.replying.append_and_log(session, argv, reply)
+            elif isinstance(reply, float) or isinstance(reply, ReplyError):  # noqa: SIM101
                 self.replying.append_and_log(session, argv, reply)
             elif isinstance(reply, Deferred):  # isinstance() on Deferred is slow, so it comes after the common types
                 self.replying.hold(session, argv, reply)

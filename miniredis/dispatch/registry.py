@@ -149,8 +149,15 @@ class CommandTable:
 
     def every(self) -> list[Command]:
         """Every command, for display only: those of modules that are not imported yet cannot run."""
-        unused = self.list_unused() if self.list_unused is not None else []
+        unused = self._unused()  # first, since it may add commands
         return [*self.commands.values(), *unused]
+
+    def count(self) -> int:
+        """The length of `every`."""
+        return len(self._unused()) + len(self.commands)
+
+    def _unused(self) -> list[Command]:
+        return self.list_unused() if self.list_unused is not None else []
 
     def _import(self, name: bytes) -> None:
         """Import the built-in module that has this command, if there is one; modules are imported on first use."""
@@ -177,9 +184,7 @@ class CommandTable:
                 raise unknown_command(argv)
         subcommands = command.subcommands
         if subcommands is not None and len(argv) > 1:
-            subcommand = subcommands.get(argv[1])
-            if subcommand is None:
-                subcommand = subcommands.get(argv[1].lower())
+            subcommand = subcommands.get(argv[1].lower())
             if subcommand is not None:
                 if subcommand.is_shared:
                     subcommand = subcommands[subcommand.name] = own_copy(subcommand)

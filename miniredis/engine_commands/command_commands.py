@@ -170,7 +170,7 @@ group.container(
     "COMMAND COUNT", flags=ALWAYS, since="2.8.13", summary="Counts the commands.", reply="int", acl="connection"
 )
 def command_count(ctx: Context, argv: list[bytes]) -> object:
-    return len(engine_of(ctx).commands.every())
+    return engine_of(ctx).commands.count()
 
 
 @group.command(

@@ -10,6 +10,7 @@ import socket
 import sys
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
+from functools import lru_cache
 from typing import Final, Protocol
 
 if sys.platform == "win32":
@@ -93,12 +94,20 @@ def tune_client_socket(client: socket.socket, keepalive_s: int) -> None:
     if keepalive_s <= 0:
         return
     client.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
-    for name, value in (
-        ("TCP_KEEPIDLE", keepalive_s),
-        ("TCP_KEEPALIVE", keepalive_s),  # the name of TCP_KEEPIDLE on macOS
-        ("TCP_KEEPINTVL", max(keepalive_s // 3, 1)),
-        ("TCP_KEEPCNT", KEEPALIVE_PROBES),
-    ):
-        if hasattr(socket, name):
-            with suppress(OSError):  # Linux refuses times above 32,767 seconds; its default then applies
-                client.setsockopt(socket.IPPROTO_TCP, getattr(socket, name), value)
+    for option, value in _keepalive_options(keepalive_s):
+        try:  # noqa: SIM105 - `suppress` takes longer than the system call
+            client.setsockopt(socket.IPPROTO_TCP, option, value)
+        except OSError:
+            pass  # Linux refuses times above 32,767 seconds; its default then applies
+
+
+@lru_cache(maxsize=1)
+def _keepalive_options(keepalive_s: int) -> list[tuple[int, int]]:
+    """Those that this system has, with their values."""
+    values = {
+        "TCP_KEEPIDLE": keepalive_s,
+        "TCP_KEEPALIVE": keepalive_s,  # the name of TCP_KEEPIDLE on macOS
+        "TCP_KEEPINTVL": max(keepalive_s // 3, 1),
+        "TCP_KEEPCNT": KEEPALIVE_PROBES,
+    }
+    return [(getattr(socket, name), value) for name, value in values.items() if hasattr(socket, name)]

@@ -222,16 +222,23 @@ static PyObject *
 count_registers(PyObject *module, PyObject *registers)
 {
     const unsigned char *from = whole_of(registers, REGISTERS);
+    static const unsigned char zeros[64];
     int counts[4][64] = {{0}};
     PyObject *found;
-    int at;
+    int start, at;
     if (from == NULL || (found = PyList_New(64)) == NULL)
         return NULL;
-    for (at = 0; at < REGISTERS; at += 4) {
-        counts[0][from[at] & 63]++;
-        counts[1][from[at + 1] & 63]++;
-        counts[2][from[at + 2] & 63]++;
-        counts[3][from[at + 3] & 63]++;
+    for (start = 0; start < REGISTERS; start += sizeof zeros) {
+        if (memcmp(from + start, zeros, sizeof zeros) == 0) {
+            counts[0][0] += sizeof zeros; /* most registers of a sparse value */
+            continue;
+        }
+        for (at = start; at < start + (int)sizeof zeros; at += 4) {
+            counts[0][from[at] & 63]++;
+            counts[1][from[at + 1] & 63]++;
+            counts[2][from[at + 2] & 63]++;
+            counts[3][from[at + 3] & 63]++;
+        }
     }
     for (at = 0; at < 64; at++) {
         PyObject *count = PyLong_FromLong(counts[0][at] + counts[1][at] + counts[2][at] + counts[3][at]);

@@ -141,6 +141,11 @@ static inline double
 scores_number(const Pack *pack, Place at)
 {
     Elements element;
+    if (at[0] == 0xF4 && pack->end - at >= 10) { /* 64 bits, as positions and times in milliseconds have */
+        int64_t whole;
+        memcpy(&whole, at + 1, sizeof whole);
+        return (double)whole;
+    }
     element.at = at;
     element.last = pack->end;
     if (!decode_element(&element))

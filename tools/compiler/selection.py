@@ -15,7 +15,9 @@ HOT_FUNCTIONS = Path(__file__).with_name("hot_functions.txt")
 COMPILED = """
     resp.* datatypes.* formats.* keyspace.* commands.* dispatch.* scripting.*
     config.config config.directive
-    engine_commands.connection engine_commands.pubsub_commands engine_commands.transactions
+    engine_commands.authentication engine_commands.client_commands engine_commands.command_commands
+    engine_commands.memory_commands engine_commands.connection engine_commands.pubsub_commands
+    engine_commands.transactions
     engine_commands.info engine_commands.info_lines engine_commands.key_sizes engine_commands.memory_report
     server.*_loop
     persistence.aof_log
@@ -43,8 +45,7 @@ COMPILED = """
 #: Exceptions from COMPILED: they run at the start, for an administrator, for rare commands or for the files of other
 #: servers, or they leave their work to a library or a twin in C.
 INTERPRETED = """
-    commands.keys.bless commands.hashes.hash_import commands.help commands.streams.stream_info commands.syntax
-    commands.arrays.array_search commands.streams.stream_producers resp.regex
+    commands.keys.bless commands.hashes.hash_import commands.help commands.syntax resp.regex
     commands.hashes.path_hashes datatypes.path_hashes formats.codecs.path_hash_codec
     formats.compressed_stream formats.lz4_frame dispatch.clients.exec_conditions
     datatypes.vectors.flat_index datatypes.vectors.hnsw datatypes.vectors.vector_numbers

@@ -192,14 +192,11 @@ def arop(ctx: Context, argv: list[bytes]) -> object:
 
 def _number_of(element: bytes) -> Decimal | None:
     """The number that an element contains, exact because Redis computes with long doubles; None if it is none."""
-    from decimal import Decimal
-
-    integer = parse_int64(element)
-    if integer is not None:
-        return Decimal(integer)
     double = parse_double(element)
     if double is None:
         return None
+    from decimal import Decimal
+
     text = element.decode("ascii").lower()
     return Decimal(double) if "x" in text else Decimal(text)
 

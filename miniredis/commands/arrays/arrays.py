@@ -52,7 +52,7 @@ def parse_index(argument: bytes) -> int:
 
 
 def _parse_indexes(argv: list[bytes], step: int) -> list[int]:
-    return [parse_index(argv[at]) for at in range(2, len(argv), step)]
+    return [parse_index(argv[at]) for at in range(2, len(argv)) if at % step == 0]
 
 
 def parse_limit(argument: bytes) -> int:

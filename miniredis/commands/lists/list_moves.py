@@ -9,7 +9,7 @@ from miniredis.commands.lists.list_lookup import write_list
 from miniredis.commands.lists.list_pops import MOVE_KEYS, parse_side, popped
 from miniredis.datatypes.lists.lists import ListValue
 from miniredis.keyspace.effects import NOTIFY_LIST
-from miniredis.resp.errors import error, syntax_error
+from miniredis.resp.errors import syntax_error
 from miniredis.resp.replies import NULL_ARRAY
 
 group = CommandGroup("list")
@@ -35,7 +35,7 @@ class ManyMove:
         order = argv[at + 2].upper()
         if selector not in (b"COUNT", b"EXACTLY") or order not in (b"OBO", b"BULK"):
             raise syntax_error()
-        self.count = parse_count(argv[at + 1], error(b"count should be greater than 0"))
+        self.count = parse_count(argv[at + 1], b"count")
         self.exactly = selector == b"EXACTLY"
         self.one_by_one = order == b"OBO"
 

@@ -243,7 +243,7 @@ class GeoQuery:
         return found[:count] if count else found
 
     def _ordered(self, found: list[Found]) -> list[Found]:
-        if self.order != UNSORTED:
+        if self.order != UNSORTED and len(found) > 1:
             found.sort(key=itemgetter(0), reverse=self.order == FARTHEST_FIRST)
         return found
 

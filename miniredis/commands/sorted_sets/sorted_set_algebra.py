@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from enum import Enum, auto
 from itertools import chain
-from typing import Final
+from typing import Final, cast
 
 from miniredis.commands.arguments import parse_int, parse_limit
 from miniredis.commands.context import Context
@@ -106,25 +106,29 @@ def aggregated(old: float, new: float, aggregate: Aggregate) -> float:
     return total if total == total else 0.0
 
 
+#: Members, and the score of each.
+Scored = tuple[list[bytes], list[float]]
+
+
 def by_size(inputs: list[Input]) -> list[Input]:
     return sorted(inputs, key=Input.size)
 
 
-def union(inputs: list[Input], aggregate: Aggregate) -> dict[bytes, float]:
-    found: dict[bytes, float] = {}
+def union(inputs: list[Input], aggregate: Aggregate) -> Scored:
+    places: dict[bytes, int] = {}
+    totals: list[float] = []
     for each in by_size(inputs):
         scores = each.scores()
-        if not found:
-            found = dict(zip(each.members(), scores, strict=True))
-            continue
         for index, member in enumerate(each.members()):
-            score = scores[index]
-            old = found.get(member)
-            found[member] = score if old is None else aggregated(old, score, aggregate)
-    return found
+            place = places.setdefault(member, len(totals))
+            if place == len(totals):
+                totals.append(scores[index])
+            else:
+                totals[place] = aggregated(totals[place], scores[index], aggregate)
+    return list(places), totals
 
 
-def intersection(inputs: list[Input], aggregate: Aggregate) -> dict[bytes, float]:
+def intersection(inputs: list[Input], aggregate: Aggregate) -> Scored:
     first, *others = by_size(inputs)
     members = first.members()
     totals = first.scores()
@@ -140,10 +144,10 @@ def intersection(inputs: list[Input], aggregate: Aggregate) -> dict[bytes, float
                 sums.append(aggregated(totals[index], weighted, aggregate))
         members = common
         totals = sums
-    return dict(zip(members, totals, strict=True))
+    return members, totals
 
 
-def difference(inputs: list[Input]) -> dict[bytes, float]:
+def difference(inputs: list[Input]) -> Scored:
     first, *others = inputs
     members = first.members()
     scores = first.scores()
@@ -156,7 +160,7 @@ def difference(inputs: list[Input]) -> dict[bytes, float]:
                 left_scores.append(scores[index])
         members = left
         scores = left_scores
-    return dict(zip(members, scores, strict=True))
+    return members, scores
 
 
 class Combination:
@@ -214,7 +218,7 @@ class Combination:
                 raise syntax_error()
             at += 1
 
-    def result(self) -> dict[bytes, float]:
+    def result(self) -> Scored:
         if self.kind == Operation.UNION:
             return union(self.inputs, self.aggregate)
         if self.kind == Operation.INTERSECTION:
@@ -222,10 +226,9 @@ class Combination:
         return difference(self.inputs)
 
 
-def sorted_result(found: dict[bytes, float]) -> tuple[list[bytes], list[object]]:
+def sorted_result(found: Scored) -> tuple[list[bytes], list[object]]:
     """Members and scores in the order of a sorted set."""
-    scores: list[object] = list(found.values())
-    return sort_pairs(list(found), scores)
+    return sort_pairs(found[0], cast("list[object]", found[1]))
 
 
 def combined_reply(ctx: Context, argv: list[bytes], kind: Operation) -> object:
@@ -242,14 +245,13 @@ def combined_store(ctx: Context, argv: list[bytes], kind: Operation, event: byte
     combination = Combination(ctx, argv, 2, kind, storing=True, counting=False)
     limits = ctx.keyspace.limits
     stored = SortedSet(limits)
-    found = combination.result()
-    longest = max(map(len, found), default=0)
-    if len(found) > limits.zset_max_listpack_entries or longest > limits.zset_max_listpack_value:
-        members, scores = sorted_result(found)
+    members, scores = sorted_result(combination.result())
+    is_large = len(members) > limits.zset_max_listpack_entries
+    if is_large or any(len(member) > limits.zset_max_listpack_value for member in members):
         stored.fill(members, scores)
     else:
-        for member, score in found.items():
-            stored.put(member, score)
+        for index, member in enumerate(members):
+            stored.put(member, cast(float, scores[index]))
     return store_sorted_set(ctx, argv[1], stored, event)
 
 

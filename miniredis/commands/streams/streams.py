@@ -340,7 +340,7 @@ def xsetid(ctx: Context, argv: list[bytes]) -> object:
     if last_id < stream.max_deleted_id:
         raise error(b"The ID specified in XSETID is smaller than current max_deleted_entry_id")
     if stream.size() > 0:
-        if last_id < stream.last_living_id():
+        if last_id < stream.last_id and last_id < stream.last_living_id():
             raise error(b"The ID specified in XSETID is smaller than the target stream top item")
         if 0 <= entries_added < stream.size():
             raise error(b"The entries_added specified in XSETID is smaller than the target stream length")

@@ -26,7 +26,7 @@ STEPS: Final = 26
 EARTH_RADIUS_M: Final = 6372797.560856
 MERCATOR_REACH_M: Final = 20037726.37
 RADIANS_PER_DEGREE: Final = math.pi / 180.0
-HASH_LETTERS: Final = b"0123456789bcdefghjkmnpqrstuvwxyz"
+HASH_LETTERS: Final[list[bytes]] = [letter.encode() for letter in "0123456789bcdefghjkmnpqrstuvwxyz"]
 
 TWO_DIGITS: Final[list[bytes]] = [b"%02d" % number for number in range(100)]
 # Steps east and north from the centre to each of the nine cells, in the order of the search.
@@ -49,7 +49,7 @@ def bits_of(score: float) -> int:
         return 0xFFFFFFFFFFFFFFFF
     if score <= -9223372036854775808.0:
         return 0x8000000000000000
-    return int(score) & 0xFFFFFFFFFFFFFFFF
+    return int(score) if score >= 0 else int(score) & 0xFFFFFFFFFFFFFFFF
 
 
 def position_of(score: float) -> tuple[float, float]:
@@ -67,11 +67,7 @@ def hash_text(score: float) -> bytes:
     """The standard geohash of 11 characters, with latitudes from -90 to 90; the last character is always 0."""
     longitude, latitude = position_of(score)
     bits = _cell_of(longitude, latitude, STEPS, 90.0)
-    letters = bytearray()
-    for shift in range(47, -1, -5):
-        letters.append(HASH_LETTERS[(bits >> shift) & 31])
-    letters.append(HASH_LETTERS[0])
-    return bytes(letters)
+    return b"".join([HASH_LETTERS[(bits >> shift) & 31] for shift in range(47, -1, -5)]) + HASH_LETTERS[0]
 
 
 def distance_m(longitude1: float, latitude1: float, longitude2: float, latitude2: float) -> float:

@@ -20,6 +20,7 @@ from typing import Final, cast
 from mypy_extensions import mypyc_attr
 
 from miniredis.datatypes.discarded import LARGE
+from miniredis.datatypes.draws import draw_different
 from miniredis.datatypes.flat_forms import FLAT_LIMIT
 from miniredis.datatypes.limits import EncodingLimits
 from miniredis.datatypes.records import END
@@ -252,7 +253,7 @@ class SortedSet(Collection):
         if not is_unique:
             ranks = [self.random_rank(random) for _ in range(count)]
         elif count * 3 > size:
-            ranks = random.sample(range(size), count)
+            ranks = draw_different(random, list(range(size)), count)
         else:
             drawn: dict[int, None] = {}
             while len(drawn) < count:

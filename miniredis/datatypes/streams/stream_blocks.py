@@ -211,16 +211,11 @@ class StreamBlock(GuardedBlock):
     def mark_deleted(self, entry_id: int) -> bool:
         """Mark an entry as deleted; False if it does not exist or was deleted already."""
         raw = bytes(self.data)
-        offset = self.skipped
-        while offset < len(raw):
-            place = offset
-            found_id, _, offset = self._header(raw, offset)
-            if found_id >= entry_id:
-                if found_id > entry_id or raw[place] & DELETED:
-                    return False
-                self.mark_place_deleted(place)
-                return True
-        return False
+        place = self._offset_of(raw, entry_id)
+        if place == len(raw) or raw[place] & DELETED or self._header(raw, place)[0] != entry_id:
+            return False
+        self.mark_place_deleted(place)
+        return True
 
     def mark_place_deleted(self, place: int) -> None:
         """Mark the entry at offset `place` as deleted."""

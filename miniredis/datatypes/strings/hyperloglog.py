@@ -40,6 +40,9 @@ _VALUE_RUN_MAX: Final = 4
 _SPARSE_VALUE_MAX: Final = 32
 # Number of runs near a changed register that are checked for merging, as in Redis.
 _MERGE_SCAN: Final = 5
+#: So many registers are skipped at once if all are 0.
+_GROUP: Final = 128
+_EMPTY_GROUP: Final = bytes(_GROUP)
 
 _BYTES: Final[list[bytes]] = [bytes([byte]) for byte in range(256)]
 _LANE_ONES: Final = int.from_bytes(b"\x01" * REGISTERS, "little")
@@ -365,9 +368,11 @@ def merge_into(blob: bytearray, all_registers: list[bytes], dense: bool, sparse_
         blob[HEADER_SIZE:] = _packed(merged([registers(blob), together]))
     else:
         # Registers are raised one by one, so that the runs are the same as in Redis.
-        for index in range(REGISTERS):
-            if together[index]:
-                set_register(blob, index, together[index], sparse_max_bytes)
+        for start in range(0, REGISTERS, _GROUP):
+            if together[start : start + _GROUP] != _EMPTY_GROUP:
+                for index in range(start, start + _GROUP):
+                    if together[index]:
+                        set_register(blob, index, together[index], sparse_max_bytes)
 
 
 def estimate(unpacked: bytes) -> int:

@@ -56,7 +56,7 @@ class ClientTable:
 
 
 def is_printable(text: bytes) -> bool:
-    return all(FIRST_PRINTABLE <= byte <= LAST_PRINTABLE for byte in text)
+    return all(FIRST_PRINTABLE <= text[at] <= LAST_PRINTABLE for at in range(len(text)))
 
 
 def type_of(session: Session) -> bytes:
@@ -136,52 +136,50 @@ def describe(session: Session, clients: ClientTable) -> bytes:
     command = session.last_command
     queued_bytes = bytes_queued(session)
     is_link = session.is_replica or session.is_primary
-    fields: list[tuple[str, object]] = [
-        ("id", session.id),
-        ("addr", port.peer),
-        ("laddr", port.local),
-        ("fd", port.fd),
-        ("name", session.name),
-        ("age", (now_ms - session.connected_ms) // 1000),
-        ("idle", (now_ms - session.active_ms) // 1000),
-        ("flags", flags_of(session, clients)),
-        ("capa", session.capabilities),
-        ("db", session.context.db.index),
-        ("sub", len(session.channels)),
-        ("psub", len(session.patterns)),
-        ("ssub", len(session.shard_channels)),
-        ("multi", len(session.queued) if session.gates & GATE_MULTI else -1),
-        ("watch", len(session.watched)),
-        ("qbuf", pending),
-        ("qbuf-free", 0),
-        ("argv-mem", 0),
-        ("multi-mem", queued_bytes),
-        ("rbs", 0),
-        ("rbp", 0),
-        ("obl", 0),
-        ("oll", len(session.out)),
-        ("omem", out_bytes),
-        ("omem-shared", 0),
-        ("omem-unshared", out_bytes),
-        ("tot-mem", memory_of(session, clients) + (pending + out_bytes if is_link else 0)),
-        ("events", "rw" if port.unsent_bytes() else "r"),
-        ("cmd", command.full_name if command is not None else b"NULL"),
-        ("user", session.user_name),
-        ("redir", session.redirect),
-        ("resp", session.context.resp),
-        ("lib-name", session.library_name),
-        ("lib-ver", session.library_version),
-        ("io-thread", 0),
-        ("tot-net-in", session.bytes_in),
-        ("tot-net-out", session.bytes_out),
-        ("tot-cmds", session.commands_run),
-        ("read-events", session.reads),
-        ("avg-pipeline-len-sum", session.commands_run),
-        ("avg-pipeline-len-cnt", session.reads),
+    fields = [
+        b"id=%d" % session.id,
+        b"addr=%b" % port.peer,
+        b"laddr=%b" % port.local,
+        b"fd=%d" % port.fd,
+        b"name=%b" % session.name,
+        b"age=%d" % ((now_ms - session.connected_ms) // 1000),
+        b"idle=%d" % ((now_ms - session.active_ms) // 1000),
+        b"flags=%b" % flags_of(session, clients),
+        b"capa=%b" % session.capabilities,
+        b"db=%d" % session.context.db.index,
+        b"sub=%d" % len(session.channels),
+        b"psub=%d" % len(session.patterns),
+        b"ssub=%d" % len(session.shard_channels),
+        b"multi=%d" % (len(session.queued) if session.gates & GATE_MULTI else -1),
+        b"watch=%d" % len(session.watched),
+        b"qbuf=%d" % pending,
+        b"qbuf-free=0",
+        b"argv-mem=0",
+        b"multi-mem=%d" % queued_bytes,
+        b"rbs=0",
+        b"rbp=0",
+        b"obl=0",
+        b"oll=%d" % len(session.out),
+        b"omem=%d" % out_bytes,
+        b"omem-shared=0",
+        b"omem-unshared=%d" % out_bytes,
+        b"tot-mem=%d" % (memory_of(session, clients) + (pending + out_bytes if is_link else 0)),
+        b"events=%b" % (b"rw" if port.unsent_bytes() else b"r"),
+        b"cmd=%b" % (command.full_name if command is not None else b"NULL"),
+        b"user=%b" % session.user_name,
+        b"redir=%d" % session.redirect,
+        b"resp=%d" % session.context.resp,
+        b"lib-name=%b" % session.library_name,
+        b"lib-ver=%b" % session.library_version,
+        b"io-thread=0",
+        b"tot-net-in=%d" % session.bytes_in,
+        b"tot-net-out=%d" % session.bytes_out,
+        b"tot-cmds=%d" % session.commands_run,
+        b"read-events=%d" % session.reads,
+        b"avg-pipeline-len-sum=%d" % session.commands_run,
+        b"avg-pipeline-len-cnt=%d" % session.reads,
     ]
-    return b" ".join(
-        [name.encode() + b"=" + (value if isinstance(value, bytes) else str(value).encode()) for name, value in fields]
-    )
+    return b" ".join(fields)
 
 
 def _id_filter(argv: list[bytes], at: int, is_list: bool) -> tuple[Filter, int]:
