@@ -47,6 +47,13 @@ HASH_CONVERTED: Final = HASH_LISTPACK + CONVERTED
 _EMPTY: Final = pack_of(HASH_LISTPACK, [])
 _OBJECT_BYTES: Final = 120  # the object, and the header and rounding of its `bytes`
 _UNKNOWN: Final = -2
+_SEARCHED_BYTES: Final = 8
+
+
+def offset_in(whole: bytes, part: bytes) -> int:
+    """As `whole.index(part)`, which first spends a nanosecond on each byte of `part`."""
+    at = whole.index(part[:_SEARCHED_BYTES])
+    return at if whole[at : at + len(part)] == part else whole.index(part)
 
 
 @mypyc_attr(acyclic=True, free_list_len=1)
@@ -138,7 +145,7 @@ class HashValue(Collection):
         if self._table is not None:
             return memoryview(value) if len(value) > FLAT_LIMIT else value
         self._is_lent = True
-        at = self._pack.index(value)
+        at = offset_in(self._pack, value)
         return memoryview(self._pack)[at : at + len(value)]
 
     def contains(self, field: bytes) -> bool:

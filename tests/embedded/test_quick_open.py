@@ -45,3 +45,12 @@ def test_without_the_log_the_snapshot_is_written_all_the_same(tmp_path: Path) ->
 def test_snapshot_must_be_a_bool(tmp_path: Path) -> None:
     with pytest.raises(TypeError, match="snapshot must be True or False, not str"):
         miniredis.open(tmp_path, snapshot="no")
+
+
+def test_the_last_close_rewrites_a_long_tail_of_a_folder_with_an_index(tmp_path: Path) -> None:
+    random = Random(1)
+    with miniredis.open(tmp_path) as db:
+        db.client().execute_command("FT.CREATE", "i", "SCHEMA", "t", "TAG")
+        db.client().mset({f"key:{number}": random.randbytes(600) for number in range(2000)})
+    (tail,) = tmp_path.glob("appendonlydir/*.incr.aof")
+    assert tail.stat().st_size < 1000

@@ -40,7 +40,7 @@ COMPILED = """
     modules.search.ft.query_parsing modules.search.ft.request modules.search.ft.row_loading
     modules.search.ft.indexer modules.search.ft.row_writing modules.search.ft.scheduler
     modules.search.ft.search_replies modules.search.ft.searching modules.search.ft.sources
-    modules.search.ft.commands.info
+    modules.search.ft.commands.info modules.search.ft.graphs.restoring
 """.split()  # noqa: SIM905
 #: Exceptions from COMPILED: they run at the start, for an administrator, for rare commands or for the files of other
 #: servers, or they leave their work to a library or a twin in C.
@@ -54,8 +54,11 @@ INTERPRETED = """
     modules.bloom.first_release modules.search.base.display_values modules.search.execution.score_explanation
     modules.search.expr.calendar modules.search.query.explain modules.search.index.geoshape
 """.split()  # noqa: SIM905
-#: All functions of these modules are hot: they need a replica or a cluster, which the profile does not have.
-ALL_HOT = ["dispatch.clients.reply_barrier", "dispatch.routing", "keyspace.slots", "replication.*"]
+#: All functions of these modules are hot: they need a replica, a cluster or a restart, which the profile lacks.
+ALL_HOT = """
+    dispatch.clients.reply_barrier dispatch.routing keyspace.slots replication.*
+    modules.search.index.waiting_vectors
+""".split()  # noqa: SIM905
 
 
 def module_name(path: Path) -> str:

@@ -44,6 +44,8 @@ MIN_BASE_BYTES: Final = 1 << 20
 #: Each start replays the increments.  They are too long with so many bytes, and one for so many of the base.
 LONG_TAIL_BYTES: Final = 1 << 16
 LONG_TAIL_SHARE: Final = 1024
+#: The same if each start loads the whole base: a command takes a few times as long as a key of the base.
+LOADED_TAIL_SHARE: Final = 16
 #: A server that lives for this long loads the rest.
 BACKGROUND_AFTER_S: Final = 1.0
 SLICE_NS: Final = 2_000_000
@@ -257,9 +259,10 @@ class OnDemand(Rule):
 
     def wants_rewrite(self, base_bytes: int, log_bytes: int) -> bool:
         """Whether the next start would spend much time on increments, which a new base would save."""
-        is_long = log_bytes - base_bytes > max(LONG_TAIL_BYTES, base_bytes // LONG_TAIL_SHARE)
-        has_rdb_base = self._engine.config.flag("aof-use-rdb-preamble")
-        return is_long and log_bytes >= MIN_BASE_BYTES and has_rdb_base and self._has_use_for_map()
+        if log_bytes < MIN_BASE_BYTES or self._damage or not self._engine.config.flag("aof-use-rdb-preamble"):
+            return False
+        share = LONG_TAIL_SHARE if self._has_use_for_map() else LOADED_TAIL_SHARE
+        return log_bytes - base_bytes > max(LONG_TAIL_BYTES, base_bytes // share)
 
     def write_map(self, base_path: str, map_path: str) -> None:
         """Give the base a map unless it has one; this takes about as long as loading it.  A failure is only logged."""

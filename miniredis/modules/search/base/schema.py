@@ -226,6 +226,10 @@ class Definition:
         """The fields of hashes with the language, score or payload; replies leave them out unless they are named."""
         return [name for name in (self.language_field, self.score_field, self.payload_field) if name]
 
+    def has_terms(self) -> bool:
+        """Whether its documents are worth saving: vectors and shapes are always read from the keys."""
+        return any(field.kind is not FieldType.VECTOR and field.kind is not FieldType.GEOSHAPE for field in self.fields)
+
     def covers(self, key: bytes) -> bool:
         """Whether a key has one of the index's prefixes."""
         return key.startswith(self.starts)

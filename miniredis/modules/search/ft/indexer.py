@@ -272,7 +272,7 @@ class Indexer:
             index.remove(key)
             index.note_failure(problem, key)
             return None
-        digest = _digest(definition, values, score, language, payload)
+        digest = _digest(definition, values, score, language, payload) if definition.has_terms() else 0
         if is_long(values):
             return LongDocument(key, put_in_steps(index, key, values, score, language, payload, digest))
         index.put(key, values, score, language, payload, digest)

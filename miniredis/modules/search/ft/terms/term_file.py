@@ -65,11 +65,6 @@ def _label(definition: Definition) -> bytes:
     return pack([definition.name, repr(options).encode()])
 
 
-def _has_terms(definition: Definition) -> bool:
-    """Vectors and shapes are always read from the keys."""
-    return any(field.kind not in (FieldType.VECTOR, FieldType.GEOSHAPE) for field in definition.fields)
-
-
 class TermFile:
     """Reads the file while the server starts, and writes it when the data is saved."""
 
@@ -145,7 +140,7 @@ class TermFile:
 
     def _large_entries(self) -> list[Entry]:
         entries = self._catalog.entries.values()
-        return [e for e in entries if e.current_index.documents.size() >= MIN_DOCUMENTS and _has_terms(e.definition)]
+        return [e for e in entries if e.current_index.documents.size() >= MIN_DOCUMENTS and e.definition.has_terms()]
 
     def size(self) -> int:
         return sum([entry.current_index.documents.size() for entry in self._large_entries()])
