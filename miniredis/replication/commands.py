@@ -373,9 +373,10 @@ def wait(ctx: Context, argv: list[bytes]) -> object:
         found = primary.acknowledged_by(offset)
         return found, found >= count
 
-    found, is_enough = look()
-    if not is_enough and ctx.may_block:
-        primary.request_acknowledgements()
+    reply, is_enough = look()
+    if is_enough or not ctx.may_block:
+        return reply
+    primary.request_acknowledgements()
     return replication.waits.begin(ctx, timeout_ms, look)
 
 
@@ -423,7 +424,9 @@ def waitaof(ctx: Context, argv: list[bytes]) -> object:
         found = primary.synced_by(offset)
         return [local, found], local >= locals_wanted and found >= count
 
-    _, is_enough = look()
-    if not is_enough and ctx.may_block and count > 0:
+    reply, is_enough = look()
+    if is_enough or not ctx.may_block:
+        return reply
+    if count > 0:
         primary.request_acknowledgements()
     return replication.waits.begin(ctx, timeout_ms, look)
