@@ -10,6 +10,7 @@ from typing import Final
 from mypy_extensions import mypyc_attr
 
 
+@mypyc_attr(acyclic=True)
 class Status:
     """A simple string such as `+OK`."""
 

@@ -87,7 +87,7 @@ def test_a_digest_with_many_equal_values_or_a_nan_is_sorted_alike(built: dict[st
     for values in ([1.0] * 1500, [3.0, float("nan"), 1.0, 2.0]):
         pair = [Digest(1000), Digest(1000)]
         for weight, value in enumerate(values, 1):
-            built["digests"].digest_add(pair[0], value, weight)
+            pair[0].add(value, weight)
             pair[1].add(value, weight)
         built["digests"].digest_compress(pair[0])
         pair[1].compress()
@@ -104,7 +104,7 @@ def test_damaged_objects_are_refused(built: dict[str, ModuleType]):
         ("membership", "cuckoo_add_if_room", cuckoo, b"a"),
         ("counting", "count_min_add", sketch, b"a", 1),
         ("counting", "top_k_add_all", top, [b"a"], [1], 0),
-        ("digests", "digest_quantiles", digest, [0.5]),
+        ("digests", "digest_compress", digest),
         ("ranges", "aggregate_bucket", blocks, b"twa", 0, 10, 0),
         ("samples", "chunk_append", bytearray(99), 1, 1.0),
     ):

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+from typing import Final
+
 from miniredis.commands.key_specs import CHANGE_KEY, READ_KEY
 from miniredis.formats.errors import FormatError
 from miniredis.modules.api import NOTIFY_MODULE, CommandGroup, Context, read_value, write_value
 from miniredis.modules.bloom.bloom_filter import BloomFilter
 from miniredis.modules.bloom.filters import (
     chunk_at,
-    info_reply,
     integer,
     item_exists,
     most_bytes,
@@ -21,9 +22,12 @@ from miniredis.modules.bloom.old_filters import OldBloomFilter
 from miniredis.modules.bloom.settings import BloomSettings
 from miniredis.resp.errors import error, wrong_number_of_arguments
 from miniredis.resp.numbers import parse_double, parse_int64
-from miniredis.resp.replies import OK
+from miniredis.resp.replies import OK, MapReply, Status
 
 bf = CommandGroup("module")
+
+#: The words that select one field of BF.INFO, in the order of the fields.
+INFO_OPTIONS: Final = (b"CAPACITY", b"SIZE", b"FILTERS", b"ITEMS", b"EXPANSION")
 
 
 @bf.command(
@@ -157,14 +161,19 @@ def bf_info(ctx: Context, argv: list[bytes]) -> object:
     if len(argv) > 3:
         raise wrong_number_of_arguments(b"bf.info")
     found = _existing(ctx, argv[1])
-    fields: list[tuple[bytes, bytes, object]] = [
-        (b"CAPACITY", b"Capacity", found.capacity()),
-        (b"SIZE", b"Size", found.shown_memory()),
-        (b"FILTERS", b"Number of filters", len(found.links)),
-        (b"ITEMS", b"Number of items inserted", found.count()),
-        (b"EXPANSION", b"Expansion rate", None if found.is_fixed() else found.growth),
-    ]
-    return info_reply(fields, argv[2:], ctx.resp)
+    flat: list[object] = [
+        Status(b"Capacity"), found.capacity(),
+        Status(b"Size"), found.shown_memory(),
+        Status(b"Number of filters"), len(found.links),
+        Status(b"Number of items inserted"), found.count(),
+        Status(b"Expansion rate"), None if found.is_fixed() else found.growth,
+    ]  # fmt: skip
+    if len(argv) == 2:
+        return MapReply(flat)
+    if argv[2].upper() not in INFO_OPTIONS:
+        raise plain_error(b"Invalid information value")
+    at = 2 * INFO_OPTIONS.index(argv[2].upper())
+    return MapReply(flat[at : at + 2]) if ctx.resp == 3 else [flat[at + 1]]
 
 
 @bf.command(

@@ -9,7 +9,6 @@ from miniredis.modules.api import NOTIFY_MODULE, CommandGroup, Context, read_val
 from miniredis.modules.bloom.cuckoo_filter import CuckooFilter
 from miniredis.modules.bloom.filters import (
     chunk_at,
-    info_reply,
     integer,
     item_exists,
     most_bytes,
@@ -27,7 +26,7 @@ from miniredis.modules.bloom_directives import (
 )
 from miniredis.resp.errors import wrong_number_of_arguments
 from miniredis.resp.numbers import parse_int64
-from miniredis.resp.replies import OK
+from miniredis.resp.replies import OK, MapReply, Status
 
 cf = CommandGroup("module")
 
@@ -163,17 +162,17 @@ def _existing(ctx: Context, key: bytes) -> CuckooFilter:
 )
 def cf_info(ctx: Context, argv: list[bytes]) -> object:
     found = _existing(ctx, argv[1])
-    fields: list[tuple[bytes, bytes, object]] = [
-        (b"", b"Size", found.shown_memory()),
-        (b"", b"Number of buckets", found.buckets),
-        (b"", b"Number of filters", len(found.layers)),
-        (b"", b"Number of items inserted", found.items),
-        (b"", b"Number of items deleted", found.deleted),
-        (b"", b"Bucket size", found.bucket_size),
-        (b"", b"Expansion rate", found.expansion),
-        (b"", b"Max iterations", found.max_iterations),
-    ]
-    return info_reply(fields, [], ctx.resp)
+    flat: list[object] = [
+        Status(b"Size"), found.shown_memory(),
+        Status(b"Number of buckets"), found.buckets,
+        Status(b"Number of filters"), len(found.layers),
+        Status(b"Number of items inserted"), found.items,
+        Status(b"Number of items deleted"), found.deleted,
+        Status(b"Bucket size"), found.bucket_size,
+        Status(b"Expansion rate"), found.expansion,
+        Status(b"Max iterations"), found.max_iterations,
+    ]  # fmt: skip
+    return MapReply(flat)
 
 
 @cf.command(

@@ -11,7 +11,6 @@ from miniredis.modules.api import Context
 from miniredis.modules.bloom_directives import MAX_BYTES
 from miniredis.resp.errors import ReplyError, error
 from miniredis.resp.numbers import parse_int64
-from miniredis.resp.replies import MapReply, Status
 
 #: The largest chunk of SCANDUMP.
 CHUNK_BYTES: Final = 16 << 20
@@ -51,20 +50,6 @@ def integer(text: bytes, refusal: bytes) -> int:
     if number is None:
         raise plain_error(refusal)
     return number
-
-
-def info_reply(fields: list[tuple[bytes, bytes, object]], asked: list[bytes], resp: int) -> object:
-    """The reply of BF.INFO or CF.INFO; `fields` has (option that selects the field, title, value)."""
-    if not asked:
-        flat: list[object] = []
-        for _, title, value in fields:
-            flat.append(Status(title))
-            flat.append(value)
-        return MapReply(flat)
-    for word, title, value in fields:
-        if word and word == asked[0].upper():
-            return MapReply([Status(title), value]) if resp == 3 else [value]
-    raise plain_error(b"Invalid information value")
 
 
 def chunk_at(parts: list[bytearray], position: int) -> bytes:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from contextlib import suppress
 from typing import Final
 
 from miniredis.commands.key_specs import CHANGE_KEY, READ_KEY
@@ -18,7 +17,6 @@ from miniredis.modules.json.documents import (
     read_document,
     wrong_node,
 )
-from miniredis.modules.json.operators import same
 from miniredis.modules.json.path import path_of
 from miniredis.modules.json.replies import FORMAT_STRINGS, expanded, parse_format
 from miniredis.modules.json.text import Json, parse, serialize, type_of
@@ -87,6 +85,15 @@ def json_arrlen(ctx: Context, argv: list[bytes]) -> object:
     return lengths[0]
 
 
+def _same(one: Json, other: Json) -> bool:
+    """Compare with the types: 1 does not equal 1.0."""
+    if isinstance(one, list) and isinstance(other, list):
+        return len(one) == len(other) and all(map(_same, one, other))
+    if isinstance(one, dict) and isinstance(other, dict):
+        return len(one) == len(other) and all(name in other and _same(one[name], other[name]) for name in one)
+    return type(one) is type(other) and one == other
+
+
 def _index_in(node: Json, wanted: Json, start: int, stop: int) -> int:
     """The first index of a value in an array, or -1."""
     assert isinstance(node, list)
@@ -94,13 +101,14 @@ def _index_in(node: Json, wanted: Json, start: int, stop: int) -> int:
     first = max(start + count, 0) if start < 0 else min(start, count - 1)
     # 0, the default, means the end of the array.
     last = count if stop == 0 else max(stop + count, 0) if stop < 0 else min(stop, count)
-    with suppress(ValueError):
+    try:
         # Python's search is quick, but takes 1, 1.0 and true for the same.
         index = node.index(wanted, max(first, 0), last)
-        while not same(node[index], wanted):
+        while not _same(node[index], wanted):
             index = node.index(wanted, index + 1, last)
-        return index
-    return -1
+    except ValueError:
+        return -1
+    return index
 
 
 @arrays.command(

@@ -30,15 +30,6 @@ def equals(walk: Walk, one: Json, other: Json) -> bool:
     return one == other
 
 
-def same(one: Json, other: Json) -> bool:
-    """Compare as JSON.ARRINDEX does: 1 does not equal 1.0."""
-    if isinstance(one, list) and isinstance(other, list):
-        return len(one) == len(other) and all(map(same, one, other))
-    if isinstance(one, dict) and isinstance(other, dict):
-        return len(one) == len(other) and all(name in other and same(one[name], other[name]) for name in one)
-    return type(one) is type(other) and one == other
-
-
 def _order(one: Json, other: Json) -> int | None:
     """Compare two values: negative, 0 or positive, or None if their types have no order."""
     if isinstance(one, str) and isinstance(other, str):

@@ -11,7 +11,7 @@ from miniredis.commands.declaration import CommandGroup
 from miniredis.commands.key_specs import CHANGE_KEY, READ_KEY
 from miniredis.keyspace.effects import NOTIFY_MODULE
 from miniredis.modules.sketches.count_min import CountMinSketch
-from miniredis.modules.sketches.digest import Digest, digest_add, digest_quantiles, digest_share_below
+from miniredis.modules.sketches.digest import Digest
 from miniredis.modules.sketches.keys import (
     COUNT_MIN_MISSING,
     DIGEST_MISSING,
@@ -218,11 +218,8 @@ def parse_numbers(words: list[bytes], name: bytes) -> list[float]:
 )
 def tdigest_add(ctx: Context, argv: list[bytes]) -> object:
     digest = sketch_to_change(ctx, argv[1], Digest, DIGEST_MISSING)
-    if len(argv) == 3:
-        digest_add(digest, _observation(argv[2]), 1)
-    else:
-        for value in [_observation(text) for text in argv[2:]]:
-            digest_add(digest, value, 1)
+    for value in [_observation(text) for text in argv[2:]]:
+        digest.add(value)
     ctx.changed(NOTIFY_MODULE, b"tdigest.add", argv[1])
     return OK
 
@@ -247,7 +244,7 @@ def tdigest_quantile(ctx: Context, argv: list[bytes]) -> object:
     for end in range(1, len(shares) + 1):
         if end == len(shares) or shares[end - 1] > shares[end]:
             # Quantiles in ascending order need only one pass.
-            values += digest_quantiles(digest, shares[begin:end])
+            values += digest.quantiles(shares[begin:end])
             begin = end
     return values
 
@@ -264,4 +261,4 @@ def tdigest_quantile(ctx: Context, argv: list[bytes]) -> object:
 )
 def tdigest_cdf(ctx: Context, argv: list[bytes]) -> object:
     digest = sketch_to_read(ctx, argv[1], Digest, DIGEST_MISSING)
-    return [digest_share_below(digest, value) for value in parse_numbers(argv[2:], b"cdf")]
+    return [digest.share_below(value) for value in parse_numbers(argv[2:], b"cdf")]

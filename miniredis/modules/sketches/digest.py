@@ -77,7 +77,7 @@ class Digest(SteppedValue):
 
     def add(self, value: float, weight: int = 1) -> None:
         if len(self.means) >= self.capacity - 1:
-            self.compress()
+            digest_compress(self)
         self.lowest = min(self.lowest, value)
         self.highest = max(self.highest, value)
         self.means.append(value)
@@ -88,8 +88,9 @@ class Digest(SteppedValue):
         """Add the centroids of another digest, which may be this one."""
         digest_compress(self)
         digest_compress(other)
-        for mean, weight in list(zip(other.means, other.weights, strict=True)):
-            digest_add(self, mean, weight)
+        weights = other.weights[:]
+        for place, mean in enumerate(other.means[:]):
+            self.add(mean, weights[place])
 
     def compress(self) -> None:
         """Merge the buffered values into the centroids."""
@@ -127,7 +128,7 @@ class Digest(SteppedValue):
 
     def share_below(self, value: float) -> float:
         """The share of values below `value`, counting half of the equal ones; nan if the digest is empty."""
-        self.compress()
+        digest_compress(self)
         means, weights, total = self.means, self.weights, float(self.merged_weight)
         if not means:
             return nan
@@ -184,7 +185,7 @@ class Digest(SteppedValue):
 
     def quantiles(self, shares: list[float]) -> list[float]:
         """The quantiles for `shares`, which must be in ascending order."""
-        self.compress()
+        digest_compress(self)
         if not self.means:
             return [nan] * len(shares)
         if len(self.means) == 1:
@@ -197,19 +198,19 @@ class Digest(SteppedValue):
         digest_compress(self)
         if len(self.means) > 1 and share * float(self.merged_weight) < 1:
             return self.lowest
-        return digest_quantiles(self, [share])[0]
+        return self.quantiles([share])[0]
 
     def trimmed_mean(self, low: float, high: float) -> float:
         """The mean of the values between two quantiles."""
-        self.compress()
+        digest_compress(self)
         if not self.means:
             return nan
         if len(self.means) == 1:
             return self.means[0]
         first, last = float(floor(self.merged_weight * low)), float(ceil(self.merged_weight * high))
         done = total = count = 0.0
-        for mean, whole in zip(self.means, self.weights, strict=True):
-            weight = float(whole)
+        for place, mean in enumerate(self.means):
+            weight = whole = float(self.weights[place])
             weight -= min(max(0.0, first - done), weight)
             weight = min(max(0.0, last - done), weight)
             done += whole
@@ -379,16 +380,4 @@ def _swap(means: list[float], weights: list[int], one: int, other: int) -> None:
     weights[one], weights[other] = weights[other], weights[one]
 
 
-# -- twins of methods in C
-
-digest_add: Final[Callable[[Digest, float, int], None]] = from_native("digests", "digest_add", Digest.add)
 digest_compress: Final[Callable[[Digest], None]] = from_native("digests", "digest_compress", Digest.compress)
-digest_share_below: Final[Callable[[Digest, float], float]] = from_native(
-    "digests", "digest_share_below", Digest.share_below
-)
-digest_quantiles: Final[Callable[[Digest, list[float]], list[float]]] = from_native(
-    "digests", "digest_quantiles", Digest.quantiles
-)
-digest_trimmed_mean: Final[Callable[[Digest, float, float], float]] = from_native(
-    "digests", "digest_trimmed_mean", Digest.trimmed_mean
-)

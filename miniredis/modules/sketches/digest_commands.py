@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from math import floor, inf, isfinite, modf, nan
+from math import floor, inf, isfinite, nan
 from typing import Final
 
 from miniredis.commands.key_specs import CHANGE_KEY, READ_KEY
 from miniredis.modules.api import NOTIFY_MODULE, CommandGroup, Context, read_value
 from miniredis.modules.sketches.counting_commands import digest_error, parse_numbers
-from miniredis.modules.sketches.digest import MAX_COMPRESSION, Digest, digest_share_below, digest_trimmed_mean
+from miniredis.modules.sketches.digest import MAX_COMPRESSION, Digest
 from miniredis.modules.sketches.keys import DIGEST_MISSING, sketch_to_change, sketch_to_read
 from miniredis.resp.errors import wrong_number_of_arguments
 from miniredis.resp.numbers import INT64_MAX, parse_int64
@@ -163,8 +163,8 @@ def _away_from_zero(number: float) -> float:
 
 
 def _half_down(number: float) -> float:
-    fraction, whole = modf(number)
-    return whole if abs(fraction) <= 0.5 else whole + 1
+    whole = float(int(number))
+    return whole if abs(number - whole) <= 0.5 else whole + 1
 
 
 def _ranks(ctx: Context, argv: list[bytes], is_reverse: bool) -> object:
@@ -180,7 +180,7 @@ def _ranks(ctx: Context, argv: list[bytes], is_reverse: bool) -> object:
             ranks.append(-1 if is_reverse else size)
         else:
             # The distance between two huge values overflows, and the share with it.
-            share = digest_share_below(digest, value)
+            share = digest.share_below(value)
             below = (share if isfinite(share) else 0.5) * size
             ranks.append(int(_away_from_zero(size - _away_from_zero(below)) if is_reverse else _half_down(below)))
     return ranks
@@ -286,7 +286,7 @@ def tdigest_trimmed_mean(ctx: Context, argv: list[bytes]) -> object:
         raise digest_error(b"low_cut_percentile and high_cut_percentile should be in [0,1]")
     if low >= high:
         raise digest_error(b"low_cut_percentile should be lower than high_cut_percentile")
-    return digest_trimmed_mean(digest, low, high)
+    return digest.trimmed_mean(low, high)
 
 
 @tdigest.command(
@@ -300,17 +300,15 @@ def tdigest_trimmed_mean(ctx: Context, argv: list[bytes]) -> object:
 )
 def tdigest_info(ctx: Context, argv: list[bytes]) -> object:
     digest = _read(ctx, argv[1])
-    flat: list[object] = []
-    for title, number in (
-        (b"Compression", digest.compression),
-        (b"Capacity", digest.capacity),
-        (b"Merged nodes", digest.merged),
-        (b"Unmerged nodes", digest.waiting()),
-        (b"Merged weight", digest.merged_weight),
-        (b"Unmerged weight", digest.waiting_weight),
-        (b"Observations", digest.size()),
-        (b"Total compressions", digest.compressions),
-        (b"Memory usage", digest.shown_memory()),
-    ):
-        flat += [Status(title), number]
+    flat: list[object] = [
+        Status(b"Compression"), digest.compression,
+        Status(b"Capacity"), digest.capacity,
+        Status(b"Merged nodes"), digest.merged,
+        Status(b"Unmerged nodes"), digest.waiting(),
+        Status(b"Merged weight"), digest.merged_weight,
+        Status(b"Unmerged weight"), digest.waiting_weight,
+        Status(b"Observations"), digest.size(),
+        Status(b"Total compressions"), digest.compressions,
+        Status(b"Memory usage"), digest.shown_memory(),
+    ]  # fmt: skip
     return MapReply(flat)

@@ -170,8 +170,10 @@ class TopK(SteppedValue):
 
     def entries(self) -> list[tuple[bytes, int]]:
         """The items with their counts, the most frequent first."""
-        pairs = zip(self.items, self.heap[1::2], strict=True)
-        return sorted([(item, count) for item, count in pairs if count and item is not None], key=COUNT, reverse=True)
+        counts: list[int] = self.heap[1::2].tolist()
+        found = [(item, counts[place]) for place, item in enumerate(self.items) if item is not None and counts[place]]
+        found.sort(key=COUNT, reverse=True)
+        return found
 
     def memory(self) -> int:
         # Free entries are not counted anywhere; an item has at least one byte, and usually over eight.

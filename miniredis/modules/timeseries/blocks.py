@@ -82,7 +82,8 @@ class SampleBlocks:
         if self.count == 0:
             return 0
         growing = len(self.chunks[-1])
-        return self._closed_bytes + growing + (growing >> 4) + CHUNK_OVERHEAD  # a bytearray reserves up to an eighth
+        # A growing bytearray reserves up to an eighth, and leaves holes in the heap as it moves.
+        return self._closed_bytes + growing + (growing >> 2) + CHUNK_OVERHEAD
 
     def _bytes_between(self, first: int, end: int) -> int:
         """The part of `_closed_bytes` that these chunks have."""
@@ -114,6 +115,8 @@ class SampleBlocks:
         return self.starts[index + 1] if index + 1 < len(self.starts) else self.count
 
     def time_at(self, place: int) -> int:
+        if place == 0:
+            return _first_ms(self.chunks[0])
         return self.last_ms if place == self.count - 1 else self.between(place, place + 1)[0][0]
 
     def value_at(self, place: int) -> float:

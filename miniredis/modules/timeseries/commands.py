@@ -95,11 +95,11 @@ def ts_del(ctx: Context, argv: list[bytes]) -> object:
             b" is not possible"
         )
     blocks = series.blocks
-    gone = blocks.between(blocks.find(first_ms), blocks.find(last_ms + 1))[0]
+    gone = blocks.between(blocks.find(first_ms), blocks.find(last_ms + 1))[0] if series.rules else None
     removed = series.remove(first_ms, last_ms)
     if removed:
-        rewrite_buckets(ctx, series, gone)
-        ctx.db.put(argv[1], series)
+        if gone is not None:
+            rewrite_buckets(ctx, series, gone)
         ctx.changed(NOTIFY_MODULE, b"ts.del", argv[1])
     return removed
 

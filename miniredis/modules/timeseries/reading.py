@@ -12,7 +12,7 @@ from miniredis.commands.key_specs import READ_KEY
 from miniredis.modules.api import CommandGroup, Context
 from miniredis.modules.timeseries.aggregates import AGGREGATES, copied
 from miniredis.modules.timeseries.compaction import clean, live_rules, live_source, with_latest
-from miniredis.modules.timeseries.range_replies import range_reply
+from miniredis.modules.timeseries.range_replies import labels_reply, range_reply
 from miniredis.modules.timeseries.ranges import Sample, samples_of
 from miniredis.modules.timeseries.replies import pairs_reply, samples_reply, value_reply
 from miniredis.modules.timeseries.rules import Rule
@@ -284,16 +284,22 @@ def ts_info(ctx: Context, argv: list[bytes]) -> object:
     # A read is not replicated, so it must not remove the rules whose target is missing now.
     source, rules = live_source(ctx, argv[1], series), live_rules(ctx, argv[1], series)
     begin, end = series.places(0, LATEST_MS)
-    flat: list[object] = [Status(b"totalSamples"), end - begin, Status(b"memoryUsage"), series.memory()]
-    flat += [Status(b"firstTimestamp"), series.blocks.time_at(begin) if begin < end else 0]
-    flat += [Status(b"lastTimestamp"), series.last_ms(), Status(b"retentionTime"), series.retention_ms]
-    flat += [Status(b"chunkCount"), chunk_count(series), Status(b"chunkSize"), series.chunk_bytes]
-    flat += [Status(b"chunkType"), Status(series.encoding_name)]
-    flat += [Status(b"duplicatePolicy"), Status(series.policy or ctx.server.config.text(POLICY.name))]
-    flat += [Status(b"labels"), pairs_reply(list(series.labels.items()), ctx.resp)]
-    flat += [Status(b"sourceKey"), source or None, Status(b"rules"), _rules_reply(rules, ctx.resp)]
-    flat += [Status(b"ignoreMaxTimeDiff"), series.ignore_ms]
-    flat += [Status(b"ignoreMaxValDiff"), series.ignore_difference]
+    flat: list[object] = [
+        Status(b"totalSamples"), end - begin,
+        Status(b"memoryUsage"), series.memory(),
+        Status(b"firstTimestamp"), series.blocks.time_at(begin) if begin < end else 0,
+        Status(b"lastTimestamp"), series.last_ms(),
+        Status(b"retentionTime"), series.retention_ms,
+        Status(b"chunkCount"), chunk_count(series),
+        Status(b"chunkSize"), series.chunk_bytes,
+        Status(b"chunkType"), Status(series.encoding_name),
+        Status(b"duplicatePolicy"), Status(series.policy or ctx.server.config.text(POLICY.name)),
+        Status(b"labels"), labels_reply(series.labels, None, ctx.resp),
+        Status(b"sourceKey"), source or None,
+        Status(b"rules"), _rules_reply(rules, ctx.resp),
+        Status(b"ignoreMaxTimeDiff"), series.ignore_ms,
+        Status(b"ignoreMaxValDiff"), series.ignore_difference,
+    ]  # fmt: skip
     if len(argv) == 3 and argv[2].upper() == b"DEBUG":
         flat += [Status(b"keySelfName"), argv[1], Status(b"Chunks")]
         described: list[object] = []

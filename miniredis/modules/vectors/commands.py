@@ -97,13 +97,13 @@ def vadd(ctx: Context, argv: list[bytes]) -> object:
         value = VectorSet(vector.dimension, options.storage, options.m)
         data = vector.data
     is_new = value.add(argv[vector.end], data, options.attributes, options.effort)
-    _changed(ctx, key, value)
+    ctx.db.put(key, value)
+    _changed(ctx, key)
     return is_new
 
 
-def _changed(ctx: Context, key: bytes, value: VectorSet) -> None:
+def _changed(ctx: Context, key: bytes) -> None:
     """Record the change without a keyspace event: Redis has none for vector sets."""
-    ctx.db.put(key, value)
     ctx.touch(key)
     ctx.dirty(1)
 
@@ -122,7 +122,7 @@ def vrem(ctx: Context, argv: list[bytes]) -> object:
     value = write_value(ctx, key, VectorSet)
     if value is None or not value.remove(argv[2]):
         return False
-    _changed(ctx, key, value)
+    _changed(ctx, key)
     if value.size() == 0:
         ctx.db.remove(key)
     return True
@@ -144,7 +144,7 @@ def vsetattr(ctx: Context, argv: list[bytes]) -> object:
     if value is None or label is None:
         return False
     value.set_attributes(label, argv[3] or None)
-    _changed(ctx, key, value)
+    _changed(ctx, key)
     return True
 
 

@@ -114,20 +114,17 @@ def vinfo(ctx: Context, argv: list[bytes]) -> object:
     value = read_value(ctx, argv[1], VectorSet)
     if value is None:
         return NULL_ARRAY
-    facts: list[tuple[bytes, object]] = [
-        (b"quant-type", Status(STORAGE_NAMES[value.storage])),
-        (b"hnsw-m", value.m),
-        (b"vector-dim", value.dimension),
-        (b"projection-input-dim", value.input_dimension),
-        (b"size", value.size()),
-        (b"max-level", value.index.highest_level()),
-        (b"attributes-count", len(value.attributes)),
-        (b"vset-uid", value.uid),
-        (b"hnsw-max-node-uid", value.additions),
-    ]
-    flat: list[object] = []
-    for name, fact in facts:
-        flat += (Status(name), fact)
+    flat: list[object] = [
+        Status(b"quant-type"), Status(STORAGE_NAMES[value.storage]),
+        Status(b"hnsw-m"), value.m,
+        Status(b"vector-dim"), value.dimension,
+        Status(b"projection-input-dim"), value.input_dimension,
+        Status(b"size"), value.size(),
+        Status(b"max-level"), value.index.highest_level(),
+        Status(b"attributes-count"), len(value.attributes),
+        Status(b"vset-uid"), value.uid,
+        Status(b"hnsw-max-node-uid"), value.additions,
+    ]  # fmt: skip
     return MapReply(flat)
 
 
