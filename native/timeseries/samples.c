@@ -29,15 +29,33 @@ put_bits(unsigned char *data, uint32_t *used, uint64_t bits, int length)
     *used += (uint32_t)length;
 }
 
-/* Make room for one more sample that ends at the bit `bits`. */
+/* The memory to reserve for a chunk of this length: that of a usual full chunk, or a half of it, a quarter, ... */
+static size_t
+room_for(size_t length, size_t size)
+{
+    size_t room = sizeof(ChunkHead) + size / 8 + size;
+    while (room / 2 >= length)
+        room /= 2;
+    return room;
+}
+
+/* Make room for one more sample that ends at the bit `bits`.
+ *
+ * By itself a bytearray grows by an eighth.  Many series that do so together leave holes of all sizes in the heap, nearly
+ * a chunk each; with few sizes the holes are used again.  A bytearray keeps its memory while it is at least half full.
+ */
 static int
 grow(PyObject *chunk, const ChunkHead *head, size_t bits)
 {
     const size_t old = (size_t)PyByteArray_GET_SIZE(chunk), length = chunk_length(head->count + 1, bits);
     const size_t from = chunk_bits_offset(head->count), to = chunk_bits_offset(head->count + 1);
+    size_t room;
     char *start;
     if (length == old)
         return 1;
+    room = room_for(length, head->size);
+    if (old <= room / 2 && PyByteArray_Resize(chunk, (Py_ssize_t)room) < 0)
+        return 0;
     if (PyByteArray_Resize(chunk, (Py_ssize_t)length) < 0)
         return 0;
     start = PyByteArray_AS_STRING(chunk);

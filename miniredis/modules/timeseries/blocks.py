@@ -82,8 +82,7 @@ class SampleBlocks:
         if self.count == 0:
             return 0
         growing = len(self.chunks[-1])
-        # A growing bytearray reserves up to an eighth, and leaves holes in the heap as it moves.
-        return self._closed_bytes + growing + (growing >> 2) + CHUNK_OVERHEAD
+        return self._closed_bytes + growing + growing // 2 + CHUNK_OVERHEAD  # its memory doubles when it is used up
 
     def _bytes_between(self, first: int, end: int) -> int:
         """The part of `_closed_bytes` that these chunks have."""
