@@ -2,7 +2,7 @@
 
 It installs into build/wine what is missing there: conda-forge's Python for Windows, of this Python's version, and the
 wheels for Windows; on Debian as root also Wine and MinGW-w64.  Then it installs the pure wheel of this checkout, builds
-all modules in `native` for Windows, and runs the tests that suite.txt lists.
+all modules in `native` for Windows, and runs the tests that suite.txt and `TESTS_OF_C` list.
 """
 
 from __future__ import annotations
@@ -39,6 +39,12 @@ TEST_PACKAGES = ("colorama", "hiredis", "hypothesis", "pyhamcrest", "pytest", "p
 ERRORS = (
     *("implicit-function-declaration", "incompatible-pointer-types", "int-to-pointer-cast", "pointer-to-int-cast"),
     *("overflow", "shift-count-overflow"),
+)
+#: They compare the containers in C with their twins.  suite.txt lacks them, since it must run without a compiler.
+TESTS_OF_C = (
+    *("datatypes/test_records_in_c.py", "datatypes/test_item_packs.py", "datatypes/lists/test_list_packs.py"),
+    *("datatypes/sorted_sets/test_score_packs.py", "datatypes/streams/test_stream_entries.py"),
+    "formats/test_record_files_in_c.py",
 )
 #: Each build writes these anew.
 GENERATED = {ROOT / "miniredis" / name for name in ("client/methods.py", "client/table.py", "modules/commands.json")}
@@ -191,7 +197,7 @@ def main(words: Sequence[str]) -> None:
     if list(words) != ["--set-up"]:
         with wine_session():
             run("wine", "cmd", "/c", "exit", environment=wine_environment())  # starts Wine's services without our pipes
-            chosen = words or ["@tests/windows/suite.txt"]
+            chosen = words or ["@tests/windows/suite.txt", *(f"tests/{name}" for name in TESTS_OF_C)]
             run_python("-m", "pytest", "--no-skips", "-q", "-p", "no:cacheprovider", "-p", "pytest_timeout", *chosen)
 
 
