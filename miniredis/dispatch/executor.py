@@ -347,9 +347,10 @@ class Engine(Server):
                 self.replying.append_and_log(session, argv, reply)
             elif isinstance(reply, int):
                 append_integer(out, reply)
+            # Two branches, because mypyc inlines the test for a tuple only if it has nothing but native classes.
             elif isinstance(reply, (EncodedItems, MapReply, SetReply, NullArray, Verbatim, Status)):  # noqa: SIM114
                 self.replying.append_and_log(session, argv, reply)
-            elif isinstance(reply, float) or isinstance(reply, ReplyError):  # noqa: SIM101
+            elif isinstance(reply, float) or isinstance(reply, ReplyError):  # noqa: SIM101 (one test is slower)
                 self.replying.append_and_log(session, argv, reply)
             elif isinstance(reply, Deferred):  # isinstance() on Deferred is slow, so it comes after the common types
                 self.replying.hold(session, argv, reply)

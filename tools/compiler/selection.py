@@ -41,7 +41,7 @@ COMPILED = """
     modules.search.ft.indexer modules.search.ft.row_writing modules.search.ft.scheduler
     modules.search.ft.search_replies modules.search.ft.searching modules.search.ft.sources
     modules.search.ft.commands.info modules.search.ft.graphs.restoring
-""".split()  # noqa: SIM905
+""".split()  # noqa: SIM905 (the formatter would give each name of a list a line)
 #: Exceptions from COMPILED: they run at the start, for an administrator, for rare commands or for the files of other
 #: servers, or they leave their work to a library or a twin in C.
 INTERPRETED = """
@@ -53,12 +53,12 @@ INTERPRETED = """
     formats.codecs.bitmap_loader formats.manifest formats.module_aux formats.compact.ziplist formats.compact.zipmap
     modules.bloom.first_release modules.search.base.display_values modules.search.execution.score_explanation
     modules.search.expr.calendar modules.search.query.explain modules.search.index.geoshape
-""".split()  # noqa: SIM905
+""".split()  # noqa: SIM905 (the formatter would give each name of a list a line)
 #: All functions of these modules are hot: they need a replica, a cluster or a restart, which the profile lacks.
 ALL_HOT = """
     dispatch.clients.reply_barrier dispatch.routing keyspace.slots replication.*
     modules.search.index.waiting_vectors
-""".split()  # noqa: SIM905
+""".split()  # noqa: SIM905 (the formatter would give each name of a list a line)
 
 
 def module_name(path: Path) -> str:

@@ -40,7 +40,7 @@ _VALUE_RUN_MAX: Final = 4
 _SPARSE_VALUE_MAX: Final = 32
 # Number of runs near a changed register that are checked for merging, as in Redis.
 _MERGE_SCAN: Final = 5
-#: So many registers are skipped at once if all are 0.
+#: Registers are scanned in groups of this size, so that one comparison skips the zeros of a sparse HyperLogLog.
 _GROUP: Final = 128
 _EMPTY_GROUP: Final = bytes(_GROUP)
 
