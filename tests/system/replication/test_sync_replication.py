@@ -77,6 +77,12 @@ class Clients:
         self.reads.append(Seen(number, seen, began if is_primary else -NEVER, time.monotonic()))
         return bool(is_primary)
 
+    def read_anew(self, number: int, server: Hosted) -> bool:
+        """Read over a new connection, which a sentinel closes if it reconfigures that server."""
+        with suppress(OSError, AssertionError), closing(server.connect()) as client:
+            return self.read(number, client)
+        return False
+
     def next_writer(self, *numbers: int) -> int:
         """Wait until one of these servers has acknowledged ten more writes."""
         before = list(self.acknowledged)
@@ -130,7 +136,7 @@ def test_partitions_and_kills_lose_no_acknowledged_write(count: Callable[[str, i
             server.start_again()
         last = clients.next_writer(1, 2, 3)
         clients.stop()
-        until(lambda: clients.read(last, scene.data[last - 1].connect()), "no last read")
+        until(lambda: clients.read_anew(last, scene.data[last - 1]), "no last read")
         assert all("Traceback" not in each.output for each in scene.processes)
     finally:
         clients.stop()
@@ -210,5 +216,8 @@ def test_a_real_sentinel_promotes_a_lagging_replica_only_with_every_write(
     assert ask(behind, "REPLICAOF", "127.0.0.1", 0) == b"+OK\r\n"
     assert ask(primary, "SET", "k", "v") == b"+OK\r\n"
     kill(primary)
+    # The sentinel disconnects all clients of the replica that it promotes, so ask that one only afterwards.
+    promoted = b"\r\n%d\r\n" % behind.port
+    until(lambda: ask(sentinel, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", "m").endswith(promoted), "no promotion")
     until(lambda: info(behind, "sync_state") == "primary", "no failover")
     until(lambda: ask(behind, "GET", "k") == b"$1\r\nv\r\n", "the write is lost")
