@@ -6,16 +6,21 @@
 
 #define MAX_PACKED_VALUES 128
 #define MAX_PACKED_BYTES (1 << 16)
+#define MAX_PROVISIONAL_BYTES (1 << 20)
 #define UNIQUE_DIGITS 15 /* two numbers with at most so many digits are never read as the same normal double */
 
 typedef struct {
     Reader reader;
-    int values; /* so far, without doubles */
-    int name_count;
-    struct {
-        size_t start, size;
-    } names[MAX_PACKED_VALUES]; /* in the output, of the objects that are open */
+    int values_left; /* doubles in arrays do not count */
 } Packer;
+
+/* A name in `scratch`, with its quotes. */
+typedef struct {
+    uint32_t start, size;
+} PackedName;
+
+/* An array of PackedName: the names of the objects that are open. */
+static Output open_names = {.most = PY_SSIZE_T_MAX / 2};
 
 /* The position after a valid character of UTF-8 outside ASCII (RFC 3629), or NULL. */
 static const char *
@@ -67,7 +72,7 @@ pack_number(Packer *packer)
         return 0;
     if (is_integer(&number, text)) {
         text += number.is_negative && number.count == 0;
-        return ++packer->values <= MAX_PACKED_VALUES && add_bytes(&scratch, text, (size_t)(packer->reader.at - text));
+        return --packer->values_left >= 0 && add_bytes(&scratch, text, (size_t)(packer->reader.at - text));
     }
     if (number.count == 0 || number.count > UNIQUE_DIGITS || abs(number.value.exponent) > 290)
         return finite_double(&number, text, &value) && add_double(&scratch, value);
@@ -77,23 +82,48 @@ pack_number(Packer *packer)
     return 1;
 }
 
-/* Fails for a name that its object, whose names begin at `first`, has already. */
 static int
-pack_name(Packer *packer, int first)
+pack_name(Reader *reader)
 {
-    size_t start = output_size(&scratch), size;
-    packer->reader.at = after_blanks(packer->reader.at);
-    if (packer->name_count == MAX_PACKED_VALUES || *packer->reader.at != '"' || !pack_string(&packer->reader))
+    PackedName name = {(uint32_t)output_size(&scratch), 0};
+    reader->at = after_blanks(reader->at);
+    if (*reader->at != '"' || !pack_string(reader))
         return 0;
-    size = output_size(&scratch) - start;
-    for (; first < packer->name_count; first++) {
-        const char *other = scratch.start + packer->names[first].start, *name = scratch.start + start;
-        if (packer->names[first].size == size && other[size - 2] == name[size - 2] && memcmp(other, name, size) == 0)
-            return 0;
-    }
-    packer->names[packer->name_count].start = start;
-    packer->names[packer->name_count++].size = size;
-    return takes(&packer->reader, ':') && add_byte(&scratch, ':');
+    name.size = (uint32_t)output_size(&scratch) - name.start;
+    return add_bytes(&open_names, &name, sizeof name) && takes(reader, ':') && add_byte(&scratch, ':');
+}
+
+/* An order in which equal names are neighbours.  Similar names mostly differ in their last letter. */
+static inline int
+compare_names(const void *first, const void *second)
+{
+    const PackedName *one = first, *other = second;
+    const char *text = scratch.start + one->start, *other_text = scratch.start + other->start;
+    if (one->size != other->size)
+        return one->size < other->size ? -1 : 1;
+    if (text[one->size - 2] != other_text[one->size - 2])
+        return text[one->size - 2] - other_text[one->size - 2];
+    return memcmp(text, other_text, one->size);
+}
+
+/* Remove the names from this offset on from `open_names`; fails if two of them are equal. */
+static int
+close_names(size_t offset)
+{
+    const size_t count = (output_size(&open_names) - offset) / sizeof(PackedName);
+    const int is_sorted = count > MAX_PACKED_VALUES;
+    PackedName *names;
+    if (count == 0)
+        return 1;
+    open_names.at = open_names.start + offset;
+    names = (PackedName *)open_names.at;
+    if (is_sorted)
+        qsort(names, count, sizeof *names, compare_names);
+    for (size_t at = 1; at < count; at++)
+        for (size_t other = is_sorted ? at - 1 : 0; other < at; other++)
+            if (compare_names(&names[other], &names[at]) == 0)
+                return 0;
+    return 1;
 }
 
 static int pack_value(Packer *packer, int is_member);
@@ -103,20 +133,19 @@ pack_container(Packer *packer)
 {
     Reader *reader = &packer->reader;
     char opening = *reader->at++, closing = opening == '[' ? ']' : '}';
-    int first_name = packer->name_count;
+    const size_t first_name = output_size(&open_names);
     if (--reader->levels < 0 || !add_byte(&scratch, opening))
         return 0;
     if (!takes(reader, closing)) {
         do
-            if ((opening == '{' && !pack_name(packer, first_name)) || !pack_value(packer, opening == '{'))
+            if ((opening == '{' && !pack_name(reader)) || !pack_value(packer, opening == '{'))
                 return 0;
         while (takes(reader, ',') && add_byte(&scratch, ','));
         if (reader->at[-1] == ',' || !takes(reader, closing))
             return 0;
     }
     reader->levels++;
-    packer->name_count = first_name;
-    return add_byte(&scratch, closing);
+    return close_names(first_name) && add_byte(&scratch, closing);
 }
 
 static int
@@ -125,10 +154,10 @@ pack_value(Packer *packer, int is_member)
     Reader *reader = &packer->reader;
     const char *first = reader->at = after_blanks(reader->at);
     if (*first == '-' || is_digit(*first)) {
-        int values = packer->values;
-        return pack_number(packer) && (!is_member || (packer->values = values + 1) <= MAX_PACKED_VALUES);
+        int left = packer->values_left;
+        return pack_number(packer) && (!is_member || (packer->values_left = left - 1) >= 0);
     }
-    if (++packer->values > MAX_PACKED_VALUES)
+    if (--packer->values_left < 0)
         return 0;
     if (*first == '"')
         return pack_string(reader);

@@ -83,18 +83,31 @@ serialize(PyObject *module, PyObject *node)
 }
 
 static PyObject *
-pack(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
+pack_within(PyObject *const *args, Py_ssize_t nargs, int most_values, Py_ssize_t most_bytes)
 {
-    Packer packer;
+    Packer packer = {.values_left = most_values};
+    int is_packed;
     if (!start_reading(&packer.reader, args, nargs))
         return NULL;
-    packer.values = packer.name_count = 0;
     scratch.at = scratch.start;
-    if (PyBytes_GET_SIZE(args[0]) <= MAX_PACKED_BYTES && pack_value(&packer, 0)
-        && after_blanks(packer.reader.at) == packer.reader.end)
+    is_packed = PyBytes_GET_SIZE(args[0]) <= most_bytes && pack_value(&packer, 0) && after_blanks(packer.reader.at) == packer.reader.end;
+    clear_output(&open_names);
+    if (is_packed)
         return take_scratch();
     clear_output(&scratch);
     return PyErr_Occurred() ? NULL : PyBytes_FromStringAndSize("", 0);
+}
+
+static PyObject *
+pack(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
+{
+    return pack_within(args, nargs, MAX_PACKED_VALUES, MAX_PACKED_BYTES);
+}
+
+static PyObject *
+pack_large(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
+{
+    return pack_within(args, nargs, INT_MAX, MAX_PROVISIONAL_BYTES);
 }
 
 static PyObject *
@@ -317,6 +330,7 @@ static PyMethodDef methods[] = {
     {"serialize", serialize, METH_O, "The most compact JSON text."},
     {"serialize_spaced", serialize_spaced, METH_VARARGS, "The text with INDENT, NEWLINE and SPACE."},
     {"pack", FAST(pack), "The packed form of a JSON text; empty if it has none."},
+    {"pack_large", FAST(pack_large), "As `pack`, with any number of values."},
     {"locate", FAST(locate), "The start and end of a node in a packed document."},
     {"depth_of", depth_of, METH_O, "The nesting depth."},
     {"measure", FAST(measure), "The size by which work on a document is limited."},

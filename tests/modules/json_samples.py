@@ -95,13 +95,14 @@ def compare_texts(native: Any, data: bytes, deepest: int = text.DEEPEST) -> bool
     """Check the functions of json_text.c for any bytes; return whether those are JSON."""
     expected = _result(text.decode_in_python, data, deepest)
     assert _result(native.decode, data, deepest) == expected, data
-    packed = native.pack(data, deepest)
+    packed, large = native.pack(data, deepest), native.pack_large(data, deepest)
     if expected == "invalid":
-        assert not packed, data
+        assert not packed and not large, data
         return False
     repeats: list[bool] = []
     json.loads(data, object_pairs_hook=lambda pairs: repeats.append(len(dict(pairs)) < len(pairs)))
     assert packed == (b"" if any(repeats) else packing.pack_in_python(data, deepest)), data
+    assert large == (b"" if any(repeats) else packing.pack_large_in_python(data, deepest)), data
     node = native.decode(data, deepest)
     assert native.serialize(node) == text.serialize_in_python(node), data
     assert (native.measure(node), native.depth_of(node)) == (

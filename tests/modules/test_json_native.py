@@ -69,6 +69,8 @@ def test_doubles_are_read_exactly_and_written_with_the_fewest_digits(json_text: 
         b"[" * 127 + b"]" * 127, b"[" * 128 + b"]" * 128, b"[" + b"1," * 126 + b"1]", b"[" + b"1," * 127 + b"1]",
         b"[" + b"0.5," * 5000 + b"1]", b'"' + b"x" * packing.MAX_PACKED_BYTES * 3 + b'"',
         b"{" + b"".join(b'"%d":0.5,' % number for number in range(127)) + b'"z":0.5}',
+        *[b'{"%b":{"5":1},' % one + b"".join(b'"%d":[],' % n for n in range(300)) + b'"":0}' for one in (b"a", b"57")],
+        *[b'"' + b"x" * (packing.MAX_PROVISIONAL_BYTES - less) + b'"' for less in (1, 2)],
     ],
     ids=lambda data: repr(data[:24]),
 )  # fmt: skip

@@ -11,9 +11,9 @@ import pytest
 
 from miniredis.config.config import Config
 from miniredis.config.reader import read_lines
-from miniredis.modules.json.packing import MAX_PACKED_VALUES
+from miniredis.modules.json.packing import MAX_PACKED_VALUES, MAX_PROVISIONAL_BYTES
 from miniredis.modules.json.text import serialize, serialize_in_parts
-from miniredis.modules.json.value import MAX_GROWN_BYTES, SMALL_BYTES, JsonValue
+from miniredis.modules.json.value import ALLOWED_SCANS, MAX_GROWN_BYTES, SMALL_BYTES, JsonValue
 from miniredis.testing.memory import MemoryClient, MemoryServer
 from modules import json_samples as samples
 from modules.servers import call, serving
@@ -47,8 +47,14 @@ def argument(random: Random, word: str) -> bytes:
     return path[1:] if random.random() < 0.2 else path
 
 
+def as_tree(client: MemoryClient, node: object) -> None:
+    client.call(b"JSON.SET", b"k", b"$", json.dumps(node).encode())
+    client.session.context.db.lookup_write(b"k").unpack()
+
+
+@pytest.mark.parametrize("is_provisional", [False, True])
 @pytest.mark.parametrize("creates", [b"no", b"yes"])
-def test_each_command_does_the_same_with_a_packed_document(creates: bytes) -> None:
+def test_each_command_does_the_same_with_a_packed_document(creates: bytes, is_provisional: bool) -> None:
     random = Random(creates)
     packed, unpacked = connected(creates), connected(creates)
     for _ in range(1200):
@@ -58,6 +64,7 @@ def test_each_command_does_the_same_with_a_packed_document(creates: bytes) -> No
         for client in (packed, unpacked):
             client.call(b"JSON.SET", b"k", b"$", text)
         assert stored(packed).packed
+        packed.session.context.db.lookup_write(b"k").is_provisional = is_provisional
         stored(unpacked).unpack()
         assert packed.call(*command) == unpacked.call(*command), (text, command)
         assert call(packed, "JSON.GET k") == call(unpacked, "JSON.GET k"), (text, command)
@@ -99,7 +106,7 @@ def test_a_small_document_is_packed_after_each_command(creates: bytes) -> None:
 @pytest.mark.parametrize("command", ["DEL k $.l", "CLEAR k $.l", "ARRTRIM k $.l 0 1", "SET k $.l 1"])
 def test_a_document_that_becomes_small_is_packed_and_counted_so(command: str) -> None:
     server, client = serving(JSON, maxmemory=b"100mb")
-    client.call(b"JSON.SET", b"k", b"$", json.dumps({"l": [1000] * 1000}).encode())
+    as_tree(client, {"l": [1000] * 1000})
     before = server.engine.keyspace.keys_memory()
     call(client, "JSON." + command)
     assert stored(client).packed and server.engine.keyspace.keys_memory() < before - 30_000
@@ -133,9 +140,9 @@ def test_the_parts_of_a_text_are_short_and_make_up_the_whole(seed: int, monkeypa
     assert b"".join(parts) == serialize(tree) and max(map(len, parts)) <= 800
 
 
-def test_a_change_does_not_convert_a_large_document(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_change_does_not_convert_a_large_tree(monkeypatch: pytest.MonkeyPatch) -> None:
     _, client = serving(JSON)
-    client.call(b"JSON.SET", b"k", b"$", json.dumps({"l": [1] * 1000}).encode())
+    as_tree(client, {"l": [1] * 1000})
     monkeypatch.delattr("miniredis.modules.json.value.serialize")
     for command in ("ARRPOP k $.l", "ARRAPPEND k $.l 1", 'MERGE k $ {"a":1}', "DEL k $.a"):
         assert not call(client, "JSON." + command).startswith(b"-")
@@ -148,10 +155,71 @@ def test_an_array_that_gets_many_values_is_unpacked() -> None:
     assert not stored(client).packed
 
 
-def test_a_document_with_many_values_is_not_packed() -> None:
+ORDERS = {"id": 1, "items": [{"sku": f"s{number}", "count": number} for number in range(1000)], "last": 5}
+
+
+@pytest.mark.parametrize(
+    "command",
+    [
+        "JSON.GET k $..count", "JSON.SET k $.items[7].count 2", "JSON.SET k $..sku 0", 'JSON.MERGE k $ {"paid":true}',
+        "JSON.ARRAPPEND k $.items {}", "JSON.DEL k $.items[3]", "JSON.CLEAR k $.items[*].count", "JSON.MSET k $.a 1",
+        "RESTORE",
+    ],
+)  # fmt: skip
+def test_a_document_with_many_values_stays_packed_after_a_use(command: str) -> None:
     _, client = serving(JSON)
-    client.call(b"JSON.SET", b"k", b"$", json.dumps([1] * MAX_PACKED_VALUES).encode())
+    client.call(b"JSON.MSET", b"other", b"$", json.dumps(ORDERS).encode())
+    call(client, "COPY other k")
+    if command == "RESTORE":
+        dumped = call(client, "DUMP k").split(b"\r\n", 1)[1][:-2]
+        assert client.call(b"RESTORE", b"k", b"0", dumped, b"REPLACE") == b"+OK\r\n"
+    else:
+        assert not call(client, command).startswith(b"-")
+    assert call(client, "JSON.GET k $.id") == b"$3\r\n[1]\r\n"
+    assert stored(client).packed and stored(client).memory() < len(json.dumps(ORDERS))
+
+
+@pytest.mark.parametrize(
+    "command",
+    [
+        "JSON.GET k $.last", "JSON.MGET k $.none", "JSON.GET k $..none", "JSON.ARRLEN k $.items",
+        "JSON.NUMINCRBY k $.last 1", "JSON.DEL k $..none", "FT.SEARCH i * RETURN 1 $.last",
+        "FT.AGGREGATE i * LOAD 1 $.last",
+    ],
+)  # fmt: skip
+def test_a_document_with_many_values_is_unpacked_and_counted_when_paths_have_cost_enough(command: str) -> None:
+    server = MemoryServer()
+    client = server.connect()
+    call(client, "FT.CREATE i ON JSON SCHEMA $.id AS id NUMERIC")
+    client.call(b"JSON.SET", b"k", b"$", json.dumps(ORDERS).encode())
+    before = server.engine.keyspace.keys_memory()
+    for _ in range(2 * ALLOWED_SCANS):
+        server.engine.keyspace.keys_memory()
+        assert not call(client, command).startswith(b"-")
+    assert not stored(client).packed and server.engine.keyspace.keys_memory() > 4 * before
+
+
+def test_cheap_uses_never_unpack_a_document_with_many_values() -> None:
+    _, client = serving(JSON)
+    client.call(b"JSON.SET", b"k", b"$", json.dumps(ORDERS).encode())
+    for _ in range(4 * ALLOWED_SCANS):
+        for command in ("GET k", "GET k $", "NUMINCRBY k $.id 1", "GET k $.items[0]"):
+            assert not call(client, "JSON." + command).startswith(b"-")
+    assert stored(client).packed
+
+
+def test_a_document_beyond_the_limit_of_text_is_a_tree() -> None:
+    _, client = serving(JSON)
+    client.call(b"JSON.SET", b"k", b"$", json.dumps(["x" * (MAX_PROVISIONAL_BYTES - 10)]).encode())
+    assert stored(client).packed
+    call(client, "JSON.ARRAPPEND k $ 1234567890")
     assert not stored(client).packed
+    client.call(b"JSON.SET", b"k", b"$", stored(client).text())
+    assert not stored(client).packed
+
+
+def test_an_object_that_gets_many_names_is_unpacked() -> None:
+    _, client = serving(JSON)
     call(client, "JSON.SET k $ {}")
     for number in range(MAX_GROWN_BYTES // 8):
         call(client, f"JSON.SET k $.name{number} 1")
@@ -170,7 +238,7 @@ def test_unpacking_is_counted_even_if_the_command_changes_nothing() -> None:
 def test_text_in_a_tree_is_counted_with_the_width_of_its_letters(letter: str) -> None:
     _, client = serving(JSON)
     words = "x" * 2 * SMALL_BYTES + letter
-    client.call(b"JSON.SET", b"k", b"$", json.dumps({"many": [1] * MAX_PACKED_VALUES}).encode())
+    as_tree(client, {"many": [1] * MAX_PACKED_VALUES})
     before = stored(client).memory()
     client.call(b"JSON.MERGE", b"k", b"$", json.dumps({words: words}).encode())
     assert stored(client).memory() - before == pytest.approx(2 * sys.getsizeof(words), abs=100)

@@ -25,11 +25,11 @@ from miniredis.modules.json.documents import (
     write_document,
 )
 from miniredis.modules.json.half_floats import CONVERSIONS, with_floats
-from miniredis.modules.json.packing import Keys, locate, pack
+from miniredis.modules.json.packing import Keys, pack
 from miniredis.modules.json.path import Path, path_of
 from miniredis.modules.json.query import outermost
 from miniredis.modules.json.text import DEEPEST, DEEPEST_STORED, Json, copy_of, depth_of, parse, serialize, too_deep
-from miniredis.modules.json.value import JsonValue
+from miniredis.modules.json.value import JsonValue, packed_document
 from miniredis.resp.errors import ReplyError, error, syntax_error, wrong_number_of_arguments
 from miniredis.resp.replies import OK
 
@@ -72,9 +72,19 @@ class _Options:
         node = parse_bson(text) if self._form == b"BSON" else parse(text, deepest=deepest)
         return with_floats(node, self.floats, text) if self.floats else node
 
+    def _is_plain_text(self) -> bool:
+        return not self.floats and self._form != b"BSON"
+
     def packed(self, text: bytes, depth: int) -> bytes:
         """The value in packed form, for a place at this depth; empty if it has none."""
-        return b"" if self.floats or self._form == b"BSON" or depth > DEEPEST else pack(text, DEEPEST - depth)
+        return pack(text, DEEPEST - depth) if self._is_plain_text() and depth <= DEEPEST else b""
+
+    def document_of(self, ctx: Context, text: bytes) -> JsonValue:
+        document = packed_document(text, DEEPEST) if self._is_plain_text() else None
+        if document is None:
+            document = JsonValue(self.value_of(ctx, text))
+            document.may_be_small = not self._is_plain_text()  # otherwise `pack` has seen the text already
+        return document
 
 
 NO_OPTIONS: Final = _Options([], ())
@@ -169,14 +179,14 @@ def _write(
 
 def _write_packed(document: JsonValue, path: Path, condition: bytes, value: bytes) -> bool | None:
     """As `_write`, for a packed document and value and a definite path; None if the path needs `_write`."""
-    start, end = locate(document.packed, path.head)
+    start, end = document.locate(path.head)
     if condition == (b"NX" if end else b"XX"):
         return False
     if end:
         document.splice(start, end, value)
         return True
     name = path.last_name()
-    start, end = locate(document.packed, path.head[:-1])
+    start, end = document.locate(path.head[:-1])
     if name is None or not end or document.packed[start] != ord("{"):
         return None
     document.splice(end - 1, end - 1, b"".join([b"," if end - start > 2 else b"", serialize(name), b":", value]))
@@ -232,13 +242,10 @@ def json_set(ctx: Context, argv: list[bytes]) -> object:
     document = write_document(ctx, key)
     path = path_of(argv[2])
     if path.is_root():
-        packed = options.packed(argv[3], 0)
-        node = None if packed else options.value_of(ctx, argv[3])
+        new = options.document_of(ctx, argv[3])
         if options.condition == (b"XX" if document is None else b"NX"):
             return None
-        document = document or JsonValue(None)
-        document.replace(node, packed)
-        document.may_be_small = options is not NO_OPTIONS  # without options `pack` has seen the text already
+        document = new if document is None else document.become(new)
     else:
         changed: bool | None = None
         if document is not None and document.packed and path.is_definite:
@@ -277,8 +284,7 @@ def json_mset(ctx: Context, argv: list[bytes]) -> object:
             raise wrong_number_of_arguments(b"json.mset")
         path, text = path_of(argv[at + 1]), argv[at + 2]
         if path.is_root():
-            packed = pack(text, DEEPEST)
-            asked.append((argv[at], None, JsonValue(None if packed else parse(text), packed)))
+            asked.append((argv[at], None, packed_document(text, DEEPEST) or JsonValue(parse(text))))
             continue
         if document is None:
             raise error(NOT_AT_ROOT)
@@ -290,7 +296,7 @@ def json_mset(ctx: Context, argv: list[bytes]) -> object:
     for key, targets, value in asked:
         document = write_document(ctx, key) or JsonValue(None)
         if targets is None:
-            document.replace(value.tree, value.packed)
+            document.become(value)
         else:
             draft = draft_of(ctx, document)
             if not _put(draft, targets, value.tree):
@@ -360,7 +366,7 @@ def json_merge(ctx: Context, argv: list[bytes]) -> object:
 
 def _delete_definite(ctx: Context, document: JsonValue, keys: Keys) -> int:
     """Delete the node with these keys; return 1 if it existed."""
-    if document.packed and not locate(document.packed, keys)[1]:
+    if document.packed and not document.locate(keys)[1]:
         return 0
     owner = definite_place(ctx, document, keys[:-1])
     if owner is None:

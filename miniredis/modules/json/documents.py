@@ -9,10 +9,10 @@ from typing import Final
 from miniredis.commands.context import Context
 from miniredis.keyspace.effects import NOTIFY_MODULE
 from miniredis.modules.json.creation import Missing, creates_paths, find_or_plan
-from miniredis.modules.json.packing import MAX_PACKED_VALUES, Keys, locate
+from miniredis.modules.json.packing import MAX_PACKED_VALUES, Keys
 from miniredis.modules.json.path import Path
 from miniredis.modules.json.sizes import dict_bytes
-from miniredis.modules.json.text import DEEPEST, DEEPEST_STORED, Json, copy_of, decode, depth_of, serialize, too_deep
+from miniredis.modules.json.text import DEEPEST, Json, copy_of, depth_of, serialize, too_deep
 from miniredis.modules.json.value import SMALL_BYTES, JsonValue
 from miniredis.resp.errors import ReplyError, error
 
@@ -20,16 +20,19 @@ from miniredis.resp.errors import ReplyError, error
 #: Larger objects keep their order.
 SMALL_OBJECT: Final = 256
 #: A change converts a node of a packed document to objects and back; for a longer node it unpacks the document,
-#: unless that is small.
+#: unless that is small or provisional.
 MAX_CONVERTED_BYTES: Final = 256
 #: The lowest value of proto-max-bulk-len.
 MIN_BULK_LIMIT: Final = 1 << 20
 
 
 def _document(value: object) -> JsonValue | None:
-    if value is None or isinstance(value, JsonValue):
-        return value
-    raise ReplyError(b"Existing key has wrong Redis type")
+    if value is None:
+        return None
+    if not isinstance(value, JsonValue):
+        raise ReplyError(b"Existing key has wrong Redis type")
+    value.unpack_if_busy()
+    return value
 
 
 def read_document(ctx: Context, key: bytes) -> JsonValue | None:
@@ -43,10 +46,10 @@ def write_document(ctx: Context, key: bytes) -> JsonValue | None:
 def draft_of(ctx: Context, document: JsonValue) -> JsonValue:
     """A stored document as a tree, for a change; call `document.take` with it afterwards.
 
-    For a small packed document it is a copy, so that a command that fails or changes nothing leaves that packed.
+    For a small or provisional packed document it is a copy, so that the document stays packed.
     """
     if document.packed:
-        if len(document.packed) <= SMALL_BYTES:
+        if len(document.packed) <= SMALL_BYTES or document.is_provisional:
             return JsonValue(document.root)
         document.unpack()
     return document
@@ -125,7 +128,7 @@ class PackedPlace(Place):
     """A copy of a node of a packed document, which `finish` writes back."""
 
     def __init__(self, document: JsonValue, start: int, end: int, depth: int) -> None:
-        super().__init__(document, decode(document.packed[start:end], DEEPEST_STORED), depth)
+        super().__init__(document, document.node_between(start, end), depth)
         self._start = start
         self._end = end
 
@@ -135,7 +138,8 @@ class PackedPlace(Place):
     def finish(self) -> None:
         part = serialize(self.node)
         self.document.splice(self._start, self._end, part)
-        if len(part) > MAX_CONVERTED_BYTES and part.count(b",") >= MAX_PACKED_VALUES:
+        is_long = len(part) > MAX_CONVERTED_BYTES and not self.document.is_provisional
+        if is_long and part.count(b",") >= MAX_PACKED_VALUES:
             self.document.unpack()  # `edited` counts its values exactly
 
 
@@ -158,8 +162,8 @@ def place_at(document: JsonValue, keys: Keys) -> Place | None:
 def definite_place(ctx: Context, document: JsonValue, keys: Keys) -> Place | None:
     """The node with these keys in a stored document, for a change; None if it does not exist."""
     if document.packed:
-        start, end = locate(document.packed, keys)
-        if end - start <= MAX_CONVERTED_BYTES or len(document.packed) <= SMALL_BYTES:
+        start, end = document.locate(keys)
+        if end - start <= MAX_CONVERTED_BYTES or len(document.packed) <= SMALL_BYTES or document.is_provisional:
             return PackedPlace(document, start, end, len(keys)) if end else None
         document = draft_of(ctx, document)  # not a copy, as it is not small
     return place_at(document, keys)

@@ -1,8 +1,14 @@
-"""Packed documents: a document with few values is stored as its most compact JSON text.
+"""Packed documents: a document is stored as its most compact JSON text.
 
 That takes a fraction of the memory of Python's objects, and a client that reads or writes whole documents causes no
-conversion.  A node is found by scanning the text, so the number of values is limited.  Doubles in arrays do not count:
-the scan skips an embedding at once.  The twins of these functions are in native/json/json_packing.h.
+conversion.  A node is found by scanning the text, which is cheap in a document with few values.  Doubles in arrays do
+not count: the scan skips an embedding at once.
+
+A document with more values or text is packed *provisionally*.  It counts the work that paths cause, and becomes a tree
+of objects once that work would have paid for a few conversions (the ski rental problem).  So a document that is seldom
+used by path stays small, and one that is often used so becomes quick.
+
+The twins of these functions are in native/json/json_packing.h.
 """
 
 from __future__ import annotations
@@ -19,6 +25,7 @@ Keys: TypeAlias = list[str | int]
 
 MAX_PACKED_VALUES: Final = 128
 MAX_PACKED_BYTES: Final = 1 << 16
+MAX_PROVISIONAL_BYTES: Final = 1 << 20
 SCANNER: Final = JSONDecoder()
 
 
@@ -42,6 +49,14 @@ def pack_in_python(text: bytes, deepest: int) -> bytes:
     except ValueError:
         return b""
     return serialize(node) if _count_values(node) <= MAX_PACKED_VALUES else b""
+
+
+def pack_large_in_python(text: bytes, deepest: int) -> bytes:
+    """As `pack`, with the limit of a document that is packed provisionally."""
+    try:
+        return serialize(decode(text, deepest)) if len(text) <= MAX_PROVISIONAL_BYTES else b""
+    except ValueError:
+        return b""
 
 
 def _end_of(words: str, start: int) -> int:
@@ -81,4 +96,5 @@ def locate_in_python(text: bytes, keys: Keys) -> tuple[int, int]:
 
 
 pack: Final[Callable[[bytes, int], bytes]] = from_native("json_text", "pack", pack_in_python)
+pack_large: Final[Callable[[bytes, int], bytes]] = from_native("json_text", "pack_large", pack_large_in_python)
 locate: Final[Callable[[bytes, Keys], tuple[int, int]]] = from_native("json_text", "locate", locate_in_python)

@@ -8,10 +8,10 @@ from __future__ import annotations
 
 from typing import Final
 
-from miniredis.modules.json.packing import Keys, locate
+from miniredis.modules.json.packing import Keys
 from miniredis.modules.json.path_parser import LONGEST_PATH, ParsedPath, not_a_path, parse_path, plan_of
 from miniredis.modules.json.query import FREE_OPERATIONS, Indexes, Names, Step, Walk, most_operations, select
-from miniredis.modules.json.text import DEEPEST_STORED, Json, decode, serialize
+from miniredis.modules.json.text import Json, serialize
 from miniredis.modules.json.value import JsonValue
 from miniredis.resp.errors import ReplyError
 
@@ -80,10 +80,10 @@ class Path:
     def find_in(self, document: JsonValue) -> list[Json]:
         """As `find`; of a packed document it parses only the part in which the nodes can be."""
         if document.packed and self._plan is not None:
-            start, end = locate(document.packed, self.head)
+            start, end = document.locate(self.head)
             if not end:
                 return []
-            part = decode(document.packed[start:end], DEEPEST_STORED)
+            part = document.node_between(start, end)
             nodes = [part] if self.is_definite else select(self._plan[len(self.head) :], part, FREE_OPERATIONS, None)
             if nodes is not None:
                 return nodes
@@ -100,7 +100,7 @@ class Path:
     def json_text(self, document: JsonValue) -> bytes | None:
         """The array of all values; for a legacy path the first value, or None if there is none."""
         if document.packed and self.is_definite:
-            start, end = locate(document.packed, self.head)
+            start, end = document.locate(self.head)
             part = document.packed[start:end]
             return (part or None) if self.is_legacy else b"".join([b"[", part, b"]"])
         nodes = self.values(document)

@@ -145,6 +145,7 @@ def _one_of_several(ctx: Context, key: bytes, path: Path) -> object:
     document = ctx.db.lookup(key)
     if not isinstance(document, JsonValue):
         return None
+    document.unpack_if_busy()
     try:
         return path.json_text(document)
     except ReplyError:

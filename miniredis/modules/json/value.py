@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import ClassVar, Final
 
-from mypy_extensions import mypyc_attr
+from mypy_extensions import i64, mypyc_attr
 
 from miniredis.datatypes.flat_forms import FLAT_LIMIT, PRIVATE_MODULES
 from miniredis.formats.errors import FormatError
-from miniredis.modules.items import ItemReader, ItemWriter
+from miniredis.modules.items import ItemReader, ItemWriter, parts_of
 from miniredis.modules.json.old_format import OLD_ENCODING, old_document_text
-from miniredis.modules.json.packing import MAX_PACKED_BYTES, pack
+from miniredis.modules.json.packing import MAX_PACKED_BYTES, MAX_PROVISIONAL_BYTES, Keys, locate, pack, pack_large
 from miniredis.modules.json.sizes import name_bytes, object_bytes, tree_bytes
 from miniredis.modules.json.text import (
     DEEPEST_STORED,
@@ -41,6 +41,14 @@ SMALL_BYTES: Final = 4096
 SMALL_TREE_BYTES: Final = 6 * SMALL_BYTES
 #: The usual size of an object in a tree.
 ALLOCATION_BYTES: Final = 64
+# The work on a provisional document is counted in bytes that are scanned.
+#: The work of parsing or writing a byte, and the bytes that are copied for one unit.
+CONVERSION_WORK: Final = 4
+COPIED_BYTES: Final = 16
+#: This much of each step is not counted, since it takes about as long as the rest of a command.
+FREE_WORK: Final = 2048
+#: The document is unpacked when the work exceeds so many scans of its whole text.
+ALLOWED_SCANS: Final = 16
 
 
 @mypyc_attr(acyclic=True)
@@ -53,9 +61,11 @@ class JsonValue(SteppedValue):
     OLDEST_ENCODING: ClassVar[int] = 2
     OTHER_ENCODINGS: ClassVar[tuple[int, ...]] = (OLD_ENCODING,)
 
-    def __init__(self, tree: Json, packed: bytes = b"") -> None:
+    def __init__(self, tree: Json, packed: bytes = b"", is_provisional: bool = False) -> None:
         #: The text of a packed document (packing.py); if it is empty, `tree` has the document.
         self.packed = packed
+        self.is_provisional = is_provisional
+        self._work: i64 = 0
         self.tree = tree
         #: The size of the tree is measured when it is first needed, and then follows each change; -1 until then.
         self._bytes = -1
@@ -65,7 +75,29 @@ class JsonValue(SteppedValue):
     @property
     def root(self) -> Json:
         """The document, only for reading: a packed one is parsed each time."""
-        return decode(self.packed, DEEPEST_STORED) if self.packed else self.tree
+        return self.node_between(0, len(self.packed)) if self.packed else self.tree
+
+    def locate(self, keys: Keys) -> tuple[int, int]:
+        """The start and end of a node in a packed document; (0, 0) if it has no such node."""
+        span = locate(self.packed, keys)
+        if self.is_provisional and keys:
+            self._add_work(span[1] or len(self.packed))
+        return span
+
+    def node_between(self, start: int, end: int) -> Json:
+        """A copy of a node of a packed document."""
+        if self.is_provisional:
+            self._add_work(CONVERSION_WORK * (end - start))
+        return decode(self.packed[start:end], DEEPEST_STORED)
+
+    def _add_work(self, work: i64) -> None:
+        if work > FREE_WORK:
+            self._work += work - FREE_WORK
+
+    def unpack_if_busy(self) -> None:
+        """Call this before using paths, on a document that was looked up, so that its memory is counted again."""
+        if self.is_provisional and self._work > ALLOWED_SCANS * len(self.packed):
+            self.unpack()
 
     def text(self) -> bytes:
         return self.packed or serialize(self.tree)
@@ -81,13 +113,22 @@ class JsonValue(SteppedValue):
         return DOCUMENT_BYTES + self._bytes
 
     def flat(self) -> bytes | None:
-        return FLAT_HEAD + self.packed if 0 < len(self.packed) < FLAT_LIMIT else None
+        return FLAT_HEAD + self.packed if 0 < len(self.packed) < FLAT_LIMIT and not self.is_provisional else None
 
     def replace(self, tree: Json, packed: bytes = b"") -> None:
         self.packed = packed
+        self.is_provisional = False
+        self._work = 0
         self.tree = tree
         self._bytes = -1
         self.may_be_small = True
+
+    def become(self, new: JsonValue) -> JsonValue:
+        """Take the contents of a new document, and return this one."""
+        self.replace(new.tree, new.packed)
+        self.is_provisional = new.is_provisional
+        self.may_be_small = new.may_be_small
+        return self
 
     def unpack(self) -> None:
         if self.packed:
@@ -106,7 +147,11 @@ class JsonValue(SteppedValue):
 
     def take(self, draft: JsonValue) -> None:
         """Keep the changes that were made in a result of `draft_of`."""
-        if draft is not self:
+        if draft is self:
+            return
+        if self.is_provisional:
+            self.splice(0, len(self.packed), serialize(draft.tree))
+        else:
             self.replace(draft.tree)
 
     def splice(self, start: int, end: int, part: bytes) -> None:
@@ -114,7 +159,11 @@ class JsonValue(SteppedValue):
         old = self.packed
         self.packed = b"".join([old[:start], part, old[end:]])
         size = len(self.packed)
-        if size > MAX_GROWN_BYTES and (size > MAX_PACKED_BYTES or part.count(b",") > old.count(b",", start, end)):
+        if self.is_provisional:
+            self._add_work(size // COPIED_BYTES + len(part))
+            if size > MAX_PROVISIONAL_BYTES:
+                self.unpack()
+        elif size > MAX_GROWN_BYTES and (size > MAX_PACKED_BYTES or part.count(b",") > old.count(b",", start, end)):
             self.unpack()
 
     def forget_size(self) -> None:
@@ -146,13 +195,13 @@ class JsonValue(SteppedValue):
             self._bytes -= _member_bytes(len(owner) - 1, name, owner[name])
 
     def copy(self) -> JsonValue:
-        return JsonValue(copy_of(self.tree), self.packed)
+        return JsonValue(copy_of(self.tree), self.packed, self.is_provisional)
 
     def save(self, items: ItemWriter) -> None:
         items.string(self.text())
 
     def save_in_steps(self, items: ItemWriter) -> Iterator[None]:
-        return items.string_in_steps([self.packed] if self.packed else serialize_in_parts(self.tree))
+        return items.string_in_steps(parts_of(self.packed) if self.packed else serialize_in_parts(self.tree))
 
     @classmethod
     def load(cls, items: ItemReader, encoding: int) -> JsonValue:
@@ -161,9 +210,8 @@ class JsonValue(SteppedValue):
             # Two index names that older RediSearch versions stored; they are no longer used.
             items.string()
             items.string()
-        packed = pack(text, DEEPEST_STORED)
         try:
-            return JsonValue(None if packed else parse(text, deepest=DEEPEST_STORED), packed)
+            return packed_document(text, DEEPEST_STORED) or JsonValue(parse(text, deepest=DEEPEST_STORED))
         except ReplyError as problem:
             raise FormatError(problem.message.decode("latin-1")) from problem
 
@@ -176,6 +224,15 @@ class JsonValue(SteppedValue):
 
 
 TYPE_ID: Final = module_type_id(JsonValue.TYPE, JsonValue.ENCODING)
+
+
+def packed_document(text: bytes, deepest: int) -> JsonValue | None:
+    """The packed document for a JSON text; None if the text is invalid, too deep or too large for that."""
+    packed = pack(text, deepest)
+    if packed:
+        return JsonValue(None, packed)
+    packed = pack_large(text, deepest)
+    return JsonValue(None, packed, is_provisional=True) if packed else None
 
 
 def open_flat(flat: bytes) -> JsonValue:

@@ -330,7 +330,7 @@ def source_to_index(database: Database, definition: Definition, key: bytes) -> S
     if value is None or (database.table.expiring() > 0 and database.is_expired(key)):
         return None
     if definition.on_json:
-        return _json_source(value, 1)
+        return _json_source(database, key, value, 1)
     if not isinstance(value, HashValue) or (value.has_expiries() and _has_expired(value, database.clock.now_ms)):
         return None
     return Source(value, database.clock.now_ms)
@@ -353,7 +353,7 @@ def source_to_return(database: Database, definition: Definition, key: bytes, dia
     """The document at a key, for a reply; None if there is none of the index's type."""
     value = database.peek(key)
     if definition.on_json:
-        return _json_source(value, dialect)
+        return _json_source(database, key, value, dialect)
     if not isinstance(value, HashValue):
         return None
     if value.has_expiries() and not settle_fields(database, key, value):
@@ -361,5 +361,10 @@ def source_to_return(database: Database, definition: Definition, key: bytes, dia
     return Source(value)
 
 
-def _json_source(value: object, dialect: int) -> Source | None:
-    return JsonSource(value, dialect) if isinstance(value, JsonValue) else None
+def _json_source(database: Database, key: bytes, value: object, dialect: int) -> Source | None:
+    if not isinstance(value, JsonValue):
+        return None
+    if value.is_provisional:
+        database.table.get(key)  # unlike `peek`, this has the memory counted again
+        value.unpack_if_busy()
+    return JsonSource(value, dialect)
