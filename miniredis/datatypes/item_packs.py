@@ -13,7 +13,7 @@ from typing import Final
 
 from mypy_extensions import i64
 
-from miniredis.datatypes.flat_forms import CONVERTED, FLAT_LIMIT, HASH_LISTPACK, PRIVATE_HASHES_AND_SETS
+from miniredis.datatypes.flat_forms import CONVERTED, HASH_LISTPACK, PRIVATE_HASHES_AND_SETS
 from miniredis.datatypes.lists.list_packs import EMPTY, FIRST, pack_count, pack_read, pack_splice
 from miniredis.datatypes.packed_entries import decode_element, element_after, encode_element
 from miniredis.native import from_native, native_module
@@ -25,7 +25,7 @@ EXPIRING_CONVERTED: Final = PRIVATE_HASHES_AND_SETS + 1
 #: An edit copies the pack, so a longer one becomes a `Table`.
 PACK_LIMIT: Final = 16384
 #: A longer name or value is not packed: a `Table` keeps it without copying it.
-ITEM_LIMIT: Final = FLAT_LIMIT
+ITEM_LIMIT: Final = PACK_LIMIT // 2
 #: The most entries of a pack where Redis has a hash table, and where it too searches a listpack.
 CONVERTED_ENTRY_LIMIT: Final = 128
 ENTRY_LIMIT: Final = 128 if native_module("item_packs") is None else 512

@@ -8,6 +8,7 @@ from hypothesis import strategies as st
 
 from budget import examples
 from miniredis.datatypes.hashes import HashValue, offset_in
+from miniredis.datatypes.item_packs import ITEM_LIMIT
 from miniredis.datatypes.limits import EncodingLimits
 from miniredis.datatypes.records import IS_FLAT
 
@@ -365,7 +366,7 @@ def test_expiries_and_hidden_fields_move_to_the_table(now_ms: int) -> None:
     value.set_expiry(b"field:1", 7)
     value.set_expiry(b"field:2", 8)
     value.hide_due(now_ms)
-    value.set(b"long", b"x" * 5000)
+    value.set(b"long", b"x" * (ITEM_LIMIT + 1))
     value._check()
     assert value.large_table() is not None
     assert value.contains(b"field:1") == (now_ms < 7)
