@@ -13,13 +13,14 @@ A form below `CONVERTED` is an RDB type code, and the rest is what Redis stores 
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any, Final
+from typing import Any, Final, cast
 
 from miniredis.datatypes.value import Value
 
 #: A longer flat form, or a longer string, is not stored in the record: each command would copy it.
 FLAT_LIMIT: Final = 2048
 
+EDITED_STRING: Final = 0  # a `bytearray`
 INTSET: Final = 11
 HASH_LISTPACK: Final = 16
 SORTED_SET_LISTPACK: Final = 17
@@ -38,15 +39,16 @@ PRIVATE_MODULES: Final = 192
 #: The flat form -> the value.
 Opener = Callable[[bytes], object]
 #: A value of an RDB file -> its flat form; None if it is corrupt, empty or unusual: the codec loads that.
-#: The argument is the listpack or intset; for a plain set or hash (codes 2 and 4) it is the list of its strings;
+#: The argument is the listpack or intset; for a plain set (code 2) it is the list of its strings;
+#: for a plain hash (4), a listpack of its strings, and with expiries (24) each value there is followed by a time or -1;
 #: for a stream (19 and 21), its flat form;
-#: for a hash with expiries (24), each field and value there is followed by its time, or -1;
 #: for a module's value that is one string (code 7), the ID of its type and that string.
 FlatLoader = Callable[[Any], bytes | None]
 
 
 FORMS: Final = 256
 _ALLOCATION_BYTES: Final = 32
+_EDITED_HEAD: Final = bytes([EDITED_STRING])
 
 
 class FlatForms:
@@ -68,6 +70,9 @@ class FlatForms:
     def stored_form(self, value: object, may_flatten: bool) -> object:
         """The flat form of a value that was used, if it may and can have one; else the bytes that it takes."""
         if not isinstance(value, Value):
+            is_short = isinstance(value, bytearray) and len(value) < FLAT_LIMIT
+            if is_short and may_flatten and self.openers[EDITED_STRING] is not None:
+                return _EDITED_HEAD + cast(bytearray, value)
             return value.__sizeof__() + _ALLOCATION_BYTES
         try:
             if self.measures and type(value) in self.measures:

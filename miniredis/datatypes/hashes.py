@@ -179,9 +179,10 @@ class HashValue(Collection):
         return self._store(field, value)
 
     def fill(self, items: list[bytes]) -> None:
-        """Store fields and values, alternating, in a hash without expiries."""
+        """Store fields and values, alternating, in a hash without hidden fields.  Expiries stay."""
         table = self._table
-        if self._pack[0] == HASH_CONVERTED and (table is not None or len(items) > 2 * CONVERTED_ENTRY_LIMIT):
+        is_converted = self._pack[0] == HASH_CONVERTED or self._pack[0] == EXPIRING_CONVERTED
+        if is_converted and (table is not None or len(items) > 2 * CONVERTED_ENTRY_LIMIT):
             table = self._move_to_table() if table is None else table
             table.set_all(items[::2], cast("list[object]", items[1::2]))
             return

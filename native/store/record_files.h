@@ -23,9 +23,9 @@ enum {
 #define SET_LISTPACK_VERSION 11
 #define STREAM_3_VERSION 11
 #define QUICKLIST_PACKED 2
-#define MOST_STRINGS 1024 /* of a plain set or hash that may have a flat form */
-#define KEYS_AHEAD 16     /* whose slots are prefetched together */
-#define LFU_START 5       /* as in miniredis/keyspace/usage.py */
+#define MOST_ENTRIES 128 /* of a plain set or hash that may have a flat form: CONVERTED_ENTRY_LIMIT of item_packs.py */
+#define KEYS_AHEAD 16    /* whose slots are prefetched together */
+#define LFU_START 5      /* as in miniredis/keyspace/usage.py */
 
 /* The meaning of stamps: `StampRules` of records.py. */
 typedef struct {
@@ -94,7 +94,7 @@ static int
 write_record(Records *out, const Record *record, int code, int compress, const StampRules *rules)
 {
     const Text key = record_key(record);
-    const int has_form = code != RDB_STRING;
+    const int has_form = record->kind == KIND_FLAT;
     const Text value = {record_value_at(record) + has_form, record->value_size - has_form};
     unsigned char *start, *at;
     if (make_room(out, key.size + 4 * value.size + 3 * RDB_MOST_HEAD) < 0)
@@ -138,79 +138,87 @@ read_module_string(Input *input)
     return Py_BuildValue("Ky#", (unsigned long long)__builtin_bswap64(id), text.text, (Py_ssize_t)text.size);
 }
 
-/* The argument for the `FlatLoader` of this type code; None where the others return 0. */
+/* The members of a plain set. */
 static PyObject *
-read_small_value(Input *input, int code)
+read_members(Input *input)
 {
     char buffer[RECORD_VALUE_LIMIT];
-    uint64_t count, container, at;
+    uint64_t count, at;
     size_t total = 0;
-    PyObject *strings;
+    PyObject *members;
+    Text text;
+    if (!read_length(input, &count) || count > MOST_ENTRIES)
+        Py_RETURN_NONE;
+    if ((members = PyList_New((Py_ssize_t)count)) == NULL)
+        return NULL;
+    for (at = 0; at < count; at++) {
+        PyObject *member;
+        if (!read_string(input, &text, buffer, sizeof buffer) || (total += text.size) > 2 * RECORD_VALUE_LIMIT) {
+            Py_DECREF(members);
+            Py_RETURN_NONE;
+        }
+        if ((member = PyBytes_FromStringAndSize(text.text, text.size)) == NULL) {
+            Py_DECREF(members);
+            return NULL;
+        }
+        PyList_SET_ITEM(members, (Py_ssize_t)at, member);
+    }
+    return members;
+}
+
+/* The fields and values of a plain hash as a listpack.  With `earliest_ms` the hash has expiries, at least one: each value
+ * is then followed by its time or -1, and the first of the times is stored there. */
+static PyObject *
+read_fields(Input *input, int64_t *earliest_ms)
+{
+    unsigned char listpack[RECORD_VALUE_LIMIT + 2 * MAX_ELEMENT_HEAD], *at = listpack + LISTPACK_HEADER;
+    char buffer[RECORD_VALUE_LIMIT];
+    uint64_t base_ms = 0, count, offset = 0;
+    Text text;
+    if ((earliest_ms != NULL && (!read_number(input, 8, &base_ms) || base_ms > INT64_MAX / 2)) || !read_length(input, &count)
+        || count > MOST_ENTRIES)
+        Py_RETURN_NONE;
+    for (uint64_t left = count; left > 0; left--) {
+        if (earliest_ms != NULL && !read_length(input, &offset))
+            Py_RETURN_NONE;
+        for (int part = 0; part < 2; part++) {
+            if (!read_string(input, &text, buffer, sizeof buffer) || (size_t)(at - listpack) + text.size > RECORD_VALUE_LIMIT)
+                Py_RETURN_NONE;
+            at = put_element(at, text.text, (Py_ssize_t)text.size);
+        }
+        if (earliest_ms != NULL) {
+            const int64_t at_ms = offset == 0 ? -1 : (int64_t)(base_ms + offset - 1);
+            if (at_ms >= 0 && (*earliest_ms < 0 || at_ms < *earliest_ms))
+                *earliest_ms = at_ms;
+            at = put_element_number(at, at_ms);
+        }
+    }
+    if (earliest_ms != NULL && *earliest_ms < 0)
+        Py_RETURN_NONE;
+    assert(at < listpack + sizeof listpack);
+    *at++ = LISTPACK_END;
+    put_number(put_number(listpack, (size_t)(at - listpack), 4), count * (earliest_ms == NULL ? 2 : 3), 2);
+    return PyBytes_FromStringAndSize((const char *)listpack, at - listpack);
+}
+
+/* The argument for the `FlatLoader` of this type code; None where the others return 0. */
+static PyObject *
+read_small_value(Input *input, int code, int64_t *earliest_ms)
+{
+    char buffer[RECORD_VALUE_LIMIT];
+    uint64_t count, container;
     Text text;
     if (code == RDB_STREAM || code == RDB_STREAM_3)
         return short_stream_read(input);
     if (code == RDB_MODULE)
         return read_module_string(input);
+    if (code == RDB_SET)
+        return read_members(input);
+    if (code == RDB_HASH || code == RDB_HASH_EXPIRY)
+        return read_fields(input, code == RDB_HASH ? NULL : earliest_ms);
     if (code == RDB_QUICKLIST && !(read_length(input, &count) && count == 1 && read_length(input, &container) && container == QUICKLIST_PACKED))
         Py_RETURN_NONE;
-    if (code != RDB_SET && code != RDB_HASH)
-        return read_string(input, &text, buffer, sizeof buffer) ? PyBytes_FromStringAndSize(text.text, text.size) : Py_NewRef(Py_None);
-    if (!read_length(input, &count) || (count *= code == RDB_HASH ? 2 : 1) > MOST_STRINGS)
-        Py_RETURN_NONE;
-    if ((strings = PyList_New((Py_ssize_t)count)) == NULL)
-        return NULL;
-    for (at = 0; at < count; at++) {
-        PyObject *string;
-        if (!read_string(input, &text, buffer, sizeof buffer) || (total += text.size) > 2 * RECORD_VALUE_LIMIT) {
-            Py_DECREF(strings);
-            Py_RETURN_NONE;
-        }
-        if ((string = PyBytes_FromStringAndSize(text.text, text.size)) == NULL) {
-            Py_DECREF(strings);
-            return NULL;
-        }
-        PyList_SET_ITEM(strings, (Py_ssize_t)at, string);
-    }
-    return strings;
-}
-
-static int
-append_text(PyObject *list, Text text)
-{
-    PyObject *string = PyBytes_FromStringAndSize(text.text, text.size);
-    const int status = string == NULL ? -1 : PyList_Append(list, string);
-    Py_XDECREF(string);
-    return status;
-}
-
-/* As `read_small_value`, for a hash of which at least one field expires: each field, its value, and its time or -1. */
-static PyObject *
-read_expiring_hash(Input *input, int64_t *earliest_ms)
-{
-    char buffer[RECORD_VALUE_LIMIT];
-    uint64_t base_ms, count, offset = 0, at;
-    size_t total = 0;
-    PyObject *strings;
-    Text text;
-    if (!read_number(input, 8, &base_ms) || base_ms > INT64_MAX / 2 || !read_length(input, &count) || count > MOST_STRINGS / 3)
-        Py_RETURN_NONE;
-    strings = PyList_New(0);
-    for (at = 0; strings != NULL && at < 3 * count; at++) {
-        if (at % 3 == 2) {
-            const int64_t at_ms = offset == 0 ? -1 : (int64_t)(base_ms + offset - 1);
-            if (at_ms >= 0 && (*earliest_ms < 0 || at_ms < *earliest_ms))
-                *earliest_ms = at_ms;
-            text = (Text){buffer, (size_t)(put_signed(buffer, at_ms) - buffer)};
-        }
-        else if ((at % 3 == 0 && !read_length(input, &offset)) || !read_string(input, &text, buffer, sizeof buffer)
-                 || (total += text.size) > 2 * RECORD_VALUE_LIMIT)
-            break;
-        if (append_text(strings, text) < 0)
-            Py_CLEAR(strings);
-    }
-    if (strings != NULL && (at < 3 * count || *earliest_ms < 0))
-        Py_SETREF(strings, Py_NewRef(Py_None));
-    return strings;
+    return read_string(input, &text, buffer, sizeof buffer) ? PyBytes_FromStringAndSize(text.text, text.size) : Py_NewRef(Py_None);
 }
 
 /* Read what precedes a key into `contents`, and return the type code, or -1. */
@@ -281,7 +289,7 @@ load_record(Table *table, Table *volatile_keys, Input *input, PyObject *loaders,
             return 0;
     }
     else {
-        flat = code == RDB_HASH_EXPIRY ? read_expiring_hash(input, &schedule.expiry_ms) : read_small_value(input, code);
+        flat = read_small_value(input, code, &schedule.expiry_ms);
         if (flat != NULL && flat != Py_None) {
             table->is_busy = 1;
             Py_SETREF(flat, PyObject_CallOneArg(PyList_GET_ITEM(loaders, code), flat));

@@ -9,7 +9,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from budget import examples
-from miniredis.datatypes.flat_forms import CONVERTED, HASH_LISTPACK, SET_LISTPACK, FlatForms
+from miniredis.datatypes.flat_forms import CONVERTED, FLAT_LIMIT, HASH_LISTPACK, SET_LISTPACK, FlatForms
 from miniredis.datatypes.hashes import HashValue
 from miniredis.datatypes.limits import EncodingLimits
 from miniredis.datatypes.records import END
@@ -109,6 +109,9 @@ def small_values():
         "SADD set a 1",
         "ZADD scores -inf a 1.5 7 1700000000000 b",
         f"SADD long_member 1 {'x' * 100}",
+        "APPEND edited 1",
+        "APPEND edited 2",
+        "SETBIT bits 900 1",
     ):
         client.call(*command.encode().split())
     return {key: value.copy() for key, value in server.engine.keyspace.databases[0].table.items()}
@@ -160,7 +163,7 @@ def test_a_listpack_is_written_as_strings_where_redis_would(new_records, form, c
     written, _ = records.write(0, END, None, 10, True, None, ROOM, [])
     assert written[0] == code and read_by_python(written, 10)[b"k"].size() == (4 if code == 2 else 2)
     assert records.load(written, 0, 1, forms.loaders, 0, None, None) == (0, 0)
-    assert seen == [elements]
+    assert seen == [elements if code == 2 else encode(elements)]
 
 
 def expiring_hashes():
@@ -172,6 +175,28 @@ def expiring_hashes():
         value.set_expiry(b"a", at_ms + 70000)
         value.set_expiry(b"7", at_ms)
     return by_python([(key, value, -1) for key, value in found.items()], version=12)
+
+
+def test_a_short_string_that_was_changed_in_place_is_flat_and_stays_editable(new_records):
+    records = new_records()
+    records.put(b"k", bytearray(), None, None, None)
+    for size in range(FLAT_LIMIT + 1):
+        assert (records.memory() < size + size // 16 + 30) == (size < FLAT_LIMIT)
+        assert type(records.get(b"k")) is bytearray and records.get(b"k") == b"x" * size
+        records.get(b"k").extend(b"x")
+
+
+@pytest.mark.parametrize("expires", [False, True])
+def test_a_hash_is_loaded_flat_just_if_it_fits_a_record(new_records, expires):
+    for size in range(FLAT_LIMIT - 50, FLAT_LIMIT + 2):
+        value, records = HashValue(REGISTRY.limits), new_records()
+        value.set(b"1", b"2")
+        value.set(b"long", b"x" * size)
+        if expires:
+            value.set_expiry(b"long", 1 << 41)
+        _, count = load(records, by_python([(b"k", value, -1)], version=12), volatile_keys=new_records())
+        assert count == (value.flat() is not None)
+        assert not count or records.peek(b"k").flat() == value.flat()
 
 
 def test_hashes_with_expiring_fields_are_loaded_as_in_python_and_scheduled(new_records):

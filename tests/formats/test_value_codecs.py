@@ -372,6 +372,37 @@ def test_field_expiries_of_valkey_are_loaded(registry: ValueRegistry) -> None:
     assert contents(load(registry, 22, body, VALKEY)) == ({b"f": b"v", b"g": b"12"}, {b"f": 5000})
 
 
+@pytest.mark.parametrize("count", [3, 128, 129, 600, 1200])
+@pytest.mark.parametrize("first_expiring", [0, 2, 550])
+@pytest.mark.parametrize("size", [1, 65, 9000])
+def test_expiring_fields_are_loaded_as_if_set_one_by_one(count, first_expiring, size, limits, registry):
+    limits.hash_max_listpack_entries = 128
+    fields = {b"f%d" % number: b"x" * (size if number == 1 else 1) for number in range(count)}
+    times = {field: 5000 + number for number, field in enumerate(fields) if number >= first_expiring and number % 2}
+    expected = HashValue(limits)
+    for field, value in fields.items():
+        expected.set(field, value)
+        if field in times:
+            expected.set_expiry(field, times[field])
+    for names in (list(fields), [*fields, b"f0"]):
+        entries = [(name, fields[name], times.get(name, 0)) for name in names]
+        relative = b"".join(length(at_ms and at_ms - 4999) + text(name) + text(value) for name, value, at_ms in entries)
+        absolute = b"".join(text(name) + text(value) + time_ms(at_ms or -1) for name, value, at_ms in entries)
+        packed = listpack.encode([each for name, value, at_ms in entries for each in (name, value, b"%d" % at_ms)])
+        for code, body, version in (
+            (24, time_ms(5000) + length(len(names)) + relative, REDIS),
+            (25, time_ms(5000) + text(packed), REDIS),
+            (22, length(len(names)) + absolute, VALKEY),
+        ):
+            if len(names) > count:
+                with pytest.raises(FormatError, match="a field twice"):
+                    load(registry, code, body, version)
+                continue
+            loaded = load(registry, code, body, version)
+            loaded._check()
+            assert (contents(loaded), loaded.encoding()) == ((fields, times), expected.encoding())
+
+
 def test_a_list_node_over_the_limit_is_split(registry: ValueRegistry) -> None:
     elements = [b"element number %d" % number for number in range(20_000)]
     value = load(registry, 18, length(1) + length(2) + text(listpack.encode(elements)))

@@ -136,17 +136,11 @@ class HashCodec(ValueCodec):
     def flat_loaders(self) -> dict[int, FlatLoader]:
         return {TYPE_LISTPACK: self._load_flat, TYPE_HASH: self._load_flat, TYPE_EXPIRY: self._load_expiring}
 
-    def _load_flat(self, stored: bytes | list[bytes]) -> bytes | None:
-        return _adopt(self._limits, stored)
+    def _load_flat(self, listpack: bytes) -> bytes | None:
+        return _adopt(self._limits, listpack)
 
-    def _load_expiring(self, elements: list[bytes]) -> bytes | None:
-        longest = self._limits.hash_max_listpack_value
-        if longest < _LONGEST_TIME:
-            return None  # a time would count as a long value
-        pack = items_adopt(EXPIRING, elements, self._limits.hash_max_listpack_entries, longest)
-        if pack is not None and pack[0] != EXPIRING:
-            pack = with_form(pack, EXPIRING_CONVERTED)
-        return None if pack is None or is_overfull(pack) else pack
+    def _load_expiring(self, listpack: bytes) -> bytes | None:
+        return _adopt_expiring(self._limits, listpack)
 
     def load(self, code: int, version: int) -> ValueLoader:
         if code == TYPE_VALKEY_EXPIRY and version >= VALKEY_RDB_VERSION:
@@ -203,13 +197,45 @@ def _adopt(limits: EncodingLimits, stored: bytes | list[bytes]) -> bytes | None:
     return None if pack is None or is_overfull(pack) else pack
 
 
-def _put(value: HashValue, field: bytes, text: bytes, expiry_ms: int) -> None:
-    if not value.replace(field, text):
+def _adopt_expiring(limits: EncodingLimits, stored: bytes | list[bytes]) -> bytes | None:
+    """As `_adopt`, if each value is followed by its time or -1."""
+    longest = limits.hash_max_listpack_value
+    if longest < _LONGEST_TIME:
+        return None  # a time would count as a long value
+    pack = items_adopt(EXPIRING, stored, limits.hash_max_listpack_entries, longest)
+    if pack is not None and pack[0] != EXPIRING:
+        pack = with_form(pack, EXPIRING_CONVERTED)
+    return None if pack is None or is_overfull(pack) else pack
+
+
+def _fill(value: HashValue, items: list[bytes]) -> None:
+    """Add new fields and their values."""
+    size = value.size() + len(items) // 2
+    value.fill(items)
+    if value.size() != size:
         raise FormatError("a hash has a field twice")
-    if expiry_ms >= 0:
-        if expiry_ms > GREATEST_EXPIRY_MS:
-            raise FormatError("an impossible expiry of a field")
-        value.set_expiry(field, expiry_ms)
+
+
+def _with_expiring(value: HashValue, limits: EncodingLimits, items: list[bytes], times_ms: list[int]) -> HashValue:
+    """The hash with more fields and values, and a time or -1 for each.  Those of a small hash are packed at once."""
+    latest_ms = max(times_ms, default=-1)
+    if latest_ms > GREATEST_EXPIRY_MS:
+        raise FormatError("an impossible expiry of a field")
+    if value.size() == 0 and latest_ms >= 0 and len(times_ms) <= ENTRY_LIMIT and sum(map(len, items)) < PACK_LIMIT:
+        elements: list[bytes] = []
+        for at, at_ms in enumerate(times_ms):
+            elements.append(items[2 * at])
+            elements.append(items[2 * at + 1])
+            elements.append(b"%d" % at_ms)
+        pack = _adopt_expiring(limits, elements)
+        if pack is not None:
+            return HashValue(limits, pack)
+    value.expect(len(times_ms))
+    _fill(value, items)
+    for at, at_ms in enumerate(times_ms):
+        if at_ms >= 0:
+            value.set_expiry(items[2 * at], at_ms)
+    return value
 
 
 class _FieldsLoader(CountedLoader):
@@ -231,13 +257,32 @@ class _HashLoader(_FieldsLoader):
             self.value = HashValue(self._limits, pack)
             return count
         self._hash.expect(self._count)
-        self._hash.fill(items)
-        if self._hash.size() != self._count - self._left + count:
-            raise FormatError("a hash has a field twice")
+        _fill(self._hash, items)
         return count
 
 
-class _ValkeyExpiryLoader(_FieldsLoader):
+class _ExpiringFieldsLoader(_FieldsLoader):
+    """Collects fields with their times, and stores them in batches."""
+
+    def __init__(self, limits: EncodingLimits) -> None:
+        super().__init__(limits)
+        self._items: list[bytes] = []
+        self._times_ms: list[int] = []
+
+    def _add(self, field: bytes, text: bytes, expiry_ms: int) -> None:
+        self._items.append(field)
+        self._items.append(text)
+        self._times_ms.append(expiry_ms)
+        if len(self._times_ms) == ENTRIES_AT_ONCE:
+            self._complete()
+
+    def _complete(self) -> None:
+        self._hash = _with_expiring(self._hash, self._limits, self._items, self._times_ms)
+        self.value = self._hash
+        self._items, self._times_ms = [], []
+
+
+class _ValkeyExpiryLoader(_ExpiringFieldsLoader):
     """Reads fields, values, and times of 8 bytes; -1 means no expiry."""
 
     def _read_item(self, source: RdbSource) -> None:
@@ -246,10 +291,10 @@ class _ValkeyExpiryLoader(_FieldsLoader):
         expiry_ms = source.read_milliseconds()
         if expiry_ms < -1:
             raise FormatError("an impossible expiry of a field")
-        _put(self._hash, field, text, expiry_ms)
+        self._add(field, text, expiry_ms)
 
 
-class _ExpiryLoader(_FieldsLoader):
+class _ExpiryLoader(_ExpiringFieldsLoader):
     """Reads fields and values, each pair after its expiry: 0 means none.
 
     Other times are relative to the earliest one, except in files of Redis 7.4 pre-releases.
@@ -268,12 +313,9 @@ class _ExpiryLoader(_FieldsLoader):
         time_ms = source.read_length()
         field = source.read_string()
         text = source.read_string()
-        if time_ms == 0:
-            _put(self._hash, field, text, -1)
-        elif time_ms + self._base_ms < 0:
+        if time_ms > 0 and time_ms + self._base_ms < 0:
             raise FormatError("an impossible expiry of a field")
-        else:
-            _put(self._hash, field, text, time_ms + self._base_ms)
+        self._add(field, text, -1 if time_ms == 0 else time_ms + self._base_ms)
 
 
 class _PackedHashLoader(PackedLoader):
@@ -296,8 +338,7 @@ class _PackedHashLoader(PackedLoader):
         return ZiplistReader(blob) if self._code == TYPE_ZIPLIST else ZipmapReader(blob)
 
     def _take(self, batch: list[bytes]) -> None:
-        for index in range(0, len(batch), 2):
-            _put(self._hash, batch[index], batch[index + 1], -1)
+        _fill(self._hash, batch)
 
 
 class _PackedExpiryLoader(PackedLoader):
@@ -310,6 +351,7 @@ class _PackedExpiryLoader(PackedLoader):
         super().__init__(3)
         self._hash: HashValue = HashValue(limits)
         self.value = self._hash
+        self._limits: EncodingLimits = limits
         self._has_head: bool = code == TYPE_LISTPACK_EXPIRY
 
     def _read_head(self, source: RdbSource) -> None:
@@ -320,11 +362,16 @@ class _PackedExpiryLoader(PackedLoader):
         return ListpackReader(blob)
 
     def _take(self, batch: list[bytes]) -> None:
-        for index in range(0, len(batch), 3):
-            expiry_ms = parse_int64(batch[index + 2])
+        times_ms: list[int] = []
+        for text in batch[2::3]:
+            expiry_ms = parse_int64(text)
             if expiry_ms is None or expiry_ms < 0:
                 raise FormatError("an impossible expiry of a field")
-            _put(self._hash, batch[index], batch[index + 1], -1 if expiry_ms == 0 else expiry_ms)
+            times_ms.append(-1 if expiry_ms == 0 else expiry_ms)
+        items = batch[:]
+        del items[2::3]
+        self._hash = _with_expiring(self._hash, self._limits, items, times_ms)
+        self.value = self._hash
 
 
 class _TemplateLoader(ValueLoader):
@@ -364,8 +411,7 @@ class _TemplateLoader(ValueLoader):
             del texts[0]
         if len(texts) != len(names):
             raise FormatError("a hash and its template have different numbers of fields")
-        for index, name in enumerate(names):
-            _put(self._hash, name, texts[index], -1)
+        _fill(self._hash, [item for at, name in enumerate(names) for item in (name, texts[at])])
 
 
 def _read_names(source: RdbSource) -> list[bytes]:

@@ -154,6 +154,7 @@ def _texts(value: SortedSet, start: int, stop: int) -> list[bytes]:
 class _SortedSetLoader(CountedLoader):
     def __init__(self, limits: EncodingLimits, text: bool) -> None:
         super().__init__()
+        self._limits: EncodingLimits = limits
         self._set: SortedSet = SortedSet(limits)
         self.value = self._set
         self._text: bool = text
@@ -164,10 +165,10 @@ class _SortedSetLoader(CountedLoader):
             raise FormatError("a sorted set has a member twice")
 
     def _read_items(self, source: RdbSource, most: int) -> int:
-        tree = self._set.tree
-        if tree is None or self._text or self._set.encoding() != b"skiplist":
+        is_skiplist = self._count > self._limits.zset_max_listpack_entries or self._set.encoding() == b"skiplist"
+        if self._text or not is_skiplist:
             return 0
-        position, count = tree.load(source.buffer(), source.position, most)
+        position, count = self._set.become_skiplist().load(source.buffer(), source.position, most)
         source.position = position
         return count
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from typing import Final
 
+from miniredis.datatypes.flat_forms import EDITED_STRING, Opener
 from miniredis.formats.codecs.bitmap_loader import BitmapLoader
 from miniredis.formats.digest import digest_mix
 from miniredis.formats.errors import IncompleteError
@@ -35,6 +36,9 @@ class StringCodec(ValueCodec):
     def save(self, value: object, sink: RdbSink) -> None:
         sink.write_string(as_bytes(value))
 
+    def flat_openers(self) -> dict[int, Opener]:
+        return {EDITED_STRING: _open_flat}
+
     def load(self, code: int, version: int) -> ValueLoader:
         if code == TYPE_BITMAP:
             return BitmapLoader()
@@ -45,6 +49,10 @@ class StringCodec(ValueCodec):
 
     def replay(self, key: bytes, value: object, sink: CommandSink) -> None:
         sink.command([b"SET", key, as_bytes(value)])
+
+
+def _open_flat(flat: bytes) -> object:
+    return bytearray(flat[1:])
 
 
 class _StringLoader(ValueLoader):
