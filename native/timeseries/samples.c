@@ -29,6 +29,14 @@ put_bits(unsigned char *data, uint32_t *used, uint64_t bits, int length)
     *used += (uint32_t)length;
 }
 
+/* The length of the chunk when it is full, if further samples take as many bits as those so far. */
+static size_t
+expected_length(const ChunkHead *head)
+{
+    const uint64_t bits = (uint64_t)head->size * 8;
+    return chunk_length((size_t)(head->count * bits / (head->last.bits + 1)), (size_t)bits);
+}
+
 /* The memory to reserve for a chunk of this length: that of a usual full chunk, or a half of it, a quarter, ... */
 static size_t
 room_for(size_t length, size_t size)
@@ -43,6 +51,7 @@ room_for(size_t length, size_t size)
  *
  * By itself a bytearray grows by an eighth.  Many series that do so together leave holes of all sizes in the heap, nearly
  * a chunk each; with few sizes the holes are used again.  A bytearray keeps its memory while it is at least half full.
+ * The last step reserves no more than the chunk is expected to need, so that the next full chunk fits its hole exactly.
  */
 static int
 grow(PyObject *chunk, const ChunkHead *head, size_t bits)
@@ -54,7 +63,7 @@ grow(PyObject *chunk, const ChunkHead *head, size_t bits)
     if (length == old)
         return 1;
     room = room_for(length, head->size);
-    if (old <= room / 2 && PyByteArray_Resize(chunk, (Py_ssize_t)room) < 0)
+    if (old <= room / 2 && PyByteArray_Resize(chunk, (Py_ssize_t)Py_MIN(room, Py_MAX(expected_length(head), length))) < 0)
         return 0;
     if (PyByteArray_Resize(chunk, (Py_ssize_t)length) < 0)
         return 0;
