@@ -235,18 +235,26 @@ find_member(const char *at, const char *end)
     return NULL;
 }
 
+/* The number of elements of the array that begins at `*at`, which is moved to its closing bracket. */
+static Py_ssize_t
+count_elements(const char **at, const char *end)
+{
+    Py_ssize_t count = 1;
+    if (*++*at == ']')
+        return 0;
+    for (*at = after_value(*at, end); **at == ','; count++)
+        *at = after_value(*at + 1, end);
+    return count;
+}
+
 static const char *
 find_element(const char *at, const char *end, Py_ssize_t index)
 {
+    const char *closing = at;
     if (*at++ != '[' || *at == ']')
         return NULL;
-    if (index < 0) {
-        Py_ssize_t count = 1;
-        const char *next;
-        for (next = after_value(at, end); *next == ','; count++)
-            next = after_value(next + 1, end);
-        index = absolute(index, count);
-    }
+    if (index < 0)
+        index = absolute(index, count_elements(&closing, end));
     for (; index > 0; index--) {
         at = after_value(at, end);
         if (*at++ != ',')

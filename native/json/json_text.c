@@ -110,29 +110,52 @@ pack_large(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
     return pack_within(args, nargs, INT_MAX, MAX_PROVISIONAL_BYTES);
 }
 
-static PyObject *
-locate(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
+/* The start of a node for the arguments (text: bytes, keys: list); NULL if there is none, or with an exception. */
+static const char *
+find_node(PyObject *const *args, Py_ssize_t nargs)
 {
-    const char *text, *at, *end;
-    PyObject *start, *stop, *span;
-    Py_ssize_t index, count;
+    const char *at, *end;
     if (nargs != 2 || !PyBytes_Check(args[0]) || !PyList_Check(args[1])) {
         PyErr_SetString(PyExc_TypeError, "the arguments are bytes and a list of keys");
         return NULL;
     }
-    at = text = PyBytes_AS_STRING(args[0]);
-    end = text + PyBytes_GET_SIZE(args[0]);
-    count = PyList_GET_SIZE(args[1]);
-    for (index = 0; at != NULL && index < count; index++)
+    at = PyBytes_AS_STRING(args[0]);
+    end = at + PyBytes_GET_SIZE(args[0]);
+    for (Py_ssize_t index = 0; at != NULL && index < PyList_GET_SIZE(args[1]); index++)
         at = find_child(at, end, PyList_GET_ITEM(args[1], index));
-    if (at == NULL && PyErr_Occurred())
-        return NULL;
-    start = PyLong_FromSsize_t(at == NULL ? 0 : at - text);
-    stop = PyLong_FromSsize_t(at == NULL ? 0 : (count == 0 ? end : after_value(at, end)) - text);
-    span = start == NULL || stop == NULL ? NULL : PyTuple_Pack(2, start, stop);
-    Py_XDECREF(start);
-    Py_XDECREF(stop);
-    return span;
+    return at;
+}
+
+static PyObject *
+pair_of(Py_ssize_t one, Py_ssize_t other)
+{
+    PyObject *first = PyLong_FromSsize_t(one), *second = PyLong_FromSsize_t(other);
+    PyObject *pair = first == NULL || second == NULL ? NULL : PyTuple_Pack(2, first, second);
+    Py_XDECREF(first);
+    Py_XDECREF(second);
+    return pair;
+}
+
+static PyObject *
+locate(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
+{
+    const char *at = find_node(args, nargs), *text, *end;
+    if (at == NULL)
+        return PyErr_Occurred() ? NULL : pair_of(0, 0);
+    text = PyBytes_AS_STRING(args[0]);
+    end = text + PyBytes_GET_SIZE(args[0]);
+    return pair_of(at - text, (at == text ? end : after_value(at, end)) - text);
+}
+
+static PyObject *
+array_end(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
+{
+    const char *at = find_node(args, nargs);
+    Py_ssize_t count;
+    if (at == NULL || *at != '[')
+        return PyErr_Occurred() ? NULL : pair_of(0, 0);
+    count = count_elements(&at, PyBytes_AS_STRING(args[0]) + PyBytes_GET_SIZE(args[0]));
+    return pair_of(at - PyBytes_AS_STRING(args[0]), count);
 }
 
 static int
@@ -330,6 +353,7 @@ static PyMethodDef methods[] = {
     {"serialize", serialize, METH_O, "The most compact JSON text."},
     {"serialize_spaced", serialize_spaced, METH_VARARGS, "The text with INDENT, NEWLINE and SPACE."},
     {"pack", FAST(pack), "The packed form of a JSON text; empty if it has none."},
+    {"array_end", FAST(array_end), "The closing bracket and the length of an array in a packed document."},
     {"pack_large", FAST(pack_large), "As `pack`, with any number of values."},
     {"locate", FAST(locate), "The start and end of a node in a packed document."},
     {"depth_of", depth_of, METH_O, "The nesting depth."},

@@ -140,5 +140,6 @@ def compare_paths(native_paths: Any, native_text: Any, full: bytes, root: Any) -
         packed = text.serialize_in_python(root)
         start, end = native_text.locate(packed, plan)
         assert (start, end) == packing.locate_in_python(packed, plan), (full, packed)
+        assert native_text.array_end(packed, plan) == packing.array_end_in_python(packed, plan), (full, packed)
         assert packed[start:end] == b"".join(map(text.serialize_in_python, nodes)), (full, packed)
     return True

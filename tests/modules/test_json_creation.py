@@ -74,7 +74,8 @@ def test_set_mset_and_merge_create_keys_from_a_path_of_names(client: MemoryClien
 
 def test_created_paths_are_counted_without_measuring_the_document(client: MemoryClient) -> None:
     client.call(b"JSON.SET", b"d", b"$", json.dumps({"many": [1] * 1000}).encode())
-    value = client.session.context.db.peek(b"d")
+    value = client.session.context.db.lookup_write(b"d")
+    value.unpack()
     value.memory()
     value.tree["many"].append(1)  # only measuring everything would find this
     for command in ("JSON.SET d $.a.b.c [1]", "JSON.ARRAPPEND d $.a.x.y 1.5"):

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import struct
 import sys
+from itertools import groupby
 from random import Random
 
 import pytest
@@ -12,7 +13,7 @@ import pytest
 from miniredis.config.config import Config
 from miniredis.config.reader import read_lines
 from miniredis.modules.json.packing import MAX_PACKED_VALUES, MAX_PROVISIONAL_BYTES
-from miniredis.modules.json.text import serialize, serialize_in_parts
+from miniredis.modules.json.text import DEEPEST, serialize, serialize_in_parts
 from miniredis.modules.json.value import ALLOWED_SCANS, MAX_GROWN_BYTES, SMALL_BYTES, JsonValue
 from miniredis.testing.memory import MemoryClient, MemoryServer
 from modules import json_samples as samples
@@ -97,7 +98,7 @@ def test_a_small_document_is_packed_after_each_command(creates: bytes) -> None:
     ):  # fmt: skip
         client.call(b"JSON.SET", b"k", b"$", text)
         call(client, "JSON." + command)
-        assert stored(client).packed, command
+        assert stored(client).packed and not stored(client).is_provisional, command
     call(client, "DEL k")
     call(client, "JSON.MERGE k $ {}")
     assert stored(client).packed
@@ -148,11 +149,29 @@ def test_a_change_does_not_convert_a_large_tree(monkeypatch: pytest.MonkeyPatch)
         assert not call(client, "JSON." + command).startswith(b"-")
 
 
-def test_an_array_that_gets_many_values_is_unpacked() -> None:
+@pytest.mark.parametrize("command", ["ARRAPPEND k $.l {long}", "ARRINSERT k $.l 0 {long}", "SET k $.name{n} {long}"])
+def test_a_document_that_keeps_growing_is_provisional_and_then_a_tree(command: str) -> None:
     _, client = serving(JSON)
-    call(client, "JSON.SET k $ []")
-    call(client, "JSON.ARRAPPEND k $" + " 10" * MAX_PACKED_VALUES * 2)
-    assert not stored(client).packed
+    call(client, 'JSON.SET k $ {"l":[]}')
+    forms = []
+    for number in range(300):
+        call(client, "JSON." + command.format(n=number, long=[1000] * 20).replace(", ", ","))
+        forms.append("provisional" if stored(client).is_provisional else "packed" if stored(client).packed else "tree")
+    assert [form for form, _ in groupby(forms)] == ["packed", "provisional", "tree"]
+    assert stored(client).text().count(b"1000") == 300 * 20
+
+
+@pytest.mark.parametrize("levels", [DEEPEST - 2, DEEPEST - 1, DEEPEST])
+@pytest.mark.parametrize("value", ["1", "[]", "[[]]", '{"a":1,"a":2}', "?"])
+def test_appending_to_a_packed_array_keeps_the_limit_of_depth(levels: int, value: str) -> None:
+    results = []
+    for is_packed in (True, False):
+        _, client = serving(JSON)
+        assert call(client, "JSON.SET k $ " + "[" * levels + "]" * levels) == b"+OK\r\n"
+        if not is_packed:
+            client.session.context.db.lookup_write(b"k").unpack()
+        results.append((call(client, f"JSON.ARRAPPEND k ${'[0]' * (levels - 1)} 5 {value}"), stored(client).text()))
+    assert results[0] == results[1]
 
 
 ORDERS = {"id": 1, "items": [{"sku": f"s{number}", "count": number} for number in range(1000)], "last": 5}
@@ -218,12 +237,12 @@ def test_a_document_beyond_the_limit_of_text_is_a_tree() -> None:
     assert not stored(client).packed
 
 
-def test_an_object_that_gets_many_names_is_unpacked() -> None:
+def test_an_object_that_gets_many_names_becomes_provisional() -> None:
     _, client = serving(JSON)
     call(client, "JSON.SET k $ {}")
     for number in range(MAX_GROWN_BYTES // 8):
         call(client, f"JSON.SET k $.name{number} 1")
-    assert not stored(client).packed and call(client, "JSON.OBJLEN k") == b":%d\r\n" % (MAX_GROWN_BYTES // 8)
+    assert stored(client).is_provisional and call(client, "JSON.OBJLEN k") == b":%d\r\n" % (MAX_GROWN_BYTES // 8)
 
 
 def test_unpacking_is_counted_even_if_the_command_changes_nothing() -> None:

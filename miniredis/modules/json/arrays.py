@@ -75,6 +75,10 @@ def json_arrlen(ctx: Context, argv: list[bytes]) -> object:
         if path.is_legacy:
             return None
         raise no_document()
+    if document.packed and path.is_definite:
+        end, length = document.array_end(path.head)
+        if end:
+            return length if path.is_legacy else [length]
     lengths: list[object] = [len(node) if isinstance(node, list) else None for node in path.values(document)]
     if not path.is_legacy:
         return lengths

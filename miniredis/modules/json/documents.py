@@ -9,10 +9,10 @@ from typing import Final
 from miniredis.commands.context import Context
 from miniredis.keyspace.effects import NOTIFY_MODULE
 from miniredis.modules.json.creation import Missing, creates_paths, find_or_plan
-from miniredis.modules.json.packing import MAX_PACKED_VALUES, Keys
+from miniredis.modules.json.packing import MAX_PACKED_VALUES, Keys, pack
 from miniredis.modules.json.path import Path
 from miniredis.modules.json.sizes import dict_bytes
-from miniredis.modules.json.text import DEEPEST, Json, copy_of, depth_of, serialize, too_deep
+from miniredis.modules.json.text import DEEPEST, DEEPEST_STORED, Json, copy_of, depth_of, serialize, too_deep
 from miniredis.modules.json.value import SMALL_BYTES, JsonValue
 from miniredis.resp.errors import ReplyError, error
 
@@ -138,9 +138,9 @@ class PackedPlace(Place):
     def finish(self) -> None:
         part = serialize(self.node)
         self.document.splice(self._start, self._end, part)
-        is_long = len(part) > MAX_CONVERTED_BYTES and not self.document.is_provisional
-        if is_long and part.count(b",") >= MAX_PACKED_VALUES:
-            self.document.unpack()  # `edited` counts its values exactly
+        document = self.document
+        if document.packed and not document.is_provisional and len(part) > MAX_CONVERTED_BYTES:
+            document.is_provisional = part.count(b",") >= MAX_PACKED_VALUES and not pack(part, DEEPEST_STORED)
 
 
 def place_at(document: JsonValue, keys: Keys) -> Place | None:

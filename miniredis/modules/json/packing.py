@@ -95,6 +95,15 @@ def locate_in_python(text: bytes, keys: Keys) -> tuple[int, int]:
     return at, _end_of(words, at)
 
 
+def array_end_in_python(text: bytes, keys: Keys) -> tuple[int, int]:
+    """The offset of an array's closing bracket in a packed document, and its length; (0, 0) for any other node."""
+    start, end = locate_in_python(text, keys)
+    if not end or text[start] != ord("["):
+        return 0, 0
+    return end - 1, len(SCANNER.decode(text[start:end].decode("latin-1")))
+
+
+array_end: Final[Callable[[bytes, Keys], tuple[int, int]]] = from_native("json_text", "array_end", array_end_in_python)
 pack: Final[Callable[[bytes, int], bytes]] = from_native("json_text", "pack", pack_in_python)
 pack_large: Final[Callable[[bytes, int], bytes]] = from_native("json_text", "pack_large", pack_large_in_python)
 locate: Final[Callable[[bytes, Keys], tuple[int, int]]] = from_native("json_text", "locate", locate_in_python)

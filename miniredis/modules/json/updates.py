@@ -10,10 +10,22 @@ from miniredis.commands.context import Context
 from miniredis.commands.declaration import CommandGroup
 from miniredis.commands.key_specs import CHANGE_KEY
 from miniredis.commands.strings.string_edits import length_limit
-from miniredis.modules.json.documents import ARRAY, BOOLEAN, NUMBER, STRING, Change, Place, demand_room, wrong_node
-from miniredis.modules.json.path import path_of
+from miniredis.modules.json.documents import (
+    ARRAY,
+    BOOLEAN,
+    NUMBER,
+    STRING,
+    Change,
+    Place,
+    demand_room,
+    edited,
+    wrong_node,
+)
+from miniredis.modules.json.packing import pack
+from miniredis.modules.json.path import Path, path_of
 from miniredis.modules.json.replies import MAX_INTEGER, number_reply
-from miniredis.modules.json.text import Json, parse, serialize
+from miniredis.modules.json.text import DEEPEST, Json, parse, serialize
+from miniredis.modules.json.value import JsonValue
 from miniredis.resp.errors import ReplyError, error, wrong_number_of_arguments
 
 updates = CommandGroup("module")
@@ -141,6 +153,25 @@ def json_strappend(ctx: Context, argv: list[bytes]) -> object:
     return change.reply(change.run(append))
 
 
+def _append_packed(ctx: Context, key: bytes, path: Path, texts: list[bytes]) -> int:
+    """Append to an array in the text of a packed document, and return its length; 0 if nodes have to be converted."""
+    document = ctx.db.lookup_write(key)
+    if not isinstance(document, JsonValue) or len(path.head) >= DEEPEST:
+        return 0
+    document.unpack_if_busy()
+    if not document.packed:
+        return 0
+    parts = [pack(text, DEEPEST - len(path.head) - 1) for text in texts]
+    end, length = document.array_end(path.head)
+    if not end or b"" in parts:
+        return 0
+    demand_room(ctx, 1, sum([len(text) for text in texts]))
+    part = b",".join(parts)
+    document.splice(end, end, b"," + part if length else part)
+    edited(ctx, key, document, b"json.arrappend")
+    return length + len(parts)
+
+
 @updates.command(
     "JSON.ARRAPPEND",
     arity=-3,
@@ -155,6 +186,9 @@ def json_arrappend(ctx: Context, argv: list[bytes]) -> object:
     path = path_of(argv[2])
     if len(argv) < 4:
         raise wrong_number_of_arguments(b"json.arrappend")
+    length = _append_packed(ctx, argv[1], path, argv[3:]) if path.is_definite else 0
+    if length:
+        return length if path.is_legacy else [length]
     nodes = [parse(text) for text in argv[3:]]
     change = Change(ctx, argv[1], path, ARRAY, b"json.arrappend", list)
     change.demand_depth(nodes)

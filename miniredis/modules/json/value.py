@@ -11,7 +11,15 @@ from miniredis.datatypes.flat_forms import FLAT_LIMIT, PRIVATE_MODULES
 from miniredis.formats.errors import FormatError
 from miniredis.modules.items import ItemReader, ItemWriter, parts_of
 from miniredis.modules.json.old_format import OLD_ENCODING, old_document_text
-from miniredis.modules.json.packing import MAX_PACKED_BYTES, MAX_PROVISIONAL_BYTES, Keys, locate, pack, pack_large
+from miniredis.modules.json.packing import (
+    MAX_PACKED_BYTES,
+    MAX_PROVISIONAL_BYTES,
+    Keys,
+    array_end,
+    locate,
+    pack,
+    pack_large,
+)
 from miniredis.modules.json.sizes import name_bytes, object_bytes, tree_bytes
 from miniredis.modules.json.text import (
     DEEPEST_STORED,
@@ -32,7 +40,7 @@ FLAT_FORM: Final = PRIVATE_MODULES
 FLAT_HEAD: Final = bytes([FLAT_FORM])
 #: This object, and the header of its text.
 DOCUMENT_BYTES: Final = 104
-#: A longer packed document is unpacked when it gets more values.
+#: A longer packed document becomes provisional when it gets more values.
 MAX_GROWN_BYTES: Final = 2048
 #: A document with at most so much text, and few values, is packed after each change.  The limit bounds what a change
 #: costs.
@@ -45,8 +53,8 @@ ALLOCATION_BYTES: Final = 64
 #: The work of parsing or writing a byte, and the bytes that are copied for one unit.
 CONVERSION_WORK: Final = 4
 COPIED_BYTES: Final = 16
-#: This much of each step is not counted, since it takes about as long as the rest of a command.
-FREE_WORK: Final = 2048
+#: This much of each step is not counted, since it takes only a few microseconds.
+FREE_WORK: Final = 4096
 #: The document is unpacked when the work exceeds so many scans of its whole text.
 ALLOWED_SCANS: Final = 16
 
@@ -83,6 +91,13 @@ class JsonValue(SteppedValue):
         if self.is_provisional and keys:
             self._add_work(span[1] or len(self.packed))
         return span
+
+    def array_end(self, keys: Keys) -> tuple[int, int]:
+        """The offset of an array's closing bracket in a packed document, and its length; (0, 0) for any other node."""
+        found = array_end(self.packed, keys)
+        if self.is_provisional:
+            self._add_work(found[0])
+        return found
 
     def node_between(self, start: int, end: int) -> Json:
         """A copy of a node of a packed document."""
@@ -159,12 +174,12 @@ class JsonValue(SteppedValue):
         old = self.packed
         self.packed = b"".join([old[:start], part, old[end:]])
         size = len(self.packed)
-        if self.is_provisional:
-            self._add_work(size // COPIED_BYTES + len(part))
-            if size > MAX_PROVISIONAL_BYTES:
-                self.unpack()
-        elif size > MAX_GROWN_BYTES and (size > MAX_PACKED_BYTES or part.count(b",") > old.count(b",", start, end)):
+        if size > MAX_PROVISIONAL_BYTES:
             self.unpack()
+        elif self.is_provisional:
+            self._add_work(size // COPIED_BYTES + len(part))
+        elif size > MAX_GROWN_BYTES and (size > MAX_PACKED_BYTES or part.count(b",") > old.count(b",", start, end)):
+            self.is_provisional = True
 
     def forget_size(self) -> None:
         """Measure the document again when its size is next needed."""
