@@ -14,26 +14,36 @@ MODULE_FLOAT: Final = 3
 MODULE_DOUBLE: Final = 4
 MODULE_STRING: Final = 5
 
+Item = int | float | bytes
 
-def skip_module_item(source: RdbSource) -> int:
-    """Skip one item and return its kind.  Raises IncompleteError, with the source unchanged."""
+
+def read_item(source: RdbSource) -> tuple[int, Item]:
+    """Read one item and its kind; (MODULE_END, 0) at the end.  Raises IncompleteError, with the source unchanged."""
     position = source.position
     try:
         kind = source.read_length()
-        if kind in (MODULE_SIGNED, MODULE_UNSIGNED):
-            source.read_length()
-        elif kind == MODULE_FLOAT:
-            source.read_bytes(4)
-        elif kind == MODULE_DOUBLE:
-            source.read_bytes(8)
-        elif kind == MODULE_STRING:
-            source.read_string()
-        elif kind != MODULE_END:
-            raise FormatError("unknown kind of module data")
+        if kind == MODULE_END:
+            return kind, 0
+        if kind == MODULE_SIGNED:
+            number = source.read_length()
+            return kind, number - (1 << 64) if number >> 63 else number
+        if kind == MODULE_UNSIGNED:
+            return kind, source.read_length()
+        if kind == MODULE_FLOAT:
+            return kind, source.read_float()
+        if kind == MODULE_DOUBLE:
+            return kind, source.read_double()
+        if kind == MODULE_STRING:
+            return kind, source.read_string()
     except IncompleteError:
         source.position = position
         raise
-    return kind
+    raise FormatError("unknown kind of module data")
+
+
+def skip_module_item(source: RdbSource) -> int:
+    """Skip one item and return its kind."""
+    return read_item(source)[0]
 
 
 def skip_module_items(source: RdbSource) -> None:
@@ -74,22 +84,10 @@ def read_module_items(source: RdbSource) -> list[tuple[int, object]]:
     """Read all items with their kinds, and the end mark, which is not returned."""
     found: list[tuple[int, object]] = []
     while True:
-        kind = source.read_length()
+        kind, item = read_item(source)
         if kind == MODULE_END:
             return found
-        if kind == MODULE_SIGNED:
-            number = source.read_length()
-            found.append((kind, number - (1 << 64) if number >> 63 else number))
-        elif kind == MODULE_UNSIGNED:
-            found.append((kind, source.read_length()))
-        elif kind == MODULE_FLOAT:
-            found.append((kind, source.read_float()))
-        elif kind == MODULE_DOUBLE:
-            found.append((kind, source.read_double()))
-        elif kind == MODULE_STRING:
-            found.append((kind, source.read_string()))
-        else:
-            raise FormatError("unknown kind of module data")
+        found.append((kind, item))
 
 
 def write_module_items(items: list[tuple[int, object]], sink: RdbSink) -> None:

@@ -8,18 +8,17 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from typing import Final
 
-from miniredis.formats.errors import FormatError, IncompleteError
+from miniredis.formats.errors import FormatError
 from miniredis.formats.module_items import (
     MODULE_DOUBLE,
     MODULE_END,
-    MODULE_FLOAT,
     MODULE_SIGNED,
     MODULE_STRING,
     MODULE_UNSIGNED,
 )
-from miniredis.formats.rdb_primitives import RdbSink, RdbSource
-
-Item = int | float | bytes
+from miniredis.formats.module_items import Item as Item
+from miniredis.formats.module_items import read_item as read_item
+from miniredis.formats.rdb_primitives import RdbSink
 
 BITS_64: Final = 1 << 64
 #: No real count of events is higher.  A loaded one is lowered to this, or it could outgrow 64 bits and not be saved.
@@ -139,28 +138,3 @@ class ItemReader:
     def left(self) -> int:
         """The number of unread items."""
         return len(self._items) - self._at
-
-
-def read_item(source: RdbSource) -> tuple[int, Item]:
-    """Read one item and its kind; at the end of the value return (MODULE_END, 0)."""
-    position = source.position
-    try:
-        kind = source.read_length()
-        if kind == MODULE_END:
-            return kind, 0
-        if kind == MODULE_SIGNED:
-            value = source.read_length()
-            return kind, value - BITS_64 if value >= BITS_64 // 2 else value
-        if kind == MODULE_UNSIGNED:
-            return kind, source.read_length()
-        if kind == MODULE_DOUBLE:
-            return kind, source.read_double()
-        if kind == MODULE_STRING:
-            return kind, source.read_string()
-        if kind == MODULE_FLOAT:
-            source.read_bytes(4)
-            return kind, 0.0
-    except IncompleteError:
-        source.position = position
-        raise
-    raise FormatError("unknown kind of module data")

@@ -15,10 +15,10 @@ from miniredis.commands.context import Context
 from miniredis.datatypes.value import Value
 from miniredis.formats.digest import digest_mix
 from miniredis.formats.errors import FormatError
-from miniredis.formats.module_items import MODULE_END
+from miniredis.formats.module_items import MODULE_END, Item, read_item
 from miniredis.formats.rdb_primitives import RdbSink, RdbSource
 from miniredis.formats.registry import ValueLoader
-from miniredis.modules.items import Item, ItemReader, ItemWriter, read_item
+from miniredis.modules.items import ItemReader, ItemWriter
 from miniredis.resp.errors import wrong_type
 
 #: A value without its data.  In a compiled server it has a dictionary of its own for its attributes.

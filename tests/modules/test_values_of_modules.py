@@ -145,7 +145,9 @@ def test_a_value_of_a_built_in_module_counts_with_what_it_allocates(kind: str):
 def test_an_object_that_loses_most_of_its_names_gives_their_room_back():
     _, client = serving()
     call(client, "JSON.SET k $ " + compact(dict.fromkeys(map(str, range(3000)), 1)))
-    tree = client.session.context.db.peek(b"k").tree
+    document = client.session.context.db.lookup_write(b"k")
+    document.unpack()
+    tree = document.tree
     before = tree.__sizeof__()
     call(client, "JSON.MERGE k $ " + compact(dict.fromkeys(map(str, range(2600)))))
     assert tree.__sizeof__() < before / 3 and list(tree) == list(map(str, range(2600, 3000)))
@@ -286,7 +288,7 @@ def test_saved_items_have_the_right_type_and_range():
     with pytest.raises(FormatError, match="ends early"):
         ItemReader([]).number()
     # A four-byte float, which other servers may write, is skipped; an unknown item is an error.
-    assert read_item(RdbSource(b"\x03abcd")) == (3, 0.0)
+    assert read_item(RdbSource(b"\x03\0\0\xc0\x3f")) == (3, 1.5)
     with pytest.raises(FormatError, match="unknown kind"):
         read_item(RdbSource(b"\x09"))
     with pytest.raises(IncompleteError):
