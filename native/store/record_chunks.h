@@ -288,12 +288,12 @@ chunk_most(size_t record_size)
     return record_size * CHUNK_RECORDS <= CHUNK_BYTES ? CHUNK_RECORDS : CHUNK_BYTES / record_size;
 }
 
-/* Begin the next chunk of a class.  The first one starts small, for small tables and rare sizes. */
+/* Begin the next chunk of a class.  The first one starts small, for rare sizes, and so do the others of a small table. */
 static int
 chunks_begin(Chunks *all, int class_number, size_t size)
 {
     const uint32_t previous = all->last[class_number];
-    const size_t capacity = previous == CHUNK_NONE ? 2 : chunk_most(size);
+    const size_t capacity = previous == CHUNK_NONE ? 2 : Py_MIN(chunk_most(size), all->bytes / size / 16 + 2);
     char *records = NULL;
     uint32_t number;
     if (all->first_free == CHUNK_NONE && all->count == all->capacity) {
