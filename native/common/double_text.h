@@ -14,26 +14,14 @@
 #define DOUBLE_TEXT 64 /* enough for any double */
 #define LARGEST_WHOLE 4611686018427387904.0
 
-/* Format a finite number other than 0 as Python does; for many digits or zeros, use the form of Redis. */
+/* Write these digits, of which the first is not 0, times ten to the power of `shift`, in the form of Redis. */
 static int
-text_with_exponent(const char *python, char *text)
+text_of_digits(int is_negative, const char *digits, int count, int shift, char *text)
 {
-    char digits[DOUBLE_TEXT], *to = text;
-    int count = 0, shift = 0, after_point = 0, exponent;
-    const char *at = python;
-    if (*at == '-')
-        *to++ = *at++;
-    for (; *at && *at != 'e'; at++) {
-        if (*at == '.')
-            after_point = 1;
-        else {
-            shift -= after_point;
-            if (count > 0 || *at != '0')
-                digits[count++] = *at;
-        }
-    }
-    if (*at == 'e')
-        shift += atoi(at + 1);
+    char *to = text;
+    int exponent;
+    if (is_negative)
+        *to++ = '-';
     while (digits[count - 1] == '0') {
         count--;
         shift++;
@@ -66,6 +54,27 @@ text_with_exponent(const char *python, char *text)
         to += count - 1;
     }
     return (int)(to - text) + snprintf(to, 8, "e%+d", exponent);
+}
+
+/* Convert Python's text of a finite number other than 0 to the form of Redis. */
+static int
+text_with_exponent(const char *python, char *text)
+{
+    char digits[DOUBLE_TEXT];
+    int count = 0, shift = 0, after_point = 0;
+    const char *at = python + (*python == '-');
+    for (; *at && *at != 'e'; at++) {
+        if (*at == '.')
+            after_point = 1;
+        else {
+            shift -= after_point;
+            if (count > 0 || *at != '0')
+                digits[count++] = *at;
+        }
+    }
+    if (*at == 'e')
+        shift += atoi(at + 1);
+    return text_of_digits(*python == '-', digits, count, shift, text);
 }
 
 /* Write a number that is not whole and has at most six decimals and 15 digits; NULL for any other.  No two decimals of

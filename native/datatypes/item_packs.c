@@ -13,6 +13,8 @@
 
 #include "packs.h"
 
+#include "../common/murmur.h"
+
 #define ITEMS_HASH_FORM 16
 #define ITEMS_CONVERTED 64
 #define ITEMS_EXPIRING_FORMS 128
@@ -264,21 +266,12 @@ typedef struct {
     Place usual[ITEMS_USUAL_SLOTS];
 } Names;
 
-/* FNV-1a.  Packs are so short that chosen collisions cost little. */
-static inline uint32_t
-names_mix(uint32_t hash, Place bytes, size_t size)
-{
-    while (size-- > 0)
-        hash = (hash ^ *bytes++) * 16777619u;
-    return hash;
-}
-
-/* The slot of a name, or the empty one where it belongs. */
+/* The slot of a name, or the empty one where it belongs.  Packs are so short that chosen collisions cost little. */
 static inline Place *
 names_slot(const Names *names, const Name *name)
 {
-    const uint32_t hash = names_mix(names_mix(2166136261u, name->head, name->head_size), name->text, name->text_size);
-    size_t slot = (hash ^ hash >> 16) & names->mask;
+    const int has_text = name->text_size > 0;
+    size_t slot = murmur32(has_text ? name->text : name->head, has_text ? name->text_size : name->head_size, 0) & names->mask;
     while (names->slots[slot] != NULL && !name_is_at(name, names->slots[slot]))
         slot = (slot + 1) & names->mask;
     return &names->slots[slot];

@@ -177,16 +177,9 @@ pack_of_listpack(int form, PyObject *listpack)
     Py_ssize_t count = 0;
     if (!begin_elements(&elements, listpack))
         Py_RETURN_NONE;
-    for (start = first = elements.at; start < elements.last; start = elements.at, count++) {
-        unsigned char scratch[MAX_ELEMENT_HEAD];
-        long long number;
-        if (!decode_element(&elements))
+    for (start = first = elements.at; start < elements.last; start = elements.at, count++)
+        if (!decode_element(&elements) || !is_shortest_element(&elements, start))
             Py_RETURN_NONE;
-        if (elements.was_number ? put_element_number(scratch, elements.number) - scratch != elements.at - start
-                                : is_number(elements.text, elements.size, &number)
-                    || (Place)elements.text - start != (elements.size < 64 ? 1 : elements.size < 4096 ? 2 : 5))
-            Py_RETURN_NONE;
-    }
     if (count >= LISTPACK_UNKNOWN || count != (first[-2] | first[-1] << 8))
         Py_RETURN_NONE;
     made = pack_new(form, elements.last - first, count);

@@ -92,6 +92,20 @@ decode_element(Elements *elements)
     return 1;
 }
 
+/* Whether the element that was just decoded, from `start` on, has the bytes that `put_element` writes for its text. */
+static inline int
+is_shortest_element(const Elements *elements, const unsigned char *start)
+{
+    const long long number = elements->number;
+    long long spelled;
+    if (!elements->was_number)
+        return (const unsigned char *)elements->text - start == (elements->size < 64 ? 1 : elements->size < 4096 ? 2 : 5)
+            && !is_number(elements->text, elements->size, &spelled);
+    return elements->at - start
+        == (number >= 0 && number <= 127 ? 2 : number >= -4096 && number <= 4095 ? 3 : number == (short)number ? 4
+            : number >= -8388608 && number <= 8388607 ? 5 : number == (int32_t)number ? 6 : 10);
+}
+
 /* Read the next element as text; 0 at the end or if it is invalid. */
 static inline int
 next_element(Elements *elements)

@@ -428,10 +428,34 @@ scores_is_new(Place *seen, size_t places, Place member, Py_ssize_t size)
 {
     size_t place = murmur32(member, size, 0) & (places - 1);
     for (; seen[place] != NULL; place = (place + 1) & (places - 1))
-        if (memcmp(seen[place], member, (size_t)size) == 0) /* an earlier member, so these bytes are within the pack */
+        /* It is an earlier member, so these bytes are within the pack. */
+        if (seen[place][size - 2] == member[size - 2] && seen[place][1] == member[1] && memcmp(seen[place], member, (size_t)size) == 0)
             return 0;
     seen[place] = member;
     return 1;
+}
+
+/* Read the next element as a score; 0 unless it has the bytes that `scores_encode` writes for that, or -1. */
+static inline int
+scores_read_verified(Elements *elements, double *score)
+{
+    const Place start = elements->at;
+    char text[DOUBLE_TEXT];
+    long long number;
+    int size;
+    if (!decode_element(elements) || !is_shortest_element(elements, start))
+        return 0;
+    *score = elements->was_number ? (double)elements->number : scores_parse(elements->text, elements->size);
+    if (elements->was_number && fabs(*score) <= LARGEST_WHOLE)
+        return (long long)*score == elements->number;
+    if (isnan(*score) || *score == 0)
+        return 0;
+    size = pair_score_text(*score, text);
+    if (size < 0)
+        return -1;
+    if (elements->was_number)
+        return is_number(text, size, &number) && number == elements->number;
+    return size == elements->size && memcmp(text, elements->text, (size_t)size) == 0;
 }
 
 static PyObject *
@@ -458,24 +482,20 @@ scores_adopt(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
         places *= 2;
     memset(seen, 0, places * sizeof(Place));
     for (; count < pack.count; count++) {
-        unsigned char encoded[SCORES_PAIR_ROOM];
         const Place at = elements.at;
-        Py_ssize_t size;
+        Elements member;
         double score;
-        Text member;
-        if (!next_element(&elements) || (size_t)elements.size > longest || elements.size > SCORES_LONGEST)
+        int is_valid;
+        if (!(longest < INTEGER_TEXT ? next_element(&elements) : decode_element(&elements)) || !is_shortest_element(&elements, at)
+            || (size_t)elements.size > longest || elements.size > SCORES_LONGEST || !scores_is_new(seen, places, at, elements.at - at))
             Py_RETURN_NONE;
-        member = (Text){elements.text, (size_t)elements.size};
-        score = scores_number(&pack, elements.at);
-        if (isnan(score) || !scores_is_new(seen, places, at, elements.at - at))
-            Py_RETURN_NONE;
-        if (previous != NULL && score <= previous_score && !scores_is_before(&pack, previous, score, &member, 0))
-            Py_RETURN_NONE;
-        if ((size = scores_encode(encoded, member, score)) < 0)
-            return NULL;
-        if (size > pack.end - at || memcmp(at, encoded, (size_t)size) != 0)
-            Py_RETURN_NONE;
-        elements.at = at + size;
+        if ((is_valid = scores_read_verified(&elements, &score)) <= 0)
+            return is_valid < 0 ? NULL : Py_NewRef(Py_None);
+        if (previous != NULL && score <= previous_score) {
+            const Text text = scores_text(&pack, at, &member);
+            if (!scores_is_before(&pack, previous, score, &text, 0))
+                Py_RETURN_NONE;
+        }
         previous = at;
         previous_score = score;
     }

@@ -29,17 +29,12 @@ pair_compare_members(Text one, Text other)
 static inline int
 pair_score_text(double score, char *text)
 {
-    char scientific[DOUBLE_TEXT], *at = scientific;
+    char digits[DOUBLE_TEXT];
     Decimal decimal;
     if (isinf(score) || (fabs(score) <= LARGEST_WHOLE && score == (double)(long long)score))
         return double_text(score, text);
     decimal = shortest_decimal(score);
-    if (score < 0)
-        *at++ = '-';
-    at = put_digits(at, decimal.digits);
-    *at++ = 'e';
-    *put_signed(at, decimal.exponent) = '\0';
-    return text_with_exponent(scientific, text);
+    return text_of_digits(score < 0, digits, (int)(put_digits(digits, decimal.digits) - digits), decimal.exponent, text);
 }
 
 /* -- arguments */
