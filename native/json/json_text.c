@@ -31,6 +31,7 @@ is_too_deep(int depth)
 #include "json_reading.h"
 #include "json_writing.h"
 #include "json_packing.h"
+#include "json_scanning.h"
 
 /* Begin to read for the arguments (text: bytes, deepest: int); 0 with an exception. */
 static int

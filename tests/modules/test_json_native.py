@@ -91,6 +91,23 @@ def test_paths_find_the_same_nodes_with_the_same_work(json_paths: ModuleType, js
     assert found > 1400
 
 
+def test_nodes_are_found_wherever_strings_and_escapes_cross_blocks(json_text: ModuleType) -> None:
+    random = Random(4)
+
+    def words() -> str:
+        return "".join(random.choice('x\\\\"[]{},') * random.choice([1, 2, 3, 5, 9, 17, 64]) for _ in range(4))
+
+    for _ in range(300):
+        root = {words(): [words(), {words(): [[], words()]}, 5, words()] for _ in range(3)}
+        packed = text.serialize_in_python(root)
+        for name in [*root, words()]:
+            for keys in ([name], *([name, index] for index in (0, 1, 3, 4, -1, -9))):
+                assert json_text.locate(packed, keys) == packing.locate_in_python(packed, keys)
+                assert json_text.array_end(packed, keys) == packing.array_end_in_python(packed, keys)
+                damaged = packed[: random.randrange(len(packed))]
+                assert max(json_text.locate(damaged, keys)[1], json_text.array_end(damaged, keys)[0]) <= len(damaged)
+
+
 def test_a_copy_shares_no_container(json_text: ModuleType) -> None:
     node = {"a": [[1], {"b": []}]}
     copy = json_text.copy_of(node)

@@ -14,7 +14,14 @@ from miniredis.config.config import Config
 from miniredis.config.reader import read_lines
 from miniredis.modules.json.packing import MAX_PACKED_VALUES, MAX_PROVISIONAL_BYTES
 from miniredis.modules.json.text import DEEPEST, serialize, serialize_in_parts
-from miniredis.modules.json.value import ALLOWED_SCANS, MAX_GROWN_BYTES, SMALL_BYTES, JsonValue
+from miniredis.modules.json.value import (
+    ALLOWED_CONVERSIONS,
+    CONVERSION_WORK,
+    MAX_GROWN_BYTES,
+    SCAN_WORK,
+    SMALL_BYTES,
+    JsonValue,
+)
 from miniredis.testing.memory import MemoryClient, MemoryServer
 from modules import json_samples as samples
 from modules.servers import call, serving
@@ -154,11 +161,11 @@ def test_a_document_that_keeps_growing_is_provisional_and_then_a_tree(command: s
     _, client = serving(JSON)
     call(client, 'JSON.SET k $ {"l":[]}')
     forms = []
-    for number in range(300):
+    for number in range(900):
         call(client, "JSON." + command.format(n=number, long=[1000] * 20).replace(", ", ","))
         forms.append("provisional" if stored(client).is_provisional else "packed" if stored(client).packed else "tree")
     assert [form for form, _ in groupby(forms)] == ["packed", "provisional", "tree"]
-    assert stored(client).text().count(b"1000") == 300 * 20
+    assert stored(client).text().count(b"1000") == 900 * 20
 
 
 @pytest.mark.parametrize("levels", [DEEPEST - 2, DEEPEST - 1, DEEPEST])
@@ -174,7 +181,8 @@ def test_appending_to_a_packed_array_keeps_the_limit_of_depth(levels: int, value
     assert results[0] == results[1]
 
 
-ORDERS = {"id": 1, "items": [{"sku": f"s{number}", "count": number} for number in range(1000)], "last": 5}
+ORDERS = {"id": 1, "items": [{"sku": f"s{number}", "count": number} for number in range(3000)], "last": 5}
+ALLOWED_SCANS = ALLOWED_CONVERSIONS * CONVERSION_WORK // SCAN_WORK
 
 
 @pytest.mark.parametrize(
@@ -237,12 +245,13 @@ def test_a_document_beyond_the_limit_of_text_is_a_tree() -> None:
     assert not stored(client).packed
 
 
-def test_an_object_that_gets_many_names_becomes_provisional() -> None:
+def test_an_object_that_gets_many_names_is_not_packed_for_good() -> None:
     _, client = serving(JSON)
     call(client, "JSON.SET k $ {}")
     for number in range(MAX_GROWN_BYTES // 8):
         call(client, f"JSON.SET k $.name{number} 1")
-    assert stored(client).is_provisional and call(client, "JSON.OBJLEN k") == b":%d\r\n" % (MAX_GROWN_BYTES // 8)
+    assert stored(client).is_provisional or not stored(client).packed
+    assert call(client, "JSON.OBJLEN k") == b":%d\r\n" % (MAX_GROWN_BYTES // 8)
 
 
 def test_unpacking_is_counted_even_if_the_command_changes_nothing() -> None:

@@ -2,13 +2,13 @@
 
 That takes a fraction of the memory of Python's objects, and a client that reads or writes whole documents causes no
 conversion.  A node is found by scanning the text, which is cheap in a document with few values.  Doubles in arrays do
-not count: the scan skips an embedding at once.
+not count, since an embedding is seldom converted.
 
 A document with more values or text is packed *provisionally*.  It counts the work that paths cause, and becomes a tree
 of objects once that work would have paid for a few conversions (the ski rental problem).  So a document that is seldom
 used by path stays small, and one that is often used so becomes quick.
 
-The twins of these functions are in native/json/json_packing.h.
+The twins of these functions are in native/json/json_packing.h and json_scanning.h.
 """
 
 from __future__ import annotations

@@ -33,6 +33,7 @@ from miniredis.modules.json.text import (
 )
 from miniredis.modules.value_codecs import module_type_id
 from miniredis.modules.values import SteppedValue
+from miniredis.native import native_module
 from miniredis.resp.errors import ReplyError
 
 #: The flat form of a short packed document is this byte and its text.
@@ -49,14 +50,13 @@ SMALL_BYTES: Final = 4096
 SMALL_TREE_BYTES: Final = 6 * SMALL_BYTES
 #: The usual size of an object in a tree.
 ALLOCATION_BYTES: Final = 64
-# The work on a provisional document is counted in bytes that are scanned.
-#: The work of parsing or writing a byte, and the bytes that are copied for one unit.
-CONVERSION_WORK: Final = 4
-COPIED_BYTES: Final = 16
-#: This much of each step is not counted, since it takes only a few microseconds.
-FREE_WORK: Final = 4096
-#: The document is unpacked when the work exceeds so many scans of its whole text.
-ALLOWED_SCANS: Final = 16
+#: The work on a byte of a provisional document, in which copying it counts 1.  Python scans a text by parsing it.
+CONVERSION_WORK: Final = 128
+SCAN_WORK: Final = CONVERSION_WORK if native_module("json_text") is None else 4
+#: This much of each step is not counted, since it takes under ten microseconds.
+FREE_WORK: Final = 128 << 10
+#: The document is unpacked when the work exceeds that of so many conversions of its whole text.
+ALLOWED_CONVERSIONS: Final = 4
 
 
 @mypyc_attr(acyclic=True)
@@ -89,14 +89,14 @@ class JsonValue(SteppedValue):
         """The start and end of a node in a packed document; (0, 0) if it has no such node."""
         span = locate(self.packed, keys)
         if self.is_provisional and keys:
-            self._add_work(span[1] or len(self.packed))
+            self._add_work(SCAN_WORK * (span[1] or len(self.packed)))
         return span
 
     def array_end(self, keys: Keys) -> tuple[int, int]:
         """The offset of an array's closing bracket in a packed document, and its length; (0, 0) for any other node."""
         found = array_end(self.packed, keys)
         if self.is_provisional:
-            self._add_work(found[0])
+            self._add_work(SCAN_WORK * found[0])
         return found
 
     def node_between(self, start: int, end: int) -> Json:
@@ -111,7 +111,7 @@ class JsonValue(SteppedValue):
 
     def unpack_if_busy(self) -> None:
         """Call this before using paths, on a document that was looked up, so that its memory is counted again."""
-        if self.is_provisional and self._work > ALLOWED_SCANS * len(self.packed):
+        if self.is_provisional and self._work > ALLOWED_CONVERSIONS * CONVERSION_WORK * len(self.packed):
             self.unpack()
 
     def text(self) -> bytes:
@@ -177,7 +177,7 @@ class JsonValue(SteppedValue):
         if size > MAX_PROVISIONAL_BYTES:
             self.unpack()
         elif self.is_provisional:
-            self._add_work(size // COPIED_BYTES + len(part))
+            self._add_work(size)
         elif size > MAX_GROWN_BYTES and (size > MAX_PACKED_BYTES or part.count(b",") > old.count(b",", start, end)):
             self.is_provisional = True
 
