@@ -56,6 +56,11 @@ def invoices(random: Random, number: int) -> Iterator[Request]:
     yield "JSON.NUMINCRBY", f"invoice:{number}", "$.paid", 5
 
 
+def accounts(random: Random, number: int) -> Iterator[Request]:
+    yield "JSON.SET", f"account:{number}", "$", f'{{"invoices":[{",".join(invoice(random) for _ in range(50))}]}}'
+    yield "JSON.ARRAPPEND", f"account:{number}", "$.invoices", invoice(random)
+
+
 def articles(random: Random, number: int) -> Iterator[Request]:
     text = " ".join(f"w{int(60_000 ** random.random()):x}z" for _ in range(50))
     yield "HSET", f"article:{number}", "text", text, "section", f"s{popular(random, 40)}", "date", NOW_MS + number
@@ -91,6 +96,7 @@ INDEXED = "FT.SEARCH found * LIMIT 0 0"
 DATA = (
     Data("cached pages, expiry, LRU", 400_000, pages, arguments="--maxmemory 16gb --maxmemory-policy allkeys-lru"),
     Data("counters", 800_000, lambda r, n: [("INCRBY", f"views:article:{n}", popular(r, 10**7))]),
+    Data("bitmaps of a year", 300_000, lambda r, n: [("SETBIT", f"active:{n // 3}", r.randrange(365), 1)]),
     Data("carts with an expiry", 150_000, carts),
     Data("tasks with a payload", 80_000, tasks),
     Data("one large hash", 500_000, lambda r, n: [("HSET", "logins", f"{blob(r, 10)}@example.org", n)]),
@@ -116,6 +122,7 @@ DATA = (
         lambda r, n: [("XADD", f"room:{n // 8}", f"{NOW_MS + n}-0", "by", n % 99, "said", blob(r, 30))],
     ),
     Data("JSON documents, changed", 40_000, invoices, ("search",)),
+    Data("JSON documents of 12 kB", 1_000, accounts, ("search",)),
     Data(
         "200 time series",
         800_000,
