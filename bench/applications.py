@@ -4,7 +4,8 @@
 
 Each load starts new servers and sends all of them the same requests, in pipelines of about 100.  The figure is the CPU
 time of the server's process for a request, the least of the rounds.  The reference is the cheaper of Redis 8 and
-Valkey, or the module of Redis that has the commands.
+Valkey, or the module of Redis that has the commands.  The load of new connections has no pipelines: its figure includes
+accepting and closing them.
 """
 
 from __future__ import annotations
@@ -22,7 +23,7 @@ from pathlib import Path
 from random import Random
 
 import figures
-from servers import CORE_REFERENCES, Connection, Server, frame, grid, reference
+from servers import CORE_REFERENCES, ERROR_REPLY, Connection, Refused, Server, frame, grid, reference
 
 Request = tuple[object, ...]
 #: What an application sends for one event, such as a page view; the number counts the events.
@@ -31,7 +32,7 @@ PIPELINE = 100
 NOW_MS = 1_750_000_000_000
 WORDS = [f"{stem}{number}" for stem in ("red", "wool", "lamp", "oak", "mini") for number in range(400)]
 LIMIT = "--maxmemory 1gb --maxmemory-policy allkeys-lru"
-SMALL_LIMIT = "--maxmemory 5mb --maxmemory-policy allkeys-lfu"
+SMALL_LIMIT = "--maxmemory 5mb --maxmemory-policy allkeys-"
 
 
 def blob(random: Random, size: int) -> str:
@@ -96,6 +97,33 @@ def consumers(random: Random, number: int) -> Iterator[Request]:
 def visitors(random: Random, number: int) -> Iterator[Request]:
     user = random.randrange(500_000)
     yield from (("PFADD", f"unique:{number % 8}", user), ("SETBIT", "active", user, 1), ("INCR", f"views:{user % 300}"))
+
+
+def friendships(random: Random, number: int) -> Iterator[Request]:
+    user = random.randrange(1_000)
+    yield "SADD", f"friends:{user}", *random.sample(range(300), 4)
+    yield "SADD", f"topics:{user}", *random.sample(WORDS[:100], 2)
+
+
+def recommendations(random: Random, number: int) -> Iterator[Request]:
+    users = random.sample(range(1_000), 2)
+    friends, topics = [f"friends:{user}" for user in users], [f"topics:{user}" for user in users]
+    yield from (("SINTER", *friends), ("SDIFF", *friends), ("SINTERCARD", 2, *topics))
+    yield from (("SUNION", *topics), ("SINTERSTORE", f"common:{users[0]}", *topics))
+
+
+def devices(random: Random, number: int) -> Iterator[Request]:
+    key = f"devices:{random.randrange(5_000)}"
+    one, other = (f"device{each}" for each in random.sample(range(6), 2))
+    yield "HSETEX", key, "EX", 3_600, "FIELDS", 1, one, blob(random, 24)
+    yield from (("HGETEX", key, "EX", 1_800, "FIELDS", 1, other), ("HEXPIRE", key, 7_200, "FIELDS", 1, one))
+    yield "HTTL", key, "FIELDS", 2, one, other
+
+
+def greeting(random: Random, number: int) -> Iterator[Request]:
+    yield ("HELLO", 3, "AUTH", "web", "pw") if number % 2 else ("AUTH", "web", "pw")
+    yield from (("CLIENT", "SETINFO", "LIB-NAME", "redis-py"), ("CLIENT", "SETINFO", "LIB-VER", "7.1.0"))
+    yield from (("SELECT", 1), ("PING",))
 
 
 TOKEN_BUCKET = """local state = redis.call('HMGET', KEYS[1], 'tokens', 'at')
@@ -207,7 +235,7 @@ def lines(*texts: str) -> Callable[[Random], Iterable[Request]]:
 
 @dataclass(frozen=True)
 class Load:
-    """`steps` is the number of events in a round."""
+    """`steps` is the number of events in a round.  If it `connects`, each has a connection of its own."""
 
     name: str
     step: Step
@@ -215,6 +243,7 @@ class Load:
     arguments: str = ""
     prepare: Callable[[Random], Iterable[Request]] = lambda random: ()
     references: tuple[str, ...] = CORE_REFERENCES
+    connects: bool = False
 
 
 FILLED = repeated(cached_pages, 8_000)
@@ -222,7 +251,8 @@ SKETCHES = lines("TOPK.RESERVE trending 20 200 5 0.9", "CMS.INITBYPROB terms 0.0
 LOADS = (
     Load("page cache", cached_pages),
     Load("page cache, limit", cached_pages, arguments=LIMIT),
-    Load("page cache, evicting", cached_pages, arguments=SMALL_LIMIT, prepare=FILLED),
+    Load("page cache, evicting by LRU", cached_pages, arguments=f"{SMALL_LIMIT}lru", prepare=FILLED),
+    Load("page cache, evicting by LFU", cached_pages, arguments=f"{SMALL_LIMIT}lfu", prepare=FILLED),
     Load("page cache, log", cached_pages, arguments="--appendonly yes"),
     Load("page cache, events", cached_pages, arguments="--notify-keyspace-events KEA"),
     Load("page cache, user", cached_pages, prepare=lines("ACL SETUSER web on >pw ~fragment:* +@all", "AUTH web pw")),
@@ -236,6 +266,9 @@ LOADS = (
     Load("task queue, limit and log", tasks, 2_000, f"{LIMIT} --appendonly yes"),
     Load("stream with consumers", consumers, 3_000, prepare=lines("XGROUP CREATE orders billing $ MKSTREAM")),
     Load("visitor statistics", visitors),
+    Load("operations between small sets", recommendations, 2_000, prepare=repeated(friendships, 8_000)),
+    Load("expiring fields", devices, 4_000),
+    Load("new connections", greeting, 200, prepare=lines("ACL SETUSER web on >pw ~* +@all"), connects=True),
     Load("script: token bucket", lambda random, n: [("EVAL", TOKEN_BUCKET, 1, f"bucket:{n % 200}", NOW_MS + n)]),
     Load("script: cjson, cmsgpack", lambda random, n: [("EVAL", ENQUEUE, 1, f"job:{n % 200}", invoice(random))], 1_000),
     Load("couriers nearby", dispatching, 1_500, prepare=repeated(couriers, 3_000)),
@@ -253,14 +286,23 @@ LOADS = (
 )  # fmt: skip
 
 
-def pipelines(steps: Iterable[Iterable[Request]]) -> tuple[list[bytes], int]:
-    """The requests in batches of whole steps, and their number."""
+def pipelines(steps: Iterable[Iterable[Request]], size: int = PIPELINE) -> list[list[bytes]]:
+    """The requests in batches of whole steps; a batch ends as soon as it has `size` requests."""
     batches: list[list[bytes]] = [[]]
     for step in steps:
-        if len(batches[-1]) >= PIPELINE:
+        if len(batches[-1]) >= size:
             batches.append([])
         batches[-1] += [frame(*request) for request in step]
-    return [b"".join(batch) for batch in batches], sum(map(len, batches))
+    return batches
+
+
+def visit(server: Server, requests: list[bytes]) -> None:
+    """Connect, send each request after the reply to the one before, and disconnect."""
+    with Connection(server).socket as client:
+        for request in requests:
+            client.sendall(request)
+            if refusal := ERROR_REPLY.search(client.recv(65536)):  # a short reply arrives in one piece
+                raise Refused(refusal[1].decode(errors="replace"))
 
 
 def measure(load: Load, ours: str, rounds: int, scale: float) -> tuple[float, float]:
@@ -271,22 +313,28 @@ def measure(load: Load, ours: str, rounds: int, scale: float) -> tuple[float, fl
         for name, command in (("ours", ours), *((name, reference(name)) for name in load.references)):
             servers.append(Server(name, f"{command} {load.arguments}"))
             stack.callback(servers[-1].stop)
-        preparation, _ = pipelines([request] for request in load.prepare(random))
+        preparation = pipelines([request] for request in load.prepare(random))
         for server in servers:
             server.wait_ready()
         connections = [Connection(server) for server in servers]
 
-        def seconds(server: Server, connection: Connection, batches: list[bytes]) -> float:
+        def seconds(server: Server, connection: Connection, batches: list[list[bytes]]) -> float:
             before = server.cpu_seconds()
             for batch in batches:
-                connection.send(batch)
+                if load.connects:
+                    visit(server, batch)
+                else:
+                    connection.send(b"".join(batch))
             return server.cpu_seconds() - before
 
-        for pair in zip(servers, connections, strict=True):
-            seconds(*pair, preparation)
+        for connection in connections:
+            for batch in preparation:
+                connection.send(b"".join(batch))
         times = []
         for turn in range(rounds):
-            batches, count = pipelines(load.step(random, turn * steps + number) for number in range(steps))
+            events = (load.step(random, turn * steps + number) for number in range(steps))
+            batches = pipelines(events, 1 if load.connects else PIPELINE)
+            count = sum(map(len, batches))
             times.append([seconds(*pair, batches) * 1e6 / count for pair in zip(servers, connections, strict=True)])
     least = [min(column) for column in zip(*times, strict=True)]
     return least[0], min(least[1:])

@@ -216,7 +216,7 @@ def main() -> int:
     for data in DATA:
         if any(word in data.name for word in options.only):
             random, count = Random(1), int(data.count * options.scale)
-            batches, _ = pipelines(data.step(random, number) for number in range(count))
+            batches = list(map(b"".join, pipelines(data.step(random, number) for number in range(count))))
             ours, *others = (
                 measure(data, batches, one) for one in chain([options.server], map(reference, data.references))
             )
