@@ -17,6 +17,12 @@ def run_exit_handlers() -> None:
     atexit._run_exitfuncs()
 
 
+def accept_descriptor(listening: Any) -> tuple[int, Any]:
+    """As `socket.accept`, but the descriptor instead of a socket.  That method spends most of its time on two enums."""
+    accepted: tuple[int, Any] = listening._accept()
+    return accepted
+
+
 def unsent_bytes(transport: object) -> int:
     """What a transport of Twisted has buffered: in one string, and later pieces in a list.  0 for other transports."""
     buffered: int = len(getattr(transport, "dataBuffer", b"")) - getattr(transport, "offset", 0)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import ast
 import asyncio
 import re
+import socket
 import subprocess
 import sys
 import threading
@@ -41,6 +42,13 @@ def test_exit_handlers_can_run_before_an_immediate_exit():
     text = "import atexit, os, miniredis.private_names as names\n"
     text += "atexit.register(os._exit, 7); names.run_exit_handlers(); os._exit(1)"
     assert subprocess.run([sys.executable, "-c", text], cwd=PACKAGE.parent).returncode == 7
+
+
+def test_a_listening_socket_gives_the_descriptor_of_a_new_connection():
+    with socket.create_server(("127.0.0.1", 0)) as listening, socket.create_connection(listening.getsockname()) as peer:
+        descriptor, address = private_names.accept_descriptor(listening)
+        with socket.socket(fileno=descriptor) as accepted:
+            assert accepted.getpeername() == address == peer.getsockname()
 
 
 def test_a_request_knows_that_its_client_is_gone():
@@ -96,6 +104,6 @@ def test_no_other_module_imports_a_private_name():
 
 
 def test_no_other_file_in_c_uses_a_private_name():
-    private = re.compile(r"\b(?:lv_tag|ob_digit|_Py(?!Bytes_Resize)[A-Z_]\w+)")
+    private = re.compile(r"\b(?:lv_tag|ob_digit|ob_shash|_Py(?!Bytes_Resize)[A-Z_]\w+)")
     sources = (Path(__file__).resolve().parents[1] / "native").rglob("*.[ch]")
     assert [path.name for path in sources if private.search(path.read_text("utf-8"))] == ["private_names.h"]

@@ -97,6 +97,7 @@ class Watched(HubConnection):
         self.descriptor = descriptor
         self.reads = False
         self.writes = False
+        self._is_quiet: bool = getattr(descriptor, "is_quiet", False)
 
     def renew(self) -> None:
         """Update the watched events after a change of `reads` or `writes`."""
@@ -118,8 +119,10 @@ class Watched(HubConnection):
             self.renew()
 
     def _run(self, call: Any, is_read: bool) -> None:
-        # Lines that are logged during the call name the protocol.
-        log.callWithLogger(self.descriptor, self._run_named, call, is_read)
+        if self._is_quiet:
+            self._run_named(call, is_read)
+        else:  # lines that are logged during the call name the protocol
+            log.callWithLogger(self.descriptor, self._run_named, call, is_read)
 
     def _run_named(self, call: Any, is_read: bool) -> None:
         try:

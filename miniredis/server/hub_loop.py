@@ -195,7 +195,8 @@ class Hub:
         return events
 
     def note_batch(self, count: int) -> None:
-        self.batches[count.bit_length()] += 1
+        bucket = count.bit_length()
+        self.batches[bucket] = self.batches[bucket] + 1  # mypyc compiles += on an item to a slower, generic call
         self.events += count
 
     def begin_half(self) -> None:

@@ -16,6 +16,7 @@ from twisted.python.failure import Failure
 from zope.interface import implementer
 
 from miniredis import operating_system
+from miniredis.private_names import accept_descriptor
 from miniredis.server.hub import HubReader
 from miniredis.server.session_loop import add_client
 
@@ -52,15 +53,20 @@ def name_address(address: Any) -> bytes:
 class Listener:
     """Accepts the connections of a listening socket, which `reactor` watches."""
 
+    #: Tells the hub that `doRead` needs no context for the log, which would cost a quarter of accepting.
+    is_quiet = True
+
     def __init__(self, reactor: Any, factory: Any) -> None:
         self.reactor = reactor
         self.factory = factory
         self.socket: socket.socket | None = None
+        self._kind: tuple[int, int, int] = (0, 0, 0)  # its family, type and protocol
 
     def adopt(self, listening: socket.socket) -> None:
         """Accept connections from a socket that listens already."""
         listening.setblocking(False)  # noqa: FBT003
         self.socket = listening
+        self._kind = (listening.family, listening.type, listening.proto)
         self.factory.doStart()
         self.reactor.addReader(self)
 
@@ -79,13 +85,14 @@ class Listener:
         assert self.socket is not None
         for _ in range(ACCEPTS_A_TURN):
             try:
-                accepted, address = self.socket.accept()
+                descriptor, address = accept_descriptor(self.socket)
             except BlockingIOError:
                 return
             except OSError as problem:
                 if problem.errno in (errno.EMFILE, errno.ENFILE, errno.ENOBUFS, errno.ENOMEM):
                     self._pause_accepting()
                 return
+            accepted = socket.socket(*self._kind, descriptor)
             accepted.setblocking(False)  # noqa: FBT003
             self._take(accepted, address)
 

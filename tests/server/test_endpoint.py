@@ -492,7 +492,7 @@ def test_accepting_pauses_when_no_descriptor_is_free(edge: Edge, server: Server)
         def __init__(self, problem: int) -> None:
             self.problem = problem
 
-        def accept(self) -> Any:
+        def _accept(self) -> Any:
             raise OSError(self.problem, "no more")
 
         def __getattr__(self, name: str) -> Any:
