@@ -12,10 +12,12 @@ from typing import Any, Final
 
 from miniredis.native import from_native, native_module
 from miniredis.resp.numbers import format_double_in_python
-from miniredis.resp.replies import Status
+from miniredis.resp.replies import MapReply, SetReply, Status
 
 #: Replies that are nested deeper are encoded by encoder.py.
 MAX_DEPTH: Final = 32
+#: For `encode_plain`.  Not typed as a triple, which compiled code would build anew for each call.
+REPLY_CLASSES: Final[tuple[type, ...]] = (Status, MapReply, SetReply)
 
 #: (data, position, most, max_bulk, out) -> position after the parsed requests, which are added to `out`.  It parses
 #: complete requests in canonical spelling and stops at any other.
@@ -28,12 +30,12 @@ def share_name_in_python(name: bytes) -> bytes:
 
 
 def release_requests_in_python(requests: list[list[bytes]]) -> None:
-    """Empty the list.  In C, `split_requests` reuses the lists of those requests that nothing else refers to."""
+    """Empty the list.  In C, `split_requests` reuses the lists and arguments that nothing else refers to."""
     requests.clear()
 
 
 def free_spare_requests_in_python() -> None:
-    """In C, free the lists that `release_requests` has kept."""
+    """In C, free the objects that `release_requests` and `take_joined` have kept."""
 
 
 def make_room_in_python(size: int) -> bytes | bytearray:
@@ -48,16 +50,16 @@ def fill_in_python(target: bytes | bytearray, at: int, data: bytes, start: int, 
     memoryview(target)[at : at + count] = data[start : start + count]
 
 
-def encode_plain_in_python(reply: object, resp: int, status_class: type[Status] | None = None) -> bytes | None:
+def encode_plain_in_python(reply: object, resp: int, classes: tuple[type, ...] | None = None) -> bytes | None:
     """Encode a reply of bytes, numbers, Booleans, None and lists of these; None if it holds anything else.
 
-    It may also hold simple strings of one line if their class is given, which C cannot know otherwise.
+    It may also hold simple strings of one line, maps and sets if `REPLY_CLASSES` are given, which C cannot import.
     """
     parts: list[bytes] = []
-    return b"".join(parts) if _append_plain(parts, reply, resp, status_class is not None, 0) else None
+    return b"".join(parts) if _append_plain(parts, reply, resp, classes is not None, 0) else None
 
 
-def _append_plain(parts: list[bytes], reply: object, resp: int, takes_status: bool, depth: int) -> bool:
+def _append_plain(parts: list[bytes], reply: object, resp: int, has_classes: bool, depth: int) -> bool:
     if isinstance(reply, bytes):
         parts.append(encode_bulk_in_python(reply))
     elif reply is None:
@@ -71,16 +73,33 @@ def _append_plain(parts: list[bytes], reply: object, resp: int, takes_status: bo
     elif isinstance(reply, float):
         digits = format_double_in_python(reply)
         parts.append(b"," + digits + b"\r\n" if resp == 3 else encode_bulk_in_python(digits))
-    elif isinstance(reply, list) and depth < MAX_DEPTH:
-        parts.append(b"*%d\r\n" % len(reply))
-        for item in reply:
-            if not _append_plain(parts, item, resp, takes_status, depth + 1):
-                return False
-    elif takes_status and isinstance(reply, Status) and not any(letter in reply.text for letter in b"\r\n\0"):
+    elif isinstance(reply, list):
+        return _append_items(parts, b"*", reply, resp, has_classes, depth)
+    elif has_classes and isinstance(reply, MapReply):
+        return _append_items(parts, b"%" if resp == 3 else b"*", reply.flat, resp, has_classes, depth)
+    elif has_classes and isinstance(reply, SetReply):
+        return _append_items(parts, b"~" if resp == 3 else b"*", reply.members, resp, has_classes, depth)
+    elif has_classes and isinstance(reply, Status) and not any(letter in reply.text for letter in b"\r\n\0"):
         parts.append(b"+" + reply.text + b"\r\n")
     else:
         return False
     return True
+
+
+def _append_items(
+    parts: list[bytes], kind: bytes, items: list[object], resp: int, has_classes: bool, depth: int
+) -> bool:
+    parts.append(b"%b%d\r\n" % (kind, len(items) // 2 if kind == b"%" else len(items)))
+    return depth < MAX_DEPTH and all(_append_plain(parts, item, resp, has_classes, depth + 1) for item in items)
+
+
+def take_joined_in_python(chunks: list[bytes], most: int) -> bytes | None:
+    """Join the chunks and empty the list; None if they have over `most` bytes.  In C, later replies reuse them."""
+    if sum(map(len, chunks)) > most:
+        return None
+    joined = b"".join(chunks)
+    chunks.clear()
+    return joined
 
 
 def encode_bulk_in_python(value: bytes) -> bytes:
@@ -138,6 +157,9 @@ make_room: Final[Callable[[int], bytes | bytearray]] = from_native("bytework", "
 fill: Final[Callable[[bytes | bytearray, int, bytes, int, int], None]] = from_native("bytework", "fill", fill_in_python)
 encode_plain: Final[Callable[..., bytes | None]] = from_native("bytework", "encode_plain", encode_plain_in_python)
 encode_bulk: Final[Callable[[bytes], bytes]] = from_native("bytework", "encode_bulk", encode_bulk_in_python)
+take_joined: Final[Callable[[list[bytes], int], bytes | None]] = from_native(
+    "bytework", "take_joined", take_joined_in_python
+)
 put_request: Final[Callable[[Any, int, list[bytes]], int]] = from_native(
     "bytework", "put_request", put_request_in_python
 )

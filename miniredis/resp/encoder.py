@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from miniredis.resp.bytework import IS_NATIVE, encode_bulk, encode_plain
+from miniredis.resp.bytework import IS_NATIVE, REPLY_CLASSES, encode_bulk, encode_plain
 from miniredis.resp.errors import ReplyError
 from miniredis.resp.replies import (
     Attribute,
@@ -66,7 +66,8 @@ def append_integer(out: list[bytes], number: int) -> None:
     if 0 <= number < READY_HEADERS:
         out.append(INTEGERS[number])
     elif IS_NATIVE:
-        out.append(encode_plain(number, 2) or b":%d\r\n" % number)
+        data = encode_plain(number, 2)
+        out.append(b":%d\r\n" % number if data is None else data)
     elif 0 <= number < 1_000_000:
         out.append(INTEGER_HEADS[number // 1000] + INTEGER_TAILS[number % 1000])
     else:
@@ -97,7 +98,7 @@ def append_reply(out: list[bytes], reply: object, resp: int) -> None:
         append_integer(out, reply)
     elif isinstance(reply, list):
         if IS_NATIVE:
-            data = encode_plain(reply, resp, Status)
+            data = encode_plain(reply, resp, REPLY_CLASSES)
             if data is not None:
                 out.append(data)
                 return
@@ -121,7 +122,7 @@ def append_reply(out: list[bytes], reply: object, resp: int) -> None:
 def append_items(out: list[bytes], header: bytes, items: list[object], resp: int) -> None:
     out.append(header)
     if IS_NATIVE:
-        data = encode_plain(items, resp, Status)
+        data = encode_plain(items, resp, REPLY_CLASSES)
         if data is not None:
             out.append(data[data.index(b"\n") + 1 :])  # without the header of an array
             return

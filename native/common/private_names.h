@@ -23,6 +23,41 @@ digits_of(PyObject *number, Py_ssize_t *count)
 #endif
 }
 
+/* Change an integer that nothing else refers to.  0 unless both it and `value` are positive and have two digits. */
+static inline int
+overwrite_integer(PyObject *number, int64_t value)
+{
+    Py_ssize_t count;
+    digit *const digits = (digit *)digits_of(number, &count);
+    if (count != 2 || value < (int64_t)PyLong_BASE || value >> 2 * PyLong_SHIFT != 0)
+        return 0;
+    digits[0] = (digit)(value & PyLong_MASK);
+    digits[1] = (digit)(value >> PyLong_SHIFT);
+    return 1;
+}
+
+/* Where a `bytes` object keeps its hash, or -1.  The name is deprecated, but Python has no other way to reset it. */
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wdeprecated-declarations"
+static inline Py_hash_t *
+stored_hash_of(PyObject *bytes)
+{
+    return &((PyBytesObject *)bytes)->ob_shash;
+}
+#pragma GCC diagnostic pop
+
+/* The clock of time.monotonic_ns; 0, or -1 with an exception. */
+static inline int
+read_monotonic_ns(int64_t *now_ns)
+{
+#if PY_VERSION_HEX >= 0x030D0000
+    return PyTime_Monotonic(now_ns);
+#else
+    *now_ns = _PyTime_GetMonotonicClock();
+    return 0;
+#endif
+}
+
 #if PY_VERSION_HEX >= 0x030D0000
 #define UNSIGNED_FROM_LITTLE_ENDIAN(bytes, size) \
     PyLong_FromUnsignedNativeBytes(bytes, size, Py_ASNATIVEBYTES_LITTLE_ENDIAN)

@@ -2,7 +2,7 @@
  * miniredis/resp/bytework.py (receive, receive_into: server/receiving.py), which document them and are used if this
  * file was not compiled.  The tests compare both.
  *
- * These functions have no state but caches of names and lists, do not call Python code, and know no commands.
+ * These functions have no state but caches of names, lists and bytes, do not call Python code, and know no commands.
  */
 
 #define PY_SSIZE_T_CLEAN
@@ -18,6 +18,7 @@
 #include "../common/double_text.h"
 #include "../common/fields.h"
 #include "../common/prefetch.h"
+#include "spare_bytes.h"
 
 #define MAX_DEPTH 32
 #define PREFETCHED_BYTES 1024
@@ -126,7 +127,7 @@ read_argument(const char *text, Py_ssize_t length, Py_ssize_t index, PyObject *k
     if (index == 1 && length > 0 && key != NULL && PyBytes_GET_SIZE(key) == length
         && PyBytes_AS_STRING(key)[length - 1] == text[length - 1] && has_text(key, text, length))
         return Py_NewRef(key);
-    return PyBytes_FromStringAndSize(text, length);
+    return spare_copy(text, length);
 }
 
 /* Empty lists that earlier requests had, with room for SPARE_ARGUMENTS. */
@@ -148,13 +149,6 @@ new_request(Py_ssize_t count)
     return argv;
 }
 
-/* Whether only its caller has this request, and its list can serve another one. */
-static inline int
-is_spare(PyObject *argv)
-{
-    return Py_REFCNT(argv) == 1 && PyList_CheckExact(argv) && ((PyListObject *)argv)->allocated == SPARE_ARGUMENTS;
-}
-
 static inline PyObject *
 pop_last(PyObject *list)
 {
@@ -173,12 +167,10 @@ release_requests(PyObject *module, PyObject *requests)
     }
     while (PyList_GET_SIZE(requests) > 0) {
         PyObject *argv = pop_last(requests);
-        const int is_reusable = is_spare(argv);
-        while (is_reusable && PyList_GET_SIZE(argv) > 0) {
-            PyObject *argument = pop_last(argv);
-            Py_DECREF(argument);
-        }
-        if (is_reusable && spare_count < SPARE_LISTS)
+        const int is_unused = Py_REFCNT(argv) == 1 && PyList_CheckExact(argv);
+        while (is_unused && PyList_GET_SIZE(argv) > 0)
+            spare_drop(pop_last(argv));
+        if (is_unused && ((PyListObject *)argv)->allocated == SPARE_ARGUMENTS && spare_count < SPARE_LISTS)
             spare_lists[spare_count++] = argv;
         else
             Py_DECREF(argv);
@@ -195,6 +187,7 @@ free_spare_requests(PyObject *module, PyObject *unused)
         PyObject *argv = spare_lists[--spare_count];
         Py_DECREF(argv);
     }
+    spare_free_all();
     Py_RETURN_NONE;
 }
 
@@ -401,6 +394,32 @@ receive_into(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
 #define DOUBLE_ROOM 26
 
 FIELD(text);
+FIELD(flat);
+FIELD(members);
+
+/* The places in the tuple of the classes that C cannot know otherwise. */
+enum { STATUS_CLASS, MAP_CLASS, SET_CLASS, CLASS_COUNT };
+
+/* `classes` is that tuple, or NULL. */
+static inline int
+is_of(PyObject *item, PyObject *classes, int place)
+{
+    return classes != NULL && (PyObject *)Py_TYPE(item) == PyTuple_GET_ITEM(classes, place);
+}
+
+/* Find the items of an array, a map or a set, and its first byte in RESP3; 0 for any other reply, -1 with an exception. */
+static inline int
+find_items(PyObject *item, PyObject *classes, PyObject **items)
+{
+    *items = item;
+    if (PyList_CheckExact(item))
+        return '*';
+    if (is_of(item, classes, MAP_CLASS))
+        return !get_field(item, &flat_field, NULL, items) ? -1 : PyList_CheckExact(*items) ? '%' : 0;
+    if (is_of(item, classes, SET_CLASS))
+        return !get_field(item, &members_field, NULL, items) ? -1 : PyList_CheckExact(*items) ? '~' : 0;
+    return 0;
+}
 
 /* The size of a simple string, as `reply_size` returns it. */
 static Py_ssize_t
@@ -427,8 +446,10 @@ put_status(char *to, PyObject *status)
 
 /* The maximum size of `item` as a reply; -1 if Python must encode it, -2 with an exception. */
 static Py_ssize_t
-reply_size(PyObject *item, PyObject *status_class, int depth)
+reply_size(PyObject *item, PyObject *classes, int depth)
 {
+    PyObject *items;
+    int kind;
     if (PyBytes_CheckExact(item)) {
         Py_ssize_t length = PyBytes_GET_SIZE(item);
         return length + count_digits((unsigned long long)length) + 5;
@@ -447,11 +468,13 @@ reply_size(PyObject *item, PyObject *status_class, int depth)
     }
     if (PyFloat_CheckExact(item))
         return DOUBLE_ROOM + 7;
-    if (PyList_CheckExact(item) && depth < MAX_DEPTH) {
-        Py_ssize_t count = PyList_GET_SIZE(item), index;
+    if ((kind = find_items(item, classes, &items)) < 0)
+        return -2;
+    if (kind > 0 && depth < MAX_DEPTH) {
+        Py_ssize_t count = PyList_GET_SIZE(items), index;
         Py_ssize_t total = count_digits((unsigned long long)count) + 3;
         for (index = 0; index < count; index++) {
-            Py_ssize_t size = reply_size(PyList_GET_ITEM(item, index), status_class, depth + 1);
+            Py_ssize_t size = reply_size(PyList_GET_ITEM(items, index), classes, depth + 1);
             if (size < 0)
                 return size;
             total += size;
@@ -460,13 +483,15 @@ reply_size(PyObject *item, PyObject *status_class, int depth)
     }
     if (PyBool_Check(item))
         return 4;
-    return (PyObject *)Py_TYPE(item) == status_class ? status_size(item) : -1;
+    return is_of(item, classes, STATUS_CLASS) ? status_size(item) : -1;
 }
 
 /* Encode `item` and return the position after it; NULL if Python must encode it, or with an exception. */
 static char *
-put_reply(char *to, PyObject *item, int is_resp3)
+put_reply(char *to, PyObject *item, PyObject *classes, int is_resp3)
 {
+    PyObject *items;
+    int kind;
     if (PyBytes_CheckExact(item))
         return put_bulk(to, PyBytes_AS_STRING(item), PyBytes_GET_SIZE(item));
     if (item == Py_None) {
@@ -504,11 +529,13 @@ put_reply(char *to, PyObject *item, int is_resp3)
         *to++ = '\n';
         return to;
     }
-    if (PyList_CheckExact(item)) {
-        Py_ssize_t count = PyList_GET_SIZE(item), index;
-        to = put_header(to, '*', (unsigned long long)count);
+    if ((kind = find_items(item, classes, &items)) < 0)
+        return NULL;
+    if (kind > 0) {
+        Py_ssize_t count = PyList_GET_SIZE(items), index;
+        to = put_header(to, is_resp3 ? (char)kind : '*', (unsigned long long)(is_resp3 && kind == '%' ? count / 2 : count));
         for (index = 0; to != NULL && index < count; index++)
-            to = put_reply(to, PyList_GET_ITEM(item, index), is_resp3);
+            to = put_reply(to, PyList_GET_ITEM(items, index), classes, is_resp3);
         return to;
     }
     if (PyBool_Check(item)) {
@@ -518,37 +545,37 @@ put_reply(char *to, PyObject *item, int is_resp3)
     return put_status(to, item);
 }
 
-/* encode_plain(reply: object, resp: int, status_class: type[Status] | None = None) -> bytes | None */
+/* encode_plain(reply: object, resp: int, classes: tuple[type, ...] | None = None) -> bytes | None */
 static PyObject *
 encode_plain(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
 {
     Py_ssize_t size;
-    PyObject *data;
+    PyObject *data, *classes = nargs == 3 && args[2] != Py_None ? args[2] : NULL;
     char *end;
     long resp;
-    if (nargs != 2 && nargs != 3) {
-        PyErr_SetString(PyExc_TypeError, "encode_plain(reply, resp[, status_class])");
+    if ((nargs != 2 && nargs != 3) || (classes != NULL && (!PyTuple_Check(classes) || Py_SIZE(classes) != CLASS_COUNT))) {
+        PyErr_SetString(PyExc_TypeError, "encode_plain(reply, resp[, (status_class, map_class, set_class)])");
         return NULL;
     }
     resp = PyLong_AsLong(args[1]);
     if (resp == -1 && PyErr_Occurred())
         return NULL;
-    size = reply_size(args[0], nargs == 3 ? args[2] : NULL, 0);
+    size = reply_size(args[0], classes, 0);
     if (size == -2)
         return NULL;
     if (size < 0)
         Py_RETURN_NONE;
-    data = PyBytes_FromStringAndSize(NULL, size);
+    data = spare_take(size);
     if (data == NULL)
         return NULL;
-    end = put_reply(PyBytes_AS_STRING(data), args[0], resp == 3);
+    end = put_reply(PyBytes_AS_STRING(data), args[0], classes, resp == 3);
     if (end == NULL) {
         Py_DECREF(data);
         if (PyErr_Occurred())
             return NULL;
         Py_RETURN_NONE;
     }
-    /* Nulls in RESP3 and doubles can be shorter than the size computed for them. */
+    /* Nulls and headers of maps in RESP3, and doubles, can be shorter than the size computed for them. */
     if (end - PyBytes_AS_STRING(data) != size)
         _PyBytes_Resize(&data, end - PyBytes_AS_STRING(data));
     return data;
@@ -565,10 +592,47 @@ encode_bulk(PyObject *module, PyObject *value)
         return NULL;
     }
     size = PyBytes_GET_SIZE(value);
-    data = PyBytes_FromStringAndSize(NULL, size + count_digits((unsigned long long)size) + 5);
+    data = spare_take(size + count_digits((unsigned long long)size) + 5);
     if (data != NULL)
         put_bulk(PyBytes_AS_STRING(data), PyBytes_AS_STRING(value), size);
     return data;
+}
+
+/* take_joined(chunks: list[bytes], most: int) -> bytes | None */
+static PyObject *
+take_joined(PyObject *module, PyObject *const *args, Py_ssize_t nargs)
+{
+    Py_ssize_t most, size = 0, index;
+    PyObject *chunks, *joined;
+    if (nargs != 2 || !PyList_CheckExact(args[0])) {
+        PyErr_SetString(PyExc_TypeError, "take_joined(list of bytes, int)");
+        return NULL;
+    }
+    chunks = args[0];
+    if ((most = PyLong_AsSsize_t(args[1])) == -1 && PyErr_Occurred())
+        return NULL;
+    for (index = 0; index < PyList_GET_SIZE(chunks); index++) {
+        PyObject *chunk = PyList_GET_ITEM(chunks, index);
+        if (!PyBytes_Check(chunk)) {
+            PyErr_SetString(PyExc_TypeError, "a chunk must be bytes");
+            return NULL;
+        }
+        if (PyBytes_GET_SIZE(chunk) > most - size)
+            Py_RETURN_NONE;
+        size += PyBytes_GET_SIZE(chunk);
+    }
+    if ((joined = PyBytes_FromStringAndSize(NULL, size)) == NULL)
+        return NULL;
+    while (index-- > 0) {
+        PyObject *chunk = pop_last(chunks);
+        size -= PyBytes_GET_SIZE(chunk);
+        memcpy(PyBytes_AS_STRING(joined) + size, PyBytes_AS_STRING(chunk), (size_t)PyBytes_GET_SIZE(chunk));
+        spare_drop(chunk);
+    }
+    assert(size == 0);
+    if (PyList_SetSlice(chunks, 0, PY_SSIZE_T_MAX, NULL) < 0) /* frees its room */
+        Py_CLEAR(joined);
+    return joined;
 }
 
 /* The size of an encoded request; -1 with an exception. */
@@ -733,6 +797,7 @@ static PyMethodDef methods[] = {
     {"receive_into", (PyCFunction)(void (*)(void))receive_into, METH_FASTCALL, NULL},
     {"encode_plain", (PyCFunction)(void (*)(void))encode_plain, METH_FASTCALL, NULL},
     {"encode_bulk", encode_bulk, METH_O, NULL},
+    {"take_joined", (PyCFunction)(void (*)(void))take_joined, METH_FASTCALL, NULL},
     {"add_request", (PyCFunction)(void (*)(void))add_request, METH_FASTCALL, NULL},
     {"put_request", (PyCFunction)(void (*)(void))put_request, METH_FASTCALL, NULL},
     {"key_slot", key_slot, METH_O, NULL},

@@ -12,6 +12,7 @@ from hypothesis import strategies as st
 from miniredis.formats import aof
 from miniredis.resp import decoder, encoder
 from miniredis.resp.bytework import (
+    REPLY_CLASSES,
     add_request_in_python,
     encode_bulk_in_python,
     encode_plain_in_python,
@@ -20,11 +21,12 @@ from miniredis.resp.bytework import (
     make_room_in_python,
     mark_of_key_in_python,
     put_request_in_python,
+    take_joined_in_python,
 )
 from miniredis.resp.decoder import RequestDecoder
 from miniredis.resp.encoder import append_bulk, append_reply, encode_command
 from miniredis.resp.errors import ProtocolError
-from miniredis.resp.replies import Status
+from miniredis.resp.replies import MapReply, SetReply, Status
 from native_build import build_native
 
 
@@ -40,13 +42,20 @@ doubles = st.floats() | integers.map(float) | decimals
 plain = st.recursive(st.none() | integers | texts | doubles, lambda inner: st.lists(inner, max_size=6), max_leaves=20)
 statuses = (st.sampled_from([b"", b"OK", b"a\rb", b"a\n", b"\0\n"]) | texts).map(Status)
 replies = plain | st.booleans() | st.lists(st.booleans() | statuses | texts, max_size=3)
+replies |= st.recursive(
+    statuses | texts,
+    lambda inner: st.tuples(st.sampled_from([list, MapReply, SetReply]), st.lists(inner, max_size=22)).map(
+        lambda pair: pair[0](pair[1])
+    ),
+    max_leaves=30,
+)
 
 
 @given(reply=replies, resp=st.sampled_from([2, 3]))
 def test_replies_are_encoded_equally_in_c_and_python(native: ModuleType, reply: object, resp: int) -> None:
     assert native.encode_plain(reply, resp) == encode_plain_in_python(reply, resp)
-    in_python = encode_plain_in_python(reply, resp, Status)
-    in_c = native.encode_plain(reply, resp, Status)
+    in_python = encode_plain_in_python(reply, resp, REPLY_CLASSES)
+    in_c = native.encode_plain(reply, resp, REPLY_CLASSES)
     assert in_c == in_python
     for is_native in (False, True):
         out: list[bytes] = []
@@ -149,6 +158,11 @@ def test_deeply_nested_replies_are_left_to_the_general_encoder(native: ModuleTyp
         ("add_request", (bytearray(), [b"PING"])),
         ("encode_plain", (b"",)),
         ("encode_plain", (b"", "2")),
+        ("encode_plain", (b"", 2, Status)),
+        ("encode_plain", (b"", 2, (Status,))),
+        ("take_joined", ((), 10)),
+        ("take_joined", ([], "10")),
+        ("take_joined", ([b"a", "b"], 10)),
         ("release_requests", ((),)),
         ("split_requests", (b"", 0, 1, 1)),
         ("split_requests", (b"", "0", 1, 1, [])),
@@ -286,3 +300,45 @@ def test_the_lists_of_released_requests_are_reused_unless_they_are_held(native: 
     assert id(found[0]) in released - set(map(id, others))
     native.free_spare_requests()
     assert held == [sent[::7]] * 3
+
+
+def test_maps_and_sets_are_encoded_within_other_replies(native: ModuleType) -> None:
+    reply = [MapReply([b"a", SetReply([Status(b"b")])])]
+    for encode in (native.encode_plain, encode_plain_in_python):
+        assert encode(reply, 2, REPLY_CLASSES) == b"*1\r\n*2\r\n$1\r\na\r\n*1\r\n+b\r\n"
+        assert encode(reply, 3, REPLY_CLASSES) == b"*1\r\n%1\r\n$1\r\na\r\n~1\r\n+b\r\n"
+
+
+@given(chunks=st.lists(texts, max_size=8), most=st.integers(0, 600))
+def test_chunks_are_joined_unless_they_are_too_long(native: ModuleType, chunks: list[bytes], most: int) -> None:
+    whole = b"".join(chunks)
+    for take_joined in (native.take_joined, take_joined_in_python):
+        left = [bytes(bytearray(chunk)) for chunk in chunks]
+        assert (take_joined(left, most), left) == ((whole, []) if len(whole) <= most else (None, chunks))
+
+
+def test_a_reused_argument_has_the_hash_of_its_new_text(native: ModuleType) -> None:
+    native.free_spare_requests()
+    objects = set()
+    for key in (b"first", b"other", b"third"):
+        found: list[list[bytes]] = []
+        native.split_requests(encode_command([b"GET", key]), 0, 1, 100, found)
+        assert {key: True}[found[0][1]]
+        objects.add(id(found[0][1]))
+        native.release_requests(found)
+    assert len(objects) == 1
+
+
+def test_arguments_and_replies_that_are_held_never_change(native: ModuleType) -> None:
+    held = []
+    for turn in range(3):  # more objects than are kept
+        sent = [[b"SET", *(bytes([turn + at]) * length for at in range(12))] for length in range(140)]
+        found: list[list[bytes]] = []
+        native.split_requests(b"".join(map(encode_command, sent)), 0, 200, 200, found)
+        assert found == sent
+        replies = [native.encode_bulk(argv[2]) for argv in found]
+        held += [(found[at][1], sent[at][1]) for at in range(0, 140, 3)]
+        held += [(replies[at], encode_bulk_in_python(sent[at][2])) for at in range(0, 140, 3)]
+        native.release_requests(found)
+        assert native.take_joined(replies, 1 << 20) == b"".join(encode_bulk_in_python(argv[2]) for argv in sent)
+    assert all(text == expected for text, expected in held)

@@ -26,6 +26,7 @@ from miniredis.dispatch.gates import (
     GATE_REPLY,
     GATE_TRACKING,
 )
+from miniredis.resp.bytework import take_joined
 from miniredis.resp.decoder import RequestDecoder
 from miniredis.resp.drawn import DrawnReply
 
@@ -254,6 +255,8 @@ class Session(Client):
         count = len(out)
         if count == 1:
             pieces = [out[0]]
+        elif (joined := take_joined(out, LARGE_CHUNK) if count <= CHUNKS_JOINED else None) is not None:
+            pieces = [joined]
         elif not self._has_large_chunk(1 if count <= ALL_CHECKED_UP_TO else CHECKED_STEP):
             if count <= CHUNKS_JOINED:
                 pieces = [b"".join(out)]
