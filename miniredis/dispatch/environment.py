@@ -38,6 +38,16 @@ class TimeSource:
         return self.wall_us() // 1000
 
 
+class Microseconds:
+    """Reads a clock of nanoseconds.  Each turn does that, so the division is in a compiled module."""
+
+    def __init__(self, read_ns: Callable[[], int]) -> None:
+        self._read_ns = read_ns
+
+    def read(self) -> int:
+        return self._read_ns() // 1000
+
+
 class Platform:
     """Information about the process, for INFO and similar commands."""
 

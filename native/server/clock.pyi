@@ -1,0 +1,3 @@
+"""The interface of clock.c."""
+
+def monotonic_ns() -> int: ...
