@@ -36,7 +36,7 @@ from miniredis.cluster.migration.link import ReactorLinks
 from miniredis.config.config import Config
 from miniredis.dispatch.acl.protected_mode import PROTECTED, TOO_MANY_CLIENTS, refusal  # noqa: F401 (released names)
 from miniredis.dispatch.clients.connection import ClientConnection
-from miniredis.dispatch.environment import TimeSource
+from miniredis.dispatch.environment import Microseconds, TimeSource
 from miniredis.operating_system.allocator import Allocator
 from miniredis.operating_system.free_memory import available_bytes
 from miniredis.persistence.child import Child, may_fork, start_silent_child
@@ -45,6 +45,7 @@ from miniredis.persistence.service import PersistenceService
 from miniredis.persistence.stop_steps import StopStep, run_stop_steps
 from miniredis.replication.service import ReplicationService
 from miniredis.server.busy import BusyTurns
+from miniredis.server.clock import monotonic_ns
 from miniredis.server.endpoint import has_hub
 from miniredis.server.hub import HubReader
 from miniredis.server.protocol import SessionFactory
@@ -66,8 +67,7 @@ LEVELS = {
 GC_THRESHOLDS = (3_000, 2, 1_000_000)
 
 
-def wall_us() -> int:
-    return real_time.clock.time_ns() // 1000
+wall_us = Microseconds(real_time.clock.time_ns).read
 
 
 class MiniRedisService(Service):
@@ -85,7 +85,7 @@ class MiniRedisService(Service):
         self.config = config
         self.reactor = reactor
         self._log = Logger(namespace="miniredis")
-        source = source or TimeSource(wall_us, real_time.clock.monotonic_ns, reactor.callLater, real_time.clock.sleep)
+        source = source or TimeSource(wall_us, monotonic_ns, reactor.callLater, real_time.clock.sleep)
         self.engine = build_engine(config, source, random or SystemRandom(), self.log)
         self.engine.log.write_event = self.log_event
         keep_users_in_file(
