@@ -17,6 +17,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final
 
+from mypy_extensions import i64
+
 from miniredis.commands.context import Context
 from miniredis.commands.key_specs import (
     INDEX,
@@ -141,6 +143,8 @@ FAST_IN_FIRST_RELEASE: Final = (
 MAX_ARITY: Final = 1 << 30
 #: The same limit as in Redis.
 MAX_CATEGORIES: Final = 64
+#: The buckets of a command's histogram that have a byte in one signed machine word.
+QUICK_BUCKETS: Final = 7
 
 
 def add_category(name: str) -> bool:
@@ -226,7 +230,35 @@ class Command:
         self.nanoseconds = 0
         self.rejected = 0
         self.failed = 0
-        self.latencies: list[int] | None = None
+        self._latencies: list[int] | None = None
+        #: Calls that `_latencies` lacks, a byte for each of its first buckets: a count in a list is a new object.
+        self._quick_calls: i64 = 0
+
+    @property
+    def latencies(self) -> list[int] | None:
+        """The number of calls in each bucket of the histogram of times; None until one is recorded."""
+        latencies = self._latencies
+        if latencies is not None and self._quick_calls != 0:
+            for bucket in range(QUICK_BUCKETS):
+                latencies[bucket] = latencies[bucket] + (self._quick_calls >> 8 * bucket & 255)
+            self._quick_calls = 0
+        return latencies
+
+    @latencies.setter
+    def latencies(self, latencies: list[int] | None) -> None:
+        self._latencies = latencies
+        self._quick_calls = 0
+
+    def count_quickly(self, bucket: i64) -> bool:
+        """Add a call to a bucket of `latencies`; False if the caller must do that."""
+        if self._latencies is None or not 0 <= bucket < QUICK_BUCKETS:
+            return False
+        shift = 8 * bucket
+        count = self._quick_calls >> shift & 255
+        if count == 255:
+            return False
+        self._quick_calls += ((count + 1) << shift) - (count << shift)  # mypyc gives `1 << shift` only 32 bits
+        return True
 
     def reset_statistics(self) -> None:
         """Set all statistics to zero."""

@@ -148,12 +148,14 @@ class CallTimer:
         self._stats.counters.commands += 1
         command.calls += 1
         command.nanoseconds += spent_ns
+        bucket = spent_ns >> FINE_SHIFT
+        if command.count_quickly(bucket):
+            return
         latencies = command.latencies
         if latencies is None:
             if not self.tracks_latency:
                 return
             latencies = command.latencies = [0] * BUCKETS
-        bucket = spent_ns >> FINE_SHIFT
         if bucket >= FINE_BUCKETS:
             bucket = coarse_bucket(spent_ns)
         latencies[bucket] = latencies[bucket] + 1  # mypyc compiles += on an item to a slower, generic call

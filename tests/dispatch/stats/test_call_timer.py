@@ -138,3 +138,14 @@ def test_latency_tracking_no_keeps_no_histogram(timed: Timed) -> None:
     timed.run("ECHO 1")
     assert timed.took_ms(b"ECHO") == (1, 1)
     assert timed.command(b"ECHO").latencies is None
+
+
+def test_the_histogram_has_every_quick_call_in_its_bucket(timed: Timed) -> None:
+    command = timed.command(b"ECHO")
+    command.run = lambda ctx, argv: timed.server.clock.advance(int(argv[1]) * 1.024e-6 + 0.5e-6)
+    calls = [600, 1, 0, 256, 2, 3, 300, 4, 5]
+    timed.run(*(f"ECHO {bucket}" for bucket, count in enumerate(calls) for _ in range(count)))
+    assert command.latencies is not None
+    assert command.latencies[:10] == [*calls, 0]
+    timed.run("ECHO 1", "CONFIG RESETSTAT", "ECHO 2", "ECHO 2")
+    assert command.latencies[:3] == [0, 0, 2]
